@@ -1,7 +1,9 @@
-// Sends the same random filters, updates, pipelines and transactions to Orrery and mongod 7, and compares them.
+// Sends the same random filters, updates, pipelines, indexes, collations and transactions to Orrery and
+// mongod 7, and compares the answers.
 import { parseArgs } from 'node:util';
 import { BSON } from 'mongodb';
 import { randomCommand, randomDocument, setSeed } from './random-commands.mjs';
+import { indexRound } from './random-indexes.mjs';
 import { canonical, run, startOrrery, startReplicaSet } from './servers.mjs';
 import { compareTransaction } from './transactions.mjs';
 
@@ -80,6 +82,14 @@ for (let round = 0; round < Number(options.rounds); round++) {
     }
     const _id = command.query?._id;
     if (_id !== undefined) await restore({ _id }, documents.slice(_id, _id + 1));
+  }
+}
+const ask = (ours, theirs) =>
+  Promise.all([theirs, ours].map((one, at) => run(clients[at].db('sorted'), one)));
+for (let round = 0; round < Number(options.rounds) / 2; round++) {
+  for await (const { command, answers, documents } of indexRound(ask, COMMANDS_PER_ROUND)) {
+    totals.commands++;
+    if (report(command, answers, documents)) totals.different++;
   }
 }
 const transactions = { commands: 0, different: 0, committed: 0, aborted: 0, conflicting: 0 };

@@ -19,14 +19,14 @@ export function pick(...choices) {
 }
 
 const word = (words) => pick(...words.split(' '));
-const list = (make, least = 0, most = 3) =>
+export const list = (make, least = 0, most = 3) =>
   Array.from({ length: least + below(most - least + 1) }, () => make());
 const merged = (make, least = 1, most = 2) => Object.assign({}, ...list(make, least, most));
 const name = () => word('a b c');
-const fieldPath = () => list(name, 1, 2).join('.');
+export const fieldPath = () => list(name, 1, 2).join('.');
 const path = () => pick(name, name, fieldPath, () => `${name()}.${word('0 1 0.a b.1')}`);
 const small = () => below(5) - 1;
-const sign = () => pick(1, -1);
+export const sign = () => pick(1, -1);
 const number = () =>
   pick(small, small, small, 2.5, -0.25, new Double(2), Long.fromInt(3), 2147483647, new Decimal128('1.50'));
 const text = () => pick('', 'a', 'ab', 'B', ' b a', 'é😀', '12');
@@ -35,7 +35,7 @@ const rare = () =>
   pick(true, false, NaN, date, new ObjectId('0123456789abcdef01234567'), new Binary(Buffer.from([5])));
 const scalar = () => pick(number, number, number, text, null, rare);
 const object = (depth) => merged(() => ({ [name()]: value(depth - 1) }), 0, 4);
-const value = (depth = 1) =>
+export const value = (depth = 1) =>
   depth <= 0
     ? scalar()
     : pick(
@@ -55,7 +55,7 @@ export const randomDocument = (_id) => ({
   l: list(small, 0, 4),
 });
 
-const condition = () =>
+export const condition = () =>
   pick(
     () => ({ [word('$eq $ne $gt $gte $lt $lte')]: pick(scalar, value) }),
     () => ({ $gte: number(), $lt: number() }),

@@ -14,6 +14,7 @@ export const FEATURES: readonly Feature[] = [
   'exactIntegers',
   'largeItems',
   'jointCommits',
+  'sortedIndexes',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

@@ -301,6 +301,7 @@ export type Feature =
   | 'attemptFences'
   | 'jointCommits'
   | 'logLimit'
+  | 'sortedIndexes'
   | 'exactPatches'
   | 'largeItems'
   | 'exactIntegers';

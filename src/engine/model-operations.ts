@@ -10,6 +10,7 @@ import type {
   RequestContext,
   ResultHead,
 } from './engine.ts';
+import type { SortedOutcome, SortedRequest } from './models/sorted-request.ts';
 
 /** One version of an item. */
 export interface Item {
@@ -133,6 +134,8 @@ export interface ScanRequest extends FeedScope, InTransaction {
   readonly countOnly?: boolean | undefined;
   /** For a caller that reads a few properties of all matches, without an order: see `ScanResult.table`. */
   readonly columns?: ColumnRequest | undefined;
+  /** Reads sorted indexes, in place of `filter` and `order`. Needs the account feature `sortedIndexes`. */
+  readonly sorted?: SortedRequest | undefined;
 }
 
 export interface ColumnRequest {
@@ -161,6 +164,9 @@ export interface ScanResult extends FeedResult {
   readonly indexPaths: readonly FilterPath[];
   /** The number of items loaded for this page. */
   readonly examinedCount: number;
+  /** The number of index entries read for this page. A node of an older release does not report it. */
+  readonly examinedKeys?: number;
+  readonly sorted?: SortedOutcome | undefined;
 }
 
 /**

@@ -17,6 +17,7 @@ export {
   type PathSegment,
   type PathStep,
   pathId,
+  SORT_KEYS,
   TEXT_LENGTH,
   TEXT_REPEATS,
   TEXT_WORDS,
@@ -37,6 +38,21 @@ export {
 export { type PostingRange, RunCursor } from './postings/run-cursor.ts';
 export { RunMerger } from './postings/run-merger.ts';
 export { numberIn } from './postings/signed-numbers.ts';
+export { type CollationKeys, collationKeys } from './sorted/collation-keys.ts';
+export {
+  ALL_KEYS,
+  complementOf,
+  holdsKey,
+  intersectionOf,
+  isPoint,
+  type KeyIntervals,
+  placeOfKey,
+  pointOf,
+  textAfter,
+  unionOf,
+} from './sorted/key-intervals.ts';
+export { decodeSortKey, flipped, KEY_TAGS, SortKeyEncoder, TRAITS } from './sorted/sort-key.ts';
+export { IRREGULAR, SECTIONS, type SortedIndex, sortedIndex } from './sorted/sorted-index.ts';
 export { searchCells } from './spatial/cells.ts';
 export { EARTH } from './spatial/earth.ts';
 export { PLANE } from './spatial/plane.ts';

@@ -3,6 +3,7 @@ import { isJsonObject } from '../base/index.ts';
 import {
   type IndexingPolicy,
   type SearchPolicies,
+  type SortedIndexDefinition,
   splitPath,
   type VectorEmbedding,
 } from '../resource/index.ts';
@@ -11,6 +12,7 @@ import type { PathSegment } from './path-id.ts';
 import { PathIndexer } from './path-indexer.ts';
 import { compileRules, type GeometryRule, parseIndexPath, type TextRule } from './path-rules.ts';
 import type { Coverage } from './path-tree.ts';
+import { type SortedIndex, sortedIndex } from './sorted/sorted-index.ts';
 import { TermList } from './term-list.ts';
 
 export interface Indexer {
@@ -28,19 +30,26 @@ export interface Indexer {
   readonly vectors: readonly VectorEmbedding[];
   /** Orders over several paths that the policy provides for. */
   readonly composites: readonly CompositeIndex[];
+  /** The indexes of the container's model. `coverage` knows each as its name, then `SORT_KEYS`. */
+  readonly sorted: readonly SortedIndex[];
 }
 
 /**
  * `search`: what the container says of vectors and texts, if anything. Of `automatic` nothing is seen here:
  * items that should stay out of the index are not given to it.
  */
-export function compileIndexingPolicy(policy: IndexingPolicy, search: Partial<SearchPolicies> = {}): Indexer {
+export function compileIndexingPolicy(
+  policy: IndexingPolicy,
+  search: Partial<SearchPolicies> = {},
+  sorted: readonly SortedIndexDefinition[] = [],
+): Indexer {
   return compileIndexer(
     policy,
     {
       texts: textRules(policy, search),
       geometries: geometryRules(policy),
       composites: compileComposites(policy),
+      sorted: [...new Map(sorted.map(sortedIndex).map((index) => [index.name, index])).values()],
     },
     search,
   );
@@ -55,13 +64,14 @@ function compileIndexer(
   if (rules === undefined) return NO_INDEX;
   const text = rulesText(policy, special);
   const vectors = embeddings.filter((each) => each.indexType !== undefined);
-  return new PathIndexer({ rules, text, vectors, composites: special.composites });
+  return new PathIndexer({ rules, text, vectors, composites: special.composites, sorted: special.sorted });
 }
 
 /** Of indexes that make something of their own of a value. */
 interface SpecialRules {
   readonly texts: readonly TextRule[];
   readonly geometries: readonly GeometryRule[];
+  readonly sorted: readonly SortedIndex[];
   readonly composites: readonly CompositeIndex[];
 }
 
@@ -98,12 +108,13 @@ const NO_RULES = 'none';
 /** What of a policy decides about terms, always in the same order. */
 function rulesText(
   { includedPaths, excludedPaths }: IndexingPolicy,
-  { texts, geometries, composites }: SpecialRules,
+  { texts, geometries, composites, sorted }: SpecialRules,
 ): string {
   const pathsOf = (paths: readonly { readonly path: string }[]) =>
     [...new Set(paths.map(({ path }) => (path === '/' ? '/*' : path)))].sort();
   const lines = (rules: readonly unknown[]) => rules.map((rule) => JSON.stringify(rule)).sort();
   const special = [texts, geometries, composites.map(({ parts }) => parts)].map(lines);
+  special.push(sorted.map(({ text }) => text).sort());
   while (special.at(-1)?.length === 0) special.pop();
   return JSON.stringify([pathsOf(includedPaths), pathsOf(excludedPaths), ...special]);
 }
@@ -111,9 +122,10 @@ function rulesText(
 /** An indexer that gives the terms that one with these `rules` gave; knows nothing else of its policy. */
 export function compileIndexRules(rules: string): Indexer {
   if (rules === NO_RULES) return NO_INDEX;
-  const [included, excluded, words = [], places = [], orders = []] = JSON.parse(rules) as [
+  const [included, excluded, words = [], places = [], orders = [], keyed = []] = JSON.parse(rules) as [
     string[],
     string[],
+    string[]?,
     string[]?,
     string[]?,
     string[]?,
@@ -127,7 +139,7 @@ export function compileIndexRules(rules: string): Indexer {
   const texts = words.map((word) => JSON.parse(word) as TextRule);
   const geometries = places.map((place) => JSON.parse(place) as GeometryRule);
   const composites = orders.map((order) => compositeIndex(JSON.parse(order) as CompositePart[]));
-  return compileIndexer(policy, { texts, geometries, composites }, {});
+  return compileIndexer(policy, { texts, geometries, composites, sorted: keyed.map(sortedIndex) }, {});
 }
 
 const NO_TERMS = new TermList();
@@ -138,4 +150,5 @@ const NO_INDEX: Indexer = {
   coverage: () => ({ indexed: false, explicit: false }),
   vectors: [],
   composites: [],
+  sorted: [],
 };

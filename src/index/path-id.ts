@@ -15,13 +15,17 @@ export const TEXT_REPEATS: unique symbol = Symbol('repeats');
 /** Ends a path: the cells in which the geometry that stands there is. */
 export const GEOMETRY_CELLS: unique symbol = Symbol('cells');
 
+/** Follows the name of a sorted index: its entries. */
+export const SORT_KEYS: unique symbol = Symbol('sort keys');
+
 /** A property name, any element of an array, or what an index makes of the value at a path. */
 export type PathSegment =
   | PathStep
   | typeof TEXT_WORDS
   | typeof TEXT_LENGTH
   | typeof TEXT_REPEATS
-  | typeof GEOMETRY_CELLS;
+  | typeof GEOMETRY_CELLS
+  | typeof SORT_KEYS;
 
 /** What leads from one value to those inside it. */
 export type PathStep = string | typeof ARRAY_ELEMENT;
@@ -38,6 +42,7 @@ const KIND_LENGTH = 0x6c;
 const KIND_REPEATS = 0x72;
 const KIND_CELLS = 0x63;
 const KIND_COMPOSITE = 0x6f;
+const KIND_SORT_KEYS = 0x73;
 
 /** A path that was asked for, and those asked for below it: queries name the same few again and again. */
 interface KnownPath {
@@ -72,6 +77,7 @@ function kindOf(segment: PathSegment): number {
   if (segment === TEXT_WORDS) return KIND_WORDS;
   if (segment === TEXT_LENGTH) return KIND_LENGTH;
   if (segment === TEXT_REPEATS) return KIND_REPEATS;
+  if (segment === SORT_KEYS) return KIND_SORT_KEYS;
   return segment === GEOMETRY_CELLS ? KIND_CELLS : KIND_NAME;
 }
 

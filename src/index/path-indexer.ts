@@ -17,9 +17,10 @@ import {
 } from '../base/index.ts';
 import type { VectorEmbedding } from '../resource/index.ts';
 import { type CompositeIndex, compositeValue, PLACES_BYTES_MAX, placesOf } from './composite.ts';
-import { ARRAY_ELEMENT, PATH_ID_BYTES, type PathSegment } from './path-id.ts';
+import { ARRAY_ELEMENT, PATH_ID_BYTES, type PathSegment, SORT_KEYS } from './path-id.ts';
 import type { PathRules } from './path-rules.ts';
 import { type Coverage, type PathNode, PathTree, type WordIndex } from './path-tree.ts';
+import { memberReader, type SortedIndex } from './sorted/sorted-index.ts';
 import { cellsOf, EARTH_GRID } from './spatial/cells.ts';
 import { EARTH } from './spatial/earth.ts';
 import { PLANE } from './spatial/plane.ts';
@@ -52,6 +53,8 @@ export class PathIndexer {
   readonly rules: string;
   readonly vectors: readonly VectorEmbedding[];
   readonly composites: readonly CompositeIndex[];
+  readonly sorted: readonly SortedIndex[];
+  readonly #readMembers: (text: Buffer) => JsonObject;
   readonly #pathRules: PathRules;
   #tree: PathTree;
   /** How many objects were entered. */
@@ -65,20 +68,25 @@ export class PathIndexer {
     readonly text: string;
     readonly vectors: readonly VectorEmbedding[];
     readonly composites: readonly CompositeIndex[];
+    readonly sorted: readonly SortedIndex[];
   }) {
     this.rules = parts.text;
     this.vectors = parts.vectors;
     this.composites = parts.composites;
+    this.sorted = parts.sorted;
+    this.#readMembers = memberReader(parts.sorted);
     this.#pathRules = parts.rules;
     this.#tree = this.#newTree();
   }
 
   #newTree(): PathTree {
-    const compositeIds = this.composites.map(({ id }) => id);
-    return new PathTree(this.#pathRules, compositeIds);
+    const otherIds = [...this.composites, ...this.sorted].map(({ id }) => id);
+    return new PathTree(this.#pathRules, otherIds);
   }
 
   coverage(segments: readonly PathSegment[]): Coverage {
+    if (segments[1] === SORT_KEYS)
+      return { indexed: this.sorted.some(({ name }) => name === segments[0]), explicit: false };
     return this.#tree.coverage(segments);
   }
 
@@ -87,6 +95,7 @@ export class PathIndexer {
     // Of equal names the last counts, and nothing of the others. Written anew, an item has each once.
     if (this.#hasGivenUp) this.#walk(Buffer.from(JSON.stringify(JSON.parse(text.toString()))), false);
     if (this.composites.length > 0) addComposites(this.composites, JSON.parse(text.toString()));
+    if (this.sorted.length > 0) addSorted(this.sorted, this.#readMembers(text));
     if (this.#tree.hasTwins) dropRepeatedTerms();
     return terms;
   }
@@ -230,6 +239,15 @@ function addComposites(composites: readonly CompositeIndex[], item: JsonObject):
     terms.length += composite.id.copy(terms.bytes, terms.length);
     terms.length += value.copy(terms.bytes, terms.length);
     terms.end();
+  }
+}
+
+function addSorted(indexes: readonly SortedIndex[], item: JsonObject): void {
+  for (const index of indexes) {
+    for (const entry of index.entriesOf(item)) {
+      beginTerm(index.id);
+      terms.addText(entry);
+    }
   }
 }
 

@@ -9,6 +9,7 @@ import {
   type PathSegment,
   type PathStep,
   ROOT_PATH_ID,
+  SORT_KEYS,
   TEXT_LENGTH,
   TEXT_REPEATS,
   TEXT_WORDS,
@@ -100,6 +101,7 @@ export class PathTree {
           explicit: false,
         };
       }
+      if (segment === SORT_KEYS) return { indexed: false, explicit: false };
       if (segment === GEOMETRY_CELLS) {
         const { cells } = node;
         return { indexed: cells !== undefined, explicit: false, ...(cells && { grid: cells.grid }) };

@@ -38,6 +38,7 @@ export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/ho
 export { PartitionHost, RETIRED_VIEWS_MS } from './host/partition-host.ts';
 export { holds } from './host/split-lineage.ts';
 export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/index-conversion.ts';
+export { ALL_ITEMS_PATH_ID } from './indexing/index-runs.ts';
 export { Partition } from './partition.ts';
 export type { FlushablePartition, PartitionReader, PartitionWriter } from './partition-interfaces.ts';
 export type { ShardSnapshot } from './read/earlier-versions.ts';

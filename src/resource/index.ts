@@ -73,7 +73,16 @@ export {
   withVersionOf,
 } from './item-text.ts';
 export { checkJson, NESTING_MAX } from './json-check.ts';
-export { CELLS_PRIORITY, type ContainerModel, type Model, type ModelUniqueKey } from './model.ts';
+export {
+  CELLS_PRIORITY,
+  type CollationTable,
+  type ContainerModel,
+  type KeyCondition,
+  type KeyInterval,
+  type Model,
+  type ModelUniqueKey,
+  type SortedIndexDefinition,
+} from './model.ts';
 export {
   completeKey,
   extractPartitionKey,

@@ -13,6 +13,8 @@ export interface ContainerModel extends Model {
   readonly mergeRule?: 'cells';
   /** Unlike the SQL API's `uniqueKeyPolicy`, these may change after the container is created. */
   readonly uniqueKeys?: readonly ModelUniqueKey[];
+  /** Indexes beside those of the indexing policy. */
+  readonly sortedIndexes?: readonly SortedIndexDefinition[];
 }
 
 /**
@@ -31,4 +33,52 @@ export interface ModelUniqueKey {
   readonly isSparse?: boolean;
   /** Exempts items that do not match. */
   readonly where?: Filter;
+  /** If set, the values are the keys of this index, and the three fields above only describe it. */
+  readonly sorted?: SortedIndexDefinition;
+}
+
+/** An index of annotated values in BSON order. Arrays along a path give a key for each element. */
+export interface SortedIndexDefinition {
+  readonly parts: readonly { readonly path: readonly string[]; readonly isDescending: boolean }[];
+  /** Leaves out the items that have none of the paths. */
+  readonly isSparse?: boolean;
+  /** Leaves out the items that do not match. */
+  readonly where?: KeyCondition;
+  readonly collation?: CollationTable;
+}
+
+/** Sort keys from the first (inclusive) to the second (exclusive), one character for each byte. */
+export type KeyInterval = readonly [from: string, to: string];
+
+/** A condition on the sort keys of an item. */
+export type KeyCondition =
+  | { readonly kind: 'and' | 'or'; readonly terms: readonly KeyCondition[] }
+  | { readonly kind: 'defined'; readonly path: readonly string[] }
+  | { readonly kind: 'keys'; readonly path: readonly string[]; readonly intervals: readonly KeyInterval[] };
+
+/** A collation's order of characters, as it was when an index was defined. */
+export interface CollationTable {
+  /** The locale and options. */
+  readonly name: string;
+  /** The characters and contractions that have a primary weight, ascending. */
+  readonly letters: string;
+  /**
+   * For each character of `letters`, the level (1, 2 or 3) at which it exceeds the one before. `=` is equal
+   * to it, and `+` ends a contraction with it.
+   */
+  readonly steps: string;
+  /** A character that sorts as several, with its ranks at levels 2 and 3 where it differs from them. */
+  readonly expansions: readonly (readonly [character: string, as: string, second: number, third: number])[];
+  /** Classes of equal characters that have no primary weight. */
+  readonly marks: readonly string[];
+  readonly ignored: string;
+  /** Letters whose order depends on their neighbours. */
+  readonly unordered: readonly string[];
+  /** Ranges, as in a regular expression, of further characters that equal only themselves. */
+  readonly distinct: string;
+  /** Whether forms of a letter differ, such as a circled and a plain one. */
+  readonly hasVariants: boolean;
+  readonly isNumeric: boolean;
+  /** Whether accents compare from the end of a string. */
+  readonly isBackwards: boolean;
 }

@@ -30,6 +30,14 @@ export {
 } from './gathering.ts';
 export { type IndexCoverage, type IndexedPath, indexedPath } from './indexed-path.ts';
 export { bandSize, JoinedSource, SourcesApart } from './joined-source.ts';
+export {
+  type KeyEntry,
+  type KeyRanges,
+  KeyWalk,
+  keyRangesOf,
+  scopeOfRange,
+  type WalkPosition,
+} from './key-walk.ts';
 export { narrowed } from './narrowing.ts';
 export { rankOf } from './number-stream.ts';
 export {

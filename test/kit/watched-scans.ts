@@ -8,7 +8,8 @@ export async function watchScans<T>({ engine }: ApiEndpoint, work: () => Promise
     const result = await work();
     const pages = spy.mock.settledResults.map(({ value }) => value);
     const loaded = pages.reduce((sum, page) => sum + page.examinedCount, 0);
-    return { result, loaded, hasTable: pages.some((page) => page.table !== undefined) };
+    const keys = pages.reduce((sum, page) => sum + page.examinedKeys, 0);
+    return { result, loaded, keys, hasTable: pages.some((page) => page.table !== undefined) };
   } finally {
     spy.mockRestore();
   }

@@ -4,6 +4,7 @@ import { Activity } from './activity.ts';
 import { ObjectId } from './bson/index.ts';
 import { CappedTrimmer } from './capped/capped-trimmer.ts';
 import { Catalog } from './catalog/catalog.ts';
+import { upgradeIndexes } from './catalog/index-upgrade.ts';
 import { Temporaries } from './catalog/temporaries.ts';
 import { toMongoError } from './error-reply.ts';
 import type { Services } from './operation.ts';
@@ -66,6 +67,7 @@ function startExpiry(services: Services): Cancel {
     isSweeping = true;
     // Reports faults. After an expected error the next round continues.
     await services.temporaries.sweep().catch((error: unknown) => toMongoError(error, services));
+    await upgradeIndexes(services);
     isSweeping = false;
   };
   const expire = () => {

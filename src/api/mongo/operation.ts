@@ -85,6 +85,10 @@ export class Operation extends Fields {
   charge = 0;
   /** The documents that were loaded so far. */
   examined = 0;
+  /** The index entries that were read so far. */
+  examinedKeys = 0;
+  /** Whether the command runs only to be explained. */
+  isExplained = false;
   /** The first query on each collection. */
   readonly queries: Query[] = [];
   /** For a `getMore`: the operation that opened the cursor. */

@@ -67,11 +67,12 @@ const INDEXERS_MAX = 1000;
 
 function indexerFor(record: ContainerRecord): Indexer {
   const search = searchPolicies(record.definition);
-  const text = JSON.stringify([record.definition.indexingPolicy, search]);
+  const sorted = record.definition.model?.sortedIndexes;
+  const text = JSON.stringify([record.definition.indexingPolicy, search, sorted]);
   let indexer = indexers.get(text);
   if (indexer === undefined) {
     if (indexers.size >= INDEXERS_MAX) indexers.clear();
-    indexer = compileIndexingPolicy(record.definition.indexingPolicy, search);
+    indexer = compileIndexingPolicy(record.definition.indexingPolicy, search, sorted);
     indexers.set(text, indexer);
   }
   return indexer;

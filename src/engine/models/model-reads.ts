@@ -43,6 +43,7 @@ import {
   unorderedWindow,
   wholeWindow,
 } from './scan-window.ts';
+import { type SortedPosition, SortedScan } from './sorted-scan.ts';
 import { scanUnordered } from './unordered-scan.ts';
 
 export interface ModelReadsOptions extends Pick<WholePartsOptions, 'lacksParts'> {
@@ -70,7 +71,7 @@ interface ScanContext extends PartsScope {
   readonly transaction: string | undefined;
 }
 
-interface ScanOutcome extends Pick<ScanResult, 'isOrdered' | 'indexPaths'> {
+interface ScanOutcome extends Pick<ScanResult, 'isOrdered' | 'indexPaths' | 'sorted'> {
   readonly next: ScanPosition | undefined;
 }
 
@@ -152,7 +153,8 @@ export class ModelReads {
     const handle = items.owner(request.path, request);
     const page = new ScanPage(request, beginPace(this.#options, this.#turns.begin()));
     const { records: all, confine } = scopeOf(handle, request);
-    const window = windowOf(handle, order, wholeWindow(all, this.#startOf(handle, request)));
+    const whole = wholeWindow(all, this.#startOf(handle, request));
+    const window = request.sorted === undefined ? windowOf(handle, order, whole) : whole;
     const { records, start } = window;
     const parts = await this.#reach(handle, ownRecords(directory.state, handle, records), {
       kind: 'scan',
@@ -183,7 +185,10 @@ export class ModelReads {
       next: reached,
       isOrdered,
       indexPaths,
-    } = await (isPathOrder(order) ? this.#byIndex(context, order) : this.#byKey(context, request, order));
+      sorted,
+    } = await (isPathOrder(order)
+      ? this.#byIndex(context, request, order)
+      : this.#byKey(context, request, order));
     const { rows, count, examinedCount, examinedBytes, meter } = page;
     const next = window.positionAt(reached);
     const head = this.#headOf(handle, parts, scanCharge(examinedCount, examinedBytes, meter.postings));
@@ -194,6 +199,8 @@ export class ModelReads {
       table: page.table,
       count,
       examinedCount,
+      examinedKeys: meter.postings,
+      sorted,
       isOrdered,
       indexPaths,
       isExact: isDecidable(page.filter),
@@ -229,7 +236,11 @@ export class ModelReads {
     return { next: await scanInKeyOrder(scope, page), isOrdered: true, indexPaths: [] };
   }
 
-  async #byIndex(context: ScanContext, order: readonly PathOrder[]): Promise<ScanOutcome> {
+  async #byIndex(
+    context: ScanContext,
+    { sorted }: ScanRequest,
+    order: readonly PathOrder[],
+  ): Promise<ScanOutcome> {
     const { handle, parts, epkRange, page, start } = context;
     const { host, otherShards } = this.#options;
     const waits = parts.flatMap(({ partition }) => host.scanBackpressure(partition) ?? []);
@@ -244,6 +255,15 @@ export class ModelReads {
     );
     context.remoteTokens.push(...remoteTokens);
     try {
+      if (sorted !== undefined) {
+        const scan = new SortedScan({ source, indexes: handle.indexer.sorted, epkRange, page }, sorted);
+        return {
+          next: undefined,
+          isOrdered: true,
+          indexPaths: [],
+          ...(await scan.run(start as SortedPosition | undefined)),
+        };
+      }
       const indexes = source.indexer;
       const isEarth = handle.geospatialType === 'Geography';
       const target = { indexes, search: handle.search, isEarth, compileRegex };
@@ -326,7 +346,8 @@ function isPathOrder(order: readonly PathOrder[] | IdRange): order is readonly P
 }
 
 /** Binds a continuation to its container and order, which decide what the position means. */
-function purposeOf({ record }: ContainerHandle, { order = [] }: ScanRequest): string {
+function purposeOf({ record }: ContainerHandle, { order = [], sorted }: ScanRequest): string {
+  if (sorted !== undefined) return `sorted scan ${record.rid}`;
   const terms = isPathOrder(order)
     ? order.map(({ path, isDescending }) => [path, isDescending === true])
     : order.isDescending === true;

@@ -58,6 +58,11 @@ export class ScanPage {
       this.#matches ??= filterPredicate(this.filter, compileRegex);
       if (!this.#matches(JSON.parse(text.toString()) as Json)) return;
     }
+    this.add(text);
+  }
+
+  /** Adds a row that did not have to be loaded. */
+  add(text: Buffer): void {
     this.count++;
     if (this.isCountOnly) return;
     this.rows.push(text);

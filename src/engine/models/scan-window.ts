@@ -6,6 +6,7 @@
 import { type ContainerRecord, type PartitionRecord, shardOf } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { OrderPosition } from './ordered-scan.ts';
+import type { SortedPosition } from './sorted-scan.ts';
 
 /** Item numbers depend on which partitions are read together, so a begun window keeps its bounds. */
 interface WindowPosition {
@@ -14,7 +15,7 @@ interface WindowPosition {
 }
 
 /** Where a page ended: an item number, a place in an index order, an item key, or a place in a window. */
-export type ScanPosition = number | OrderPosition | string | WindowPosition;
+export type ScanPosition = number | OrderPosition | SortedPosition | string | WindowPosition;
 
 /** The partitions that one page reads. */
 export interface ScanWindow {

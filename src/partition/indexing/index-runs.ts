@@ -178,6 +178,8 @@ const KEY_PATH: TermText = '\0'.repeat(8);
 
 /** Every item has it: under it stand all numbers, rising. */
 export const ALL_TERM: TermText = `${'\0'.repeat(7)}\x01`;
+/** `scanIndex` reads all items under this path, each with the empty value. */
+export const ALL_ITEMS_PATH_ID: Buffer = Buffer.from(ALL_TERM, 'latin1');
 export const ALL_RANGE = { from: ALL_TERM, to: `${ALL_TERM}\0` };
 
 /** Every item has this term too, beside those of its properties. */

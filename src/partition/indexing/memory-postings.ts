@@ -3,6 +3,7 @@ import { findTerms, type TermText } from '../../index/index.ts';
 import type { ItemNumber } from '../../scan/index.ts';
 import { comparePostings, type TermPosting } from '../read/source-cursors.ts';
 import type { UnstoredItem } from '../read/unstored-item.ts';
+import { ALL_TERM } from './index-runs.ts';
 
 /** What others wait for at most: items whose terms are known, and one whose terms are not counts as many. */
 const ITEMS_PER_TURN = 512;
@@ -74,6 +75,7 @@ export class MemoryPostings {
   }
 
   async #find(prefix: TermText, isWanted: (term: TermText) => boolean): Promise<TermPosting[]> {
+    if (prefix === ALL_TERM) return [...this.#items.keys()].map((number) => ({ term: ALL_TERM, number }));
     const found: TermPosting[] = [];
     const steps = new StepCounter(ITEMS_PER_TURN);
     for (const item of this.#items.values()) {

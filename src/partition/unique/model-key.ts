@@ -1,6 +1,7 @@
 /** The values that an item has under a model's unique key. */
 import { createHash } from 'node:crypto';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { type SortedIndex, sortedIndex } from '../../index/index.ts';
 import { ANNOTATION, type ModelUniqueKey, shortText } from '../../resource/index.ts';
 import { filterPredicate } from '../../scan/index.ts';
 
@@ -21,12 +22,14 @@ export class ModelKey {
   /** A hash of the definition. It prefixes the key's claims, so a changed key is a new key. */
   readonly id: string;
   readonly definition: ModelUniqueKey;
+  readonly #sorted: SortedIndex | undefined;
   readonly #applies: ((item: Json) => boolean) | undefined;
 
   constructor(definition: ModelUniqueKey) {
-    const { name, paths, isSparse = false, where } = definition;
+    const { name, paths, isSparse = false, where, sorted } = definition;
+    this.#sorted = sorted && sortedIndex(sorted);
     this.id = createHash('sha256')
-      .update(JSON.stringify([name, paths, isSparse, where]))
+      .update(JSON.stringify([name, paths, isSparse, where]) + (this.#sorted?.name ?? ''))
       .digest('base64url')
       .slice(0, 12);
     this.definition = definition;
@@ -35,6 +38,10 @@ export class ModelKey {
 
   /** Two items violate the key exactly if they share one of these texts. */
   textsOf(item: JsonObject): string[] {
+    if (this.#sorted !== undefined) {
+      const keys = [...new Set(this.#sorted.uniqueKeysOf(item))];
+      return keys.map((key) => `${this.id}:${shortText(Buffer.from(key, 'latin1').toString('base64url'))}`);
+    }
     if (this.#applies?.(item) === false) return [];
     const { paths, isSparse = false } = this.definition;
     const texts = tuplesOf({ value: item }, paths)

@@ -312,6 +312,7 @@ function pathText(segments: readonly PathSegment[]): string {
     if (segment === TEXT_LENGTH) return '(length)';
     if (segment === TEXT_REPEATS) return '(repeats)';
     if (segment === GEOMETRY_CELLS) return '(cells)';
+    if (typeof segment === 'symbol') return '(sort keys)';
     return PLAIN_NAME.test(segment) ? segment : `"${segment.replaceAll(/["\\]/g, '\\$&')}"`;
   });
   return `/${[...parts, '?'].join('/')}`;

@@ -1,16 +1,49 @@
+import type { CollationTable } from '../../../resource/index.ts';
+import { deriveTable } from './collation-table.ts';
 import { fail, unsupported } from './mongo-error.ts';
 import { isDoc, type MaybeValue, type Value, wholeNumber } from './values.ts';
 
 /** Distinct strings that one command may group or deduplicate under a collation. */
 const DISTINCT_MAX = 100_000;
 
+/** So many collators and tables are kept. */
+const LOCALES_MAX = 64;
+/** MongoDB's names of collation variants, where BCP 47 has others. */
+const VARIANTS = new Map([
+  ['phonebook', 'phonebk'],
+  ['traditional', 'trad'],
+  ['dictionary', 'dict'],
+  ['gb2312han', 'gb2312'],
+]);
+
+interface Locale {
+  /** Equal for two collations exactly if their locale and options are. */
+  readonly name: string;
+  readonly tag: string;
+  readonly options: Intl.CollatorOptions;
+  readonly compare: (a: string, b: string) => number;
+  table?: CollationTable;
+}
+
+const locales = new Map<string, Locale>();
+
 /** A locale's order of strings. Make one for each command: it remembers the strings that it has keyed. */
 export class Collation {
   readonly compare: (a: string, b: string) => number;
+  readonly name: string;
+  readonly #locale: Locale;
   readonly #seen: string[] = [];
 
-  constructor(compare: (a: string, b: string) => number) {
-    this.compare = compare;
+  constructor(locale: Locale) {
+    this.compare = locale.compare;
+    this.name = locale.name;
+    this.#locale = locale;
+  }
+
+  /** This order as an index stores it. */
+  get table(): CollationTable {
+    this.#locale.table ??= deriveTable(this.name, this.#locale.tag, this.#locale.options);
+    return this.#locale.table;
   }
 
   /** The first string seen that equals this one. `Intl` offers no sort keys. */
@@ -55,25 +88,40 @@ export function parseCollation(spec: MaybeValue): Collation | undefined {
   const locale = spec.get('locale');
   if (typeof locale !== 'string') fail(40414, "BSON field 'collation.locale' must be given as a string");
   if (locale === 'simple') return undefined;
-  const tag = locale.replaceAll('_', '-');
-  if (
-    !/^[a-z]{2,3}(-[A-Z][a-z]{3})?(-[A-Z]{2})?$/.test(tag) ||
-    Intl.Collator.supportedLocalesOf(tag).length === 0
-  )
-    fail('BadValue', `The collation locale '${locale}' is invalid or not supported`);
   const strength = wholeNumber(spec.get('strength')) ?? 3;
   const ignorePunctuation = spec.get('alternate') === 'shifted';
-  if (spec.get('backwards') === true && tag !== 'fr-CA') throw unsupported('collation.backwards');
+  if (spec.get('backwards') === true && !/^fr[_-]CA$/.test(locale)) throw unsupported('collation.backwards');
   if (ignorePunctuation && (strength > 3 || spec.get('maxVariable') === 'space'))
     throw unsupported("collation.alternate 'shifted' with maxVariable 'space' or a strength above 3");
   const levels = spec.get('caseLevel') === true ? (['case'] as const) : (['base', 'accent'] as const);
   const caseFirst = spec.get('caseFirst');
-  return new Collation(
-    new Intl.Collator(tag, {
-      sensitivity: levels[strength - 1] ?? 'variant',
-      numeric: spec.get('numericOrdering') === true,
-      caseFirst: caseFirst === 'upper' || caseFirst === 'lower' ? caseFirst : 'false',
-      ignorePunctuation,
-    }).compare,
-  );
+  const options: Intl.CollatorOptions = {
+    sensitivity: levels[strength - 1] ?? 'variant',
+    numeric: spec.get('numericOrdering') === true,
+    // Without these two options, the locale decides.
+    caseFirst: caseFirst === 'off' ? 'false' : (caseFirst as 'upper' | 'lower' | undefined),
+    ignorePunctuation: spec.has('alternate') ? ignorePunctuation : undefined,
+  };
+  const given = JSON.stringify([locale, options]);
+  if (locales.size >= LOCALES_MAX && !locales.has(given)) locales.clear();
+  const known = locales.get(given) ?? localeOf(locale, options);
+  locales.set(given, known);
+  return new Collation(known);
+}
+
+function localeOf(locale: string, given: Intl.CollatorOptions): Locale {
+  const refuse = () => fail('BadValue', `The collation locale '${locale}' is invalid or not supported`);
+  const [, language, variant = 'standard'] =
+    /^([a-z]{2,3}(?:-[A-Z][a-z]{3})?(?:-[A-Z]{2})?)(?:@collation=([a-z\d]{3,11}))?$/.exec(
+      locale.replaceAll('_', '-'),
+    ) ?? [];
+  if (language === undefined || Intl.Collator.supportedLocalesOf(language).length === 0) return refuse();
+  const type = ['standard', 'search'].includes(variant) ? undefined : (VARIANTS.get(variant) ?? variant);
+  if (type !== undefined && type.length > 8) return refuse();
+  const tag = type === undefined ? language : `${language}-u-co-${type}`;
+  const collator = new Intl.Collator(tag, { ...given, usage: variant === 'search' ? 'search' : 'sort' });
+  const { collation, usage, sensitivity, numeric, caseFirst, ignorePunctuation } = collator.resolvedOptions();
+  if (type !== undefined && collation !== type) return refuse();
+  const options = { usage, sensitivity, numeric, caseFirst, ignorePunctuation } as Intl.CollatorOptions;
+  return { name: JSON.stringify([tag, options]), tag, options, compare: collator.compare };
 }

@@ -6,7 +6,7 @@ import type { Runtime } from '../../../runtime/index.ts';
 import { MongoError, unsupported } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
 import { Collection, DEFAULT_SCHEMA, type Namespace, nameOf, type Schema } from './collection.ts';
-import { containerBodyOf, containerModelOf } from './container-definition.ts';
+import { containerBodyOf, containerModelOf, type ModelOptions } from './container-definition.ts';
 import { changeOfRename, changesBetween, changesOfCreation, extended } from './definition-history.ts';
 import { checkNewName, collectionNameOf, containerIdOf } from './namespace.ts';
 import { completeSchema } from './option-indexes.ts';
@@ -92,8 +92,9 @@ export class Catalog {
     const createdMs = Math.floor(this.#runtime.nowMs());
     const history = extended([], changesOfCreation(given), createdMs);
     const schema = completeSchema({ ...given, createdMs, history });
-    const body = containerBodyOf(id, schema);
-    const model = containerModelOf(schema);
+    const sorts = hasFeature(this.#engine.account, 'sortedIndexes');
+    const body = containerBodyOf(id, schema, sorts);
+    const model = containerModelOf(schema, { sorts });
     await this.createDatabase(database);
     await succeeds(this.#engine.resources.createContainer(database, body, throughput, model), 'Conflict');
     const created = this.findAny(namespace);
@@ -102,7 +103,11 @@ export class Catalog {
   }
 
   /** Changes a schema by compare-and-swap, so `change` may run more than once. */
-  async alter(namespace: Namespace, change: (current: Collection) => Partial<Schema>): Promise<void> {
+  async alter(
+    namespace: Namespace,
+    change: (current: Collection) => Partial<Schema>,
+    { collatesIds }: Pick<ModelOptions, 'collatesIds'> = {},
+  ): Promise<void> {
     const { resources } = this.#engine;
     for (let attempt = 0; attempt < ALTER_ATTEMPTS_MAX; attempt++) {
       const current = this.findAny(namespace) ?? this.require(namespace);
@@ -113,12 +118,14 @@ export class Catalog {
       requireKnownLanguages(changed, this.#engine.account);
       const changes = changesBetween(current, changed);
       const schema = { ...changed, history: extended(history, changes, this.#runtime.nowMs()) };
-      const body = containerBodyOf(current.path.container, schema);
+      const sorts = hasFeature(this.#engine.account, 'sortedIndexes');
+      const present = current.record.definition.model?.uniqueKeys ?? [];
+      const body = containerBodyOf(current.path.container, schema, sorts);
       const replacement = resources.replaceContainer(
         current.path,
         body,
         current.record.etag,
-        containerModelOf(schema),
+        containerModelOf(schema, { sorts, present, collatesIds }),
       );
       if (await succeeds(replacement, 'PreconditionFailed')) return;
     }

@@ -6,11 +6,12 @@ import {
   type FilterPath,
   type ModelUniqueKey,
 } from '../../../resource/index.ts';
-import { isDoc, isIndex, itemPath, show, unsupported } from '../bson/index.ts';
+import { isIndex, itemPath, show, unsupported } from '../bson/index.ts';
 import { encodeSchema, type Schema } from './collection.ts';
 import { fieldPaths } from './field-paths.ts';
-import { cannotCreateIndex, type Index } from './index-definition.ts';
+import { cannotCreateIndex, ID_INDEX, type Index } from './index-definition.ts';
 import { lowerPartialFilter } from './partial-filter.ts';
+import { collationOf, isSorted, sortedDefinitionOf } from './sorted-definition.ts';
 
 /** How far back a change stream can resume. */
 const RETENTION_MINUTES = 60;
@@ -31,8 +32,21 @@ function valueRules(field: string): string[] {
   ];
 }
 
-/** The container as the engine's resource operations take it. */
-export function containerBodyOf(id: string, { indexes, shardKey }: Schema): JsonObject {
+/** The postings from which a grouping reads a field without loading documents; see covered-fields.ts. */
+function columnRules(field: string): string[] {
+  const paths = field === '_id' ? undefined : fieldPaths(field);
+  return paths === undefined
+    ? []
+    : [paths.annotation, ...paths.prefixes].map((path) => `${pathText(path)}/?`);
+}
+
+/** The container as the engine's resource operations take it. `sorts`: the account has sorted indexes. */
+export function containerBodyOf(id: string, schema: Schema, sorts: boolean): JsonObject {
+  const { indexes, shardKey } = schema;
+  const rulesOf = (index: Index) => {
+    if (!sorts || !isSorted(index)) return index.fields.flatMap(valueRules);
+    return index.partialFilter || collationOf(index, schema) ? [] : index.fields.flatMap(columnRules);
+  };
   const pathsOf = (fields: string[]) => [...new Set(fields)].flatMap((field) => fieldPaths(field) ?? []);
   const texts = pathsOf(
     indexes.flatMap(({ weights }) => (weights?.has('$**') ? [] : [...(weights?.keys() ?? [])])),
@@ -43,10 +57,7 @@ export function containerBodyOf(id: string, { indexes, shardKey }: Schema): Json
     ...texts.flatMap(({ inArrays }) => inArrays),
     ...places.map(({ direct }) => [...direct, 'type']),
   ];
-  const included = new Set([
-    ...indexes.flatMap(({ fields }) => fields.flatMap(valueRules)),
-    ...fallbacks.map((path) => `${pathText(path)}/?`),
-  ]);
+  const included = new Set([...indexes.flatMap(rulesOf), ...fallbacks.map((path) => `${pathText(path)}/?`)]);
   const fullTextPaths = texts.map(({ direct }) => ({ path: pathText(direct) }));
   const body: JsonObject = {
     id,
@@ -68,25 +79,54 @@ export function containerBodyOf(id: string, { indexes, shardKey }: Schema): Json
   return body;
 }
 
-export function containerModelOf(schema: Schema): ContainerModel {
-  for (const { partialFilter } of schema.indexes) if (partialFilter) lowerPartialFilter(partialFilter);
-  const uniqueKeys = schema.indexes
-    .filter(({ isUnique }) => isUnique)
-    .map((index) => uniqueKeyOf(index, schema));
-  return { api: 'mongo', schema: encodeSchema(schema), uniqueKeys };
+export interface ModelOptions {
+  /** Whether the account has sorted indexes. */
+  readonly sorts: boolean;
+  /** The unique keys that the container has; undefined for a new one. */
+  readonly present?: readonly ModelUniqueKey[] | undefined;
+  /** Makes `_id` unique under the collation of a collection that an earlier release created. */
+  readonly collatesIds?: boolean | undefined;
 }
 
-function uniqueKeyOf(
-  { name, key, spec, fields, isSparse, partialFilter }: Index,
-  { shardKey, options }: Schema,
-): ModelUniqueKey {
+export function containerModelOf(
+  schema: Schema,
+  { sorts, present, collatesIds }: ModelOptions,
+): ContainerModel {
+  const { indexes } = schema;
+  for (const { partialFilter } of indexes) if (partialFilter) lowerPartialFilter(partialFilter);
+  const uniqueKeys = indexes
+    .filter(({ isUnique }) => isUnique)
+    .map((index) => uniqueKeyOf(index, schema, sorts));
+  const hasIdKey = collatesIds || (present?.some(({ name }) => name === ID_INDEX.name) ?? true);
+  if (sorts && hasIdKey && collationOf(ID_INDEX, schema))
+    uniqueKeys.push({ name: ID_INDEX.name, paths: [['_id']], sorted: sortedDefinitionOf(ID_INDEX, schema) });
+  const sortedIndexes = sorts
+    ? indexes.filter(isSorted).map((index) => sortedDefinitionOf(index, schema))
+    : undefined;
+  return {
+    api: 'mongo',
+    schema: encodeSchema(schema),
+    // A unique key keeps the table of its first day: a new one could call stored documents duplicates.
+    uniqueKeys: uniqueKeys.map((key) => present?.find((old) => isSameKey(old, key)) ?? key),
+    ...(sortedIndexes && { sortedIndexes }),
+  };
+}
+
+function isSameKey(a: ModelUniqueKey, b: ModelUniqueKey): boolean {
+  const textOf = (key: ModelUniqueKey) => JSON.stringify({ ...key, sorted: key.sorted?.collation?.name });
+  return textOf(a) === textOf(b);
+}
+
+function uniqueKeyOf(index: Index, schema: Schema, sorts: boolean): ModelUniqueKey {
+  const { name, key, fields, isSparse, partialFilter } = index;
+  const { shardKey } = schema;
   if (shardKey !== undefined && !fields.includes(shardKey))
     throw cannotCreateIndex(
       `cannot create unique index over ${show(key)} with shard key pattern { ${shardKey}: "hashed" }`,
     );
-  const collation = spec.get('collation') ?? options.get('collation');
-  if (isDoc(collation) && collation.get('locale') !== 'simple')
-    throw unsupported('A unique index with a collation');
+  const isCollated = collationOf(index, schema) !== undefined;
+  if (isCollated && !sorts)
+    throw unsupported('A unique index with a collation, until every node of the cluster is upgraded,');
   const parts = fields.map((field) => field.split('.'));
   if (parts.flat().some(isIndex)) throw unsupported('A unique index on an array position');
   return {
@@ -94,5 +134,6 @@ function uniqueKeyOf(
     paths: parts.map(itemPath),
     isSparse,
     ...(partialFilter && { where: lowerPartialFilter(partialFilter) }),
+    ...(isCollated && { sorted: sortedDefinitionOf(index, schema) }),
   };
 }

@@ -6,6 +6,7 @@ import { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { type Batches, runPipeline } from '../pipeline/index.ts';
 import { batchesOf, planAggregation } from '../query/aggregation.ts';
+import { indexStats } from '../query/index-usage.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
 import { sourceOf } from '../session/cursors.ts';
 import { planOnView, viewOf } from '../views/view-reads.ts';
@@ -56,10 +57,7 @@ async function reportOf(operation: Operation, stage: Doc): Promise<Doc[] | undef
   const { services, startedMs } = operation;
   if (stage.has('$listLocalSessions')) throw unsupported('$listLocalSessions');
   if (stage.has('$currentOp')) return currentOperations(services);
-  if (stage.has('$indexStats'))
-    return services.catalog
-      .require(operation.namespace)
-      .indexes.map(({ name, key, spec }) => doc({ name, key, spec }));
+  if (stage.has('$indexStats')) return indexStats(operation, services.catalog.require(operation.namespace));
   const options = new Fields('aggregate', stage).nested('$collStats');
   if (options === undefined) return undefined;
   options.refuse(['latencyStats', 'queryExecStats']).allow(['storageStats', 'count']);

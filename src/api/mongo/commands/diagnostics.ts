@@ -2,6 +2,7 @@
 import { type Doc, doc, type Literal, MongoError } from '../bson/index.ts';
 import { type Collection, nameOf } from '../catalog/collection.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
+import { indexSizes } from '../query/index-usage.ts';
 import { wholeCollection } from '../query/query.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 import { SCRAM_DIGESTS } from '../wire/scram.ts';
@@ -14,7 +15,12 @@ const PARAMETERS = doc({
   authenticationMechanisms: [...SCRAM_DIGESTS.keys()],
 });
 
-type StorageStats = Record<string, Literal> & { count: number; size: number; nindexes: number };
+type StorageStats = Record<string, Literal> & {
+  count: number;
+  size: number;
+  nindexes: number;
+  totalIndexSize: number;
+};
 
 /** Sizes are those of the stored items. */
 export async function storageStats(
@@ -28,12 +34,18 @@ export async function storageStats(
   const size = Math.floor(itemBytes / scaleFactor);
   const avgObjSize = Math.floor(itemBytes / (count || 1));
   const sharded = collection.shardKey !== undefined;
+  const indexBytes = [...(await indexSizes(wholeCollection(operation, collection), count))];
+  const sizes = new Map(indexBytes.map(([name, bytes]) => [name, Math.floor(bytes / scaleFactor)]));
+  const totalIndexSize = [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0);
   return {
     count,
     size,
     avgObjSize,
     storageSize: size,
     nindexes: collection.indexes.length,
+    indexSizes: sizes,
+    totalIndexSize,
+    totalSize: size + totalIndexSize,
     capped: collection.cap !== undefined,
     max: collection.cap && (collection.options.get('max') ?? 0),
     maxSize: collection.cap && Math.floor(collection.cap.bytes / scaleFactor),
@@ -56,9 +68,9 @@ async function dbStats(operation: Operation): Promise<Doc> {
   const all = await Promise.all(
     services.catalog.list(database).map((one) => storageStats(operation, one, scaleFactor)),
   );
-  const [objects, dataSize, indexes] = (['count', 'size', 'nindexes'] as const).map((field) =>
-    all.reduce((sum, stats) => sum + stats[field], 0),
-  );
+  const [objects, dataSize, indexes, indexSize] = (
+    ['count', 'size', 'nindexes', 'totalIndexSize'] as const
+  ).map((field) => all.reduce((sum, stats) => sum + stats[field], 0));
   return doc({
     db: database,
     collections: all.length,
@@ -67,6 +79,7 @@ async function dbStats(operation: Operation): Promise<Doc> {
     dataSize,
     storageSize: dataSize,
     indexes,
+    indexSize,
     scaleFactor,
   });
 }

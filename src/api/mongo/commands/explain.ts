@@ -1,47 +1,95 @@
 /** `explain` runs the read part of a command and reports the access path that the engine took. */
-import { type Doc, doc, unsupported } from '../bson/index.ts';
+import { type Doc, doc, firstName, unsupported } from '../bson/index.ts';
 import { nameOf } from '../catalog/collection.ts';
+import type { Index } from '../catalog/index-definition.ts';
+import type { SortedView } from '../catalog/sorted-definition.ts';
 import { Fields } from '../fields.ts';
 import { type Commands, Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
-import { planAggregation } from '../query/aggregation.ts';
+import { type Aggregation, planAggregation } from '../query/aggregation.ts';
+import type { IndexAccess } from '../query/index-access.ts';
+import { ordered, sliced } from '../query/ordering.ts';
 import { type Query, queryOf } from '../query/query.ts';
 import { planOnView, viewOf } from '../views/view-reads.ts';
 import { VERSION } from './diagnostics.ts';
 import { findResults } from './reads.ts';
 
-function readPartOf(operation: Operation): { query: Query; input: Batches; remaining?: Doc[] } {
+interface ReadPart {
+  readonly query: Query;
+  /** How many documents each step finds. */
+  readonly counts: AsyncIterable<number>;
+  readonly remaining?: Doc[];
+}
+
+const JOINS = ['$lookup', '$graphLookup', '$unionWith'];
+
+async function* countsOf(input: Batches): AsyncIterable<number> {
+  for await (const batch of input) yield batch.length;
+}
+
+/** Later stages run too if they read documents and write none, so that the totals include their work. */
+function readPartOfPipeline(
+  { query, input, remaining, results, isCount }: Aggregation,
+  hasStats: boolean,
+): ReadPart {
+  const has = (names: string[]) => remaining.some((stage) => names.includes(firstName(stage)));
+  const runsAll = hasStats && (isCount || (has(JOINS) && !has(['$out', '$merge'])));
+  return { query, remaining, counts: countsOf(runsAll ? results : input) };
+}
+
+function readPartOf(operation: Operation, hasStats: boolean): ReadPart {
   const { name, services } = operation;
   const view = ['aggregate', 'find', 'count', 'distinct'].includes(name) ? viewOf(operation) : undefined;
-  if (view !== undefined) return planOnView(operation, view);
+  if (view !== undefined) return readPartOfPipeline(planOnView(operation, view), hasStats);
   if (name === 'aggregate') {
     const stages = operation.documents('pipeline') ?? operation.missing('pipeline');
-    return planAggregation(operation, services.catalog.find(operation.namespace), stages);
+    const collection = services.catalog.find(operation.namespace);
+    return readPartOfPipeline(planAggregation(operation, collection, stages), hasStats);
   }
+  const firstOf = (query: Query, sort?: Doc) => countsOf(sliced(ordered(query, sort, 1), 0, 1));
   if (name === 'update' || name === 'delete') {
-    const statement = operation.documents(`${name}s`)?.[0] ?? operation.missing(`${name}s`);
-    const query = queryOf(operation, 'q', new Fields(name, statement));
-    return { query, input: query.batches() };
+    const given = operation.documents(`${name}s`)?.[0] ?? operation.missing(`${name}s`);
+    const statement = new Fields(name, given);
+    const query = queryOf(operation, 'q', statement);
+    const isMulti = name === 'update' ? statement.flag('multi') : statement.count('limit') !== 1;
+    return { query, counts: isMulti ? countsOf(query.batches()) : firstOf(query) };
   }
   if (!['find', 'count', 'distinct', 'findAndModify'].includes(name)) throw unsupported(`Explaining ${name}`);
   const query = queryOf(operation, name === 'find' ? 'filter' : 'query');
-  return { query, input: findResults(query) };
+  if (name === 'findAndModify') return { query, counts: firstOf(query, operation.document('sort')) };
+  if (name === 'distinct')
+    return { query, counts: countsOf(query.distinct(operation.string('key') ?? operation.missing('key'))) };
+  if (name === 'find') return { query, counts: countsOf(findResults(query)) };
+  const limit = operation.count('limit');
+  return { query, counts: query.counts(limit ? limit + (operation.count('skip') ?? 0) : undefined) };
+}
+
+function indexStage({ key, name, isUnique, isSparse, partialFilter }: Index, direction?: string): Doc {
+  const isPartial = partialFilter !== undefined;
+  return doc({ stage: 'IXSCAN', keyPattern: key, indexName: name, isUnique, isSparse, isPartial, direction });
+}
+
+function sortedStage({ views, branches, unordered, orderedFields }: IndexAccess): Doc {
+  const scans = [...branches, ...unordered].map(({ index, reverse }) => {
+    const view = views.find(({ sorted }) => sorted.name === index) as SortedView;
+    return indexStage(view.index, reverse ? 'backward' : 'forward');
+  });
+  const [only = indexStage((views[0] as SortedView).index, 'forward')] = scans;
+  return scans.length <= 1
+    ? only
+    : doc({ stage: orderedFields > 0 ? 'SORT_MERGE' : 'OR', inputStages: scans });
 }
 
 function accessStage({ plan, stats, options: { filter } }: Query): Doc {
   if (plan === undefined) return doc({ stage: 'EOF' });
   if (plan.key !== undefined) return doc({ stage: 'IDHACK' });
-  if (!stats.usesIndex) return doc({ stage: 'COLLSCAN', filter, direction: 'forward' });
-  const scans = plan.used.map(({ key, name, isUnique, isSparse, partialFilter }) =>
-    doc({
-      stage: 'IXSCAN',
-      keyPattern: key,
-      indexName: name,
-      isUnique,
-      isSparse,
-      isPartial: partialFilter !== undefined,
-    }),
-  );
+  if (stats.access !== undefined) {
+    const stage = stats.isCovered && stats.examined === 0 ? 'PROJECTION_COVERED' : 'FETCH';
+    return doc({ stage, filter, inputStage: sortedStage(stats.access) });
+  }
+  if (!stats.usesIndex)
+    return doc({ stage: 'COLLSCAN', filter, direction: stats.isBackward ? 'backward' : 'forward' });
+  const scans = plan.used.map((index) => indexStage(index));
   const inputStage =
     scans.length === 1 ? scans[0] : { stage: filter.has('$or') ? 'OR' : 'AND_SORTED', inputStages: scans };
   const fetch = doc({ stage: 'FETCH', filter, inputStage });
@@ -51,11 +99,12 @@ function accessStage({ plan, stats, options: { filter } }: Query): Doc {
 
 /** Never writes. With the verbosity `queryPlanner`, it reads only the first batch. */
 export async function explainCommand(operation: Operation, verbosity: string): Promise<Doc> {
-  const { query, input, remaining = [] } = readPartOf(operation);
+  operation.isExplained = true;
   const hasStats = verbosity !== 'queryPlanner';
+  const { query, counts, remaining = [] } = readPartOf(operation, hasStats);
   let nReturned = 0;
-  for await (const batch of input) {
-    nReturned += batch.length;
+  for await (const count of counts) {
+    nReturned += count;
     if (!hasStats) break;
   }
   const access = accessStage(query);
@@ -64,7 +113,8 @@ export async function explainCommand(operation: Operation, verbosity: string): P
     executionSuccess: true,
     nReturned,
     executionTimeMillis: Math.round(operation.services.runtime.nowMs() - operation.startedMs),
-    totalDocsExamined: query.stats.examined,
+    totalKeysExamined: operation.examinedKeys,
+    totalDocsExamined: operation.examined,
     requestCharge: operation.charge,
     executionStages: winningPlan,
   };

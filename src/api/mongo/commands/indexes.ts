@@ -7,8 +7,10 @@ import { findIndex, ID_INDEX, type Index, parseIndex, withIndex } from '../catal
 import { listedIndexes } from '../catalog/option-indexes.ts';
 import type { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
+import { forgetUses } from '../query/index-usage.ts';
+import { wholeCollection } from '../query/query.ts';
 import { sourceOf } from '../session/cursors.ts';
-import { asDuplicateKey } from '../write/duplicate-key.ts';
+import { asFailedBuild } from '../write/duplicate-key.ts';
 import { checkStoredGeometries } from '../write/geo-indexes.ts';
 
 const BUILD_POLL_MS = 10;
@@ -26,7 +28,8 @@ export async function buildIndexes(
   try {
     await catalog.alter(path, ({ indexes }) => ({ indexes: added.reduce(withIndex, base ?? indexes) }));
   } catch (error) {
-    throw asDuplicateKey(error, { path, indexes: added });
+    const collection = catalog.findAny(path);
+    throw collection ? await asFailedBuild(error, wholeCollection(operation, collection), added) : error;
   }
   while (
     (await engine.resources.usage(path)).indexPercent < 100 &&
@@ -115,6 +118,7 @@ async function dropIndexes(operation: Operation): Promise<Doc> {
     const dropped = (Array.isArray(named) ? named : [named]).map((one) => secondaryIndex(indexes, one));
     return { indexes: indexes.filter((index) => !dropped.includes(index)) };
   });
+  forgetUses(operation.services, catalog.require(namespace));
   return doc({ nIndexesWas });
 }
 

@@ -16,13 +16,14 @@ import { distinctValues } from '../match/index.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import { compileProjection } from '../projection/index.ts';
+import { projectedFields } from '../query/covered-fields.ts';
 import { ordered, sliced } from '../query/ordering.ts';
 import { type Query, queryOf } from '../query/query.ts';
 import { cursorReply, sourceOf } from '../session/cursors.ts';
 import { countInView, findInView, planOnView, viewOf } from '../views/view-reads.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 
-const UNSUPPORTED_OPTIONS = ['min', 'max', 'returnKey', 'showRecordId'];
+const UNSUPPORTED_OPTIONS = ['returnKey', 'showRecordId'];
 const SHAPING_OPTIONS = ['projection', 'sort', 'skip'];
 
 /** The query's documents under the command's sort, skip, limit and projection. */
@@ -32,7 +33,13 @@ export function findResults(query: Query): Batches {
   const project = projection?.size ? compileProjection(projection, options.context, matcher) : undefined;
   const skip = operation.count('skip') ?? 0;
   const limit = operation.count('limit') || undefined;
-  return sliced(ordered(query, operation.document('sort'), limit && skip + limit), skip, limit, project);
+  const input = ordered(
+    query,
+    operation.document('sort'),
+    limit && skip + limit,
+    projectedFields(projection),
+  );
+  return sliced(input, skip, limit, project);
 }
 
 async function find(operation: Operation): Promise<Doc> {
@@ -73,7 +80,7 @@ async function distinct(operation: Operation): Promise<Doc> {
   const { collation } = query.options.context;
   const values = new Map<string, Value>();
   let bytes = 0;
-  for await (const batch of planned?.results ?? query.covered([path])) {
+  for await (const batch of planned?.results ?? query.distinct(path)) {
     for (const value of [...new Set(batch)].flatMap((document) => distinctValues(document, path))) {
       const key = keyOf(value, collation);
       if (values.has(key)) continue;
@@ -116,7 +123,17 @@ async function readAcrossRenames(operation: Operation, run: Command['run']): Pro
 
 export const READ_COMMANDS: Commands = {
   find: readCommand(find, [
-    ...['filter', 'limit', 'singleBatch', 'batchSize', 'let', 'noCursorTimeout', 'allowDiskUse'],
+    ...[
+      'filter',
+      'limit',
+      'singleBatch',
+      'batchSize',
+      'let',
+      'noCursorTimeout',
+      'min',
+      'max',
+      'allowDiskUse',
+    ],
     ...['tailable', 'awaitData'],
     ...['allowPartialResults', 'oplogReplay', ...SHAPING_OPTIONS, ...UNSUPPORTED_OPTIONS],
   ]),

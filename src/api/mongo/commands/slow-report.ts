@@ -2,6 +2,7 @@
 import { type Doc, isDoc } from '../bson/index.ts';
 import { fieldPaths } from '../catalog/field-paths.ts';
 import { covers } from '../catalog/index-definition.ts';
+import { isSorted } from '../catalog/sorted-definition.ts';
 import type { Operation } from '../operation.ts';
 import { conjunctsOf, lowerField } from '../query/lowering.ts';
 import type { Query } from '../query/query.ts';
@@ -51,8 +52,13 @@ function suggestedIndex({ collection, plan, options, stats }: Query): string | u
     ...(stats.sortField === undefined ? [] : [stats.sortField]),
     ...conditions.map(({ field }) => field),
   ]);
+  // A sorted index serves its later fields only together with its first.
+  const isServed = (field: string) =>
+    collection.indexes.some(
+      (index) => covers(index, field) && (!isSorted(index) || fields.has(index.fields[0] as string)),
+    );
   const key = [...fields]
-    .filter((field) => field !== '_id' && !collection.indexes.some((index) => covers(index, field)))
+    .filter((field) => field !== '_id' && !isServed(field))
     .slice(0, INDEX_FIELDS_MAX)
     .map((field) => `${shellName(field)}: 1`);
   if (key.length === 0) return undefined;

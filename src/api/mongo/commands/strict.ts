@@ -21,6 +21,7 @@ const QUERY_OPERATORS = new Set([
   ...['$centerSphere', '$box', '$polygon', '$sampleRate'],
 ]);
 const INDEX_TYPES: readonly MaybeValue[] = ['text', '2d'];
+const INDEX_FIELDS_MAX = 8;
 
 const documentsIn = (value: MaybeValue): Doc[] => [value].flat().filter(isDoc);
 
@@ -50,6 +51,10 @@ function inIndex(index: Doc): string[] {
   const [key = new Map()] = documentsIn(index.get('key'));
   const types = [...key.values()].filter((type) => INDEX_TYPES.includes(type));
   const options = ['collation', 'wildcardProjection'].filter((option) => index.has(option));
+  if (isTruthy(index.get('sparse'))) options.push('sparse');
+  if (index.has('partialFilterExpression') && !isTruthy(index.get('unique')))
+    options.push('partialFilterExpression but without unique');
+  if (key.size > INDEX_FIELDS_MAX) options.push(`more than ${INDEX_FIELDS_MAX} fields`);
   return [...types.map((type) => `A ${type} index`), ...options.map((option) => `An index with ${option}`)];
 }
 

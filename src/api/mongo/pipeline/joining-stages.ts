@@ -21,6 +21,7 @@ import {
   optionsOf,
 } from '../expression/index.ts';
 import { distinctValues, isOperatorDoc } from '../match/index.ts';
+import { limitOf, takeLeading } from './leading-stages.ts';
 import {
   type Batches,
   blocking,
@@ -29,6 +30,7 @@ import {
   inBatches,
   MemoryMeter,
   matching,
+  type Narrowing,
   type PipelineContext,
   readMatching,
   type StageBuilder,
@@ -59,10 +61,33 @@ function sourceOf(
     return (context) => inBatches([], context);
   const target = targetOf(from, name);
   const leading = valueAtPath(first, ['$match']);
-  // The server knows nothing of this stage's variables, so it gets only conditions on fields.
+  // A view knows nothing of this stage's variables, so it gets only conditions on fields.
   const hint = new Map(isDoc(leading) ? [...leading].filter(([path]) => !path.startsWith('$')) : []);
-  return (context, filter) =>
-    filter ? readMatching(target, filter, context) : context.read(target.collection, hint, target.database);
+  return (context, filter) => {
+    const narrowing = narrowingOf([...(pipeline as Doc[])], filter, context);
+    const input = context.read(target.collection, filter ?? hint, target.database, narrowing);
+    return filter ? matching(filter, context)(input) : input;
+  };
+}
+
+/** Whether a filter or sort gives the same result when a query has run it before the pipeline does. */
+function isRepeatable(value: MaybeValue): boolean {
+  if (Array.isArray(value)) return value.every(isRepeatable);
+  if (!isDoc(value)) return true;
+  return [...value].every(
+    ([name, field]) => !/^\$(text|sampleRate|rand|meta)$/.test(name) && isRepeatable(field),
+  );
+}
+
+function narrowingOf(
+  stages: Doc[],
+  joined: Doc | undefined,
+  { variables }: PipelineContext,
+): Narrowing | undefined {
+  const { filter, sort } = takeLeading(stages);
+  if (!isRepeatable(filter) || !isRepeatable(sort)) return undefined;
+  const both = joined && filter ? doc({ $and: [joined, filter] }) : (joined ?? filter ?? doc());
+  return { filter: both, variables, sort, limit: limitOf(stages) };
 }
 
 const foreignContext = (context: PipelineContext, variables = context.variables): PipelineContext => ({
@@ -87,9 +112,10 @@ const lookup: StageBuilder = (spec, context, { name, nested }) => {
   const constant = nested(pipeline, foreignContext(context, declared));
   return expanding(context, async (root) => {
     await context.pause();
-    const run = options.let ? nested(pipeline, foreignContext(context, variablesOf(root))) : constant;
+    const inner = options.let ? foreignContext(context, variablesOf(root)) : context;
+    const run = options.let ? nested(pipeline, inner) : constant;
     const filter = local && foreign ? equalToAny(foreign, distinctValues(root, local)) : undefined;
-    return [withPath(root, into, await gather(run(source(context, filter)), new MemoryMeter(name)))];
+    return [withPath(root, into, await gather(run(source(inner, filter)), new MemoryMeter(name)))];
   });
 };
 

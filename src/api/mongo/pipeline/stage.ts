@@ -24,7 +24,7 @@ export interface PipelineContext extends Context {
   /** Called between pieces of work: yields to other clients when due, and throws after a timeout. */
   pause(): Promise<void>;
   /** At least the documents of a collection that match a filter. */
-  read(collection: string, filter: Doc, database?: string): Batches;
+  read(collection: string, filter: Doc, database?: string, narrowing?: Narrowing): Batches;
   /** For `$out`. */
   replaceAll?(target: Target, input: Batches): Promise<void>;
   /** For `$merge`: inserts a document, or replaces the one with its `_id`. */
@@ -38,6 +38,14 @@ export interface PipelineContext extends Context {
   noteProgress?(): void;
   /** The path of the collection's geospatial index, for `$geoNear`. */
   readonly geoField?: string | undefined;
+}
+
+/** The first stages of a nested pipeline. A reader may leave out the documents that they would drop. */
+export interface Narrowing {
+  readonly filter: Doc;
+  readonly variables: Context['variables'];
+  readonly sort: Doc | undefined;
+  readonly limit: number | undefined;
 }
 
 export type Stage = (input: Batches) => Batches;

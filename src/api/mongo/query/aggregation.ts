@@ -1,19 +1,10 @@
 /** Feeds a pipeline from a collection, pushing a leading `$match` and `$sort` down to the indexes. */
-import {
-  type Doc,
-  doc,
-  firstName,
-  isDoc,
-  isNumeric,
-  keyOf,
-  type MaybeValue,
-  toNumber,
-} from '../bson/index.ts';
+import { type Doc, doc, isDoc, isNumeric, keyOf, type MaybeValue } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Operation } from '../operation.ts';
-import { type Batches, fieldsNeeded, runPipeline } from '../pipeline/index.ts';
+import { type Batches, fieldsNeeded, limitOf, runPipeline, takeLeading } from '../pipeline/index.ts';
 import { groupedFields } from './covered-fields.ts';
-import { ordered } from './ordering.ts';
+import { ordered, sliced } from './ordering.ts';
 import { pipelineContext } from './pipeline-context.ts';
 import { Query } from './query.ts';
 
@@ -26,6 +17,8 @@ export interface Aggregation {
   readonly input: Batches;
   readonly remaining: Doc[];
   readonly results: Batches;
+  /** Whether `results` only counts, without reading `input`. */
+  readonly isCount: boolean;
 }
 
 export function planAggregation(
@@ -39,10 +32,7 @@ export function planAggregation(
   // Validates the stages in their original positions.
   runPipeline(stages, batchesOf([]), pipeline);
   const remaining = [...stages];
-  const take = (name: string) =>
-    remaining[0]?.has(name) ? (remaining.shift()?.get(name) as Doc) : undefined;
-  const match = take('$match');
-  const sort = take('$sort');
+  const { filter: match, sort } = takeLeading(remaining);
   const filter = match ?? geoNearFilter(stages[0]?.get('$geoNear'), geoField);
   const fields = fieldsNeeded(stages);
   const query = new Query(operation, collection, { filter, context, hint: operation.value('hint'), fields });
@@ -50,13 +40,14 @@ export function planAggregation(
   const limit = limitOf(remaining);
   const grouped = groupedFields(remaining[0]);
   const unsorted = () => (grouped ? query.covered(grouped) : query.batches(limit));
-  const { hint } = query.options;
-  const input = sort || (isDoc(hint) && hint.has('$natural')) ? ordered(query, sort, limit) : unsorted();
+  const isHinted = query.options.hint !== undefined && !stages[0]?.has('$geoNear');
+  const input = sliced(sort || isHinted ? ordered(query, sort, limit) : unsorted(), 0, limit);
   const isCount = remaining.length === 1 && keyOf(remaining[0] as Doc) === COUNT_STAGE;
   return {
     query,
     input,
     remaining,
+    isCount,
     results: isCount ? counted(query) : runPipeline(remaining, input, pipeline),
   };
 }
@@ -68,18 +59,6 @@ export async function* batchesOf(documents: Doc[]): Batches {
 async function* counted(query: Query): Batches {
   const n = await query.count();
   if (n > 0) yield [doc({ _id: 1, n })];
-}
-
-/** How many documents leading `$skip` and `$limit` stages take. */
-function limitOf(stages: Doc[]): number | undefined {
-  let total = 0;
-  for (const stage of stages) {
-    const count = stage.get('$skip') ?? stage.get('$limit');
-    if (!isNumeric(count)) break;
-    total += toNumber(count);
-    if (firstName(stage) === '$limit') return Math.min(total, Number.MAX_SAFE_INTEGER);
-  }
-  return undefined;
 }
 
 /** A filter that lets the spatial index narrow down the input of `$geoNear`. */

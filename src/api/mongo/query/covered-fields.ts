@@ -1,7 +1,7 @@
 /** Finds out whether indexes hold all the fields that a count, `distinct` or grouping reads. */
 import type { ColumnRequest } from '../../../engine/index.ts';
 import type { Filter } from '../../../resource/index.ts';
-import { type Doc, isDoc, type Value } from '../bson/index.ts';
+import { type Doc, isDoc, isNumeric, isTruthy, type Value } from '../bson/index.ts';
 import { fieldPaths } from '../catalog/field-paths.ts';
 import { covers, type Index } from '../catalog/index-definition.ts';
 
@@ -40,14 +40,31 @@ export function groupedFields(stage: Doc | undefined): Set<string> | undefined {
   return isGrouping && noteExpression(stage, fields) ? fields : undefined;
 }
 
+/** The `read` fields and those of the filter; undefined if the filter may read others. */
+export function filterFields(filter: Doc, read: Iterable<string>): Set<string> | undefined {
+  const fields = new Set(read);
+  return noteFilter(filter, fields) ? fields : undefined;
+}
+
+/** The fields that a projection keeps, if it only names them. */
+export function projectedFields(projection: Doc | undefined): string[] | undefined {
+  const flags = [...(projection ?? [])];
+  const isFlag = ([field, flag]: [string, Value]) =>
+    !field.includes('$') && (typeof flag === 'boolean' || isNumeric(flag));
+  const kept = flags.filter(([, flag]) => isTruthy(flag)).map(([field]) => field);
+  const excludes = flags.some(([field, flag]) => field !== '_id' && !isTruthy(flag));
+  if (kept.length === 0 || excludes || !flags.every(isFlag)) return undefined;
+  return projection?.has('_id') ? kept : ['_id', ...kept];
+}
+
 /** The columns for the `read` fields and those of the filter; undefined unless `indexes` cover them all. */
 export function columnsFor(
   read: Iterable<string>,
   filter: Doc,
   indexes: readonly Index[],
 ): ColumnRequest | undefined {
-  const fields = new Set(read);
-  if (indexes.length === 0 || !noteFilter(filter, fields) || fields.size > FIELDS_MAX) return undefined;
+  const fields = filterFields(filter, read);
+  if (indexes.length === 0 || fields === undefined || fields.size > FIELDS_MAX) return undefined;
   const paths: (readonly string[])[] = [];
   const whole: Filter[] = [];
   for (const field of fields) {

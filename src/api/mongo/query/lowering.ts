@@ -125,7 +125,7 @@ function termOf(name: string, operand: Value, isCollated: boolean): Term | undef
 }
 
 /** The text with which every match of an anchored pattern starts. */
-function literalPrefix(operand: Value): string | undefined {
+export function literalPrefix(operand: Value): string | undefined {
   const pattern = operand instanceof Regex && operand.flags === '' ? operand.pattern : operand;
   if (typeof pattern !== 'string' || pattern.includes('|')) return undefined;
   return /^\^([\w ,:/@-]+)(?![*?{(\\])/.exec(pattern)?.[1];

@@ -8,34 +8,61 @@ import {
   jsonOf,
   type MaybeValue,
   MongoError,
+  Regex,
   toNumber,
   valueAtPath,
 } from '../bson/index.ts';
 import { fieldPaths } from '../catalog/field-paths.ts';
 import { covers } from '../catalog/index-definition.ts';
 import { compileSort } from '../match/index.ts';
-import { type Batches, runPipeline } from '../pipeline/index.ts';
+import type { Batches } from '../pipeline/index.ts';
+import { firstEntryOf } from './hinted-range.ts';
 import { hasBsonOrder } from './index-order.ts';
+import { openIndexScan, pagesBackwards } from './index-scan.ts';
+import { sortedByIndex, sortInMemory, sortRuns } from './index-sort.ts';
 import { allOf } from './lowering.ts';
-import { pipelineContext } from './pipeline-context.ts';
 import type { Query } from './query.ts';
 import { lowerCircle, RADIUS_METERS_MAX } from './search-lowering.ts';
 
 const FIRST_RING_METERS = 500;
 const RING_GROWTH = 8;
 
-/** Only the first `limit` documents are guaranteed; the caller stops there. */
-export function ordered(query: Query, sort: Doc | undefined, limit?: number): Batches {
+/**
+ * Only the first `limit` documents are guaranteed; the caller stops there. Given `fields`, the documents may
+ * lack all other dotted paths.
+ */
+export function ordered(
+  query: Query,
+  sort: Doc | undefined,
+  limit?: number,
+  fields?: readonly string[],
+): Batches {
   const { hint, context } = query.options;
   if (sort !== undefined && sort.size > 0 && !(sort.has('$natural') && sort.size === 1)) {
     compileSort(sort, context);
-    return bySort(query, sort, limit);
+    return bySort(query, sort, limit, fields && [...fields, ...sort.keys()]);
   }
   if (query.matcher.near !== undefined) return byDistance(query, query.matcher.near, limit);
-  if (!isDescending(sort?.get('$natural') ?? (isDoc(hint) ? hint.get('$natural') : 1)))
-    return query.batches(limit);
+  const natural = sort?.get('$natural') ?? (isDoc(hint) ? hint.get('$natural') : undefined);
+  if (natural === undefined) return byPlan(query, limit, fields);
+  if (!isDescending(natural)) return query.byPaths(limit);
+  const isScan = query.plan?.key === undefined && query.operation.buffer === undefined;
+  const pages = isScan ? pagesBackwards(query, limit) : undefined;
+  if (pages !== undefined) return query.documentsOf(pages);
   let position = 0;
-  return byRank(query, query.batches(), () => position--, limit);
+  return byRank(query, query.byPaths(), () => position--, limit);
+}
+
+/** In the order of the plan. That of a hinted index holds also while the index is being built. */
+async function* byPlan(query: Query, limit?: number, fields?: readonly string[]): Batches {
+  const scan = await openIndexScan(query, { limit, fields });
+  if (scan !== undefined) return yield* query.documentsOf(scan.pages);
+  const { hinted, within, key } = query.plan ?? {};
+  if (hinted === undefined || key !== undefined) return yield* query.byPaths(limit);
+  // Unlike a string, a pattern compares by its bytes under every collation.
+  const rankOf = (document: Doc) =>
+    new Regex(Buffer.from(firstEntryOf(document, hinted, within) ?? '', 'latin1').toString('hex'));
+  yield* byRank(query, query.byPaths(), rankOf, limit);
 }
 
 function isDescending(direction: MaybeValue): boolean {
@@ -44,16 +71,11 @@ function isDescending(direction: MaybeValue): boolean {
   throw new MongoError('BadValue', '$natural must be 1 or -1');
 }
 
-function sortInMemory({ operation, options }: Query, input: Batches, sort: Doc, limit?: number): Batches {
-  const stages = [doc({ $sort: sort }), ...(limit === undefined ? [] : [doc({ $limit: limit })])];
-  return runPipeline(stages, input, pipelineContext(operation, options.context));
-}
-
-/** Sorts by a computed number, and drops the documents that have none. */
+/** Sorts by a computed rank, and drops the documents that have none. */
 async function* byRank(
   query: Query,
   input: Batches,
-  rankOf: (document: Doc) => number | undefined,
+  rankOf: (document: Doc) => MaybeValue,
   limit?: number,
 ): Batches {
   async function* ranked(): Batches {
@@ -82,7 +104,7 @@ async function* byDistance(
       const distance = measure.distance(document);
       return distance > inner && (isLast || distance <= meters) ? distance : undefined;
     };
-    yield* byRank(query, query.batches(undefined, scan), inRing, limit);
+    yield* byRank(query, query.byPaths(undefined, scan), inRing, limit);
     if (isLast) return;
   }
 }
@@ -91,18 +113,21 @@ function narrowed(filter: Filter | undefined, condition: Filter): Filter {
   return filter === undefined ? condition : allOf([filter, condition]);
 }
 
-async function* bySort(query: Query, sort: Doc, limit?: number): Batches {
+async function* bySort(query: Query, sort: Doc, limit?: number, fields?: readonly string[]): Batches {
   const { plan, operation, options } = query;
+  const wanted = { sort, limit, fields };
+  const scan = operation.buffer ? undefined : await openIndexScan(query, wanted);
   const [field = ''] = sort.keys();
   const direction = sort.get(field);
   const isEligible = isNumeric(direction) && !plan?.key && !operation.buffer && !options.context.collation;
   const index =
-    isEligible && plan ? [...plan.used, ...plan.usable].find((one) => covers(one, field)) : undefined;
+    isEligible && plan ? [...plan.used, ...plan.pathIndexes].find((one) => covers(one, field)) : undefined;
   const paths = index && fieldPaths(field);
   if (isEligible) query.stats.sortField = field;
+  if (scan !== undefined) return yield* sortedByIndex(query, scan, wanted);
   if (!index || !paths || !(await hasBsonOrder(query, paths))) {
     query.stats.sortsInMemory = true;
-    return yield* sortInMemory(query, query.batches(), sort, limit);
+    return yield* sortInMemory(query, query.byPaths(), sort, limit);
   }
   if (!plan?.used.includes(index)) plan?.used.push(index);
   const order = [{ path: paths.direct, isDescending: isDescending(direction) }];
@@ -110,30 +135,7 @@ async function* bySort(query: Query, sort: Doc, limit?: number): Batches {
   const parts = field.split('.');
   const indexedValue = (document: Doc) => jsonOf(valueAtPath(document, parts) ?? null);
   // Ties in the index may differ in later sort fields, or in digits that the item's number lacks.
-  for (const run of runsOf(query.batches(limit && limit + 1, { order, filter }), indexedValue))
-    yield* sortInMemory(query, run, sort, limit);
-}
-
-/** Cuts ordered input into short runs that never separate equal values. Each run must be read to its end. */
-function* runsOf(input: Batches, indexedValue: (document: Doc) => unknown): Iterable<Batches> {
-  const iterator = input[Symbol.asyncIterator]();
-  let carried: Doc[] | undefined = [];
-  async function* run(): Batches {
-    while (carried !== undefined) {
-      const previous: Doc | undefined = carried.at(-1);
-      yield carried;
-      carried = (await iterator.next()).value;
-      const last: Doc | undefined = carried?.at(-1);
-      if (carried === undefined || last === undefined) continue;
-      const lastValue = indexedValue(last);
-      const cut: number = carried.findLastIndex((document) => indexedValue(document) !== lastValue) + 1;
-      if (cut === 0 && (previous === undefined || indexedValue(previous) === lastValue)) continue;
-      const head = carried.slice(0, cut);
-      carried = carried.slice(cut);
-      return yield head;
-    }
-  }
-  while (carried !== undefined) yield run();
+  yield* sortRuns(query, query.byPaths(limit && limit + 1, { order, filter }), wanted, indexedValue);
 }
 
 /** Applies `skip` and `limit`, then `transform`. */

@@ -7,10 +7,12 @@ import { readView } from '../views/joined-view.ts';
 import { resolveView } from '../views/resolve-view.ts';
 import { insertDocument, modifyDocument, withId } from '../write/documents.ts';
 import { replaceAll } from '../write/output.ts';
+import { ordered, sliced } from './ordering.ts';
 import { Query } from './query.ts';
+import { stageContext } from './stage-context.ts';
 
 export function pipelineContext(operation: Operation, context: Context): PipelineContext {
-  const { catalog, spillFolder, stageBytesMax } = operation.services;
+  const { catalog } = operation.services;
   const outputOf = (target: { database?: string | undefined; collection: string }) => {
     operation.requireWriteAccess();
     if (operation.transaction !== undefined)
@@ -23,18 +25,15 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
   /** The first writes of `$merge` run together, and one of them creates the collection. */
   let creation: Promise<unknown> | undefined;
   return {
-    ...context,
-    pause: () => operation.pause(),
-    noteProgress: () => operation.noteProgress(),
-    spillFolder,
-    stageBytesMax,
-    allowsDiskUse: operation.flag('allowDiskUse', true),
-    read: (container, filter, database = operation.database) => {
+    ...stageContext(operation, context),
+    read: (container, filter, database = operation.database, narrowing = undefined) => {
       const path = { database, container };
       const view = resolveView(catalog, path);
       if (view !== undefined)
         return readView(operation, view, filter, (inner) => pipelineContext(operation, inner));
-      return new Query(operation, catalog.find(path), { filter, context }).batches();
+      const { variables = context.variables, sort, limit } = narrowing ?? {};
+      const options = { filter: narrowing?.filter ?? filter, context: { ...context, variables } };
+      return sliced(ordered(new Query(operation, catalog.find(path), options), sort, limit), 0, limit);
     },
     replaceAll: (target, input) => replaceAll(operation, outputOf(target), input),
     save: async (target, given, isNew) => {

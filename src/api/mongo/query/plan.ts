@@ -1,5 +1,5 @@
 /** Chooses how to find the documents of a filter: by key, through indexes, or by a full scan. */
-import type { Filter, PartitionKey } from '../../../resource/index.ts';
+import type { Filter, KeyInterval, PartitionKey } from '../../../resource/index.ts';
 import {
   type Doc,
   firstName,
@@ -13,13 +13,27 @@ import {
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { type FieldPaths, fieldPaths } from '../catalog/field-paths.ts';
 import { covers, findIndex, ID_INDEX, type Index } from '../catalog/index-definition.ts';
+import { type SortedView, sortedViewsOf } from '../catalog/sorted-definition.ts';
+import { conjunctionOf, withImplied } from './conditions.ts';
+import { rangeOfLimits } from './hinted-range.ts';
+import type { AccessRequest } from './index-access.ts';
 import { allOf, anyOf, conjunctsOf, lowerField, type Operator, scalarOf } from './lowering.ts';
+import type { QueryOptions } from './query.ts';
 import { type Circle, circleOf, lowerCircle, lowerText, RADIUS_METERS_MAX } from './search-lowering.ts';
 
 export class Plan {
   /** The indexes that the plan may use. */
   readonly usable: readonly Index[];
-  /** The indexes that it uses. */
+  /** Those of them that are sorted indexes; `openIndexScan` chooses among them. */
+  readonly sortedViews: SortedView[] = [];
+  /** The others, which `filter` reads by the postings of each path. */
+  readonly pathIndexes: Index[] = [];
+  readonly hinted: SortedView | undefined;
+  /** The entries of the hinted index between `min` and `max`. */
+  readonly within: KeyInterval | undefined;
+  /** Set if the query sees only the documents that its hinted index has. */
+  readonly confinesTo: SortedView | undefined;
+  /** The path indexes that it uses. */
   readonly used: Index[] = [];
   /** Set if the filter confines the query to one logical partition of a sharded collection. */
   readonly partitionKey: PartitionKey | undefined;
@@ -30,11 +44,26 @@ export class Plan {
   near: { readonly paths: FieldPaths; readonly circle: Circle } | undefined;
   readonly #isCollated: boolean;
   readonly #conjuncts: Map<string, Operator[]>;
+  readonly #implied: Doc;
+  readonly #collationName: string;
 
-  constructor(collection: Collection, filter: Doc, isCollated: boolean, hint: MaybeValue) {
-    this.#isCollated = isCollated;
+  constructor(collection: Collection, options: QueryOptions) {
+    const { filter, context, hint } = options;
+    this.#isCollated = context.collation !== undefined;
+    this.#collationName = context.collation?.name ?? '';
     this.usable = usableIndexes(collection, hint);
-    const conjuncts = conjunctsOf(filter);
+    const views = sortedViewsOf(collection);
+    for (const index of this.usable) {
+      const view = views.get(index);
+      if (view?.isStored) this.sortedViews.push(view);
+      else this.pathIndexes.push(index);
+    }
+    const hinted = isHint(hint) ? views.get(this.usable[0] as Index) : undefined;
+    this.hinted = hinted;
+    this.within = rangeOfLimits(options, hinted);
+    if (this.within || hinted?.index.isSparse || hinted?.index.partialFilter) this.confinesTo = hinted;
+    this.#implied = withImplied(filter, context);
+    const conjuncts = conjunctsOf(this.#implied);
     this.#conjuncts = conjuncts;
     const { shardKey } = collection;
     const shardValue = shardKey === undefined ? undefined : this.#equalValue(conjuncts.get(shardKey));
@@ -45,6 +74,21 @@ export class Plan {
       this.key = { partitionKey, id: itemIdOf(id) };
       this.used.push(ID_INDEX);
     } else this.filter = this.#lower(conjuncts);
+  }
+
+  /** Whether a text or geospatial index finds the documents. */
+  get isSearch(): boolean {
+    return this.used.some(({ weights, geoFields }) => weights !== undefined || geoFields.length > 0);
+  }
+
+  /** What a sorted index is asked for. */
+  get request(): Omit<AccessRequest, 'sort'> {
+    return {
+      conjunction: conjunctionOf(this.#implied),
+      collationName: this.#collationName,
+      isHinted: this.hinted !== undefined,
+      within: this.within,
+    };
   }
 
   /** The filter if no match has an array on the path of `field`: the engine can then seek to its bounds. */
@@ -66,7 +110,7 @@ export class Plan {
     // Naming the index that has the most filtered fields keeps `explain` to one index where one suffices.
     const fit = ({ fields }: Index) =>
       fields.reduce((sum, field) => sum + (conjuncts.has(field) ? 100 : -1), 0);
-    const indexes = this.usable.toSorted((a, b) => fit(b) - fit(a));
+    const indexes = this.pathIndexes.toSorted((a, b) => fit(b) - fit(a));
     const terms: (Filter | undefined)[] = [];
     for (const [field, operators] of conjuncts) {
       if (field === '$or') terms.push(...operators.map(([, branches]) => this.#lowerOr(branches)));
@@ -122,9 +166,13 @@ export class Plan {
   }
 }
 
+function isHint(hint: MaybeValue): hint is Value {
+  return hint !== undefined && !(isDoc(hint) && hint.size === 0);
+}
+
 function usableIndexes({ indexes }: Collection, hint: MaybeValue): readonly Index[] {
   const visible = indexes.filter(({ isHidden }) => !isHidden);
-  if (hint === undefined || (isDoc(hint) && hint.size === 0)) return visible;
+  if (!isHint(hint)) return visible;
   if (isDoc(hint) && hint.has('$natural')) return [];
   const index = findIndex(visible, hint);
   if (index !== undefined) return [index];

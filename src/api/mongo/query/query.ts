@@ -1,13 +1,18 @@
 import type { JsonObject } from '../../../base/index.ts';
-import { mapScanPage, type ScanRequest, type ScanResult } from '../../../engine/index.ts';
+import { mapScanPage, type ScanRequest, type ScanResult, type SortedRequest } from '../../../engine/index.ts';
 import { scanPages } from '../../protocol/index.ts';
 import { type Doc, fromItem, fromProperties, type MaybeValue, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
+import type { Index } from '../catalog/index-definition.ts';
 import type { Context } from '../expression/index.ts';
 import type { Fields } from '../fields.ts';
 import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import { columnsFor } from './covered-fields.ts';
+import { firstEntryOf, type KeyLimits } from './hinted-range.ts';
+import type { IndexAccess } from './index-access.ts';
+import { type IndexPage, openIndexScan, type Wanted } from './index-scan.ts';
+import { noteUse } from './index-usage.ts';
 import { Plan } from './plan.ts';
 import { rowDecoder } from './row-decoder.ts';
 
@@ -21,7 +26,7 @@ const COLUMN_VALUE_BYTES = 32;
 
 type ScanOptions = Pick<ScanRequest, 'filter' | 'order' | 'countOnly' | 'columns'>;
 
-export interface QueryOptions {
+export interface QueryOptions extends KeyLimits {
   readonly filter: Doc;
   readonly context: Context;
   readonly hint?: MaybeValue;
@@ -39,6 +44,12 @@ export class Query {
   /** What the engine did, for `explain` and the report of a slow command. */
   readonly stats = {
     examined: 0,
+    examinedKeys: 0,
+    /** Set if sorted indexes found the documents. */
+    access: undefined as IndexAccess | undefined,
+    isCovered: false,
+    isBackward: false,
+    /** Whether path indexes found them. */
     usesIndex: false,
     sortsInMemory: false,
     sortField: undefined as string | undefined,
@@ -46,21 +57,50 @@ export class Query {
   readonly #decode: (row: Buffer) => Doc;
 
   constructor(operation: Operation, collection: Collection | undefined, options: QueryOptions) {
-    const { filter, context, hint } = options;
+    const { filter, context } = options;
     this.operation = operation;
     this.collection = collection;
     this.options = options;
-    this.#decode = rowDecoder(operation.transaction ? undefined : options.fields);
-    this.matcher = compileFilter(filter, context);
-    this.plan = collection && new Plan(collection, filter, context.collation !== undefined, hint);
+    const matcher = compileFilter(filter, context);
+    this.plan = collection && new Plan(collection, options);
+    const { confinesTo, within } = this.plan ?? {};
+    this.matcher = confinesTo
+      ? {
+          ...matcher,
+          test: (root) => matcher.test(root) && firstEntryOf(root, confinesTo, within) !== undefined,
+        }
+      : matcher;
+    if (collection && this.plan?.key) noteUse(this, collection.indexes[0] as Index);
+    this.#decode = rowDecoder(operation.transaction || confinesTo ? undefined : options.fields);
     const { queries } = operation;
     if (!queries.some((one) => one.collection?.record.rid === collection?.record.rid)) queries.push(this);
   }
 
   /** The matching documents. `expected` is the number that the caller will probably take. */
-  batches(expected = FIRST_PAGE_ITEMS, scan: ScanOptions = {}): AsyncIterable<Doc[]> {
+  async *batches(expected?: number): AsyncIterable<Doc[]> {
+    const scan = await openIndexScan(this, { limit: expected });
+    yield* scan === undefined ? this.byPaths(expected) : this.documentsOf(scan.pages);
+  }
+
+  /** The same without sorted indexes, and so in insertion order unless `scan` has another. */
+  byPaths(expected = FIRST_PAGE_ITEMS, scan: ScanOptions = {}): AsyncIterable<Doc[]> {
+    return this.#documents(this.#rows(Math.min(expected, FIRST_PAGE_ITEMS), scan));
+  }
+
+  /** The matching documents in the pages of a scan over sorted indexes. */
+  documentsOf(pages: AsyncIterable<IndexPage>): AsyncIterable<Doc[]> {
+    return this.#documents(this.#sliced(pages));
+  }
+
+  async *#sliced(pages: AsyncIterable<IndexPage>): AsyncIterable<readonly Buffer[]> {
+    for await (const page of pages) {
+      if (page.rows.length > SLICE_ITEMS) yield* this.#slices(page);
+      else yield page.rows;
+    }
+  }
+
+  #documents(pages: AsyncIterable<readonly Buffer[]>): AsyncIterable<Doc[]> {
     const { buffer } = this.operation;
-    const pages = this.#rows(Math.min(expected, FIRST_PAGE_ITEMS), scan);
     return buffer && this.collection
       ? buffer.overlay(pages, this.collection, (document) => this.matcher.test(document))
       : this.#match(pages);
@@ -70,11 +110,21 @@ export class Query {
    * All matching documents, for a caller that reads only these dotted `fields` and changes no document. If
    * indexes cover the fields, the documents are built from them and have no others.
    */
-  async *covered(fields: Iterable<string>): AsyncIterable<Doc[]> {
+  async *covered(fields: Iterable<string>, wanted: Wanted = {}): AsyncIterable<Doc[]> {
+    const scan = await openIndexScan(this, { ...wanted, fields });
+    yield* scan === undefined ? this.#fromColumns(fields) : this.documentsOf(scan.pages);
+  }
+
+  /** At least one matching document for each value at a dotted path. It may have no other fields. */
+  distinct(path: string): AsyncIterable<Doc[]> {
+    return this.covered([path], { sort: new Map([[path, 1]]), isDistinct: true });
+  }
+
+  async *#fromColumns(fields: Iterable<string>): AsyncIterable<Doc[]> {
     const { plan, operation, matcher } = this;
-    const isScan = plan !== undefined && plan.key === undefined && operation.transaction === undefined;
+    const isScan = plan !== undefined && !plan.key && !plan.confinesTo && operation.transaction === undefined;
     const columns = isScan ? columnsFor(fields, this.options.filter, plan.usable) : undefined;
-    if (columns === undefined) return yield* this.batches();
+    if (columns === undefined) return yield* this.byPaths();
     const convert = (item: JsonObject, isWhole: boolean) => {
       const document = isWhole ? fromItem(item, this.options.fields) : fromProperties(item);
       return matcher.test(document) ? document : null;
@@ -99,18 +149,51 @@ export class Query {
     return this.#matching(await this.#rowsByKey());
   }
 
-  /** Counts without loading documents if there is no filter. */
+  /** Counts without loading documents if there is no filter, or the bounds of an index decide it. */
   async count(limit = Infinity): Promise<number> {
     let count = 0;
-    if (this.options.filter.size === 0 && this.operation.buffer === undefined) {
-      for await (const page of this.pages(-1, { countOnly: true })) count += page.count;
-    } else {
-      for await (const batch of limit === Infinity ? this.covered([]) : this.batches()) {
-        count += batch.length;
-        if (count >= limit) break;
-      }
+    for await (const part of this.counts(limit === Infinity ? undefined : limit)) {
+      count += part;
+      if (count >= limit) break;
     }
     return Math.min(count, limit);
+  }
+
+  /** The same in parts. The caller stops at `limit`. */
+  async *counts(limit: number | undefined): AsyncIterable<number> {
+    if (this.options.filter.size === 0 && this.operation.buffer === undefined && !this.plan?.confinesTo) {
+      for await (const page of this.pages(-1, { countOnly: true })) yield page.count;
+      return;
+    }
+    const scan = await openIndexScan(this, { limit, fields: [], isCount: true });
+    if (scan?.isCounted) {
+      for await (const page of scan.pages) yield page.count;
+      return;
+    }
+    const unsorted = () => (limit === undefined ? this.#fromColumns([]) : this.byPaths(limit));
+    for await (const batch of scan ? this.documentsOf(scan.pages) : unsorted()) yield batch.length;
+  }
+
+  /** One page of a scan over sorted indexes, within the plan's partition. */
+  async sortedPage(sorted: SortedRequest, itemCountMax: number, continuation?: string): Promise<ScanResult> {
+    const { operation, plan } = this;
+    const { path, record } = this.collection as Collection;
+    const page = await operation.reads.scan({
+      path,
+      intendedContainerRid: record.rid,
+      itemCountMax,
+      sorted,
+      countOnly: sorted.rows === 'none',
+      ...(continuation && { continuation }),
+      ...(plan?.partitionKey && { partitionKey: plan.partitionKey }),
+      ...operation.readContext,
+    });
+    operation.charge += page.charge;
+    operation.examined += page.examinedCount;
+    this.stats.examined += page.examinedCount;
+    // A backward scan reads the list of all documents, which is no index to a client.
+    if (!this.stats.isBackward) this.#noteKeys(page.examinedKeys);
+    return page;
   }
 
   /** The engine's pages within the plan's partition; `scan` overrides the plan's filter. */
@@ -145,6 +228,7 @@ export class Query {
     operation.charge += charge;
     operation.examined += rows.length;
     this.stats.examined += rows.length;
+    this.#noteKeys(rows.length);
     return rows;
   }
 
@@ -159,12 +243,19 @@ export class Query {
     }
   }
 
-  #note({ examinedCount, indexPaths }: ScanResult): void {
-    this.stats.examined += examinedCount;
-    this.stats.usesIndex ||= indexPaths.length > 0;
+  #noteKeys(count = 0): void {
+    this.stats.examinedKeys += count;
+    this.operation.examinedKeys += count;
   }
 
-  async *#slices({ rows }: ScanResult): AsyncIterable<readonly Buffer[]> {
+  #note({ examinedCount, examinedKeys, indexPaths, table }: ScanResult): void {
+    this.stats.examined += examinedCount;
+    this.stats.usesIndex ||= indexPaths.length > 0;
+    if (indexPaths.length > 0 || table !== undefined) this.#noteKeys(examinedKeys);
+    if (indexPaths.length > 0) for (const index of this.plan?.used ?? []) noteUse(this, index);
+  }
+
+  async *#slices({ rows }: Pick<ScanResult, 'rows'>): AsyncIterable<readonly Buffer[]> {
     for (let at = 0; at < rows.length; at += SLICE_ITEMS) {
       if (at > 0) await this.operation.pause();
       yield rows.slice(at, at + SLICE_ITEMS);
@@ -201,5 +292,7 @@ export function queryOf(operation: Operation, filterField: string, statement: Fi
     filter: statement.document(filterField) ?? new Map(),
     context: operation.contextFor(collection, statement),
     hint: statement.value('hint'),
+    min: statement.document('min'),
+    max: statement.document('max'),
   });
 }

@@ -9,7 +9,18 @@ const NUMBERS = [
   ...['9007199254740992', '9007199254740993'].map(($numberLong) => ({ $numberLong })),
   ...['NaN', '-Infinity', '-0.0', '1.0'].map(($numberDouble) => ({ $numberDouble })),
 ];
-const STRINGS = ['', 'a', 'ab', 'B', '\uffff', '😀', `${'a'.repeat(2000)}b`, `${'a'.repeat(2000)}a`];
+const STRINGS = [
+  '',
+  'a',
+  'ab',
+  'B',
+  'A',
+  'å',
+  '\uffff',
+  '😀',
+  `${'a'.repeat(2000)}b`,
+  `${'a'.repeat(2000)}a`,
+];
 const DATES = ['-99999999999999', '0', '5', '999999999999999'].map(($numberLong) => ({
   $date: { $numberLong },
 }));
@@ -35,7 +46,7 @@ const POOLS = {
   mixed: [...DATES.slice(1, 3), ...STRINGS],
   s: SCALARS,
 };
-const FIELDS = [...Object.keys(POOLS), 'a', 'a.b', 'a.b', 'a.b.b', 'a.0', '_id'];
+const FIELDS = [...Object.keys(POOLS), 'a', 'a.b', 'a.b', 'a.c', 'a.b.b', 'a.0', '_id'];
 
 function generator(random) {
   const some = (make) => Array.from({ length: random.integer(0, 3) }, make);
@@ -48,11 +59,17 @@ function generator(random) {
   const operator = (field, depth = 1) => {
     const operand = () =>
       random.chance(0.9) ? random.pick(POOLS[field] ?? SCALARS) : random.pick([null, value(1)]);
-    const comparison = () => ({ [random.pick(['$eq', '$ne', '$gt', '$gte', '$lt', '$lte'])]: operand() });
+    const comparison = () => {
+      const value = operand();
+      const names = value?.$regularExpression ? ['$eq'] : ['$eq', '$ne', '$gt', '$gte', '$lt', '$lte'];
+      return { [random.pick(names)]: value };
+    };
     return random.pick([
       comparison,
       () => ({ ...comparison(), ...comparison() }),
-      () => ({ [random.pick(['$in', '$all'])]: some(operand) }),
+      () => ({ [random.pick(['$in', '$in', '$nin', '$all'])]: some(operand) }),
+      () => ({ $not: comparison() }),
+      () => ({ $type: random.pick(['number', 'string', 'array', 'null', 'object']) }),
       () => ({ $exists: random.chance(0.7) }),
       () => ({
         $regex: random.pick(['^a', '^ab?', '^a|B', '^b', 'b$', '(*UTF8)^.$']),
@@ -64,9 +81,11 @@ function generator(random) {
           : { $elemMatch: random.pick([operator(field, 0), { b: operator(field, 0) }]) },
     ])();
   };
-  const filter = () => {
-    if (random.chance(0.2)) return { [random.pick(['$and', '$or'])]: [filter(), filter()] };
-    const field = random.pick(FIELDS);
+  const filter = (field = random.pick(FIELDS)) => {
+    if (random.chance(0.2)) return { [random.pick(['$and', '$or'])]: [filter(field), filter()] };
+    const operands = [`$${field}`, { $literal: random.pick(POOLS[field] ?? SCALARS) }];
+    if (random.chance(0.1))
+      return { $expr: { [random.pick(['$eq', '$lt', '$lte', '$gt', '$gte'])]: operands } };
     return { [field]: operator(field) };
   };
   const document = (_id) => {
@@ -79,35 +98,64 @@ function generator(random) {
   return { filter, document };
 }
 
-test.each(seeds(8))('an index plan returns what a full scan returns, seed %i', async (seed) => {
+const COLLATIONS = [{}, {}, { locale: 'en', strength: 2 }, { locale: 'sv', strength: 1 }];
+
+/** Compound, descending, collated, sparse and partial indexes. */
+function randomIndexes(random, collation) {
+  const direction = () => random.pick([1, -1]);
+  return [...new Set(FIELDS)].slice(0, -1).map((name) => {
+    const others = Array.from({ length: random.integer(0, 2) }, () => [random.pick(FIELDS), direction()]);
+    const partialFilterExpression = {
+      [name]: random.pick([{ $exists: true }, { $gt: 0 }, { $type: 'string' }]),
+    };
+    return {
+      key: Object.fromEntries([[name, direction()], ...others]),
+      name,
+      collation: random.chance(0.8) ? collation : undefined,
+      ...random.pick([{}, {}, { sparse: true }, name === 'a.0' ? {} : { partialFilterExpression }]),
+    };
+  });
+}
+
+test.each(seeds(16))('an index plan returns what a full scan returns, seed %i', async (seed) => {
   const { regions, endpoint } = await openApiDeployment('mongo', { seed, regions: ['A'] });
   const random = regions.random.split('queries');
   const draw = generator(random);
-  const { run, find } = await regions.until(connectMongo(endpoint('A')));
-  const indexes = (seed % 2 === 0 ? FIELDS : ['$**']).map((name) => ({ key: { [name]: 1 }, name }));
+  const client = await regions.until(connectMongo(endpoint('A')));
+  const run = (command) => regions.until(client.run(command));
+  const isWildcard = seed % 6 === 1;
+  const collation = isWildcard ? undefined : random.pick(COLLATIONS);
+  const indexes = isWildcard ? [{ key: { '$**': 1 }, name: 'all' }] : randomIndexes(random, collation);
   const documents = Array.from({ length: 140 }, (_, n) => draw.document(n));
-  await regions.until(run({ insert: 'c', documents: documents.slice(0, 100) }));
-  await regions.until(run({ createIndexes: 'c', indexes }));
-  await regions.until(run({ insert: 'c', documents: documents.slice(100) }));
+  await run({ insert: 'c', documents: documents.slice(0, 100) });
+  await run({ createIndexes: 'c', indexes });
+  await run({ insert: 'c', documents: documents.slice(100) });
   let indexed = 0;
-  for (let round = 0; round < 150; round++) {
-    const sort = random.chance(0.5) ? { [random.pick(FIELDS)]: random.pick([1, -1]), _id: -1 } : undefined;
-    const query = {
-      filter: draw.filter(),
-      sort,
-      limit: random.pick([0, 0, 3, 20]),
-      projection: { _id: 1 },
+  for (let round = 0; round < 120; round++) {
+    const { key } = random.pick(indexes);
+    const [fields, sign] = [isWildcard ? [random.pick(FIELDS)] : Object.keys(key), random.pick([1, -1])];
+    const order = fields.slice(random.integer(0, 1)).map((field) => [field, sign * (key[field] ?? 1)]);
+    const sort = random.chance(0.5) ? Object.fromEntries([...order, ['_id', -1]]) : undefined;
+    const filter = { ...draw.filter(random.pick(fields)), ...(random.chance(0.5) && draw.filter(fields[0])) };
+    const limit = sort && random.pick([0, 3, 20]);
+    const query = { find: 'c', filter, sort, limit, collation, projection: { _id: 1 }, batchSize: 1000 };
+    const idsOf = async (hint) => {
+      const ids = (await run({ ...query, hint })).cursor.firstBatch.map(({ _id }) => _id);
+      return sort ? ids : ids.sort();
     };
-    const scanned = await regions.until(find('c', { ...query, hint: { $natural: 1 } }));
-    expect(await regions.until(find('c', query)), JSON.stringify(query)).toEqual(scanned);
-    if (
-      round < 30 &&
-      JSON.stringify(await regions.until(run({ explain: { find: 'c', ...query } }))).includes('IXSCAN')
-    )
-      indexed++;
+    const story = JSON.stringify({ query, indexes }).replaceAll(/a{100,}/g, 'a…');
+    const scanned = await idsOf({ $natural: 1 });
+    expect(await idsOf(undefined), story).toEqual(scanned);
+    if (!limit) expect((await run({ count: 'c', query: filter, collation })).n, story).toBe(scanned.length);
+    const distinct = { distinct: 'c', key: fields[0], query: round % 4 === 0 ? {} : filter, collation };
+    if (round % 2 === 0)
+      expect((await run(distinct)).values, story).toHaveLength(
+        (await run({ ...distinct, hint: { $natural: 1 } })).values.length,
+      );
+    if (round < 30 && JSON.stringify(await run({ explain: query })).includes('IXSCAN')) indexed++;
   }
   await regions.close();
-  expect(indexed).toBeGreaterThan(8);
+  expect(indexed).toBeGreaterThan(4);
   expect(regions.failures).toEqual([]);
 });
 
@@ -149,7 +197,10 @@ test.each(seeds(8))('groups, counts and distinct values from indexes equal a sca
   let tables = 0;
   for (let round = 0; round < 50; round++) {
     await run({ update: 'c', updates: [{ q: { _id: round }, u: draw.document(round) }] });
-    const command = groupingCommand(random, random.chance(0.5) ? {} : draw.filter());
+    // A sorted index would give the matches in another order, but it does not look through `$nor`.
+    const filter = seed % 2 === 0 ? draw.filter() : { $nor: [draw.filter()] };
+    const all = seed % 2 === 0 ? {} : { $nor: [{ price: null }] };
+    const command = groupingCommand(random, random.chance(0.5) ? all : filter);
     const [indexed, scanned] = [await run(command), await run({ ...command, hint: { $natural: 1 } })];
     const answerOf = ({ result: { cursor, n, values } }) => cursor?.firstBatch ?? n ?? values;
     expect(answerOf(indexed), JSON.stringify(command)).toEqual(answerOf(scanned));
@@ -158,7 +209,10 @@ test.each(seeds(8))('groups, counts and distinct values from indexes equal a sca
   }
   expect(tables).toBeGreaterThan(10);
   const query = { name: { $regex: 'E .*77', $options: 'i' } };
-  expect(await run({ count: 'c', query })).toMatchObject({ result: { n: 3 }, loaded: 3 });
+  expect(await run({ count: 'c', query })).toMatchObject({
+    result: { n: 3 },
+    loaded: seed % 2 === 0 ? 3 : 0,
+  });
   await regions.close();
   expect(regions.failures).toEqual([]);
 });

@@ -1,0 +1,276 @@
+/** How one sorted index can serve some conditions and a sort. */
+import type { IndexTraits, SortedBranch } from '../../../engine/index.ts';
+import {
+  ALL_KEYS,
+  complementOf,
+  IRREGULAR,
+  intersectionOf,
+  isPoint,
+  KEY_TAGS,
+  type KeyIntervals,
+  TRAITS,
+} from '../../../index/index.ts';
+import type { KeyCondition, KeyInterval } from '../../../resource/index.ts';
+import { type Doc, isNumeric, isTruthy, itemPath, Regex, toNumber } from '../bson/index.ts';
+import type { SortedView } from '../catalog/sorted-definition.ts';
+import { portableRegex } from '../expression/index.ts';
+import type { Condition, Conjunction } from './conditions.ts';
+import { cutIntervals, type KeyTarget, keysOfCondition, NULL_KEYS } from './key-bounds.ts';
+
+export interface AccessRequest {
+  readonly conjunction: Conjunction;
+  readonly sort: Doc | undefined;
+  readonly collationName: string;
+  readonly isHinted: boolean;
+  /** From `min` and `max`. */
+  readonly within?: KeyInterval | undefined;
+}
+
+/** A plan over one index, or over one for each branch of an `$or`. */
+export interface IndexAccess {
+  readonly views: readonly SortedView[];
+  readonly branches: readonly SortedBranch[];
+  /** The branches whose documents are out of order, if the others are in order. */
+  readonly unordered: readonly SortedBranch[];
+  /** The branches before they were split for a sort. */
+  readonly estimated: readonly SortedBranch[];
+  /** How many leading fields of the sort the branches are ordered by. */
+  readonly orderedFields: number;
+  /** Set if keys of this length are cut, and their documents are in no order among each other. */
+  readonly cutAt: number | undefined;
+  /** The fields that have bounds, and those of them that confine the scan without seeking. */
+  readonly boundedFields: readonly string[];
+  readonly leadingFields: readonly string[];
+  /** Whether every entry in the bounds is a match. */
+  readonly isExact: boolean;
+  readonly mayRepeat: boolean;
+  /** Whether the bounds name one key of a unique index. */
+  readonly isSingle: boolean;
+}
+
+/** At most this many ranges are merged for a sort, as in MongoDB. */
+const MERGED_MAX = 200;
+/** The keys whose order depends on the collation. */
+const TEXT_KEYS: KeyIntervals = [[KEY_TAGS.string, KEY_TAGS.binData]];
+
+type Bounds = readonly (KeyIntervals | null)[];
+
+const rootOf = (field: string): string => field.split('.', 1)[0] as string;
+const arePoints = (intervals: KeyIntervals | null | undefined): intervals is KeyIntervals =>
+  intervals?.every(isPoint) === true;
+
+/** Undefined if the index lacks matching documents, or helps with neither the conditions nor the sort. */
+export function accessOf(
+  view: SortedView,
+  traits: IndexTraits,
+  request: AccessRequest,
+): IndexAccess | undefined {
+  const { index, sorted } = view;
+  const { conjunction, sort, isHinted, within } = request;
+  const { conditions } = conjunction;
+  const { where, isSparse } = sorted.definition;
+  const isNamed = (field: string) => conditions.some((one) => one.field === field);
+  if (!isHinted && !where && !isNamed(index.fields[0] as string) && !sort?.has(index.fields[0] as string))
+    return undefined;
+  const target = {
+    index: sorted,
+    comparesStrings: view.collationName === request.collationName,
+    isMultikey: true,
+  };
+  const { bounds, used, isExact } = boundsOf(view, traits, conditions, target);
+  const requiresValue = (field: string, part: number) =>
+    (bounds[part] && !overlaps(bounds[part], NULL_KEYS)) || conditions.some((one) => isPresence(one, field));
+  const isComplete = where
+    ? implies(conditions, where, target)
+    : !isSparse || index.fields.some(requiresValue);
+  if (!isComplete && !isHinted) return undefined;
+  const order = sort && orderOf(view, traits, bounds, sort, target.comparesStrings);
+  const isSubset = isSparse ? isNamed(index.fields[0] as string) : where !== undefined;
+  if (!isHinted && !bounds[0] && !isSubset && order === undefined) return undefined;
+
+  const patterns = sorted.collation ? [] : patternsOf(index.fields, used);
+  const whole = { index: sorted.name, bounds, within, ...(patterns.length > 0 && { patterns }) };
+  const irregular = traits.some((bits) => bits & IRREGULAR)
+    ? [
+        {
+          ...whole,
+          isIrregular: true,
+          bounds: bounds.map((own, part) => irregularBounds(own, traits[part] ?? 0)),
+        },
+      ]
+    : [];
+  const ordered = order?.prefixes.map((prefix) => ({
+    ...whole,
+    bounds: [...prefix.map((point) => [point]), ...bounds.slice(prefix.length)],
+    reverse: order.reverse,
+    order: order.parts,
+  }));
+  const leading = bounds.findIndex((own) => !arePoints(own));
+  const boundedAt = (_: string, part: number) => bounds[part] !== null;
+  const isCut = order?.parts.some(({ part }) => (traits[part] ?? 0) & TRAITS.cut);
+  return {
+    views: [view],
+    branches: ordered ?? [whole, ...irregular],
+    unordered: ordered ? irregular : [],
+    estimated: [whole, ...irregular],
+    orderedFields: order?.parts.length ?? 0,
+    cutAt: isCut ? sorted.partBytesMax : undefined,
+    boundedFields: index.fields.filter(boundedAt),
+    leadingFields: index.fields.slice(0, leading < 0 ? undefined : leading + 1).filter(boundedAt),
+    isExact:
+      isExact &&
+      conjunction.isWhole &&
+      conjunction.choices.length === 0 &&
+      used.length === conditions.length &&
+      irregular.length === 0,
+    mayRepeat: traits.some((bits) => bits & TRAITS.array),
+    isSingle: index.isUnique && leading < 0 && bounds.every((own) => own?.length === 1),
+  };
+}
+
+const overlaps = (a: KeyIntervals, b: KeyIntervals): boolean => intersectionOf(a, b).length > 0;
+
+function isPresence({ field, name, operand }: Condition, wanted: string): boolean {
+  return field === wanted && name === '$exists' && isTruthy(operand);
+}
+
+function boundsOf(
+  { index, sorted }: SortedView,
+  traits: IndexTraits,
+  conditions: readonly Condition[],
+  target: KeyTarget,
+): { bounds: Bounds; used: Condition[]; isExact: boolean } {
+  const used: Condition[] = [];
+  /** For each top-level field that holds arrays, the condition that chose one of their elements. */
+  const chosen = new Map<string, { readonly condition: Condition; readonly isNested: boolean }>();
+  let isExact = true;
+  const bounds = index.fields.map((field, part) => {
+    const bits = traits[part] ?? 0;
+    const [isMultikey, isNested] = [(bits & TRAITS.array) !== 0, (bits & TRAITS.nested) !== 0];
+    const usable = conditions.flatMap((condition) => {
+      const keys = condition.field === field && keysOfCondition(condition, { ...target, isMultikey });
+      return keys ? [{ condition, keys }] : [];
+    });
+    usable.sort((a, b) => Number(arePoints(b.keys.intervals)) - Number(arePoints(a.keys.intervals)));
+    let intervals: KeyIntervals | undefined;
+    for (const { condition, keys } of usable) {
+      // Different elements may satisfy two conditions, unless one `$elemMatch` holds both.
+      const first = isMultikey ? chosen.get(rootOf(field)) : undefined;
+      const { element } = condition;
+      const isSameElement = element !== undefined && element === first?.condition.element;
+      if (first && !(isSameElement && (element.isOnValue || !(isNested || first.isNested)))) continue;
+      if (isMultikey && first === undefined) chosen.set(rootOf(field), { condition, isNested });
+      intervals = intersectionOf(intervals ?? ALL_KEYS, keys.intervals);
+      isExact &&= keys.isExact;
+      used.push(condition);
+    }
+    const cut = intervals && cutIntervals(intervals, sorted.partBytesMax);
+    isExact &&= cut === intervals;
+    return cut ?? null;
+  });
+  return { bounds, used, isExact };
+}
+
+function irregularBounds(intervals: KeyIntervals | null, bits: number): KeyIntervals | null {
+  return bits & TRAITS.unknown || (bits & TRAITS.unordered && !arePoints(intervals)) ? null : intervals;
+}
+
+function patternsOf(fields: readonly string[], used: readonly Condition[]) {
+  return used.flatMap(({ field, name, operand }) =>
+    name === '$regex' && operand instanceof Regex
+      ? [{ part: fields.indexOf(field), ...portableRegex(operand) }]
+      : [],
+  );
+}
+
+/** Whether a partial index has every document that satisfies the conditions. */
+function implies(conditions: readonly Condition[], where: KeyCondition, target: KeyTarget): boolean {
+  if ('terms' in where)
+    return where.terms[where.kind === 'and' ? 'every' : 'some']((term) => implies(conditions, term, target));
+  const path = where.path.join('.');
+  const outside = where.kind === 'keys' ? complementOf(where.intervals) : NULL_KEYS;
+  return conditions.some((condition) => {
+    if (itemPath(condition.field.split('.')).join('.') !== path) return false;
+    if (where.kind === 'defined' && isPresence(condition, condition.field)) return true;
+    const keys = keysOfCondition(condition, target);
+    return keys !== undefined && !overlaps(keys.intervals, outside);
+  });
+}
+
+interface IndexOrder {
+  /** For the leading fields of the sort. */
+  readonly parts: NonNullable<SortedBranch['order']>;
+  readonly reverse: boolean;
+  /** A branch for each combination of the points that come before the sort's parts. */
+  readonly prefixes: readonly (readonly KeyInterval[])[];
+}
+
+function orderOf(
+  { index, sorted }: SortedView,
+  traits: IndexTraits,
+  bounds: Bounds,
+  sort: Doc,
+  comparesStrings: boolean,
+): IndexOrder | undefined {
+  const { fields, key } = index;
+  const isMultikey = (part: number) => ((traits[part] ?? 0) & TRAITS.array) !== 0;
+  const isConstant = (part: number) => arePoints(bounds[part]) && bounds[part].length === 1;
+  const parts: { part: number; isFlipped: boolean }[] = [];
+  let [first, next] = [-1, 0];
+  let reverse: boolean | undefined;
+  for (const [field, direction] of sort) {
+    const part = fields.indexOf(field);
+    if (part < 0 || !isNumeric(direction) || !isNumeric(key.get(field))) break;
+    if (!comparesStrings && overlaps(bounds[part] ?? ALL_KEYS, TEXT_KEYS)) break;
+    // An array sorts by its first key among all, which bounds on that array could leave out.
+    const isConfined = (other: string, at: number) =>
+      bounds[at] && isMultikey(at) && rootOf(other) === rootOf(field);
+    if (isMultikey(part) && fields.some(isConfined)) break;
+    const isFlipped = toNumber(direction) < 0 !== sorted.definition.parts[part]?.isDescending;
+    if (!isConstant(part)) {
+      const between = Array.from({ length: Math.max(0, part - next) }, (_, at) => next + at);
+      const isReached = first < 0 ? between.every((at) => arePoints(bounds[at])) : between.every(isConstant);
+      if (part < next || !isReached || (reverse ?? isFlipped) !== isFlipped) break;
+      [first, next, reverse] = [first < 0 ? part : first, part + 1, isFlipped];
+    }
+    parts.push({ part, isFlipped });
+  }
+  const leading = bounds.slice(0, Math.max(0, first)) as KeyIntervals[];
+  if (parts.length === 0 || leading.reduce((count, { length }) => count * length, 1) > MERGED_MAX)
+    return undefined;
+  const prefixes = leading.reduce<KeyInterval[][]>(
+    (heads, points) => heads.flatMap((head) => points.map((point) => [...head, point])),
+    [[]],
+  );
+  return { parts, reverse: reverse ?? false, prefixes };
+}
+
+/** The union of the plans for the branches of an `$or`. */
+export function unionOfAccesses(members: readonly IndexAccess[]): IndexAccess {
+  const views = [...new Set(members.flatMap((member) => member.views))];
+  const branches = members.flatMap((member) => member.branches);
+  const unordered = members.flatMap((member) => member.unordered);
+  const estimated = members.flatMap((member) => member.estimated);
+  const cutAt = members.find((member) => member.cutAt !== undefined)?.cutAt;
+  const alike = (read: (view: SortedView) => unknown) => new Set(views.map(read)).size === 1;
+  const isComparable =
+    alike((view) => view.collationName) && (!cutAt || alike((view) => view.sorted.partBytesMax));
+  const fewest = members.reduce((least, member) => Math.min(least, member.orderedFields), Infinity);
+  const orderedFields = isComparable && branches.length <= MERGED_MAX ? fewest : 0;
+  const inOrder = branches.map((branch) => ({
+    ...branch,
+    order: branch.order?.slice(0, orderedFields) ?? [],
+  }));
+  return {
+    views,
+    ...(orderedFields > 0 ? { branches: inOrder, unordered } : { branches: estimated, unordered: [] }),
+    estimated,
+    orderedFields,
+    cutAt,
+    boundedFields: ['$or'],
+    leadingFields: [],
+    isExact: members.every((member) => member.isExact),
+    mayRepeat: true,
+    isSingle: false,
+  };
+}

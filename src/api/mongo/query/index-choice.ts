@@ -1,0 +1,82 @@
+/** Lists the plans over sorted indexes that can answer a query, and ranks them. */
+import type { IndexTraits } from '../../../engine/index.ts';
+import type { SortedView } from '../catalog/sorted-definition.ts';
+import { conjunctionOf } from './conditions.ts';
+import { type AccessRequest, accessOf, type IndexAccess, unionOfAccesses } from './index-access.ts';
+
+export interface Planning extends AccessRequest {
+  readonly views: readonly SortedView[];
+  readonly traitsOf: (view: SortedView) => IndexTraits;
+}
+
+/** How deep `$or` may nest and still be planned. */
+const CHOICE_DEPTH_MAX = 3;
+
+/** The plans that no other is at least as good as in every respect. */
+export function candidatesOf(planning: Planning, depth = 0): IndexAccess[] {
+  const { views, traitsOf, conjunction } = planning;
+  const all = views.flatMap((view) => accessOf(view, traitsOf(view), planning) ?? []);
+  const single = all.find(({ isSingle }) => isSingle);
+  if (single !== undefined) return [single];
+  const kept = all.filter(
+    (one, at) =>
+      !all.some((other, to) => to !== at && dominates(other, one) && (to < at || !dominates(one, other))),
+  );
+  if (depth >= CHOICE_DEPTH_MAX || planning.isHinted) return kept;
+  for (const branches of conjunction.choices.slice(0, CHOICE_DEPTH_MAX)) {
+    const members: IndexAccess[] = [];
+    for (const branch of branches) {
+      const isWhole = conjunction.isWhole && conjunction.choices.length === 1;
+      const own = conjunctionOf(branch, { conditions: [...conjunction.conditions], choices: [], isWhole });
+      const narrow = candidatesOf({ ...planning, conjunction: own }, depth + 1).filter(isNarrow);
+      if (narrow.length === 0) break;
+      members.push(narrow.reduce((best, one) => (meritOf(one) > meritOf(best) ? one : best)));
+    }
+    if (members.length === branches.length) kept.push(unionOfAccesses(members));
+  }
+  return kept;
+}
+
+/** Whether the plan reads less than a whole index of all documents. */
+export function isNarrow({ leadingFields, boundedFields, views }: IndexAccess): boolean {
+  return leadingFields.length > 0 || boundedFields[0] === '$or' || views.some(isSubset);
+}
+
+function isSubset({ index }: SortedView): boolean {
+  return index.isSparse || index.partialFilter !== undefined;
+}
+
+function dominates(one: IndexAccess, other: IndexAccess): boolean {
+  if (one.orderedFields < other.orderedFields || other.views.some(isSubset)) return false;
+  return other.boundedFields.every((field) => one.leadingFields.includes(field));
+}
+
+function meritOf({ leadingFields, boundedFields, orderedFields }: IndexAccess): number {
+  return 4 * leadingFields.length + 2 * orderedFields + boundedFields.length;
+}
+
+export interface Ranked {
+  readonly access: IndexAccess;
+  /** The entries in its bounds. */
+  readonly entries: number;
+  /** The documents that it will probably read. */
+  readonly cost: number;
+}
+
+/** The cheapest plan first. A plan that has the order stops at `limit`, if matches are spread evenly. */
+export function ranked(
+  accesses: readonly IndexAccess[],
+  estimates: readonly number[],
+  { sortFields, limit = Infinity }: { readonly sortFields: number; readonly limit?: number | undefined },
+): Ranked[] {
+  const sized = accesses.map((access, at) => {
+    const sought = access.views.length > 1 ? 0 : access.boundedFields.length - access.leadingFields.length;
+    return { access, entries: (estimates[at] ?? 0) / 2 ** sought };
+  });
+  const matches = Math.max(1, Math.min(...sized.map(({ entries }) => entries)));
+  const costs = sized.map(({ access, entries }) => {
+    const share = Math.min(1, (limit * (access.orderedFields < sortFields ? 4 : 1)) / matches);
+    return { access, entries, cost: access.orderedFields > 0 ? 0.75 * share * entries : entries };
+  });
+  return costs.sort((a, b) => a.cost - b.cost || meritOf(b.access) - meritOf(a.access));
+}

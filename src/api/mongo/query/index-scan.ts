@@ -1,0 +1,236 @@
+/** Chooses a plan over sorted indexes, and reads its pages. */
+import { hasFeature } from '../../../account/index.ts';
+import type { IndexTraits, ScanResult, SortedBranch, SortedRequest } from '../../../engine/index.ts';
+import { TRAITS } from '../../../index/index.ts';
+import { type Doc, MongoError } from '../bson/index.ts';
+import type { SortedView } from '../catalog/sorted-definition.ts';
+import { filterFields } from './covered-fields.ts';
+import type { IndexAccess } from './index-access.ts';
+import { candidatesOf, isNarrow, type Planning, type Ranked, ranked } from './index-choice.ts';
+import { noteUse } from './index-usage.ts';
+import type { Query } from './query.ts';
+
+/** What the caller will do with the documents. */
+export interface Wanted {
+  readonly sort?: Doc | undefined;
+  /** How many documents the caller will probably take. */
+  readonly limit?: number | undefined;
+  /** The only dotted paths that the caller reads. It changes no document. */
+  readonly fields?: Iterable<string> | undefined;
+  readonly isCount?: boolean;
+  /** The caller needs one document for each value of the sort's only field, in any order. */
+  readonly isDistinct?: boolean;
+  /** Replaces the planner's choice. */
+  readonly access?: IndexAccess | undefined;
+}
+
+export interface IndexPage {
+  readonly rows: readonly Buffer[];
+  readonly count: number;
+}
+
+export interface IndexScan {
+  readonly access: IndexAccess;
+  /** If set, the pages have no rows, and count only matches. */
+  readonly isCounted: boolean;
+  readonly pages: AsyncIterable<IndexPage>;
+  /** The pages of the access's `unordered` branches. */
+  readonly unorderedPages: () => AsyncIterable<IndexPage>;
+  /** A plan without the order that reads fewer entries, should this one not reach the limit early. */
+  readonly fallback: Ranked | undefined;
+}
+
+/** The engine leaves out up to this many documents of earlier pages. Others it loads, to be dropped here. */
+const SKIPPED_MAX = 65_536;
+/** A `Set` holds at most 2^24 values. */
+const SET_SIZE_MAX = 1 << 23;
+
+/** The traits that the engine last reported. It refuses a plan for which they are too few. */
+const knownTraits = new WeakMap<SortedView, IndexTraits>();
+const traitsOf = (view: SortedView): IndexTraits => knownTraits.get(view) ?? [];
+
+/** Undefined if no complete sorted index helps, or another kind of index helps more. */
+export async function openIndexScan(query: Query, wanted: Wanted): Promise<IndexScan | undefined> {
+  const { plan } = query;
+  if (plan === undefined || plan.key !== undefined || plan.isSearch) return undefined;
+  const planning = { ...plan.request, views: plan.sortedViews, sort: wanted.sort, traitsOf };
+  // Each round learns of another trait or incomplete index.
+  for (let round = 0; round < 8; round++) {
+    const choice = await choose(query, planning, round === 0 ? wanted : { ...wanted, access: undefined });
+    if (choice === undefined) return undefined;
+    const opened = 'access' in choice ? await open(query, choice.access, wanted, choice.fallback) : choice;
+    if ('access' in opened) return opened;
+    planning.views = planning.views.filter(({ sorted }) => opened.sorted?.traits[sorted.name] !== null);
+  }
+  return undefined;
+}
+
+type Choice = Pick<IndexScan, 'access' | 'fallback'>;
+
+/** Gives the engine's page if that says that the planner has to start again. */
+async function choose(
+  query: Query,
+  planning: Planning,
+  { limit, sort, access: given, isDistinct }: Wanted,
+): Promise<Choice | ScanResult | undefined> {
+  if (given !== undefined) return { access: given, fallback: undefined };
+  const { plan, collection } = query;
+  const mayReadAll = plan?.filter === undefined && !(isDistinct && query.options.filter.size > 0);
+  const helps = (access: IndexAccess) => planning.isHinted || isNarrow(access) || mayReadAll;
+  const accesses = candidatesOf(planning).filter(helps);
+  const [first] = accesses;
+  if (first === undefined) return refreshTraits(query, planning);
+  const shardKey = plan?.partitionKey && !planning.isHinted ? collection?.shardKey : undefined;
+  const rivalsScope = shardKey !== undefined && !accesses.some((one) => one.leadingFields.includes(shardKey));
+  if (accesses.length === 1 && !rivalsScope) return { access: first, fallback: undefined };
+  const views = accesses.flatMap((access) => access.views);
+  const page = await probe(
+    query,
+    views,
+    accesses.map(({ estimated }) => estimated),
+  );
+  const { isRefused, estimates = [], scopeCount = Infinity } = page.sorted ?? {};
+  if (isRefused) return page;
+  const plans = ranked(accesses, estimates, {
+    sortFields: sort?.size ?? 0,
+    limit: isDistinct ? undefined : limit,
+  });
+  const best = plans[0] as Ranked;
+  if (rivalsScope && scopeCount > 0 && scopeCount < best.cost) return undefined;
+  const smallest = plans.reduce((least, one) => (one.entries < least.entries ? one : least));
+  return { access: best.access, fallback: smallest.entries < best.entries / 2 ? smallest : undefined };
+}
+
+/** The documents whose traits ruled out all plans may be gone. Gives a page if the traits have changed. */
+async function refreshTraits(query: Query, planning: Planning): Promise<ScanResult | undefined> {
+  const marked = planning.views.filter((view) => traitsOf(view).some(Boolean));
+  const views = candidatesOf({ ...planning, views: marked, traitsOf: () => [] }).flatMap((one) => one.views);
+  if (marked.length === 0 || views.length === 0) return undefined;
+  const before = views.map(traitsOf).join();
+  const page = await probe(query, views, []);
+  return views.map(traitsOf).join() === before ? undefined : page;
+}
+
+function assumedOf(views: readonly SortedView[]): SortedRequest['assumed'] {
+  return Object.fromEntries(views.map((view) => [view.sorted.name, traitsOf(view)]));
+}
+
+function learn(views: readonly SortedView[], { sorted }: ScanResult): void {
+  for (const view of views) knownTraits.set(view, sorted?.traits[view.sorted.name] ?? []);
+}
+
+async function probe(
+  query: Query,
+  views: readonly SortedView[],
+  groups: NonNullable<SortedRequest['groups']>,
+): Promise<ScanResult> {
+  const page = await query.sortedPage({ branches: [], assumed: assumedOf(views), groups }, 1);
+  learn(views, page);
+  return page;
+}
+
+/** What the engine can leave out for this caller. */
+function shortcutsOf(query: Query, access: IndexAccess, wanted: Wanted): Partial<SortedRequest> {
+  const { views, isExact, branches, orderedFields } = access;
+  const [view] = views;
+  // A transaction has to learn which documents it has read.
+  if (view === undefined || query.operation.transaction !== undefined) return {};
+  if (wanted.isCount && isExact) return { rows: 'none' };
+  if (wanted.fields === undefined || views.length > 1 || query.plan?.confinesTo !== undefined) return {};
+  const fields = filterFields(query.options.filter, wanted.fields);
+  const parts = [...(fields ?? [''])].map((field) => view.index.fields.indexOf(field)).sort((a, b) => a - b);
+  if (parts.includes(-1)) return {};
+  const last = branches[0]?.order?.[0]?.part ?? 0;
+  const isUnfiltered = query.options.filter.size === 0;
+  const blocking = TRAITS.cut | (isUnfiltered ? 0 : TRAITS.array);
+  const skips =
+    wanted.isDistinct && isExact && orderedFields > 0 && !traitsOf(view).some((bits) => bits & blocking);
+  return { rows: 'keys', keyParts: parts, distinctParts: skips ? last + 1 : undefined };
+}
+
+async function open(
+  query: Query,
+  access: IndexAccess,
+  wanted: Wanted,
+  fallback: Ranked | undefined,
+): Promise<IndexScan | ScanResult> {
+  const shortcuts = shortcutsOf(query, access, wanted);
+  const isCounted = shortcuts.rows === 'none';
+  const request = {
+    ...shortcuts,
+    assumed: assumedOf(access.views),
+    skipped: access.mayRepeat ? [] : undefined,
+  };
+  const isMerged = access.orderedFields > 0 && access.branches.length > 1;
+  const sorted = { ...request, branches: access.branches, isMerged };
+  const hasRuns =
+    access.orderedFields > 0 && (access.orderedFields < (wanted.sort?.size ?? 0) || access.cutAt);
+  const stopsEarly = wanted.sort === undefined || access.orderedFields > 0;
+  const expected = stopsEarly && wanted.limit !== undefined ? wanted.limit + (hasRuns ? 1 : 0) : undefined;
+  const sizes = pageSizes(expected, isCounted);
+  const first = await query.sortedPage(sorted, sizes(0));
+  learn(access.views, first);
+  if (first.sorted?.isRefused) return first;
+  query.stats.access = access;
+  query.stats.isCovered = shortcuts.rows !== undefined;
+  for (const { index } of access.views) noteUse(query, index);
+  const unordered = { ...request, branches: access.unordered, distinctParts: undefined };
+  const pages = pagesOf(query, sorted, sizes, first);
+  const unorderedPages = () => pagesOf(query, unordered, pageSizes(undefined, false));
+  return {
+    access,
+    isCounted,
+    fallback,
+    pages: wanted.isDistinct && access.unordered.length > 0 ? chained(pages, unorderedPages()) : pages,
+    unorderedPages,
+  };
+}
+
+async function* chained<T>(...inputs: AsyncIterable<T>[]): AsyncIterable<T> {
+  for (const input of inputs) yield* input;
+}
+
+/** The size of the next page. With a limit it at most doubles what was read; a count has one page. */
+function pageSizes(limit: number | undefined, isCounted: boolean): (read: number) => number {
+  if (isCounted) return () => limit ?? -1;
+  return (read) => Math.min(1024, limit === undefined ? Math.max(128, 3 * read) : Math.max(limit, read));
+}
+
+/** Gives each document once, also if an update moves it further along the index. */
+async function* pagesOf(
+  query: Query,
+  request: SortedRequest,
+  sizes: (read: number) => number,
+  first?: ScanResult,
+): AsyncIterable<IndexPage> {
+  const seen = [new Set<number>()];
+  let read = 0;
+  for (let page = first ?? (await query.sortedPage(request, sizes(0))); ; ) {
+    const { numbers = [], isRefused } = page.sorted ?? {};
+    if (isRefused)
+      throw new MongoError('QueryPlanKilled', 'An index of this query was dropped or has changed');
+    const isFresh = numbers.map((number) => !seen.some((set) => set.has(number)));
+    const count = page.count - isFresh.filter((fresh) => !fresh).length;
+    yield { rows: count === page.count ? page.rows : page.rows.filter((_, at) => isFresh[at]), count };
+    if (page.continuation === undefined) return;
+    const newest = seen[0] as Set<number>;
+    for (const number of numbers) newest.add(number);
+    if (newest.size > SET_SIZE_MAX) seen.unshift(new Set());
+    read += page.count;
+    await query.operation.pause();
+    const skipped = request.skipped && (newest.size <= SKIPPED_MAX ? [...newest] : []);
+    page = await query.sortedPage({ ...request, skipped }, sizes(read), page.continuation);
+  }
+}
+
+/** All documents, the last inserted first; undefined while a node of an older release remains. */
+export function pagesBackwards(
+  query: Query,
+  limit: number | undefined,
+): AsyncIterable<IndexPage> | undefined {
+  if (!query.collection || !hasFeature(query.operation.services.engine.account, 'sortedIndexes'))
+    return undefined;
+  const branches: SortedBranch[] = [{ bounds: [], reverse: true }];
+  query.stats.isBackward = true;
+  return pagesOf(query, { branches, assumed: {} }, pageSizes(limit, false));
+}

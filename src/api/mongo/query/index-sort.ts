@@ -1,0 +1,144 @@
+/** Sorts with the help of a scan over sorted indexes. */
+import { SortKeyEncoder } from '../../../index/index.ts';
+import { type Doc, doc } from '../bson/index.ts';
+import { compileSort, type SortOrder } from '../match/index.ts';
+import { type Batches, runPipeline } from '../pipeline/index.ts';
+import { type IndexScan, openIndexScan, type Wanted } from './index-scan.ts';
+import { sortKeyOf } from './key-bounds.ts';
+import type { Query } from './query.ts';
+import { stageContext } from './stage-context.ts';
+
+/** Up to this many documents are held back while another plan may take over. */
+const HELD_MAX = 1_024;
+
+type Sorting = Wanted & { readonly sort: Doc };
+
+export function sortInMemory(
+  { operation, options }: Query,
+  input: Batches,
+  sort: Doc,
+  limit?: number,
+): Batches {
+  const stages = [doc({ $sort: sort }), ...(limit === undefined ? [] : [doc({ $limit: limit })])];
+  return runPipeline(stages, input, stageContext(operation, options.context));
+}
+
+/** Only the first `limit` documents are guaranteed. */
+export async function* sortedByIndex(query: Query, scan: IndexScan, wanted: Sorting): Batches {
+  const { sort, limit } = wanted;
+  const { access, fallback } = scan;
+  let input = query.documentsOf(scan.pages);
+  if (access.orderedFields === 0) {
+    query.stats.sortsInMemory = true;
+    return yield* sortInMemory(query, input, sort, limit);
+  }
+  if (fallback !== undefined && limit !== undefined && limit <= HELD_MAX) {
+    const started = await withinBudget(query, input, limit, fallback.entries / 2);
+    const other = started ? undefined : await openIndexScan(query, { ...wanted, access: fallback.access });
+    if (other !== undefined) return yield* sortedByIndex(query, { ...other, fallback: undefined }, wanted);
+    if (started === undefined) return yield* sortInMemory(query, query.batches(), sort, limit);
+    input = started;
+  }
+  const hasTies = access.orderedFields < sort.size || access.cutAt !== undefined;
+  if (!hasTies && access.unordered.length === 0) return yield* input;
+  const order = compileSort(sort, query.options.context);
+  if (hasTies) input = sortRuns(query, input, wanted, runKeyOf(scan, order));
+  if (access.unordered.length === 0) return yield* input;
+  yield* merged(input, sortInMemory(query, query.documentsOf(scan.unorderedPages()), sort, limit), order);
+}
+
+/** The input, if its first `limit` documents take at most `budget` keys. */
+async function withinBudget(
+  query: Query,
+  input: Batches,
+  limit: number,
+  budget: number,
+): Promise<Batches | undefined> {
+  const iterator = input[Symbol.asyncIterator]();
+  const head: Doc[] = [];
+  while (head.length < limit) {
+    if (query.stats.examinedKeys > limit + budget) return undefined;
+    const { value, done } = await iterator.next();
+    if (done) break;
+    head.push(...value);
+  }
+  return (async function* () {
+    yield head;
+    yield* { [Symbol.asyncIterator]: () => iterator };
+  })();
+}
+
+/** What the index tells of a document's place: its leading sort keys, up to the first that is cut. */
+function runKeyOf({ access }: IndexScan, order: SortOrder): (document: Doc) => string {
+  const { orderedFields, cutAt = Infinity, views } = access;
+  const encoder = new SortKeyEncoder(views[0]?.sorted.collation);
+  return (document) => {
+    let text = '';
+    for (const value of order.keyOf(document).slice(0, orderedFields)) {
+      const key = sortKeyOf(value, encoder);
+      if (key.length >= cutAt) return text + key.slice(0, cutAt);
+      text += `${key}\0`;
+    }
+    return text;
+  };
+}
+
+/** Finishes the sort of input that is ordered by `indexedValue`. */
+export async function* sortRuns(
+  query: Query,
+  input: Batches,
+  { sort, limit }: Sorting,
+  indexedValue: (document: Doc) => unknown,
+): Batches {
+  for (const run of runsOf(input, indexedValue)) yield* sortInMemory(query, run, sort, limit);
+}
+
+/** Cuts ordered input into short runs that never separate equal values. Each run must be read to its end. */
+function* runsOf(input: Batches, indexedValue: (document: Doc) => unknown): Iterable<Batches> {
+  const iterator = input[Symbol.asyncIterator]();
+  let carried: Doc[] | undefined = [];
+  async function* run(): Batches {
+    while (carried !== undefined) {
+      const previous: Doc | undefined = carried.at(-1);
+      yield carried;
+      carried = (await iterator.next()).value;
+      const last: Doc | undefined = carried?.at(-1);
+      if (carried === undefined || last === undefined) continue;
+      const lastValue = indexedValue(last);
+      const cut: number = carried.findLastIndex((document) => indexedValue(document) !== lastValue) + 1;
+      if (cut === 0 && (previous === undefined || indexedValue(previous) === lastValue)) continue;
+      const head = carried.slice(0, cut);
+      carried = carried.slice(cut);
+      return yield head;
+    }
+  }
+  while (carried !== undefined) yield run();
+}
+
+async function* merged(left: Batches, right: Batches, order: SortOrder): Batches {
+  const sides = [left, right].map((input) => ({
+    iterator: input[Symbol.asyncIterator](),
+    held: [] as Doc[],
+  }));
+  try {
+    for (let open = sides; open.length > 0; ) {
+      const empty = open.find(({ held }) => held.length === 0);
+      if (empty !== undefined) {
+        const { value, done } = await empty.iterator.next();
+        if (done) open = open.filter((side) => side !== empty);
+        else empty.held = value.toReversed();
+        continue;
+      }
+      const [first, second = first] = open.map(({ held }) => held) as [Doc[], Doc[]?];
+      const batch: Doc[] = [];
+      while (first.length > 0 && second.length > 0) {
+        const [a, b] = [first.at(-1) as Doc, second.at(-1) as Doc];
+        const isFirst = a === b || order.compare(order.keyOf(a), order.keyOf(b)) <= 0;
+        batch.push((isFirst ? first : second).pop() as Doc);
+      }
+      yield batch;
+    }
+  } finally {
+    for (const { iterator } of sides) await iterator.return?.();
+  }
+}

@@ -1,0 +1,80 @@
+/** What `$indexStats` and `collStats` report of each index. */
+import { compileIndexingPolicy } from '../../../index/index.ts';
+import { normalizeContainer, searchPolicies } from '../../../resource/index.ts';
+import { DateTime, type Doc, doc } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
+import { containerBodyOf } from '../catalog/container-definition.ts';
+import type { Index } from '../catalog/index-definition.ts';
+import { sortedViewsOf } from '../catalog/sorted-definition.ts';
+import type { Operation, Services } from '../operation.ts';
+import type { Query } from './query.ts';
+
+/** The documents whose entries stand for all in an index size. */
+const SAMPLE_SIZE = 128;
+/** What an entry takes for its document's number. */
+const NUMBER_BYTES = 4;
+/** With this many counters, those of dropped collections are removed. */
+const COUNTERS_SWEPT = 1_024;
+
+/** For each region, the commands that have used an index, by collection rid and index name. */
+const counters = new WeakMap<Services, Map<string, Map<string, number>>>();
+const counted = new WeakMap<Operation, Set<Index>>();
+
+/** Counts an index once for each command. */
+export function noteUse(
+  { operation, collection }: Pick<Query, 'operation' | 'collection'>,
+  index: Index,
+): void {
+  const noted = counted.get(operation) ?? new Set();
+  if (collection === undefined || noted.has(index) || operation.isExplained) return;
+  counted.set(operation, noted.add(index));
+  const { services } = operation;
+  const all = counters.get(services) ?? new Map<string, Map<string, number>>();
+  let own = all.get(collection.record.rid);
+  if (own === undefined) {
+    if (all.size % COUNTERS_SWEPT === 0)
+      for (const rid of all.keys()) if (!(rid in services.engine.account.containers)) all.delete(rid);
+    own = new Map();
+    counters.set(services, all.set(collection.record.rid, own));
+  }
+  own.set(index.name, (own.get(index.name) ?? 0) + 1);
+}
+
+/** A new index of the same name starts at zero. */
+export function forgetUses(services: Services, { record, indexes }: Collection): void {
+  const own = counters.get(services)?.get(record.rid);
+  for (const name of own?.keys() ?? []) if (!indexes.some((index) => index.name === name)) own?.delete(name);
+}
+
+/** The rows of `$indexStats`. */
+export function indexStats({ services, client }: Operation, collection: Collection): Doc[] {
+  const own = counters.get(services)?.get(collection.record.rid);
+  const since = new DateTime(Math.floor(Math.max(services.startedMs, collection.createdMs)));
+  return collection.indexes.map(({ name, key, spec }) =>
+    doc({ name, key, host: client.host, accesses: { ops: BigInt(own?.get(name) ?? 0), since }, spec }),
+  );
+}
+
+/** The bytes of each index's entries before compression, extrapolated from the first documents. */
+export async function indexSizes(all: Query, count: number): Promise<Map<string, number>> {
+  const { collection } = all;
+  if (collection === undefined) return new Map();
+  const { value: page } = await all.pages(SAMPLE_SIZE, {})[Symbol.asyncIterator]().next();
+  const sample: readonly Buffer[] = page.rows;
+  const sizes = new Map<string, number>();
+  for (const index of collection.indexes) {
+    const view = sortedViewsOf(collection).get(index);
+    const body = containerBodyOf('sample', { ...collection, indexes: view ? [] : [index] }, true);
+    const definition = normalizeContainer({ ...body, partitionKey: { paths: ['/id'] } });
+    const sorted = view ? [view.sorted.definition] : [];
+    const indexer = compileIndexingPolicy(definition.indexingPolicy, searchPolicies(definition), sorted);
+    let bytes = 0;
+    for (const text of sample) {
+      const terms = indexer.termsOf(text);
+      bytes += terms.length + NUMBER_BYTES * terms.count;
+    }
+    sizes.set(index.name, Math.round((bytes * count) / (sample.length || 1)));
+    await all.operation.pause();
+  }
+  return sizes;
+}

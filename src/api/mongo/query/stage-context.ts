@@ -1,0 +1,18 @@
+import { assert } from '../../../base/index.ts';
+import type { Context } from '../expression/index.ts';
+import type { Operation } from '../operation.ts';
+import type { PipelineContext } from '../pipeline/index.ts';
+
+/** The context of stages that touch no collection, such as the sort of a query. */
+export function stageContext(operation: Operation, context: Context): PipelineContext {
+  const { spillFolder, stageBytesMax } = operation.services;
+  return {
+    ...context,
+    pause: () => operation.pause(),
+    noteProgress: () => operation.noteProgress(),
+    spillFolder,
+    stageBytesMax,
+    allowsDiskUse: operation.flag('allowDiskUse', true),
+    read: () => assert(false, 'these stages read no collection') as never,
+  };
+}

@@ -1,0 +1,112 @@
+/** The combinations of values under which a sorted index holds an item. */
+import { isJsonObject, type JsonObject } from '../../base/index.ts';
+import { ANNOTATION } from '../../resource/index.ts';
+import { type Annotated, elementsOf, OBJECT_ID, TRAITS } from './sort-key.ts';
+
+type Path = readonly string[];
+
+/** One path on its way down an item. */
+interface Descent {
+  readonly node: Annotated;
+  readonly path: Path;
+  /** The steps taken. */
+  readonly depth: number;
+  /** The arrays entered. */
+  readonly arrays: number;
+  /** Set once the value is final: an array inside an array stays whole. */
+  readonly isDone?: boolean;
+}
+
+export interface KeyTuples {
+  /** A value for each path. */
+  readonly tuples: readonly (readonly Annotated[])[];
+  /** For each path. */
+  readonly traits: number[];
+}
+
+const MISSING: Annotated = { value: undefined };
+/** BSON's undefined, which stands for an empty array and sorts before null. */
+const EMPTY_ARRAY: Annotated = { value: null, annotation: 'bson:BwAAAAYAAA==' };
+/** An item escapes the field names that are numerals. */
+const POSITION = /^~(?:0|[1-9]\d*)$/;
+/** Parallel arrays multiply their elements; beyond this many, the other combinations are left out. */
+const COMBINATIONS_MAX = 10_000;
+
+/** Paths that lead through the same array take their values from the same element. */
+export function keyTuplesOf(item: JsonObject, paths: readonly Path[]): KeyTuples {
+  const traits = paths.map(() => 0);
+  const tuples: Annotated[][] = [];
+  let isParallel = false;
+  const visit = (given: readonly Descent[]): void => {
+    const descents = given.map(descend);
+    const open = descents.filter(isAtArray);
+    const array = open[0]?.node;
+    if (array === undefined) {
+      tuples.push(descents.map(({ node }) => node));
+      return;
+    }
+    isParallel ||= open.some(({ node }) => node.value !== array.value);
+    if (isParallel && tuples.length > COMBINATIONS_MAX) {
+      traits.fill(TRAITS.array | TRAITS.unknown);
+      return;
+    }
+    const entering = descents.map((one) => isAtArray(one) && one.node.value === array.value);
+    for (const [part, one] of descents.entries()) {
+      if (!entering[part]) continue;
+      traits[part] = (traits[part] as number) | TRAITS.array | (one.arrays > 0 ? TRAITS.nested : 0);
+      if (!POSITION.test(one.path[one.depth] ?? '')) continue;
+      isParallel ||= open.length > 1;
+      traits[part] = (traits[part] as number) | TRAITS.nested | TRAITS.unordered;
+      for (const next of atPosition(one)) visit(descents.with(part, next));
+      return;
+    }
+    const elements = elementsOf(array);
+    for (const element of elements.length === 0 ? [EMPTY_ARRAY] : elements)
+      visit(descents.map((one, part) => (entering[part] ? into(one, element) : one)));
+  };
+  visit(paths.map((path) => ({ node: rootMember(item, path[0] as string), path, depth: 1, arrays: 0 })));
+  return { tuples, traits };
+}
+
+/** An item that the NoSQL API wrote takes its `_id` from `id`. */
+function rootMember(item: JsonObject, name: string): Annotated {
+  if (name !== '_id' || item._id !== undefined) return memberOf({ value: item }, name);
+  const value = String(item.id);
+  return { value, annotation: OBJECT_ID.test(value) ? 'oid' : undefined };
+}
+
+function memberOf({ value, annotation }: Annotated, name: string): Annotated {
+  const isDocument = isJsonObject(value) && !(typeof annotation === 'string' && name.startsWith('$'));
+  if (!isDocument || !Object.hasOwn(value, name)) return MISSING;
+  return { value: value[name], annotation: value[name + ANNOTATION] };
+}
+
+function isAtArray({ node, isDone }: Descent): boolean {
+  return isDone !== true && Array.isArray(node.value);
+}
+
+/** Descends until the path ends or meets an array. */
+function descend(descent: Descent): Descent {
+  let { node, depth } = descent;
+  if (descent.isDone || depth === descent.path.length) return descent;
+  for (; depth < descent.path.length && !Array.isArray(node.value); depth++)
+    node = memberOf(node, descent.path[depth] as string);
+  return { ...descent, node, depth };
+}
+
+function into(descent: Descent, element: Annotated): Descent {
+  const isDone = descent.depth === descent.path.length;
+  const node = isDone || isJsonObject(element.value) ? element : MISSING;
+  return { ...descent, node, arrays: descent.arrays + 1, isDone };
+}
+
+/** A numeral names an element of the array, and also a field of each of its documents. */
+function atPosition(descent: Descent): Descent[] {
+  const { path, depth, arrays } = descent;
+  const elements = elementsOf(descent.node);
+  const node = elements[Number(path[depth]?.slice(1))] ?? MISSING;
+  const named = { node, path, depth: depth + 1, arrays: arrays + 1 };
+  const whole = named.depth === path.length && Array.isArray(node.value) ? [{ ...named, isDone: true }] : [];
+  const documents = elements.filter(({ value }) => isJsonObject(value));
+  return [named, ...whole, ...documents.map((element) => into(descent, element))];
+}

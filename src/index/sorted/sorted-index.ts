@@ -1,0 +1,180 @@
+/**
+ * An index in BSON order over one or more paths. An entry is a section byte, then the sort key of each part
+ * with a zero byte behind it. A descending part has all its bits flipped.
+ */
+import { createHash } from 'node:crypto';
+import { behindSpace, endOfString, endOfValue, type JsonObject, spells, valueIn } from '../../base/index.ts';
+import {
+  ANNOTATION,
+  type KeyCondition,
+  type KeyInterval,
+  type SortedIndexDefinition,
+} from '../../resource/index.ts';
+import { pathId, SORT_KEYS } from '../path-id.ts';
+import { type CollationKeys, collationKeys } from './collation-keys.ts';
+import { holdsKey, type KeyIntervals, textAfter } from './key-intervals.ts';
+import { keyTuplesOf } from './key-tuples.ts';
+import { flipped, KEY_TAGS, SortKeyEncoder, TRAITS } from './sort-key.ts';
+
+/** The first byte of an entry. */
+export const SECTIONS = {
+  /** A part's number and traits follow. */
+  traits: '\0',
+  /** The keys of the items that have one of the `IRREGULAR` traits. */
+  irregular: '\x01',
+  regular: '\x02',
+} as const;
+
+/** An item with one of these traits is out of order, so it is kept apart from the others. */
+export const IRREGULAR = TRAITS.unordered | TRAITS.unknown;
+
+/** The parts share this many bytes of an entry. */
+const KEY_BYTES_MAX = 960;
+const PART_BYTES_MAX = 480;
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const COMPILED_MAX = 4_096;
+
+export class SortedIndex {
+  readonly definition: SortedIndexDefinition;
+  /** The definition as JSON. */
+  readonly text: string;
+  /** A hash of the definition, so a changed index is a new index. */
+  readonly name: string;
+  readonly id: Buffer;
+  /** A key of this length is cut, and stands for all that start with it. */
+  readonly partBytesMax: number;
+  readonly collation: CollationKeys | undefined;
+  readonly #paths: readonly (readonly string[])[];
+
+  constructor(text: string) {
+    this.text = text;
+    this.definition = JSON.parse(text) as SortedIndexDefinition;
+    const { parts, collation } = this.definition;
+    this.name = createHash('sha256').update(text).digest('base64url').slice(0, 16);
+    this.id = pathId([this.name, SORT_KEYS]);
+    this.partBytesMax = Math.min(PART_BYTES_MAX, Math.floor(KEY_BYTES_MAX / parts.length));
+    this.collation = collation && collationKeys(collation);
+    this.#paths = parts.map(({ path }) => path);
+  }
+
+  /** The top-level properties that decide an item's entries. */
+  get members(): string[] {
+    const namesIn = (where: KeyCondition): string[] =>
+      'terms' in where ? where.terms.flatMap(namesIn) : where.path.slice(0, 1);
+    const { where } = this.definition;
+    const names = [...this.#paths.map(([name]) => name as string), ...(where ? namesIn(where) : [])];
+    return names.flatMap((name) => [name, name + ANNOTATION, ...(name === '_id' ? ['id'] : [])]);
+  }
+
+  /** The item's entries, each once; none if the index leaves the item out. */
+  entriesOf(item: JsonObject): string[] {
+    const { isSparse, where } = this.definition;
+    if (where !== undefined && !this.#satisfies(item, where)) return [];
+    const { tuples, traits } = keyTuplesOf(item, this.#paths);
+    if (isSparse && tuples.every((tuple) => tuple.every(({ value }) => value === undefined))) return [];
+    const keys = tuples.map((tuple) => {
+      let entry = '';
+      for (const [part, node] of tuple.entries()) {
+        const encoder = new SortKeyEncoder(this.collation);
+        const key = encoder.keyOf(node);
+        const cut = key.length >= this.partBytesMax ? TRAITS.cut : 0;
+        traits[part] = (traits[part] as number) | encoder.traits | cut;
+        entry += this.stored(key, part);
+      }
+      return entry;
+    });
+    const section = traits.some((bits) => bits & IRREGULAR) ? SECTIONS.irregular : SECTIONS.regular;
+    const entries = (keys.length === 1 ? keys : [...new Set(keys)]).map((key) => section + key);
+    for (const [part, bits] of traits.entries())
+      if (bits !== 0) entries.push(SECTIONS.traits + String.fromCharCode(part, bits));
+    return entries;
+  }
+
+  /** The item's whole keys: two items violate a unique index exactly if they share one. */
+  uniqueKeysOf(item: JsonObject): string[] {
+    const { isSparse, where } = this.definition;
+    if (where !== undefined && !this.#satisfies(item, where)) return [];
+    const encoder = new SortKeyEncoder(this.collation);
+    return keyTuplesOf(item, this.#paths)
+      .tuples.filter((tuple) => !isSparse || tuple.some(({ value }) => value !== undefined))
+      .map((tuple) => tuple.map((node) => encoder.keyOf(node)).join('\0'));
+  }
+
+  #satisfies(item: JsonObject, where: KeyCondition): boolean {
+    if ('terms' in where)
+      return where.terms[where.kind === 'and' ? 'every' : 'some']((term) => this.#satisfies(item, term));
+    const { tuples, traits } = keyTuplesOf(item, [where.path]);
+    if (where.kind === 'defined') return tuples.some(([node]) => node?.value !== undefined);
+    const encoder = new SortKeyEncoder(this.collation);
+    const keys = tuples.flat().map((node) => encoder.keyOf(node));
+    if ((traits[0] as number) & TRAITS.array) keys.push(KEY_TAGS.array);
+    return keys.some((key) => holdsKey(where.intervals, key));
+  }
+
+  /** A sort key as an entry holds it. */
+  stored(key: string, part: number): string {
+    const framed = `${key.slice(0, this.partBytesMax)}\0`;
+    return this.definition.parts[part]?.isDescending ? flipped(framed) : framed;
+  }
+
+  /** The inverse of `stored`. */
+  keyIn(stored: string, part: number): string {
+    return (this.definition.parts[part]?.isDescending ? flipped(stored) : stored).slice(0, -1);
+  }
+
+  /** The stored parts of an entry. */
+  split(entry: string): string[] {
+    let at = 1;
+    return this.definition.parts.map(({ isDescending }) => {
+      const from = at;
+      at = entry.indexOf(isDescending ? '\xff' : '\0', from) + 1;
+      return entry.slice(from, at);
+    });
+  }
+
+  /** Intervals of cut sort keys, as intervals of stored parts. */
+  storedIntervals(intervals: KeyIntervals, part: number): KeyInterval[] {
+    if (!this.definition.parts[part]?.isDescending) {
+      const edge = (bound: string) => (bound.endsWith('\0') ? `${bound.slice(0, -1)}\x01` : bound);
+      return intervals.map(([from, to]) => [edge(from), edge(to)]);
+    }
+    const edge = (bound: string) => (bound.endsWith('\0') ? flipped(bound) : textAfter(flipped(bound)));
+    return intervals.map(([from, to]): KeyInterval => [edge(to), edge(from)]).reverse();
+  }
+}
+
+const byText = new Map<string, SortedIndex>();
+
+/** The index of a definition, or of its `text`. Equal definitions share one. */
+export function sortedIndex(definition: SortedIndexDefinition | string): SortedIndex {
+  const text = typeof definition === 'string' ? definition : JSON.stringify(definition);
+  if (byText.size >= COMPILED_MAX) byText.clear();
+  const index = byText.get(text) ?? new SortedIndex(text);
+  byText.set(text, index);
+  return index;
+}
+
+/** Parses only those top-level properties of an item that the indexes read. */
+export function memberReader(indexes: readonly SortedIndex[]): (text: Buffer) => JsonObject {
+  const names = new Set(indexes.flatMap((index) => index.members));
+  const wanted = [...names].map((name) => ({ name, quoted: Buffer.from(JSON.stringify(name)) }));
+  const nameAt = (text: Buffer, from: number, to: number): string | undefined => {
+    for (const { name, quoted } of wanted)
+      if (quoted.length === to - from && spells(text, from, quoted)) return name;
+    for (let at = from; at < to; at++) if (text[at] === BACKSLASH) return valueIn(text, from, to) as string;
+    return undefined;
+  };
+  return (text) => {
+    const item: JsonObject = {};
+    for (let at = behindSpace(text, behindSpace(text, 0) + 1); text[at] === QUOTE; ) {
+      const nameEnd = endOfString(text, at);
+      const start = behindSpace(text, behindSpace(text, nameEnd) + 1);
+      const end = endOfValue(text, start);
+      const name = nameAt(text, at, nameEnd);
+      if (name !== undefined && names.has(name)) item[name] = valueIn(text, start, end);
+      at = behindSpace(text, behindSpace(text, end) + 1);
+    }
+    return item;
+  };
+}
