@@ -76,7 +76,7 @@ export function errorReply(error: unknown, sink: FaultSink, command?: Doc): Doc 
 
 function labelOf(codeName: string, command: Doc): string | undefined {
   const isTransaction = command.has('autocommit');
-  if (isTransaction && (codeName === 'WriteConflict' || codeName === 'NoSuchTransaction'))
+  if (isTransaction && ['WriteConflict', 'NoSuchTransaction', 'SnapshotUnavailable'].includes(codeName))
     return 'TransientTransactionError';
   if (!RETRYABLE.has(codeName)) return undefined;
   // A region that stops may have logged the commit: the driver may ask again, but not repeat the transaction.

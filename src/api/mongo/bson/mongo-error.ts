@@ -62,6 +62,7 @@ export const CODES = {
   TransactionTooOld: 225,
   ConversionFailure: 241,
   SnapshotTooOld: 239,
+  SnapshotUnavailable: 246,
   NoSuchTransaction: 251,
   TransactionCommitted: 256,
   TransactionTooLarge: 257,

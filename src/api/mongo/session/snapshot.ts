@@ -7,6 +7,7 @@ import type { Collection, Namespace } from '../catalog/collection.ts';
 import { namespaceOf } from '../catalog/namespace.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation, Services } from '../operation.ts';
+import { requireSameCollections } from './replaced-collections.ts';
 
 export interface SnapshotOptions {
   /** The id of the engine's open transaction. */
@@ -46,6 +47,7 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
   /** Makes the command read from here. The first one fixes the state, even if its collection is missing. */
   async enter(operation: Operation): Promise<void> {
     operation.snapshot = this;
+    if (this.#start !== undefined) requireSameCollections(operation, this.#start);
     if (this.#shards.size > 0) return;
     const { catalog } = this.#services;
     const { database } = operation;

@@ -71,7 +71,7 @@ export function checkViewGraph(
 }
 
 /** The namespaces that the stages read besides their input. */
-function sourcesOf(stages: MaybeValue | readonly Doc[], database: string): Namespace[] {
+export function sourcesOf(stages: MaybeValue | readonly Doc[], database: string): Namespace[] {
   if (!Array.isArray(stages)) return [];
   return stages.filter(isDoc).flatMap((stage) => {
     const name = firstName(stage) ?? '';

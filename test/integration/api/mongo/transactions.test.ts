@@ -300,6 +300,27 @@ describe('reads', () => {
     expect((await transaction.commit()).ok).toBe(1);
   });
 
+  test('a collection that was dropped or renamed after the snapshot does not read as empty', async () => {
+    const { begin, run } = await open();
+    for (const name of ['a', 'dropped', 'renewed', 'old'])
+      await run({ insert: name, documents: [{ _id: 1 }] });
+    await run({ create: 'view', viewOn: 'dropped', pipeline: [] });
+    const $lookup = { from: 'dropped', pipeline: [], as: 'all' };
+    const reads = [
+      ...['dropped', 'renewed', 'old', 'new', 'view'].map((find) => ({ find })),
+      { aggregate: 'a', pipeline: [{ $lookup }], cursor: {} },
+    ];
+    const [unaffected, ...transactions] = [begin(), ...reads.map(begin)];
+    for (const transaction of [unaffected, ...transactions]) await transaction.find('a');
+    for (const drop of ['dropped', 'renewed']) await run({ drop });
+    for (const insert of ['renewed', 'later']) await run({ insert, documents: [{ _id: 2 }] });
+    await run({ renameCollection: 'mongo.old', to: 'mongo.new', $db: 'admin' });
+    const refusal = { code: 246, ...TRANSIENT };
+    for (const [at, read] of reads.entries())
+      await expect(transactions[at](read)).rejects.toMatchObject(refusal);
+    expect([await unaffected.find('a'), await unaffected.find('later')]).toEqual([[{ _id: 1 }], []]);
+  });
+
   test('a split keeps the snapshot and the writes of an open transaction', async () => {
     const { begin, run, regions, connect } = await open();
     await run({ customAction: 'CreateCollection', collection: 's', shardKey: 'k' });
