@@ -32,6 +32,7 @@ const SLOW = suites(
   'slas',
   ...['shards', 'query-clauses', 'search', 'command-line', 'default-client', 'merge-procedures'],
   ...[
+    'mongo/collections',
     'mongo/indexes',
     'mongo/large-documents',
     'mongo/replica-set',

@@ -1,4 +1,4 @@
-// Runs mongosh, pymongo, mongodump and mongorestore, found on PATH, against a fresh server.
+// Runs mongosh, pymongo, mongodump, mongorestore, mongostat and mongotop from PATH against a fresh server.
 import { deepStrictEqual, match } from 'node:assert';
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,6 +14,7 @@ db.items.insertMany(Array.from({ length: 300 }, (_, n) => item(n)));
 db.items.createIndex({ n: 1 }, { unique: true });
 db.items.createIndex({ title: 'text' });
 db.items.createIndex({ place: '2dsphere' });
+db.createView('cheap', 'items', [{ $match: { n: { $lt: 5 } } }], { collation: { locale: 'en' } });
 const { stage } = db.items.find({ n: 1 }).explain().queryPlanner.winningPlan.inputStage;
 print(db.version(), stage, db.items.stats().count, db.stats().objects, rs.status().set, db.currentOp().ok);
 `;
@@ -51,9 +52,26 @@ function run(program, ...args) {
 }
 
 async function contentsOf(db) {
-  const items = db.collection('items');
-  const indexes = Object.fromEntries((await items.indexes()).map((index) => [index.name, index]));
-  return [await items.find({}, { sort: { n: 1 }, raw: true }).toArray(), indexes, await items.options()];
+  const contents = {};
+  for (const { name, type, options } of await db.listCollections().toArray()) {
+    const collection = db.collection(name);
+    const indexes = type === 'view' ? [] : await collection.indexes();
+    // A time series does not keep the order of fields.
+    const documents = await collection.find({}, { sort: { n: 1 }, raw: type !== 'timeseries' }).toArray();
+    contents[name] = [documents, Object.fromEntries(indexes.map((index) => [index.name, index])), options];
+  }
+  return contents;
+}
+
+async function addSpecialCollections(db) {
+  for (const [name, options] of Object.entries({
+    capped: { capped: true, size: 4096, max: 2 },
+    series: { timeseries: { timeField: 'at', metaField: 'tag' }, expireAfterSeconds: 3600 },
+    clustered: { clusteredIndex: { key: { _id: 1 }, unique: true, name: 'main' }, expireAfterSeconds: 3600 },
+  })) {
+    const collection = await db.createCollection(name, options);
+    await collection.insertMany([1, 2, 3].map((n) => ({ n, tag: 'a', at: new Date() })));
+  }
 }
 
 run(
@@ -66,9 +84,12 @@ const uri = client.uri.replace(/\?.*/, '?replicaSet=globaldb');
 const shell = run('mongosh', '--quiet', uri, '--eval', SHELL_SCRIPT, '--eval', 'show dbs');
 match(shell, /^7.0.0 IXSCAN 300 300 globaldb 1\s+shop/);
 deepStrictEqual(run('python3', '-c', PYTHON_SCRIPT, uri), "{'whole': 2.0} 300 448.50 ['shop']");
+await addSpecialCollections(client.db('shop'));
 const archive = `--archive=${join(home, 'dump')}`;
 run('mongodump', '--uri', uri, archive);
 run('mongorestore', '--uri', uri, archive, '--drop', '--nsFrom=shop.*', '--nsTo=copy.*');
 deepStrictEqual(await contentsOf(client.db('copy')), await contentsOf(client.db('shop')));
-console.log('mongosh, pymongo, mongodump and mongorestore work.');
+match(run('mongostat', '--uri', client.uri, '--rowcount=1'), /insert query update/);
+match(run('mongotop', '--uri', client.uri, '--rowcount=1', '--json'), /shop\.items/);
+console.log('mongosh, pymongo and the database tools work.');
 process.exit(0);

@@ -44,6 +44,7 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
       const document = withId(operation, given);
       if (isNew) await insertDocument(operation, collection, document);
       else await modifyDocument(operation, collection, collection.keyOf(document), () => ({ document }));
+      if (collection.cap !== undefined) await operation.services.capped.trim(operation.services, collection);
     },
   };
 }

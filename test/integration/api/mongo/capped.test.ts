@@ -17,6 +17,8 @@ test('an insert or upsert is acknowledged after the oldest documents are gone', 
   expect(idsOf(await find('c'))).toEqual([1, 0]);
   await run(insert(...range(1000, 10)));
   expect(idsOf(await find('c'))).toEqual([1008, 1009]);
+  await run({ aggregate: 1, pipeline: [{ $documents: withIds(1) }, { $merge: 'c' }], cursor: {} });
+  expect(idsOf(await find('c'))).toEqual([1009, 1]);
   await run({ collMod: 'c', cappedMax: 1 });
   expect(await run({ collStats: 'c' })).toMatchObject({ capped: true, max: 1, count: 1 });
 });
