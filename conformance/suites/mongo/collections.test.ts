@@ -25,6 +25,7 @@ async function expectCollections(client) {
   const db = client.db('d');
   expect(await idsIn(db.collection('view'))).toEqual([2]);
   expect(await idsIn(client.db('e').collection('a/b'))).toEqual(['moved']);
+  expect(await db.command({ validate: 'renamed' })).toMatchObject({ valid: true, keysPerIndex: { _id_: 2 } });
   await db.collection('log').insertMany([{ n: 1 }, { n: 2 }, { n: 3 }]);
   expect(await db.collection('log').distinct('n')).toEqual([2, 3]);
   await db.collection('series').insertOne({ at: new Date(0) });

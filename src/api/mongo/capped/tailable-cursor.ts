@@ -25,10 +25,14 @@ export async function openTail(query: Query): Promise<CursorSource> {
     throw refuse('cannot use tailable option with a sort other than {$natural: 1}');
   if (operation.flag('singleBatch')) throw refuse("cannot use tailable option with the 'singleBatch' option");
   if (query.matcher.near !== undefined) throw refuse('Tailable cursors and geo $near cannot be combined');
+  if (operation.snapshot !== undefined && operation.transaction === undefined)
+    throw new MongoError('InvalidOptions', 'A tailable cursor cannot have the read concern snapshot');
   if (operation.transaction !== undefined)
     throw new MongoError('OperationNotSupportedInTransaction', 'A transaction cannot use a tailable cursor');
   if (collection === undefined) return sourceOf([]);
   if (collection.cap === undefined) throw refuse('tailable cursor requested on non capped collection');
+  // The scan must read the region whose change feed follows it. The feed brings what this region lacks.
+  operation.readContext = { ...operation.readContext, servedBy: undefined };
   return new Tail(query, collection, await ChangeReader.fromNow(operation, collection));
 }
 

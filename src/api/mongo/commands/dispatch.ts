@@ -34,6 +34,7 @@ import { noteIfSlow } from './slow-report.ts';
 import { checkStableApi } from './stable-api.ts';
 import { checkStrict } from './strict.ts';
 import { bucketCommandOf } from './time-series-buckets.ts';
+import { VALIDATE_COMMANDS } from './validate.ts';
 import { WRITE_COMMANDS } from './writes.ts';
 
 const COMMANDS: ReadonlyMap<string, Command> = new Map(
@@ -49,6 +50,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map(
     READ_COMMANDS,
     RENAME_COMMANDS,
     SESSION_COMMANDS,
+    VALIDATE_COMMANDS,
     WRITE_COMMANDS,
   ].flatMap((commands) => Object.entries(commands)),
 );
@@ -59,7 +61,6 @@ const UNSUPPORTED = new Set([
   ...['applyOps', 'cloneCollectionAsCapped', 'compact', 'convertToCapped', 'createRole', 'createUser'],
   ...['dataSize', 'dbHash', 'dropRole', 'dropUser', 'filemd5', 'fsync', 'mapReduce', 'reIndex', 'shutdown'],
   ...['replSetReconfig', 'replSetStepDown', 'reshardCollection', 'setParameter', 'updateRole', 'updateUser'],
-  'validate',
 ]);
 
 const GENERIC_FIELDS = new Set([

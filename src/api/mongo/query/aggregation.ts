@@ -41,7 +41,8 @@ export function planAggregation(
   const grouped = groupedFields(remaining[0]);
   const unsorted = () => (grouped ? query.covered(grouped) : query.batches(limit));
   const isHinted = query.options.hint !== undefined && !stages[0]?.has('$geoNear');
-  const input = sliced(sort || isHinted ? ordered(query, sort, limit) : unsorted(), 0, limit);
+  const isClustered = collection?.options.has('clusteredIndex') && !stages[0]?.has('$geoNear');
+  const input = sliced(sort || isHinted || isClustered ? ordered(query, sort, limit) : unsorted(), 0, limit);
   const isCount = remaining.length === 1 && keyOf(remaining[0] as Doc) === COUNT_STAGE;
   return {
     query,

@@ -44,6 +44,11 @@ export function ordered(
   }
   if (query.matcher.near !== undefined) return byDistance(query, query.matcher.near, limit);
   const natural = sort?.get('$natural') ?? (isDoc(hint) ? hint.get('$natural') : undefined);
+  const { options, indexes = [] } = query.collection ?? {};
+  // The natural order of a clustered collection is that of `_id`.
+  const isScanned = hint === undefined && (query.options.filter.size === 0 || indexes.length === 1);
+  if (options?.has('clusteredIndex') && (natural !== undefined || isScanned))
+    return ordered(query, doc({ _id: isDescending(natural) ? -1 : 1 }), limit, fields);
   if (natural === undefined) return byPlan(query, limit, fields);
   if (!isDescending(natural)) return query.byPaths(limit);
   const isScan = query.plan?.key === undefined && query.operation.buffer === undefined;

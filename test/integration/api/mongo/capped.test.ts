@@ -103,6 +103,16 @@ test("a tailable cursor gets each insert once, also another region's late one", 
   expect([await next(cursor), await next(cursor)]).toEqual([['late'], []]);
 });
 
+test('a tailable cursor in a session from another region gets an insert once', async () => {
+  await capped();
+  await run(insert(1));
+  await regions.run(2000);
+  const { operationTime } = await (await connect('B')).run(insert(2));
+  const cursor = await tail({ readConcern: { afterClusterTime: operationTime } });
+  await regions.run(2000);
+  expect([...idsOf(cursor.firstBatch), ...(await next(cursor))]).toEqual([1, 2]);
+});
+
 test('awaitData waits for an insert, until maxTimeMS or a drop', async () => {
   await capped();
   await run(insert(1));
@@ -131,6 +141,7 @@ test.each([
   [72, { create: 'd', size: 100 }],
   [2, { find: 'plain', tailable: true }],
   [2, { find: 'c', tailable: true, sort: { $natural: -1 } }],
+  [72, { find: 'c', tailable: true, readConcern: { level: 'snapshot' } }],
   [9, { find: 'c', awaitData: true }],
   [67, { createIndexes: 'c', indexes: [{ key: { at: 1 }, name: 'at', expireAfterSeconds: 1 }] }],
   [17152, { aggregate: 'plain', pipeline: [{ $out: 'c' }], cursor: {} }],

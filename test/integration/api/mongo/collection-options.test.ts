@@ -1,9 +1,9 @@
 import { expect, test, vi } from 'vitest';
 import { Collection } from '../../../../src/api/mongo/catalog/collection.ts';
 import { schemaWithoutTtl } from '../../../../src/api/mongo/index.ts';
-import { idsOf, openMongoRegions } from '../../../kit/mongo-regions.ts';
+import { idsOf, openMongoRegions, withIds } from '../../../kit/mongo-regions.ts';
 
-const { regions, endpoint, run, rows, find } = await openMongoRegions();
+const { regions, endpoint, run, rows, find, aggregate } = await openMongoRegions();
 const timeseries = { timeField: 't', metaField: 'm' };
 const clusteredIndex = { key: { _id: 1 }, unique: true };
 const ago = (seconds) => ({ $date: new Date(endpoint('A').nowMs() - seconds * 1000).toISOString() });
@@ -39,10 +39,18 @@ test('a clustered collection expires by an _id that is a date, unless a restore 
   expect(await rows({ listIndexes: 'c' })).toMatchObject([{ clustered: true, expireAfterSeconds: 100 }]);
   await run({ insert: 'c', documents: [ago(200), ago(0), 1].map((_id, n) => ({ _id, n })) });
   await regions.run(5000);
-  expect((await find('c')).map(({ n }) => n)).toEqual([1, 2]);
+  expect((await find('c')).map(({ n }) => n)).toEqual([2, 1]);
   const record = endpoint('A').engine.resources.containerOf({ database: 'mongo', container: 'c' });
   const restored = new Collection({}, { definition: { model: { schema: schemaWithoutTtl(record) } } });
   expect([...restored.options.keys()]).toEqual(['clusteredIndex']);
+});
+
+test('a clustered collection is read in the order of _id', async () => {
+  await run({ create: 'c', clusteredIndex });
+  await run({ insert: 'c', documents: withIds(2, 3, 1) });
+  expect(idsOf(await find('c', { filter: { n: null } }))).toEqual([1, 2, 3]);
+  expect(idsOf(await aggregate('c', []))).toEqual([1, 2, 3]);
+  expect(idsOf(await find('c', { sort: { $natural: -1 } }))).toEqual([3, 2, 1]);
 });
 
 test('a collection keeps its storageEngine', async () => {
