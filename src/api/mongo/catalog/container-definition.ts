@@ -32,12 +32,15 @@ function valueRules(field: string): string[] {
   ];
 }
 
-/** The postings from which a grouping reads a field without loading documents; see covered-fields.ts. */
-function columnRules(field: string): string[] {
-  const paths = field === '_id' ? undefined : fieldPaths(field);
-  return paths === undefined
-    ? []
-    : [paths.annotation, ...paths.prefixes].map((path) => `${pathText(path)}/?`);
+/**
+ * The postings that a field of a sorted index keeps. The NoSQL API's ORDER BY needs those of its value, and a
+ * grouping also those of its type and ancestors to read it as a column; see covered-fields.ts.
+ */
+function keptRules(field: string, isColumn: boolean): string[] {
+  const paths = fieldPaths(field);
+  if (paths === undefined) return [];
+  const kept = isColumn && field !== '_id' ? [paths.annotation, ...paths.prefixes] : [paths.direct];
+  return kept.map((path) => `${pathText(path)}/?`);
 }
 
 /** The container as the engine's resource operations take it. `sorts`: the account has sorted indexes. */
@@ -45,7 +48,8 @@ export function containerBodyOf(id: string, schema: Schema, sorts: boolean): Jso
   const { indexes, shardKey } = schema;
   const rulesOf = (index: Index) => {
     if (!sorts || !isSorted(index)) return index.fields.flatMap(valueRules);
-    return index.partialFilter || collationOf(index, schema) ? [] : index.fields.flatMap(columnRules);
+    const hasColumns = !index.partialFilter && !collationOf(index, schema);
+    return index.fields.flatMap((field) => keptRules(field, hasColumns));
   };
   const pathsOf = (fields: string[]) => [...new Set(fields)].flatMap((field) => fieldPaths(field) ?? []);
   const texts = pathsOf(

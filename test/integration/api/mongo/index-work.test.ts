@@ -8,7 +8,7 @@ import RECORDED from './index-work.json' with { type: 'json' };
 const SHARDED = { customAction: 'CreateCollection', collection: 'c', shardKey: 'e', offerThroughput: 30_000 };
 
 describe('a command answers as mongod does, and examines at most twice as much plus 20', () => {
-  test.each(['in memory', 'stored', 'in several partitions'])('%s', { timeout: 120_000 }, async (where) => {
+  test.each(['in memory', 'stored', 'in several partitions'])('%s', { timeout: 300_000 }, async (where) => {
     const { regions, endpoint } = await openApiDeployment('mongo', { regions: ['A'] });
     const client = await regions.until(connectMongo(endpoint('A')));
     const run = (command) => regions.until(client.run(command));

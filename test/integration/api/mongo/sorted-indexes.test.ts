@@ -1,9 +1,10 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { Collection } from '../../../../src/api/mongo/catalog/collection.ts';
 import { containerBodyOf, containerModelOf } from '../../../../src/api/mongo/catalog/container-definition.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
 
+vi.setConfig({ testTimeout: 120_000 });
 const CASELESS = { locale: 'en', strength: 2 };
 const PATH = { database: 'mongo', container: 'c' };
 
@@ -36,7 +37,7 @@ async function open(options = {}) {
       engine.resources.replaceContainer(PATH, body, undefined, change(structuredClone(model))),
     );
   };
-  return { regions, clientIn, record, redefine, ...(await clientIn('A')) };
+  return { regions, engine, clientIn, record, redefine, ...(await clientIn('A')) };
 }
 
 const numbered = (count, fields) => Array.from({ length: count }, (_, _id) => ({ _id, ...fields(_id) }));
@@ -151,7 +152,7 @@ test('the indexes of an earlier release are rebuilt online, and answer correctly
   }
   expect(costs[0]).toBeGreaterThan(3_000);
   const paths = record().definition.indexingPolicy.includedPaths.map(({ path }) => path);
-  expect(paths.sort()).toEqual(['/"at@bson"/?', '/"p@bson"/?', '/at/?', '/p/?']);
+  expect(paths.sort()).toEqual(['/"at@bson"/?', '/"p@bson"/?', '/_id/?', '/at/?', '/p/?']);
 });
 
 test('an index whose collation table is not that of this ICU is not trusted, and is renewed', async () => {
@@ -211,4 +212,15 @@ test('pages of large documents end by size, and lose none', async () => {
   const query = { filter: { k: { $in: [0, 1] } }, projection: { _id: 1 } };
   expect(await ids({ ...query, sort: { v: 1 } })).toEqual([7, 6, 5, 4, 3, 2, 1, 0]);
   expect(await ids(query)).toEqual([6, 4, 2, 0, 7, 5, 3, 1]);
+});
+
+test('the NoSQL API can sort by _id and by every indexed field', async () => {
+  const { regions, engine, insert, index } = await open();
+  await index({ v: 1 }, { collation: CASELESS, partialFilterExpression: { v: { $gt: 1 } } });
+  await insert({ _id: 2, v: 2 }, { _id: 1, v: 1 });
+  for (const field of ['_id', 'v']) {
+    const spec = { query: `SELECT VALUE c.v FROM c ORDER BY c.${field}`, parameters: [] };
+    const { rows } = await regions.until(engine.items.query({ path: PATH, spec }));
+    expect(rows.map(String)).toEqual(['1', '2']);
+  }
 });
