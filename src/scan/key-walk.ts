@@ -18,7 +18,9 @@ export interface KeyRanges {
   /** Of entries, ascending. */
   readonly ranges: KeyIntervals;
   /** Set if the ranges also hold entries outside the bounds. */
-  readonly check?: { readonly index: SortedIndex; readonly stored: readonly (KeyIntervals | undefined)[] };
+  readonly check?:
+    | { readonly index: SortedIndex; readonly stored: readonly (KeyIntervals | undefined)[] }
+    | undefined;
 }
 
 /** The points of further parts are found by seeking instead of being multiplied out. */
@@ -47,7 +49,7 @@ export function keyRangesOf(
     if (points.length === 0) break;
     prefixes = prefixes.flatMap((prefix) => points.map((point) => prefix + point));
   }
-  return { pathId: index.id, ranges, ...(stored.some(Boolean) && { check: { index, stored } }) };
+  return { pathId: index.id, ranges, check: stored.some(Boolean) ? { index, stored } : undefined };
 }
 
 export function scopeOfRange(pathId: Buffer, [from, to]: KeyInterval): IndexScope {
@@ -137,7 +139,7 @@ export class KeyWalk {
     const after = isInside && {
       after: { value: Buffer.from(position.key, 'latin1'), number: position.number },
     };
-    return source.scanIndex({ ...scopeOfRange(pathId, range), reverse, ...after });
+    return source.scanIndex({ reverse, ...scopeOfRange(pathId, range), ...after });
   }
 
   /** What is left of the range in which the walk goes on. */

@@ -192,8 +192,8 @@ export class ModelReads {
     const { rows, count, examinedCount, examinedBytes, meter } = page;
     const next = window.positionAt(reached);
     const head = this.#headOf(handle, parts, scanCharge(examinedCount, examinedBytes, meter.postings));
-    return {
-      ...head,
+    // Properties that follow a spread are added one by one, which took 5 % of a small query.
+    return Object.assign(head, {
       sessionToken: [head.sessionToken, ...remoteTokens].join(','),
       rows,
       table: page.table,
@@ -209,7 +209,7 @@ export class ModelReads {
           ? undefined
           : seal.seal(purposeOf(handle, request), Buffer.from(JSON.stringify(next))),
       metrics: undefined,
-    };
+    });
   }
 
   #startOf(handle: ContainerHandle, request: ScanRequest): ScanPosition | undefined {
@@ -328,6 +328,7 @@ export class ModelReads {
   #headOf(handle: ContainerHandle, parts: readonly Part[], charge: number): ResultHead {
     const { state } = this.#options.directory;
     const heads = parts.map(({ record, partition }) => headOf(state, handle, record, partition, charge));
+    if (heads.length === 1) return heads[0] as ResultHead;
     return { ...(heads[0] as ResultHead), sessionToken: heads.map((head) => head.sessionToken).join(',') };
   }
 }

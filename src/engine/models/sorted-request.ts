@@ -19,7 +19,9 @@ export interface SortedBranch {
   /** For merging: the parts that order the branch, and whether their stored order is the opposite one. */
   readonly order?: readonly { readonly part: number; readonly isFlipped: boolean }[];
   /** Regular expressions that the strings of some parts must match. */
-  readonly patterns?: readonly { readonly part: number; readonly pattern: string; readonly flags: string }[];
+  readonly patterns?:
+    | readonly { readonly part: number; readonly pattern: string; readonly flags: string }[]
+    | undefined;
 }
 
 export interface SortedRequest {

@@ -156,8 +156,11 @@ export class SortedScan {
     const index = this.#indexOf(branch.index);
     const { isMerged, branches, distinctParts } = this.#request;
     const share = isMerged ? Math.ceil(page.room / branches.length) : page.room;
+    const { pathId, ranges, check } = this.#rangesOf(branch);
     const walk = new KeyWalk({
-      ...this.#rangesOf(branch),
+      pathId,
+      ranges,
+      check,
       source,
       meter: page.meter,
       reverse: branch.reverse === true,

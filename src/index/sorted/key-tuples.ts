@@ -91,7 +91,7 @@ function descend(descent: Descent): Descent {
   if (descent.isDone || depth === descent.path.length) return descent;
   for (; depth < descent.path.length && !Array.isArray(node.value); depth++)
     node = memberOf(node, descent.path[depth] as string);
-  return { ...descent, node, depth };
+  return { node, path: descent.path, depth, arrays: descent.arrays };
 }
 
 function into(descent: Descent, element: Annotated): Descent {

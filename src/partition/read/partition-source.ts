@@ -259,8 +259,8 @@ class PartitionSource implements QuerySource {
     const reverse = scan.reverse === true;
     const range = termRange(scan);
     const after = positionAfter(scan);
-    const added = () => this.#postings.scan({ ...range, after, reverse });
-    const parts = this.#reader.scan({ ...range, reverse, ...(after === undefined ? {} : { after }) });
+    const added = () => this.#postings.scan({ after, reverse, ...range });
+    const parts = this.#reader.scan({ reverse, ...range, ...(after === undefined ? {} : { after }) });
     const postings = new StoredPostings(parts, this.#passing);
     const compare = reverse ? (a: TermPosting, b: TermPosting) => comparePostings(b, a) : comparePostings;
     return new IndexPostings(new MergedCursor(postings, added, compare), scan.pathId.length);

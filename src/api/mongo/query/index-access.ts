@@ -89,7 +89,7 @@ export function accessOf(
   if (!isHinted && !bounds[0] && !isSubset && order === undefined) return undefined;
 
   const patterns = sorted.collation ? [] : patternsOf(index.fields, used);
-  const whole = { index: sorted.name, bounds, within, ...(patterns.length > 0 && { patterns }) };
+  const whole = { index: sorted.name, bounds, within, patterns: patterns.length > 0 ? patterns : undefined };
   const irregular = traits.some((bits) => bits & IRREGULAR)
     ? [
         {
@@ -100,7 +100,9 @@ export function accessOf(
       ]
     : [];
   const ordered = order?.prefixes.map((prefix) => ({
-    ...whole,
+    index: sorted.name,
+    within,
+    patterns: whole.patterns,
     bounds: [...prefix.map((point) => [point]), ...bounds.slice(prefix.length)],
     reverse: order.reverse,
     order: order.parts,
@@ -148,7 +150,12 @@ function boundsOf(
     const bits = traits[part] ?? 0;
     const [isMultikey, isNested] = [(bits & TRAITS.array) !== 0, (bits & TRAITS.nested) !== 0];
     const usable = conditions.flatMap((condition) => {
-      const keys = condition.field === field && keysOfCondition(condition, { ...target, isMultikey });
+      const keys =
+        condition.field === field &&
+        keysOfCondition(
+          condition,
+          isMultikey ? target : { index: sorted, comparesStrings: target.comparesStrings, isMultikey },
+        );
       return keys ? [{ condition, keys }] : [];
     });
     usable.sort((a, b) => Number(arePoints(b.keys.intervals)) - Number(arePoints(a.keys.intervals)));

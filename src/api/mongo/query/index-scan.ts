@@ -53,7 +53,7 @@ const traitsOf = (view: SortedView): IndexTraits => knownTraits.get(view) ?? [];
 export async function openIndexScan(query: Query, wanted: Wanted): Promise<IndexScan | undefined> {
   const { plan } = query;
   if (plan === undefined || plan.key !== undefined || plan.isSearch) return undefined;
-  const planning = { ...plan.request, views: plan.sortedViews, sort: wanted.sort, traitsOf };
+  const planning = { views: plan.sortedViews, sort: wanted.sort, traitsOf, ...plan.request };
   // Each round learns of another trait or incomplete index.
   for (let round = 0; round < 8; round++) {
     const choice = await choose(query, planning, round === 0 ? wanted : { ...wanted, access: undefined });
@@ -104,8 +104,9 @@ async function choose(
 /** The documents whose traits ruled out all plans may be gone. Gives a page if the traits have changed. */
 async function refreshTraits(query: Query, planning: Planning): Promise<ScanResult | undefined> {
   const marked = planning.views.filter((view) => traitsOf(view).some(Boolean));
+  if (marked.length === 0) return undefined;
   const views = candidatesOf({ ...planning, views: marked, traitsOf: () => [] }).flatMap((one) => one.views);
-  if (marked.length === 0 || views.length === 0) return undefined;
+  if (views.length === 0) return undefined;
   const before = views.map(traitsOf).join();
   const page = await probe(query, views, []);
   return views.map(traitsOf).join() === before ? undefined : page;
@@ -156,13 +157,13 @@ async function open(
 ): Promise<IndexScan | ScanResult> {
   const shortcuts = shortcutsOf(query, access, wanted);
   const isCounted = shortcuts.rows === 'none';
-  const request = {
-    ...shortcuts,
+  const sorted: SortedRequest = {
+    branches: access.branches,
+    isMerged: access.orderedFields > 0 && access.branches.length > 1,
     assumed: assumedOf(access.views),
     skipped: access.mayRepeat ? [] : undefined,
+    ...shortcuts,
   };
-  const isMerged = access.orderedFields > 0 && access.branches.length > 1;
-  const sorted = { ...request, branches: access.branches, isMerged };
   const hasRuns =
     access.orderedFields > 0 && (access.orderedFields < (wanted.sort?.size ?? 0) || access.cutAt);
   const stopsEarly = wanted.sort === undefined || access.orderedFields > 0;
@@ -174,9 +175,11 @@ async function open(
   query.stats.access = access;
   query.stats.isCovered = shortcuts.rows !== undefined;
   for (const { index } of access.views) noteUse(query, index);
-  const unordered = { ...request, branches: access.unordered, distinctParts: undefined };
   const pages = pagesOf(query, sorted, sizes, first);
-  const unorderedPages = () => pagesOf(query, unordered, pageSizes(undefined, false));
+  const unorderedPages = () => {
+    const request = { ...sorted, branches: access.unordered, isMerged: false, distinctParts: undefined };
+    return pagesOf(query, request, pageSizes(undefined, false));
+  };
   return {
     access,
     isCounted,
