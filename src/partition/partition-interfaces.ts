@@ -46,7 +46,10 @@ export interface PartitionReader
   readonly positions: Positions;
   readonly history: PartitionHistory;
   readonly rollback: Pick<Rollback, 'fences' | 'isDue'>;
-  readonly dirty: Pick<DirtyItems, 'size' | 'has' | 'get' | 'keysWhere' | 'list'>;
+  readonly dirty: Pick<
+    DirtyItems,
+    'size' | 'has' | 'get' | 'keysWhere' | 'list' | 'updateLookup' | 'listWith'
+  >;
   readonly cache: PartitionCache;
   readonly indexer: Indexer;
   /** The runs of the index in the store. */

@@ -241,16 +241,12 @@ export class ModelReads {
     { sorted }: ScanRequest,
     order: readonly PathOrder[],
   ): Promise<ScanOutcome> {
-    const { handle, parts, epkRange, page, start } = context;
-    const { host, otherShards } = this.#options;
-    const waits = parts.flatMap(({ partition }) => host.scanBackpressure(partition) ?? []);
-    if (waits.length > 0) {
-      await Promise.all(waits);
-      page.pace.resume();
-    }
+    const { handle, epkRange, page, start } = context;
+    const { otherShards } = this.#options;
+    const isFiltered = sorted === undefined && page.columns === undefined;
     const { source, remoteTokens } = await openParts(
       context,
-      (one) => this.#openSource(one, context),
+      (one) => this.#openSource(one, context, isFiltered),
       otherShards,
     );
     context.remoteTokens.push(...remoteTokens);
@@ -293,10 +289,18 @@ export class ModelReads {
     }
   }
 
-  #openSource(partition: PartitionReader, { transaction }: ScanContext): Promise<QuerySource> {
+  /** `isFiltered`: the scan looks only at the items that match the page's filter. */
+  #openSource(
+    partition: PartitionReader,
+    { transaction, page }: ScanContext,
+    isFiltered: boolean,
+  ): Promise<QuerySource> {
     const { host, transactions } = this.#options;
-    if (transaction === undefined) return host.openSource(partition);
-    return host.openSource(partition, { overlayNow: () => transactions.get(transaction).overlay(partition) });
+    const backpressure = () => host.scanBackpressure(partition)?.then(page.pace.resume);
+    if (transaction === undefined)
+      return host.openSource(partition, { backpressure, ...(isFiltered && { matching: page.filter }) });
+    const overlayNow = () => transactions.get(transaction).overlay(partition);
+    return host.openSource(partition, { backpressure, overlayNow });
   }
 
   /** The partitions, once they cover the session token; or the result from a region where they do. */

@@ -2,8 +2,16 @@ import { asBuffer, assert, type Json, type JsonObject } from '../../base/index.t
 import { type Indexer, NO_TERMS, type PackedTerms, packTerms } from '../../index/index.ts';
 import type { Incarnation, StoredPut } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
+import { DirtyLookup, type FieldValues } from './dirty-lookup.ts';
 import type { HeldItem, PartitionCache } from './item-cache.ts';
 import { PackedItem, settledPut } from './packed-item.ts';
+
+/** So few dirty items are listed sooner than looked up. */
+const LOOKUP_ITEMS_MIN = 32;
+/** A scan that concerns more dirty items counts as one that visits all. */
+const LOOKUP_RESULTS_MAX = 256;
+/** What `updateLookup` parses before others have their turn. */
+const LOOKUP_BYTES_PER_TURN = 256 * 1024;
 
 /**
  * An item that the store does not hold in its newest state. Another one takes its place when the item is
@@ -19,6 +27,8 @@ export class DirtyItem {
   readonly number: Incarnation | undefined;
   /** How many lists had been made before it came: all later ones have it. */
   readonly listsBefore: number;
+  /** Whether a list of only some items has it. */
+  isFound = false;
   /**
    * What is being written to the store: it may be there already, or not yet. The one thing that may come
    * later, when this itself begins to be written.
@@ -95,6 +105,8 @@ export class DirtyItems {
   readonly #items = new Map<ItemKey, DirtyItem>();
   readonly #cache: PartitionCache;
   #lists = 0;
+  /** Undefined unless scans ask for values. */
+  #lookup: DirtyLookup | undefined;
 
   constructor(cache: PartitionCache) {
     this.#cache = cache;
@@ -125,11 +137,46 @@ export class DirtyItems {
     return [...this.#items.values()];
   }
 
+  /** Does one turn's share of the work that `listWith` needs. True if none is left. */
+  updateLookup(conditions: readonly FieldValues[]): boolean {
+    if (this.#items.size < LOOKUP_ITEMS_MIN) return true;
+    this.#lookup ??= new DirtyLookup();
+    const lookup = this.#lookup;
+    if (lookup.watch(conditions)) for (const key of this.#items.keys()) lookup.stale.add(key);
+    let bytes = 0;
+    for (const key of lookup.stale) {
+      if (bytes >= LOOKUP_BYTES_PER_TURN) return false;
+      const dirty = this.#items.get(key) as DirtyItem;
+      const feeding = dirty.feeding === dirty ? undefined : dirty.feeding;
+      const bodies = [dirty.view(), feeding?.view(), dirty.stored].flatMap(
+        (item) => item?.visible?.body ?? [],
+      );
+      for (const body of bodies) bytes += body.length;
+      lookup.enter(key, bodies.map(parseBody));
+    }
+    return true;
+  }
+
+  /**
+   * Like `list`, but may leave out the items that fail a condition in every version, also in the store's.
+   * Undefined if many are left. Call it in the same turn in which `updateLookup` returned true.
+   */
+  listWith(conditions: readonly FieldValues[]): DirtyItem[] | undefined {
+    if (this.#items.size < LOOKUP_ITEMS_MIN) return this.list();
+    assert(this.#lookup?.stale.size === 0, 'the lookup is up to date');
+    const keys = this.#lookup.find(conditions, LOOKUP_RESULTS_MAX);
+    const found = keys && Array.from(keys, (key) => this.#items.get(key) as DirtyItem);
+    for (const dirty of found ?? []) dirty.isFound = true;
+    return found;
+  }
+
   /** All begin to be written to the store. Each stays as it is until it is `fed`. */
   feed(): DirtyItem[] {
     const all = [...this.#items.values()];
     for (const dirty of all) dirty.feeding = dirty;
     this.#cache.beginFlush(all);
+    if (this.#lookup?.isUsed) this.#lookup.isUsed = false;
+    else this.#lookup = undefined;
     return all;
   }
 
@@ -153,6 +200,7 @@ export class DirtyItems {
     assert(newest?.feeding === given, 'an item is dirty until it is fed');
     if (newest === given) {
       this.#items.delete(key);
+      this.#lookup?.remove(key);
       const { form, stored } = given;
       const settled = form instanceof PackedItem ? form : settledPut(form);
       // Few new items are read soon, and a bulk load would evict everything else.
@@ -170,11 +218,12 @@ export class DirtyItems {
     const packed = item.visible === stored?.visible ? undefined : this.#cache.waiting.pack(item);
     const dirty = new DirtyItem(key, packed ?? item, stored, this.#lists);
     this.#items.set(key, dirty);
+    this.#lookup?.stale.add(key);
     return dirty;
   }
 
   #leave(dirty: DirtyItem): void {
-    if (dirty.listsBefore < this.#lists) dirty.hold();
+    if (dirty.listsBefore < this.#lists || dirty.isFound) dirty.hold();
     else dirty.release();
   }
 }

@@ -4,10 +4,17 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { asBuffer } from '../../base/index.ts';
-import { definedRange, type Indexer, type PackedTerms, type TermText, typeRange } from '../../index/index.ts';
+import {
+  ARRAY_ELEMENT,
+  definedRange,
+  type Indexer,
+  type PackedTerms,
+  type TermText,
+  typeRange,
+} from '../../index/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
-import type { EpkRange, VectorEmbedding } from '../../resource/index.ts';
+import type { EpkRange, Filter, FilterPath, VectorEmbedding } from '../../resource/index.ts';
 import type {
   Estimate,
   IndexScan,
@@ -24,6 +31,7 @@ import type {
 } from '../../scan/index.ts';
 import type { Store, StoreSnapshot } from '../../store/index.ts';
 import { type DirtyItem, termsOf } from '../cache/dirty-item.ts';
+import { impliedValues } from '../cache/dirty-lookup.ts';
 import { documentKey, kindEnd, manifestKey, trailingNumber } from '../codec/store-key.ts';
 import { StoredDocument } from '../codec/stored-document.ts';
 import { commonCoverage } from '../indexing/index-conversion.ts';
@@ -75,6 +83,10 @@ export interface SourceView {
   readonly withUnindexed?: boolean;
   /** Also the items that have expired and are not taken away yet: for whoever ends them. */
   readonly withExpired?: boolean;
+  /** The caller wants only the items that match. The source may show others in an outdated state. */
+  readonly matching?: Filter;
+  /** Awaited first if the source has to visit every dirty item. */
+  readonly backpressure?: () => Promise<void> | undefined;
 }
 
 /** What sources share. */
@@ -96,12 +108,22 @@ export async function openSource(
 ): Promise<QuerySource> {
   if (partition.expiry.building !== undefined) await partition.expiry.building;
   if (partition.expiry.hides) await partition.due.reach();
+  const isIndexed = (path: FilterPath): boolean =>
+    partition.indexer.coverage(path.map((step) => step ?? ARRAY_ELEMENT)).indexed;
+  const conditions = view.matching === undefined ? [] : impliedValues(view.matching, isIndexed);
+  while (conditions.length > 0 && !partition.dirty.updateLookup(conditions)) await dependencies.turn();
+  const found = conditions.length > 0 ? partition.dirty.listWith(conditions) : undefined;
+  const wait = found === undefined ? view.backpressure?.() : undefined;
+  if (wait !== undefined) {
+    const { matching: _, backpressure: __, ...whole } = view;
+    return wait.then(() => openSource(partition, store, dependencies, whole));
+  }
   // The views of one that has ended may go at any time, and its order of deadlines may be unfinished.
   partition.demandOpen();
   const overlay = view.overlayNow?.() ?? view.overlay;
   // All of one moment, though there is more in it than others should have to wait for.
   const source = new PartitionSource(partition, store, dependencies, view);
-  const unstored = partition.dirty.list();
+  const unstored = found ?? partition.dirty.list();
   const shown = view.withExpired === true ? (put?: StoredPut) => put : partition.expiry.asOfNow();
   const { indexer } = partition;
   const { lsn } = partition.applied;
