@@ -1,22 +1,32 @@
-// Gremlin beside the SQL API, at each given number of edges: `node bench/apis/gremlin.mjs [SECONDS] [EDGES...]`.
-// The driver comes from `npm ci --prefix conformance`.
+// Gremlin beside the NoSQL API. The driver comes from `npm ci --prefix conformance`.
+// Reads, at each given number of edges: `node bench/apis/gremlin.mjs [SECONDS] [EDGES...]`.
+// Adding an edge, at 6,000 and 60,000 edges: `node bench/apis/gremlin.mjs add-edge [CALLERS]`.
 import assert from 'node:assert';
+import { randomUUID } from 'node:crypto';
 import { connect, createGraph, GRAPHSON_2, submit } from '../../conformance/gremlin-judges/graphs.mjs';
 import { compareOperations, startOrreryWithApis } from '../lib/api-bench.mjs';
-import { memory, settled } from '../lib/process-figures.mjs';
+import { cpuSeconds, memory, processTree, settled } from '../lib/process-figures.mjs';
+import { printComparison } from '../lib/ratios.mjs';
 import { call } from '../lib/wire.mjs';
 
-const [seconds = 2, ...sizes] = process.argv.slice(2).map(Number);
 const EDGES_PER_GROUP = 1_000;
 const LINK = 'dbs/graphs/colls/bench';
+const VERTICES = 1_000;
+const MEASURED_EDGES = 6_000;
+/** Longer than an item waits for its flush, which belongs to the cost of a write. */
+const FLUSH_MS = 2_300;
 
 /** A group has 100 members, 10 hubs with an edge to each member, and a root with an edge to one hub. */
 const ADD_GROUP = `g.inject(members).unfold().addV('member').property('pk', pk).property('group', pk).property('name', 'a member').fold().as('all')
   .constant(hubs).unfold().addV('hub').property('pk', pk).property(id, identity()).as('hub').select('all').unfold().addE('has').from('hub').count()
   .addV('root').property('pk', pk).property(id, pk).addE('has').to(V([pk, hub])).iterate()`;
 
-const server = await startOrreryWithApis();
-try {
+const ADD_EDGE = {
+  'addE(), ends by id': "g.V(a).addE('knows').to(g.V(b)).property('weight', n)",
+  'addE(), ends by key and id': "g.V([pa, a]).addE('knows').to(g.V([pb, b])).property('weight', n)",
+};
+
+async function compareReads(server, [seconds = 2, ...sizes]) {
   await createGraph(`http://127.0.0.1:${server.port}`, 'bench', '/pk');
   const client = connect(server.apis.gremlin, 'bench', { mimeType: GRAPHSON_2 });
   const traverse = (script, more) => (pk) => submit(client, script, { pk, hub: `${pk}-0`, ...more });
@@ -66,6 +76,83 @@ try {
     console.log(memory(server.pid));
   }
   await client.close();
+}
+
+/** The bindings of the n-th edge. */
+function endsOf(n) {
+  const [from, to] = [n % VERTICES, (n * 37 + Math.floor(n / VERTICES)) % VERTICES];
+  return { a: `v${from}`, pa: `p${from % 50}`, b: `v${to}`, pb: `p${to % 50}`, n };
+}
+
+/** A new graph with its vertices and `edges` edges. Returns its client. */
+async function loadGraph(server, name, edges) {
+  await createGraph(`http://127.0.0.1:${server.port}`, name, '/pk');
+  const client = connect(server.apis.gremlin, name, { mimeType: GRAPHSON_2 });
+  const rows = Array.from({ length: VERTICES }, (_, n) => endsOf(n));
+  const addVertices = "unfold().addV('person').property(id, select('a')).property('pk', select('pa'))";
+  await submit(client, `g.inject(rows).${addVertices}.iterate()`, { rows });
+  for (let n = 0; n < edges / VERTICES; n++)
+    await submit(
+      client,
+      "g.V(b).as('b').V().addE('knows').to('b').property('weight', n).iterate()",
+      endsOf(n),
+    );
+  return client;
+}
+
+/** Creates the item that Gremlin stores for the n-th edge. */
+function createEdgeItem(server, graph, n) {
+  const { a, pa, b, pb } = endsOf(n);
+  const link = `dbs/graphs/colls/${graph}`;
+  const source = { _vertexId: a, _vertexLabel: 'person', _vertexRid: a.padEnd(24, 'A') };
+  const sink = { _sink: b, _sinkLabel: 'person', _sinkRid: b.padEnd(24, 'A'), _sinkPartition: pb };
+  const body = { id: randomUUID(), label: 'knows', pk: pa, _isEdge: true, ...source, ...sink, weight: n };
+  const headers = { 'content-type': 'application/json', 'x-ms-documentdb-partitionkey': `["${pa}"]` };
+  return call(server.port, { method: 'POST', target: `/${link}/docs`, type: 'docs', link, headers, body });
+}
+
+/** Server CPU for each of the last 6,000 of `edges` edges, in µs. Without a script, NoSQL creates add them. */
+async function measureAdding(server, { script, edges, callers, flushMs = FLUSH_MS }) {
+  const graph = randomUUID();
+  const client = await loadGraph(server, graph, edges - MEASURED_EDGES);
+  const cpuAfterFlush = async () => {
+    await new Promise((resolve) => setTimeout(resolve, flushMs));
+    return cpuSeconds(processTree(server.pid));
+  };
+  const before = await cpuAfterFlush();
+  let next = 0;
+  const caller = async () => {
+    while (next < MEASURED_EDGES) {
+      if (script === undefined) await createEdgeItem(server, graph, next++);
+      else assert.equal((await submit(client, script, endsOf(next++))).length, 1);
+    }
+  };
+  await Promise.all(Array.from({ length: callers }, caller));
+  const seconds = (await cpuAfterFlush()) - before;
+  await client.close();
+  return (1e6 * seconds) / MEASURED_EDGES;
+}
+
+async function compareAdding(server, callers = 32) {
+  const rows = [];
+  // Warms the server up.
+  for (const script of [undefined, ...Object.values(ADD_EDGE)])
+    await measureAdding(server, { script, edges: MEASURED_EDGES, callers, flushMs: 0 });
+  for (const edges of [MEASURED_EDGES, 60_000]) {
+    const peerUs = await measureAdding(server, { edges, callers });
+    for (const [name, script] of Object.entries(ADD_EDGE)) {
+      const oursUs = await measureAdding(server, { script, edges, callers });
+      rows.push({ name: `${name}, ${edges} edges`, callers, oursUs, peerUs });
+    }
+  }
+  printComparison('Gremlin, adding an edge, beside a NoSQL create of the same item', rows);
+}
+
+const args = process.argv.slice(2);
+const server = await startOrreryWithApis();
+try {
+  if (args[0] === 'add-edge') await compareAdding(server, ...args.slice(1).map(Number));
+  else await compareReads(server, args.map(Number));
 } finally {
   await server.dispose();
 }
