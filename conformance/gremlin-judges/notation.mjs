@@ -31,6 +31,7 @@ export function parseValue(text, elements) {
     e: element,
     vp: () => new VertexProperty('', /-(.*)->/.exec(body)[1], parse(body.split('->')[1])),
     d: () => Number(body),
+    dt: () => new Date(body),
     l: members,
     s: () => new Set(members()),
     p: () => new Path([], members()),
@@ -49,6 +50,7 @@ export function canonical(value) {
   if (value instanceof Edge) return `e[${value.id}]`;
   if (value instanceof VertexProperty || value instanceof Property)
     return `${value.key}->${canonical(value.value)}`;
+  if (value instanceof Date) return `dt[${value.toISOString()}]`;
   if (value instanceof Path) return `p${canonical(value.objects)}`;
   if (value instanceof Map || value instanceof Set) return `{${[...value].map(canonical).sort()}}`;
   if (Array.isArray(value)) return `[${value.map(canonical)}]`;

@@ -31,6 +31,7 @@ export interface Assignment {
 
 export function storedValue(value: Value): Json {
   if (Array.isArray(value)) return value.map(storedValue);
+  if (value instanceof Date) return value.getTime();
   if (typeof value === 'number' && !Number.isFinite(value)) fail('runtime', `${value} cannot be stored.`);
   if (value === null || isScalar(value)) return value as Json;
   return fail('runtime', `Cannot create ValueField on non-primitive type ${typeOf(value)}.`);

@@ -15,6 +15,7 @@ import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
 import { Edge, type Element, elementKey, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
+import { GROWTH } from '../traversal/demand.ts';
 import { type Condition, filtersOf, pinnedPartitions, pinnedValues } from './conditions.ts';
 import { type ItemKey, Layout } from './layout.ts';
 import { ReadSet } from './read-set.ts';
@@ -184,10 +185,11 @@ export class Graph {
     vertices: readonly Vertex[],
     direction: Direction,
     conditions: readonly Condition[],
+    wanted?: number,
   ): AsyncGenerator<Edge[]> {
     const isAdjacent = (edge: Element): boolean =>
       vertices.some(({ key }) => key === (edge as Edge)[direction === 'out' ? 'outV' : 'inV'].key);
-    const pages = this.edgeRows(vertices, direction, conditions);
+    const pages = this.edgeRows(vertices, direction, conditions, wanted);
     return this.#matches(true, pages, conditions, isAdjacent) as AsyncGenerator<Edge[]>;
   }
 
@@ -196,6 +198,7 @@ export class Graph {
     vertices: readonly Vertex[],
     direction: Direction,
     conditions: readonly Condition[],
+    wanted = PAGE_ITEMS,
   ): AsyncGenerator<ScanResult> {
     const values = [...new Set(vertices.map(({ id }) => id))];
     const key = vertices[0]?.partitionKey ?? [];
@@ -204,7 +207,7 @@ export class Graph {
       this.layout.isColocated &&
       vertices.every(({ partitionKey }) => samePartitionKey(partitionKey, key));
     const adjacent: Filter = { kind: 'in', path: [direction === 'out' ? '_vertexId' : '_sink'], values };
-    return this.#scan([adjacent, ...filtersOf(conditions, true)], isLocal ? key : undefined, PAGE_ITEMS);
+    return this.#scan([adjacent, ...filtersOf(conditions, true)], isLocal ? key : undefined, wanted);
   }
 
   /** Looks an element up by id alone. Refuses an id that several partitions have. */
@@ -261,7 +264,8 @@ export class Graph {
       ...(partitionKey && { partitionKey }),
     };
     if (this.filters.length < FILTERS_KEPT) this.filters.push({ kind: 'and', terms });
-    const nextSize = (): number => (options.countOnly ? wanted : PAGE_ITEMS);
+    const nextSize = (size = wanted): number =>
+      options.countOnly ? wanted : Math.min(GROWTH * size, PAGE_ITEMS);
     let startMs = this.#budget.elapsedMs;
     for await (const page of scanPages(this.#scans, request, { nextSize })) {
       await this.#account(page, startMs, partitionKey === undefined);

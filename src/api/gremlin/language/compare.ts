@@ -13,12 +13,14 @@ import {
   ValueSet,
   Vertex,
   VertexProperty,
+  withoutDate,
 } from './values.ts';
 
 const SCALAR_ORDER = ['boolean', 'number', 'string'];
 const CLASS_ORDER = [Vertex, Edge, VertexProperty, Property, Path, ValueSet, Array, ValueMap];
 
 function rankOf(value: Value): number {
+  if (value instanceof Date) return rankOf(value.getTime());
   if (value === null || isScalar(value)) return SCALAR_ORDER.indexOf(typeof rounded(value));
   return SCALAR_ORDER.length + CLASS_ORDER.findIndex((type) => value instanceof type);
 }
@@ -39,6 +41,7 @@ function partsOf(value: Value): Value[] {
 /** TinkerPop's total order: by type, then by value. */
 export function compare(a: Value, b: Value): number {
   if (a === b) return 0;
+  if (a instanceof Date || b instanceof Date) return compare(withoutDate(a), withoutDate(b));
   if (a instanceof Token) return compare(a.name, b);
   if (b instanceof Token) return compare(a, b.name);
   if (typeof a === 'string' && typeof b === 'string') return compareText(a, b);

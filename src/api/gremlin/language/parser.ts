@@ -1,22 +1,34 @@
 /** Parses the subset of Groovy in which Gremlin is written. No part of a script runs as code. */
 import { fail } from '../errors.ts';
 import { LIMITS } from '../limits.ts';
+import { parseDate } from './dates.ts';
 import { isPredicateName, Predicate } from './predicate.ts';
 import { Scanner } from './scanner.ts';
 import {
   type Argument,
   type Call,
   CONSTANTS,
+  cannotBind,
   createPredicate,
   literal,
   Strategy,
   Traversal,
+  unknownMethod,
 } from './syntax.ts';
 import { checkValueSize, type Value, ValueMap, weigh } from './values.ts';
 
+interface Dialect {
+  /** The time of `datetime()`; undefined where scripts lack that function. */
+  readonly nowMs: number | undefined;
+}
+
 /** One traversal per statement, with the bindings filled in. */
-export function parseScript(text: string, bindings: ValueMap<Argument> = new ValueMap()): Traversal[] {
-  return new Parser(text, bindings).script();
+export function parseScript(
+  text: string,
+  bindings: ValueMap<Argument> | undefined,
+  dialect: Dialect,
+): Traversal[] {
+  return new Parser(text, bindings ?? new ValueMap(), dialect).script();
 }
 
 /** The service ignores the case of the first letter; some clients append `_` to reserved words. */
@@ -51,11 +63,13 @@ function buildStrategy(className: string, calls: readonly Call[]): Strategy {
 class Parser {
   readonly #scanner: Scanner;
   readonly #bindings: ValueMap<Argument>;
+  readonly #dialect: Dialect;
   #depth = 0;
   #calls = 0;
   #boundBytes = 0;
 
-  constructor(text: string, bindings: ValueMap<Argument>) {
+  constructor(text: string, bindings: ValueMap<Argument>, dialect: Dialect) {
+    this.#dialect = dialect;
     this.#scanner = new Scanner(text);
     this.#bindings = bindings;
   }
@@ -180,6 +194,11 @@ class Parser {
     }
     if (receiver.endsWith('Strategy')) return buildStrategy(receiver, calls);
     if (first === undefined) return CONSTANTS.get(receiver);
+    if (receiver === '' && /^date[tT]ime$/.test(first.name) && calls.length === 1) {
+      const nowMs = this.#dialect.nowMs ?? unknownMethod(first);
+      const [text = Math.floor(nowMs), ...more] = first.args;
+      return more.length > 0 ? cannotBind(first) : parseDate(literal(text));
+    }
     const isPredicate =
       isPredicateName(first.name) || (first.name === 'not' && first.args[0] instanceof Predicate);
     if (receiver === 'P' || receiver === 'TextP' || (receiver === '' && isPredicate))

@@ -42,6 +42,7 @@ const ENUMS = {
   Pick: 'any none',
   Barrier: 'normSack',
   Merge: 'onCreate onMatch outV inV',
+  DT: 'second minute hour day',
 };
 
 /** Static names, both bare and qualified. */
@@ -54,8 +55,8 @@ export const CONSTANTS = new Map<string, Value>([
   ['WithOptions.tokens', '~tinkerpop.valueMap.tokens'],
   ['WithOptions.indexer', '~tinkerpop.index.indexer'],
 ]);
-for (const [name, bits] of Object.entries({ none: 0, ids: 1, labels: 2, all: 15, list: 0, map: 1 }))
-  CONSTANTS.set(`WithOptions.${name}`, bits);
+export const WITH_OPTIONS = { none: 0, ids: 1, labels: 2, keys: 4, values: 8, all: 15, list: 0, map: 1 };
+for (const [name, bits] of Object.entries(WITH_OPTIONS)) CONSTANTS.set(`WithOptions.${name}`, bits);
 for (const [type, names] of Object.entries(ENUMS)) {
   for (const name of names.split(' ')) {
     const constant = new Token(type, name);
@@ -63,6 +64,8 @@ for (const [type, names] of Object.entries(ENUMS)) {
   }
 }
 CONSTANTS.set('Direction.from', token('OUT')).set('Direction.to', token('IN'));
+
+const LOCAL = token('local');
 
 export function token(name: string): Token {
   const found = CONSTANTS.get(name);
@@ -79,6 +82,7 @@ export function typeOf(argument: Argument): string {
   if (typeof argument === 'number' || typeof argument === 'bigint') return 'Number';
   if (typeof argument === 'boolean') return 'Boolean';
   if (argument instanceof Token) return argument.type;
+  if (argument instanceof Date) return 'Date';
   if (argument instanceof Traversal) return 'GraphTraversal';
   if (argument instanceof Predicate) return 'P';
   if (argument instanceof Strategy) return 'Strategy';
@@ -133,6 +137,16 @@ export function allCalls(args: readonly Argument[], found: Call[] = []): Call[] 
 export const WRITING = /^(addV|addE|mergeV|mergeE|property|drop)$/;
 /** The steps that can add to a side effect. */
 export const RECORDING = /^(aggregate|store|group|groupCount|tree)$/;
+
+/** Whether a call adds to a side effect: without a name, `group()` and the like only reduce. */
+export function isRecording({ name, args }: Call): boolean {
+  return RECORDING.test(name) && args.some((arg) => typeof arg === 'string');
+}
+
+/** Whether a call has `Scope.local`. */
+export function isLocal({ args }: Call): boolean {
+  return args[0] === LOCAL;
+}
 
 /** Whether a child traversal among the arguments has one of the steps, at any depth. */
 export function uses(args: readonly Argument[], steps: RegExp): boolean {

@@ -6,7 +6,7 @@ import { LIMITS } from '../limits.ts';
 
 /** A `bigint` is a long: see base's `numberOfInteger`, which gives each integer its one form. */
 export type Scalar = string | number | bigint | boolean;
-export type Value = null | Scalar | Token | Element | Property | Path | Value[] | ValueMap;
+export type Value = null | Scalar | Date | Token | Element | Property | Path | Value[] | ValueMap;
 
 /** An enum constant such as `T.id`. Tokens are interned, so `===` compares them. */
 export class Token {
@@ -149,6 +149,7 @@ export function keyOf(value: Value): string {
   if (typeof value === 'string') return `s${value.length}:${value}`;
   if (value === null || typeof value !== 'object') return String(value);
   if (value instanceof Element) return value.key;
+  if (value instanceof Date) return String(value.getTime());
   if (value instanceof Token) return `${value.type}.${value.name}`;
   if (value instanceof VertexProperty) return `v(${value.owner.key},${keyOf(value.id)})`;
   if (value instanceof Property) return `p${keyOf([value.key, value.value])}`;
@@ -162,7 +163,13 @@ export function keyOf(value: Value): string {
 }
 
 export function isEqual(a: Value, b: Value): boolean {
+  if (a instanceof Date || b instanceof Date) return withoutDate(a) === withoutDate(b);
   return a === b || (typeof a === 'object' && typeof b === 'object' && keyOf(a) === keyOf(b));
+}
+
+/** A date as the epoch milliseconds that an item stores; any other value as it is. */
+export function withoutDate(value: Value): Exclude<Value, Date> {
+  return value instanceof Date ? value.getTime() : value;
 }
 
 /** The members of a collection, or else the value alone. */
@@ -177,7 +184,8 @@ const measured = new WeakMap<object, { readonly bytes: number; readonly depth: n
 /** The estimated bytes of a value once serialized. Refuses a value that is too large or too deep. */
 export function weigh(value: Value): number {
   if (typeof value === 'string') return 16 + value.length;
-  if (value === null || typeof value !== 'object' || value instanceof Token) return 16;
+  if (value === null || typeof value !== 'object' || value instanceof Token || value instanceof Date)
+    return 16;
   if (value instanceof Element) return 100 + value.bytes;
   if (value instanceof Property) return 100 + weigh(value.value);
   const known = measured.get(value);
@@ -202,6 +210,7 @@ export function checkValueSize(bytes: number, depth = 0): void {
 export function textOf(value: Value): string {
   if (value instanceof Element || value instanceof VertexProperty) return value.id;
   if (value instanceof Token) return value.name;
+  if (value instanceof Date) return value.toISOString().replace('.000Z', 'Z');
   if (value instanceof Property) return `p[${value.key}->${textOf(value.value)}]`;
   if (value instanceof ValueMap)
     return `{${value
@@ -211,9 +220,23 @@ export function textOf(value: Value): string {
   return value === null || isScalar(value) ? String(value) : `[${unfold(value).map(textOf).join(', ')}]`;
 }
 
+/** The text that TinkerPop gives for a value, as in `asString()`. */
+export function displayOf(value: Value): string {
+  if (value instanceof Vertex) return `v[${value.id}]`;
+  if (value instanceof Edge) return `e[${value.id}][${value.outV.id}-${value.label}->${value.inV.id}]`;
+  if (value instanceof VertexProperty) return `vp[${value.key}->${displayOf(value.value)}]`;
+  if (value instanceof Path) return `path${displayOf(value.objects)}`;
+  if (Array.isArray(value)) return `[${value.map(displayOf).join(', ')}]`;
+  if (!(value instanceof ValueMap)) return textOf(value);
+  const entries = value.entries().map((entry) => entry.map(displayOf).join('='));
+  return `{${entries.join(', ')}}`;
+}
+
 /** A long becomes the nearest double. */
 export function numberOf(value: Value | undefined): number {
-  return isNumeric(value) ? Number(value) : fail('runtime', `'${textOf(value ?? null)}' is not a number.`);
+  return isNumeric(value) || value instanceof Date
+    ? Number(value)
+    : fail('runtime', `'${textOf(value ?? null)}' is not a number.`);
 }
 
 export function stringOf(value: Value | undefined): string {

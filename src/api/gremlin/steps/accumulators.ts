@@ -14,7 +14,7 @@ import {
   weigh,
 } from '../language/values.ts';
 import type { Budget, Holding } from '../traversal/budget.ts';
-import { type Frame, firstValues, hold, type Operator, runGroups } from '../traversal/flow.ts';
+import { type Frame, firstValues, hold, type Operator } from '../traversal/flow.ts';
 import type { Accumulator } from '../traversal/side-effects.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 
@@ -149,13 +149,9 @@ export function grouping(reduce: Operator, frame: Frame, initial?: Value): Accum
     async result() {
       const entries = groups.entries();
       const values = await firstValues(
-        runGroups(
-          reduce,
-          entries.map(([, members]) => members),
-          frame,
-        ),
-        entries.length,
-        frame.run.budget,
+        reduce,
+        entries.map(([, members]) => members),
+        frame,
       );
       const result = new ValueMap(entriesIn(initial));
       for (const [at, [key]] of entries.entries()) {

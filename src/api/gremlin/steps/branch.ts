@@ -1,5 +1,4 @@
 /** Steps that send traversers through child traversals. */
-import { isNumeric } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import {
   type Argument,
@@ -11,14 +10,13 @@ import {
   uses,
   WRITING,
 } from '../language/syntax.ts';
-import { SERVICE_LIMITS } from '../limits.ts';
+import { hasEffects, ReadAhead } from '../traversal/demand.ts';
 import {
   type Batch,
   collect,
   drain,
   type Flow,
   type Frame,
-  Frontier,
   type Operator,
   type PerTraverser,
   paced,
@@ -33,12 +31,16 @@ import {
   define,
   modulated,
   modulatorsOf,
+  type Position,
   type Step,
   type StepDefinition,
   type StepTable,
-  stringsOf,
 } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
+import { repeat } from './repeat.ts';
+
+/** Loading this many results in vain costs about as much as running a child traversal again. */
+const RESULTS_AHEAD_MIN = 8;
 
 /** Steps that must see all of their input in one run. */
 const STATEFUL = [
@@ -51,9 +53,10 @@ const STATEFUL = [
 function branching(
   branches: readonly Argument[],
   compiler: Compiler,
+  wanted: number,
   route?: PerTraverser<boolean[]>,
 ): Operator {
-  const children = branches.map((branch) => compiler.child(branch));
+  const children = branches.map((branch) => compiler.child(branch, wanted < Infinity ? 1 : wanted));
   const needsAllInput = STATEFUL.some((steps) => uses(branches, steps));
   return async function* (input, frame) {
     const { budget } = frame.run;
@@ -70,7 +73,7 @@ function branching(
   };
 }
 
-function withOptions(step: Step, compiler: Compiler): Operator {
+function withOptions(step: Step, compiler: Compiler, { wanted }: Position): Operator {
   const options = modulatorsOf(step, 'option');
   if (options.some((args) => args.length !== 2))
     fail('compile', 'option() needs a key and a traversal', step.position);
@@ -79,6 +82,7 @@ function withOptions(step: Step, compiler: Compiler): Operator {
   return branching(
     options.map(([, branch]) => branch ?? null),
     compiler,
+    wanted,
     async (batch, frame) => {
       const choices = await choice(batch, frame);
       const rows = await projectRows(
@@ -95,40 +99,45 @@ function withOptions(step: Step, compiler: Compiler): Operator {
   );
 }
 
-const choose = modulated('Child | T | (Child | P) Child Child?', ['option'], (step, compiler) => {
+const choose = modulated('Child | T | (Child | P) Child Child?', ['option'], (step, compiler, position) => {
   const [condition, whenTrue, whenFalse = new Traversal([])] = step.args;
-  if (whenTrue === undefined) return withOptions(step, compiler);
+  if (whenTrue === undefined) return withOptions(step, compiler, position);
   if (step.modulators.length > 0) cannotBind(step);
   const test = compiler.test(condition);
-  return branching([whenTrue, whenFalse], compiler, async (batch, frame) =>
+  return branching([whenTrue, whenFalse], compiler, position.wanted, async (batch, frame) =>
     (await test(batch, frame)).map((holds) => [holds, !holds]),
   );
 });
 
 /**
- * A step that runs its children for each traverser. Children with effects run once per unit of bulk. Children
- * that write run for one traverser after the other, so that an upsert sees the earlier ones.
+ * Children with effects run once per unit of bulk. Children that write run for one traverser after the other,
+ * so that an upsert sees the earlier ones, and for all of the input, whatever limit follows.
  */
-function local(
-  pattern: string,
-  apply: (children: Operator[], batch: Batch, frame: Frame) => Promise<Batch>,
-): StepDefinition {
-  return define(pattern, ({ args }, compiler) => {
-    const children = args.map((arg) => compiler.child(arg));
-    const operator = perBatch((batch, frame) => apply(children, batch, frame));
-    const writes = uses(args, WRITING);
-    if (!writes && !uses(args, RECORDING)) return operator;
-    const isSerial = writes && uses(args, /^(V|E|(out|in|both)E?)$/);
-    return async function* (input, frame) {
-      const all = unbulk(await collect(input, frame.holding), frame.holding);
-      const batches = isSerial ? all.map((traverser) => [traverser]) : [all];
-      yield await collect(operator(paced(batches, frame.run.budget), frame), frame.holding);
-    };
-  });
+function perTraverser(
+  { args }: Step,
+  wanted: number,
+  apply: (batch: Batch, frame: Frame) => Promise<Batch>,
+): Operator {
+  const operator = perBatch(apply);
+  const writes = uses(args, WRITING);
+  if (!writes && !uses(args, RECORDING)) return operator;
+  if (!writes && wanted < Infinity)
+    return perBatch((batch, frame) => apply(unbulk(batch, frame.holding), frame));
+  const isSerial = writes && uses(args, /^(V|E|(out|in|both)E?)$/);
+  return async function* (input, frame) {
+    const all = unbulk(await collect(input, frame.holding), frame.holding);
+    const batches = isSerial ? all.map((traverser) => [traverser]) : [all];
+    yield await collect(operator(paced(batches, frame.run.budget), frame), frame.holding);
+  };
 }
 
-/** For each traverser, the results of the first child that has any. */
-async function firstProductive(children: Operator[], batch: Batch, frame: Frame): Promise<Batch[]> {
+/** For each traverser, up to `countMax` results of the first child that has any. */
+async function firstProductive(
+  children: Operator[],
+  batch: Batch,
+  frame: Frame,
+  countMax?: number,
+): Promise<Batch[]> {
   const results = batch.map((): Batch => []);
   for (const child of children) {
     const open = [...batch.keys()].filter((at) => results[at]?.length === 0);
@@ -136,80 +145,92 @@ async function firstProductive(children: Operator[], batch: Batch, frame: Frame)
       child,
       open.map((at) => batch[at] as Traverser),
       frame,
+      countMax,
     );
     for (const [index, at] of open.entries()) results[at] = found[index] ?? [];
   }
   return results;
 }
 
-/** The steps inside the children leave no trace in the path. */
-async function coalesce(children: Operator[], batch: Batch, frame: Frame): Promise<Batch> {
-  const results = await firstProductive(children, batch, frame);
-  return batch.flatMap((parent, at) =>
-    (results[at] ?? []).map(({ value, bulk, cameFrom }) => parent.copy(bulk).moveTo(value, cameFrom)),
-  );
+/** Turns the result of a child traversal into the result of its step. */
+type Adopt = (result: Traverser, parent: Traverser) => Traverser;
+
+const withPath: Adopt = (result) => result;
+/** The steps inside the child leave no trace in the path. */
+const withoutPath: Adopt = ({ value, bulk, cameFrom }, parent) => parent.copy(bulk).moveTo(value, cameFrom);
+
+/** Like `firstProductive` for one traverser, for as long as the later steps ask. */
+async function* streamFirstProductive(children: Operator[], parent: Traverser, frame: Frame): Flow {
+  for (const child of children) {
+    let isProductive = false;
+    for await (const results of runEach(child, [parent], frame)) {
+      isProductive ||= results.length > 0;
+      yield results.map((result) => result.copy(result.bulk * parent.bulk, parent.origin));
+      if (frame.demand.isMet(parent.origin)) return;
+    }
+    if (isProductive) return;
+  }
 }
 
-/** The `until()`, `times()` or `emit()` of a loop. One that follows `repeat()` skips the loop's input. */
-function loopTest(step: Step, names: string[], compiler: Compiler): PerTraverser<boolean> {
-  const at = step.modulators.findIndex(({ name }) => names.includes(name));
-  const argument = step.modulators[at]?.args[0];
-  const test = compiler.test(argument);
-  return (batch, frame) => {
-    const count = frame.loops.at(-1)?.count ?? 0;
-    if (at < 0 || (count === 0 && at >= step.leading)) return [];
-    return isNumeric(argument) ? batch.map(() => count >= Number(argument)) : test(batch, frame);
-  };
-}
-
-/** Breadth-first: each iteration runs the body once, for the whole frontier. */
-const repeat = modulated('String? Child', ['times', 'until', 'emit'], (step, compiler) => {
-  const { run } = compiler;
-  const [name] = stringsOf(step);
-  const body = compiler.child(step.args.at(-1));
-  const until = loopTest(step, ['times', 'until'], compiler);
-  const emit = loopTest(step, ['emit'], compiler);
-  return async function* (input, outer) {
-    let flow: Flow = input;
-    for (let count = 0; ; count++) {
-      const frame = { ...outer, loops: [...outer.loops, { name, count }] };
-      const frontier = new Frontier(run);
-      const present = new Set<number>();
-      for await (const batch of flow) {
-        const leaves = await until(batch, frame);
-        const staying = batch.filter((_, at) => !leaves[at]);
-        const emits = await emit(staying, frame);
-        yield [...batch.filter((_, at) => leaves[at]), ...staying.filter((_, at) => emits[at])];
-        frontier.add(staying);
-        for (const { origin } of staying) present.add(origin);
+/** Before a limit, a traverser with many results runs again on its own, so that they stream in order. */
+function firstProductiveLazily(children: Operator[], adopt: Adopt, wanted: number): Operator {
+  const ahead = new ReadAhead();
+  async function* resultsFor(batch: Batch, frame: Frame): Flow {
+    const countMax = wanted + ahead.count + RESULTS_AHEAD_MIN;
+    const found = batch.length > 1 ? await firstProductive(children, batch, frame, countMax) : [];
+    let output: Traverser[] = [];
+    for (const [at, parent] of batch.entries()) {
+      const results = found[at];
+      if (results !== undefined && results.length < countMax) {
+        for (const result of results) output.push(adopt(result, parent));
+        continue;
       }
-      if (frontier.size === 0) return;
-      if (run.context.strict && count >= SERVICE_LIMITS.loops)
-        fail('runtime', `Exceeded maximum number of loops on a repeat() step. Cannot exceed ${count} loops.`);
-      run.budget.addWork(5_000);
-      flow = body(paced(frontier.drain(), run.budget), {
-        ...frame,
-        origins: frame.origins.filter(({ origin }) => present.has(origin)),
-      });
+      yield output;
+      output = [];
+      if (frame.demand.isMet(parent.origin)) continue;
+      for await (const part of streamFirstProductive(children, parent, frame))
+        yield part.map((result) => adopt(result, parent));
+    }
+    yield output;
+  }
+  return async function* (input, frame) {
+    for await (const batch of input) {
+      for await (const results of resultsFor(batch, frame)) {
+        yield results;
+        ahead.note(results, frame.demand);
+      }
     }
   };
-});
+}
+
+/** A step that gives, for each traverser, the results of the first child that has any. */
+function alternatives(pattern: string, adopt: Adopt, fallback: Operator[] = []): StepDefinition {
+  return define(pattern, (step, compiler, { wanted }) => {
+    const isLazy = wanted < Infinity && !hasEffects(step);
+    const children = [...step.args.map((arg) => compiler.child(arg, isLazy ? 1 : Infinity)), ...fallback];
+    if (isLazy) return firstProductiveLazily(children, adopt, wanted);
+    return perTraverser(step, wanted, async (batch, frame) =>
+      (await firstProductive(children, batch, frame)).flatMap((results, at) =>
+        results.map((result) => adopt(result, batch[at] as Traverser)),
+      ),
+    );
+  });
+}
 
 export const BRANCH_STEPS: StepTable = {
   repeat,
   choose,
   branch: modulated('Child | T', ['option'], withOptions),
-  union: define('Child*', ({ args }, compiler) => branching(args, compiler)),
-  coalesce: local('Child*', coalesce),
-  flatMap: local('Child', coalesce),
-  local: local('Child', async (children, batch, frame) =>
-    (await firstProductive(children, batch, frame)).flat(),
-  ),
-  optional: local('Child', async (children, batch, frame) =>
-    (await firstProductive([...children, (input) => input], batch, frame)).flat(),
-  ),
-  sideEffect: local('Child', async (children, batch, frame) => {
-    for (const child of children) await drain(runEach(child, batch, frame));
-    return batch;
+  union: define('Child*', ({ args }, compiler, { wanted }) => branching(args, compiler, wanted)),
+  coalesce: alternatives('Child*', withoutPath),
+  flatMap: alternatives('Child', withoutPath),
+  local: alternatives('Child', withPath),
+  optional: alternatives('Child', withPath, [(input) => input]),
+  sideEffect: define('Child', (step, compiler, { wanted }) => {
+    const child = compiler.child(step.args[0]);
+    return perTraverser(step, wanted, async (batch, frame) => {
+      await drain(runEach(child, batch, frame));
+      return batch;
+    });
   }),
 };

@@ -16,6 +16,7 @@ import {
 } from '../traversal/flow.ts';
 import { define, modulated, type StepTable, stringsOf } from '../traversal/step.ts';
 import { selection } from './label.ts';
+import { quantifying } from './list.ts';
 import { tokenValue } from './map.ts';
 
 const TOKEN_FILTERS: Record<string, string> = {
@@ -150,7 +151,9 @@ export const FILTER_STEPS: StepTable = {
   dedup,
   toSet: define('', dedup.build),
   discard,
-  none: discard,
+  none: define('P?', (step, ...rest) =>
+    step.args.length > 0 ? quantifying(step) : discard.build(step, ...rest),
+  ),
   iterate: discard,
   fail: define('String?', (step) => filterValues(() => fail('failStep', stringsOf(step)[0] ?? ''))),
 };

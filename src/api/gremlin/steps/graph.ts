@@ -7,30 +7,12 @@ import type { Direction } from '../graph/graph.ts';
 import type { ItemKey } from '../graph/layout.ts';
 import { Predicate } from '../language/predicate.ts';
 import { literal, token } from '../language/syntax.ts';
-import {
-  Edge,
-  type Element,
-  elementKey,
-  isScalar,
-  textOf,
-  unfold,
-  type Value,
-  Vertex,
-} from '../language/values.ts';
-import {
-  type Batch,
-  expand,
-  type Flow,
-  flatMapValues,
-  mapping,
-  mapValues,
-  type Operator,
-  paced,
-  type Run,
-} from '../traversal/flow.ts';
+import { Edge, type Element, elementKey, isScalar, textOf, unfold, type Value } from '../language/values.ts';
+import { expand, flatMapValues, mapping, mapValues, paced, type Run } from '../traversal/flow.ts';
 import { define, type Step, type StepDefinition, type StepTable, stringsOf } from '../traversal/step.ts';
 import { conditionsOf } from './filter.ts';
-import { lazyBarrier } from './order.ts';
+import { hopping, hoppingLazily } from './hop.ts';
+import { growingBarrier, lazyBarrier, MERGED_MAX } from './order.ts';
 
 /** Removes the filters that directly follow a step, and returns their conditions. */
 function takeConditions(following: Step[]): Condition[] {
@@ -115,7 +97,7 @@ function reducedFields([first, second]: readonly Step[]): string[] | undefined {
 }
 
 function source(isEdge: boolean): StepDefinition {
-  return define('Value*', ({ args }, { run }, { following, isStart }) => {
+  return define('Value*', ({ args }, { run }, { following, isStart, wanted }) => {
     const { graph } = run;
     const conditions = takeConditions(following);
     const addresses = args.flatMap((arg) => addressesOf(literal(arg), run));
@@ -125,90 +107,42 @@ function source(isEdge: boolean): StepDefinition {
       following.shift();
       return mapping(async () => [await graph.countVertices()]);
     }
-    const limit = next?.name === 'limit' ? next.args[0] : undefined;
-    const wanted = typeof limit === 'number' && limit >= 1 ? Math.ceil(limit) : undefined;
     const reduced = isStart && !isEdge ? reducedFields(following) : undefined;
     const find = () =>
       reduced ? graph.findCovered(conditions, reduced) : graph.find(isEdge, conditions, wanted);
-    return async function* (input) {
+    return async function* (input, { demand }) {
       for await (const batch of input) {
         const pages = args.length > 0 ? lookUp(run, isEdge, addresses, conditions) : find();
-        for await (const page of pages)
-          yield* expand(batch, (traverser) => page.map((element) => traverser.moveTo(element)));
+        for await (const page of pages) {
+          yield* expand(batch, (traverser) =>
+            demand.isMet(traverser.origin) ? [] : page.map((element) => traverser.moveTo(element)),
+          );
+          if (batch.every(({ origin }) => demand.isMet(origin))) break;
+        }
       }
     };
   });
-}
-
-function vertexOf(value: Value): Vertex {
-  return value instanceof Vertex ? value : fail('runtime', `'${textOf(value)}' is not a vertex.`);
 }
 
 function edgeOf(value: Value): Edge {
   return value instanceof Edge ? value : fail('runtime', `'${textOf(value)}' is not an edge.`);
 }
 
-interface Hop {
-  readonly directions: readonly Direction[];
-  readonly conditions: readonly Condition[];
-  readonly stopsAtEdge: boolean;
-}
-
-/** One index scan per direction for a whole batch. Results keep the order of the batch. */
-async function* hopBatch(
-  batch: Batch,
-  { graph, budget }: Run,
-  { directions, conditions, stopsAtEdge }: Hop,
-): Flow {
-  const vertices = batch.map(({ value }) => vertexOf(value));
-  const targets = new Map<string, Element[]>();
-  const holding = budget.holding();
-  const successors = () =>
-    expand(batch, (traverser) => {
-      const vertex = traverser.value as Vertex;
-      return (targets.get(vertex.key) ?? []).map((target) => {
-        const moved = traverser.moveTo(target);
-        moved.cameFrom = stopsAtEdge ? vertex : undefined;
-        return moved;
-      });
-    });
-  try {
-    for (const direction of directions) {
-      for await (const edges of graph.edgesOf(vertices, direction, conditions)) {
-        for (const edge of edges) {
-          const [near, far] = direction === 'out' ? [edge.outV, edge.inV] : [edge.inV, edge.outV];
-          append(targets, near.key, stopsAtEdge ? edge : far);
-          if (batch.length > 1) holding.add(stopsAtEdge ? edge : far);
-        }
-        if (batch.length > 1) continue;
-        // The edges of a single vertex are already in order, so they can stream.
-        yield* successors();
-        targets.clear();
-      }
-    }
-    if (targets.size > 0) yield* successors();
-  } finally {
-    holding.release();
-  }
-}
-
 function hop(directions: Direction[], stopsAtEdge: boolean): StepDefinition {
-  return define('String* | List', (step, { run }, { previous, following }) => {
+  return define('String* | List', (step, { run }, { previous, following, wanted }) => {
     const conditions = stopsAtEdge ? takeConditions(following) : [];
     if (step.args.length > 0)
       conditions.push({ name: 'label', predicate: new Predicate('within', stringsOf(step)) });
-    const operator: Operator = async function* (input) {
-      for await (const batch of input) yield* hopBatch(batch, run, { directions, conditions, stopsAtEdge });
-    };
+    const plan = { directions, conditions, stopsAtEdge };
+    const operator = wanted < Infinity ? hoppingLazily(plan, wanted) : hopping(plan);
     // Merging equal traversers between hops keeps their number below the number of vertices.
     const merges =
       /^(out|in|both)$/.test(previous.at(-1)?.name ?? '') &&
       run.keepsBulk &&
       !run.mergeSacks &&
       !previous.some(({ name }) => name === 'order');
-    return merges
-      ? (input, frame) => operator(paced(lazyBarrier(5_000)(input, frame), run.budget), frame)
-      : operator;
+    const barrier = wanted < Infinity ? growingBarrier : lazyBarrier(MERGED_MAX);
+    return merges ? (input, frame) => operator(paced(barrier(input, frame), run.budget), frame) : operator;
   });
 }
 

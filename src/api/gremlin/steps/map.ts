@@ -1,7 +1,7 @@
 /** Steps that turn each value into other values. */
 import { fail } from '../errors.ts';
 import type { Layout } from '../graph/layout.ts';
-import { cannotBind, literal, token } from '../language/syntax.ts';
+import { cannotBind, literal, token, WITH_OPTIONS } from '../language/syntax.ts';
 import {
   Edge,
   Element,
@@ -9,7 +9,6 @@ import {
   Path,
   Property,
   setOf,
-  stringOf,
   type Token,
   textOf,
   unfold,
@@ -47,9 +46,13 @@ export function tokenValue(value: Value, name: string): Value {
   return fail('runtime', `'${textOf(value)}' has no ${name}.`);
 }
 
-function tokenEntries(value: Value): Entry[] {
-  const names = value instanceof VertexProperty ? ['id', 'key', 'value'] : ['id', 'label'];
-  return names.map((name) => [token(name), tokenValue(value, name)]);
+/** `bits`: a sum of `WithOptions`. */
+function tokenEntries(value: Value, bits = WITH_OPTIONS.all): Entry[] {
+  const names =
+    value instanceof VertexProperty ? (['id', 'key', 'value'] as const) : (['id', 'label'] as const);
+  return names
+    .filter((name) => bits & WITH_OPTIONS[`${name}s`])
+    .map((name) => [token(name), tokenValue(value, name)]);
 }
 
 /** A vertex has a list under each key; other elements have one value. */
@@ -67,12 +70,11 @@ function propertyEntries(
 const valueMap = modulated('Boolean? (String* | List)', ['by', 'with'], (step, compiler) => {
   const names = stringsOf(step);
   const [option] = modulatorsOf(step, 'with');
-  // WithOptions has one bit per token, in the order of `tokenEntries`.
-  const tokenBits = option || step.args[0] === true ? Number(option?.[1] ?? 15) : 0;
+  const tokenBits = option || step.args[0] === true ? Number(option?.[1] ?? WITH_OPTIONS.all) : 0;
   const ring = compiler.ring(step);
   return mapping(async (batch, frame) => {
     const maps = batch.map(({ value }) => [
-      ...(tokenBits ? tokenEntries(value).filter((_, bit) => tokenBits & (1 << bit)) : []),
+      ...tokenEntries(value, tokenBits),
       ...propertyEntries(frame.run.graph.layout, value, names, (property) => property.value),
     ]);
     if (step.modulators.length === 0) return maps.map((entries) => new ValueMap(entries));
@@ -141,15 +143,6 @@ const sack = modulated('Operator?', ['by'], (step, compiler) => {
   });
 });
 
-function textStep(change: (value: Value) => Value): StepDefinition {
-  const apply = (value: Value): Value => (value === null ? null : change(value));
-  return define('Scope?', ({ args }) =>
-    mapValues((value) =>
-      args[0] === token('local') && Array.isArray(value) ? value.map(apply) : apply(value),
-    ),
-  );
-}
-
 const tokenStep = define('', ({ name }) => mapValues((value) => tokenValue(value, name)));
 const identity = define('', () => (input) => input);
 
@@ -199,9 +192,4 @@ export const MAP_STEPS: StepTable = {
       return batch.map(() => loop?.count ?? 0);
     }),
   ),
-  asString: textStep(textOf),
-  toLower: textStep((value) => stringOf(value).toLowerCase()),
-  toUpper: textStep((value) => stringOf(value).toUpperCase()),
-  trim: textStep((value) => stringOf(value).trim()),
-  length: textStep((value) => stringOf(value).length),
 };

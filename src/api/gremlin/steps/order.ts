@@ -2,9 +2,10 @@
 import { isNumeric, sortInTurns } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import { compare } from '../language/compare.ts';
-import { token } from '../language/syntax.ts';
+import { isLocal, token } from '../language/syntax.ts';
 import { numberOf, Path, Token, unfold, type Value, ValueMap } from '../language/values.ts';
 import { WORK_PER_SLICE } from '../traversal/budget.ts';
+import { boundsOf, ReadAhead } from '../traversal/demand.ts';
 import {
   type Batch,
   collect,
@@ -32,7 +33,9 @@ import {
 } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 
-const isLocal = (step: Step): boolean => step.args[0] === token('local');
+/** A barrier between hops holds about this many traversers. */
+export const MERGED_MAX = 5_000;
+
 const numbersOf = (step: Step): number[] => step.args.filter(isNumeric).map((arg) => Math.trunc(Number(arg)));
 
 /** A collection of the same kind as `original`. Any other value stays as it is. */
@@ -66,7 +69,8 @@ function localSlice(start: number, end: number, width: number): Operator {
   });
 }
 
-function slicing(low: number, high: number): Operator {
+/** `isLimit`: the step has a `Demand` of its own, through which it stops the steps before it. */
+function slicing(low: number, high: number, isLimit = false): Operator {
   return async function* (input, frame) {
     const counts: number[] = [];
     let open = frame.origins.length;
@@ -76,6 +80,7 @@ function slicing(low: number, high: number): Operator {
         const after = before + traverser.bulk;
         counts[traverser.origin] = after;
         if (before < high && after >= high) open--;
+        if (isLimit && after >= high) frame.demand.meet(traverser.origin);
         const bulk = Math.min(after, high) - Math.max(before, low);
         return bulk > 0 ? traverser.copy(bulk) : [];
       });
@@ -84,14 +89,35 @@ function slicing(low: number, high: number): Operator {
   };
 }
 
-function range(pattern: string, boundsOf: (numbers: number[]) => number[]): StepDefinition {
+function range(pattern: string): StepDefinition {
   return define(pattern, (step) => {
-    const [low = 0, given = -1] = boundsOf(numbersOf(step));
+    const [low, given] = boundsOf(step) ?? [0, -1];
     const high = given === -1 ? Infinity : given;
     if (!(low >= 0 && low <= high)) fail('compile', `Not a legal range: [${low}, ${given}]`, step.position);
-    return isLocal(step) ? localSlice(low, high, high - low) : slicing(low, high);
+    return isLocal(step) ? localSlice(low, high, high - low) : slicing(low, high, true);
   });
 }
+
+const hasNext: Operator = async function* (input, frame) {
+  const found = new Set<number>();
+  for await (const batch of slicing(0, 1, true)(input, frame))
+    for (const { origin } of batch) found.add(origin);
+  yield frame.origins.map((start) => start.moveTo(found.has(start.origin)));
+};
+
+/** The time counts from the first traverser, and on through the iterations of a `repeat()`. */
+const timeLimit = define('Number', ({ args }) => {
+  const starts = new WeakMap<Frame['seen'], number>();
+  return async function* (input, { run, seen }) {
+    for await (const batch of input) {
+      const nowMs = run.budget.elapsedMs;
+      const startMs = starts.get(seen) ?? nowMs;
+      starts.set(seen, startMs);
+      if (nowMs - startMs >= Number(args[0])) return;
+      yield batch;
+    }
+  };
+});
 
 const reversing: Operator = async function* (input, frame) {
   yield (await collect(input, frame.holding)).reverse();
@@ -185,6 +211,28 @@ export function lazyBarrier(size: number): Operator {
   };
 }
 
+/** Merges equal traversers before a limit: it holds only as many as the later steps are likely to use. */
+export const growingBarrier: Operator = async function* (input, { run, demand }) {
+  const frontier = new Frontier(run);
+  const ahead = new ReadAhead();
+  let count = 0;
+  try {
+    for await (const batch of input) {
+      frontier.add(batch);
+      count += batch.length;
+      if (count < ahead.count && frontier.size < MERGED_MAX) continue;
+      const merged = frontier.traversers;
+      yield merged;
+      frontier.clear();
+      ahead.note(merged, demand, count);
+      count = 0;
+    }
+    yield frontier.traversers;
+  } finally {
+    frontier.clear();
+  }
+};
+
 const normalizeSacks = perBatch((all) => {
   const totals: number[] = [];
   for (const { origin, sack, bulk } of all) totals[origin] = (totals[origin] ?? 0) + numberOf(sack) * bulk;
@@ -195,10 +243,12 @@ export const ORDER_STEPS: StepTable = {
   order,
   sample,
   tail,
-  range: range('Scope? Number Number', (bounds) => bounds),
-  skip: range('Scope? Number', (bounds) => bounds),
-  limit: range('Scope? Number', (bounds) => [0, ...bounds]),
-  next: range('Number?', ([count = 1]) => [0, count]),
+  range: range('Scope? Number Number'),
+  skip: range('Scope? Number'),
+  limit: range('Scope? Number'),
+  next: range('Number?'),
+  hasNext: define('', () => hasNext),
+  timeLimit,
   barrier: define('(Number | Barrier)?', (step) => {
     const barrier = lazyBarrier(numbersOf(step)[0] ?? Infinity);
     return step.args[0] instanceof Token

@@ -8,12 +8,14 @@ import {
   collect,
   type Frame,
   filtering,
+  firstValues,
   isComplete,
   type PerTraverser,
   paced,
   perBatch,
   projectRows,
   resultsOf,
+  singles,
 } from '../traversal/flow.ts';
 import { type Compiler, define, modulated, type Step, type StepTable, stringsOf } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
@@ -62,12 +64,12 @@ function whereTraversal(argument: Argument | undefined, compiler: Compiler): Per
     );
   const traversal = new Traversal(start === undefined ? body : [{ name: 'select', args: [start] }, ...body]);
   if (end === undefined) return compiler.test(traversal);
-  const child = compiler.child(traversal);
+  const child = compiler.child(traversal, 1);
   return async (batch, frame) => {
     const expected = await selection(end)(batch, frame);
-    return (await resultsOf(child, batch, frame)).map((results, at) =>
-      results.some(({ value }) => expected[at] !== undefined && isEqual(value, expected[at])),
-    );
+    const isExpected = ({ origin, value }: Traverser): boolean =>
+      expected[origin] !== undefined && isEqual(value, expected[origin]);
+    return (await firstValues(child, singles(batch), frame, isExpected)).map((value) => value !== undefined);
   };
 }
 
@@ -107,7 +109,7 @@ function variablesOf(argument: Argument): string[] {
 }
 
 function bindingClause(start: string, { body, end }: Pattern, compiler: Compiler): Clause {
-  const child = compiler.child(new Traversal(body));
+  const child = compiler.child(new Traversal(body), end === undefined ? 1 : Infinity);
   const bind = (parent: Traverser, results: Batch): Batch => {
     if (end === undefined) return results.length > 0 ? [parent] : [];
     const bound = parent.lastAt(end);
@@ -123,6 +125,7 @@ function bindingClause(start: string, { body, end }: Pattern, compiler: Compiler
         child,
         batch.map((traverser) => traverser.at(traverser.lastAt(start) ?? null)),
         frame,
+        end === undefined ? 1 : Infinity,
       );
       return batch.flatMap((parent, at) => bind(parent, results[at] ?? []));
     },

@@ -1,6 +1,6 @@
 /** Steps that reduce traversers to one value, or record them in a side effect. */
 import { fail } from '../errors.ts';
-import { type Argument, allCalls, literal, Traversal, token } from '../language/syntax.ts';
+import { type Argument, allCalls, isRecording, literal, Traversal, token } from '../language/syntax.ts';
 import { Token, unfold, type Value, ValueMap } from '../language/values.ts';
 import {
   afterBarrier,
@@ -20,6 +20,7 @@ import {
   modulated,
   modulatorsOf,
   type Step,
+  type StepDefinition,
   type StepTable,
   stringsOf,
 } from '../traversal/step.ts';
@@ -80,6 +81,7 @@ function groupValue(argument: Argument | undefined, compiler: Compiler): Operato
   const startsWithHop = /^(out|in|both)E?$/.test(argument.calls[0]?.name ?? '');
   return compiler.child(
     startsWithHop ? new Traversal([{ name: 'barrier', args: [] }, ...argument.calls]) : argument,
+    1,
   );
 }
 
@@ -94,8 +96,21 @@ const aggregate = modulated('Scope? String', ['by'], (step, compiler) => {
     listing(holding, initial),
   );
   if (step.name === 'store' || step.args[0] === token('local')) return record;
-  return (input, frame) => afterBarrier((flow) => flow)(record(input, frame), frame);
+  return completing(record);
 });
+
+/** Passes nothing on before the step has recorded all of its input. */
+function completing(record: Operator): Operator {
+  return (input, frame) => afterBarrier((flow) => flow)(record(input, frame), frame);
+}
+
+/** `group()` and the like. A later limit does not cut their side effect short. */
+function grouped(build: (step: Step, compiler: Compiler) => Operator): StepDefinition {
+  return modulated('String?', ['by'], (step, compiler, { wanted }) => {
+    const operator = build(step, compiler);
+    return wanted < Infinity && isRecording(step) ? completing(operator) : operator;
+  });
+}
 
 const cap = define(
   'String+',
@@ -127,7 +142,7 @@ export const REDUCE_STEPS: StepTable = {
       operator instanceof Token ? reducing(operator, literal(seed), run.budget) : listing(holding),
     ),
   ),
-  group: modulated('String?', ['by'], (step, compiler) => {
+  group: grouped((step, compiler) => {
     const [key, value] = modulatorsOf(step, 'by');
     const [only, ...more] = allCalls(value ?? []);
     // Counting need not hold the members.
@@ -137,8 +152,8 @@ export const REDUCE_STEPS: StepTable = {
       grouping(reduce, frame, initial),
     );
   }),
-  groupCount: modulated('String?', ['by'], groupCount),
-  tree: modulated('String?', ['by'], (step, compiler) =>
+  groupCount: grouped(groupCount),
+  tree: grouped((step, compiler) =>
     accumulating(step, compiler, pathsOf(step, compiler), ({ holding }) => treeOfPaths(holding)),
   ),
 };

@@ -1,26 +1,39 @@
 /** Compiles a traversal into a chain of operators. */
 import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
-import { type Argument, type Call, literal, Traversal, unknownMethod } from '../language/syntax.ts';
+import {
+  type Argument,
+  type Call,
+  isRecording,
+  literal,
+  Traversal,
+  unknownMethod,
+  WRITING,
+} from '../language/syntax.ts';
 import { Token } from '../language/values.ts';
 import { BRANCH_STEPS } from '../steps/branch.ts';
+import { DATE_STEPS } from '../steps/date.ts';
 import { FILTER_STEPS } from '../steps/filter.ts';
 import { GRAPH_STEPS } from '../steps/graph.ts';
 import { LABEL_STEPS } from '../steps/label.ts';
+import { LIST_STEPS } from '../steps/list.ts';
 import { MAP_STEPS, tokenValue } from '../steps/map.ts';
 import { ORDER_STEPS } from '../steps/order.ts';
 import { PATTERN_STEPS, withoutInfix } from '../steps/pattern.ts';
 import { REDUCE_STEPS } from '../steps/reduce.ts';
+import { TEXT_STEPS } from '../steps/text.ts';
 import { WRITE_STEPS } from '../steps/write.ts';
+import { callsIn, Demand, isBarrier, isLimit, wantedResults, withBoundedCounts } from './demand.ts';
 import { withEarlyKeys } from './early-keys.ts';
 import {
+  type Frame,
   firstValues,
   type Operator,
   type PerTraverser,
   type Projection,
   paced,
   type Run,
-  runEach,
+  singles,
 } from './flow.ts';
 import type { Profiler } from './profiler.ts';
 import { type Compiler, checkSignature, modulatorsOf, type Step, signatureOf } from './step.ts';
@@ -28,13 +41,16 @@ import { type Compiler, checkSignature, modulatorsOf, type Step, signatureOf } f
 const STEPS = new Map(
   [
     BRANCH_STEPS,
+    DATE_STEPS,
     FILTER_STEPS,
     GRAPH_STEPS,
     LABEL_STEPS,
+    LIST_STEPS,
     MAP_STEPS,
     ORDER_STEPS,
     PATTERN_STEPS,
     REDUCE_STEPS,
+    TEXT_STEPS,
     WRITE_STEPS,
   ].flatMap((table) => Object.entries(table)),
 );
@@ -96,6 +112,32 @@ function stepsOf(calls: readonly Call[]): Step[] {
   return leading[0] ? misplaced(leading[0]) : steps;
 }
 
+/** What a traversal's results are for. */
+interface Use {
+  readonly isRoot?: boolean;
+  /** It only matters whether there is a result. */
+  readonly isTest?: boolean;
+  readonly wanted?: number;
+  readonly profiler?: Profiler | undefined;
+}
+
+interface Stage {
+  readonly operator: Operator;
+  readonly wanted: number;
+  readonly isLimit: boolean;
+}
+
+function recordsLazily(step: Step): boolean {
+  const calls = callsIn(step);
+  return !isBarrier(step) && calls.some(isRecording) && !calls.some(({ name }) => WRITING.test(name));
+}
+
+/** Gives a step one traverser at a time, so that it records only those that a later limit asks for. */
+function singly(operator: Operator): Operator {
+  return (input, frame) =>
+    operator(paced(input, frame.run.budget, { demand: frame.demand, size: 1, growth: 1 }), frame);
+}
+
 export class TraversalCompiler implements Compiler {
   readonly run: Run;
 
@@ -103,32 +145,53 @@ export class TraversalCompiler implements Compiler {
     this.run = run;
   }
 
-  compile(calls: readonly Call[], isRoot: boolean, profiler?: Profiler): Operator {
-    const { keyNames } = this.run.graph.layout;
-    const rewritten = this.run.context.strict ? calls : withEarlyKeys(calls, keyNames);
-    const following = stepsOf(withoutInfix(rewritten, isRoot));
+  compile(
+    calls: readonly Call[],
+    { isRoot = false, isTest = false, wanted = Infinity, profiler }: Use,
+  ): Operator {
+    const { graph, context, budget } = this.run;
+    const rewritten = context.strict ? calls : withEarlyKeys(calls, graph.layout.keyNames);
+    const following = withBoundedCounts(stepsOf(withoutInfix(rewritten, isRoot)), isTest);
+    const wantedOf = wantedResults(following, wanted);
     const previous: Step[] = [];
-    const operators: Operator[] = [];
+    const stages: Stage[] = [];
     for (let step = following.shift(); step; step = following.shift()) {
-      const position = { isStart: isRoot && previous.length === 0, isRoot, previous, following };
-      const operator = (STEPS.get(step.name) ?? unknownMethod(step)).build(step, this, position);
-      operators.push(profiler?.measure(step.name, operator) ?? operator);
+      const wanted = wantedOf.get(step) ?? Infinity;
+      const position = { isStart: isRoot && previous.length === 0, isRoot, previous, following, wanted };
+      const built = (STEPS.get(step.name) ?? unknownMethod(step)).build(step, this, position);
+      const operator = wanted < Infinity && recordsLazily(step) ? singly(built) : built;
+      stages.push({
+        operator: profiler?.measure(step.name, operator) ?? operator,
+        wanted,
+        isLimit: isLimit(step),
+      });
       previous.push(step);
     }
-    return (input, frame) =>
-      operators.reduce((flow, operator) => paced(operator(flow, frame), this.run.budget), input);
+    return (input, last) => {
+      // A limit speaks only to the steps before it, so they get a frame of their own.
+      const frames = stages.map(() => last);
+      for (let at = stages.length - 1; at >= 0; at--) {
+        const after = frames[at + 1] ?? last;
+        frames[at] = stages[at]?.isLimit ? { ...after, demand: new Demand(after.demand) } : after;
+      }
+      return stages.reduce((flow, { operator, wanted }, at) => {
+        const { demand, origins } = frames[at + 1] ?? last;
+        const ration = wanted < Infinity ? { demand, size: wanted * Math.max(1, origins.length) } : undefined;
+        return paced(operator(flow, frames[at] as Frame), budget, ration);
+      }, input);
+    };
   }
 
-  child(traversal: Argument | undefined): Operator {
+  child(traversal: Argument | undefined, wanted = Infinity): Operator {
     return traversal instanceof Traversal
-      ? this.compile(traversal.calls, false)
+      ? this.compile(traversal.calls, { wanted })
       : fail('compile', 'Expected a traversal.');
   }
 
-  value(argument: Argument | undefined): Projection {
+  value(argument: Argument | undefined, isTest = false): Projection {
     if (argument instanceof Traversal) {
-      const child = this.child(argument);
-      return (batch, frame) => firstValues(runEach(child, batch, frame), batch.length, this.run.budget);
+      const child = this.compile(argument.calls, { wanted: 1, isTest });
+      return (batch, frame) => firstValues(child, singles(batch), frame);
     }
     const constant = literal(argument);
     return (batch) => batch.map(() => constant);
@@ -136,7 +199,7 @@ export class TraversalCompiler implements Compiler {
 
   test(argument: Argument | undefined): PerTraverser<boolean> {
     if (argument instanceof Predicate) return (batch) => batch.map(({ value }) => argument.test(value));
-    const first = this.value(argument);
+    const first = this.value(argument, true);
     return async (batch, frame) => (await first(batch, frame)).map((value) => value !== undefined);
   }
 

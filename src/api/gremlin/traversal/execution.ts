@@ -129,12 +129,13 @@ export class Execution {
 
   /** Compiles every statement, runs all but the last, and returns the lazy results of the last. */
   async #attempt({ gremlin, bindings, references = [] }: Query, grant: Grant): Promise<Results> {
-    const { strict } = this.#context;
+    const { strict, runtime } = this.#context;
     const script = typeof gremlin === 'string' ? gremlin : undefined;
     if (strict && Buffer.byteLength(script ?? '') > SERVICE_LIMITS.scriptBytes)
       fail('malformed', `A script may have ${SERVICE_LIMITS.scriptBytes} bytes.`);
     if (references.length > 0) await this.#attach(references, this.#open(grant));
-    const statements = typeof gremlin === 'string' ? parseScript(gremlin, bindings) : [gremlin];
+    const dialect = { nowMs: strict ? undefined : runtime.nowMs() };
+    const statements = typeof gremlin === 'string' ? parseScript(gremlin, bindings, dialect) : [gremlin];
     const calls = allCalls(statements);
     this.writes = calls.some(({ name }) => WRITING.test(name));
     const stepsMax = (strict ? SERVICE_LIMITS : LIMITS).steps;
@@ -186,11 +187,10 @@ export class Execution {
     const first = steps[0] ?? fail('compile', 'The traversal has no steps.');
     if (!START_STEPS.has(first.name)) unknownMethod(first);
     const profiler = steps.at(-1)?.name === 'executionProfile' ? new Profiler(run) : undefined;
-    const operator = new TraversalCompiler(run).compile(
-      profiler ? steps.slice(0, -1) : steps,
-      true,
+    const operator = new TraversalCompiler(run).compile(profiler ? steps.slice(0, -1) : steps, {
+      isRoot: true,
       profiler,
-    );
+    });
     const flow = operator([[run.seed]], createFrame(run, [run.seed]));
     const last = steps.findLast(({ name }) => !['by', 'next', 'toList'].includes(name))?.name;
     return {

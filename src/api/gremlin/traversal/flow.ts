@@ -8,10 +8,11 @@ import type { GraphWriter } from '../graph/graph-writer.ts';
 import type { Locks } from '../graph/locks.ts';
 import { checkValueSize, type Value, weigh } from '../language/values.ts';
 import { type Budget, type Holding, TRAVERSER_BYTES, WORK_PER_SLICE } from './budget.ts';
+import { Demand, GROWTH } from './demand.ts';
 import type { SideEffects } from './side-effects.ts';
 import type { Traverser } from './traverser.ts';
 
-const BATCH_SIZE = 1_000;
+export const BATCH_SIZE = 1_000;
 
 export type Batch = readonly Traverser[];
 export type Flow = AsyncIterable<Batch> | Iterable<Batch>;
@@ -48,26 +49,45 @@ export interface Frame {
   /** What each `dedup()` has seen; it lasts through the iterations of a `repeat()`. */
   readonly seen: Map<object, Set<string>>;
   readonly holding: Holding;
+  /** The origins for which the later steps have enough. */
+  readonly demand: Demand;
 }
 
-export function createFrame(run: Run, origins: Batch, loops: Frame['loops'] = []): Frame {
-  return { run, origins, loops, seen: new Map(), holding: run.budget.holding() };
+export function createFrame(
+  run: Run,
+  origins: Batch,
+  loops: Frame['loops'] = [],
+  demand = new Demand(),
+): Frame {
+  return { run, origins, loops, seen: new Map(), holding: run.budget.holding(), demand };
+}
+
+/** How `paced` cuts batches before a limit. */
+export interface Ration {
+  readonly demand: Demand;
+  /** Of the first batch; each later one may be `growth` times as large. */
+  readonly size: number;
+  readonly growth?: number;
 }
 
 /** Stands between any two steps: bounds batches and values, and enforces time slices and the deadline. */
-export async function* paced(input: Flow, budget: Budget): Flow {
+export async function* paced(input: Flow, budget: Budget, ration?: Ration): Flow {
+  let size = Math.min(ration?.size ?? BATCH_SIZE, BATCH_SIZE);
   for await (const batch of input) {
     if (batch.length === 0) await budget.spend(TRAVERSER_BYTES);
     for (let start = 0, end = 0; start < batch.length; start = end) {
       let work = 0;
-      while (end < batch.length && end - start < BATCH_SIZE && work < WORK_PER_SLICE) {
+      while (end < batch.length && end - start < size && work < WORK_PER_SLICE) {
         const { value, path, sack } = batch[end++] as Traverser;
         const bytes = weigh(value) + weigh(sack) + (path?.bytes ?? 0);
         checkValueSize(bytes);
         work += TRAVERSER_BYTES + bytes;
       }
       await budget.spend(work);
-      yield end - start === batch.length ? batch : batch.slice(start, end);
+      const part = end - start === batch.length ? batch : batch.slice(start, end);
+      const needed = ration ? part.filter(({ origin }) => !ration.demand.isMet(origin)) : part;
+      if (needed.length > 0) yield needed;
+      if (ration) size = Math.min(size * (ration.growth ?? GROWTH), BATCH_SIZE);
     }
   }
 }
@@ -147,17 +167,20 @@ export async function collect(input: Flow, holding: Holding): Promise<Traverser[
 export function afterBarrier(operator: Operator): Operator {
   return async function* (input, frame) {
     const holding = frame.run.budget.holding();
-    yield* operator(paced([await collect(input, holding)], frame.run.budget), frame);
-    holding.release();
+    try {
+      yield* operator(paced([await collect(input, holding)], frame.run.budget), frame);
+    } finally {
+      holding.release();
+    }
   };
 }
 
 /** Runs a child traversal for each group, as origins of one frame. Groups must not be empty. */
-export async function* runGroups(child: Operator, groups: readonly Batch[], outer: Frame): Flow {
+async function* runGroups(child: Operator, groups: readonly Batch[], outer: Frame, demand?: Demand): Flow {
   if (groups.length === 0) return;
   const origins = groups.map((group, origin) => (group[0] as Traverser).copy(1, origin));
   const members = groups.flatMap((group, origin) => group.map((member) => member.copy(member.bulk, origin)));
-  const frame = createFrame(outer.run, origins, outer.loops);
+  const frame = createFrame(outer.run, origins, outer.loops, demand);
   try {
     yield* child(paced([members], outer.run.budget), frame);
   } finally {
@@ -166,42 +189,69 @@ export async function* runGroups(child: Operator, groups: readonly Batch[], oute
 }
 
 /** Runs a child traversal for each traverser. The `origin` of a result is its parent's index. */
-export function runEach(child: Operator, batch: Batch, frame: Frame): Flow {
-  return runGroups(
-    child,
-    batch.map((parent) => [parent.copy(1)]),
-    frame,
-  );
+export function runEach(child: Operator, batch: Batch, frame: Frame, demand?: Demand): Flow {
+  return runGroups(child, singles(batch), frame, demand);
 }
 
-/** All results of a child traversal for each traverser, as traversers of the parent's frame. */
-export async function resultsOf(child: Operator, batch: Batch, frame: Frame): Promise<Traverser[][]> {
+/**
+ * The results of a child traversal for each traverser, as traversers of the parent's frame. The child stops
+ * for a traverser that has `countMax` of them.
+ */
+export async function resultsOf(
+  child: Operator,
+  batch: Batch,
+  frame: Frame,
+  countMax = Infinity,
+): Promise<Traverser[][]> {
   const results = batch.map((): Traverser[] => []);
   const holding = frame.run.budget.holding();
-  for (const result of await collect(runEach(child, batch, frame), holding)) {
-    const parent = batch[result.origin] as Traverser;
-    results[result.origin]?.push(result.copy(result.bulk * parent.bulk, parent.origin));
+  const demand = new Demand();
+  let open = batch.length;
+  for await (const part of runEach(child, batch, frame, demand)) {
+    for (const result of part) {
+      if (demand.isMet(result.origin)) continue;
+      const parent = batch[result.origin] as Traverser;
+      hold(result, holding);
+      if (results[result.origin]?.push(result.copy(result.bulk * parent.bulk, parent.origin)) !== countMax)
+        continue;
+      demand.meet(result.origin);
+      open--;
+    }
+    if (open === 0) break;
   }
   holding.release();
   return results;
 }
 
-/** The first value of each of `count` origins. Stops reading once every origin has one. */
-export async function firstValues(flow: Flow, count: number, budget: Budget): Promise<(Value | undefined)[]> {
-  const values = new Array<Value | undefined>(count).fill(undefined);
-  const holding = budget.holding();
-  let missing = count;
-  for await (const batch of flow) {
-    for (const { origin, value } of batch) {
-      if (values[origin] !== undefined) continue;
+/** The first value that a child traversal gives for each group, among those that `accepts` takes. */
+export async function firstValues(
+  child: Operator,
+  groups: readonly Batch[],
+  frame: Frame,
+  accepts?: (result: Traverser) => boolean,
+): Promise<(Value | undefined)[]> {
+  const values = new Array<Value | undefined>(groups.length).fill(undefined);
+  const holding = frame.run.budget.holding();
+  const demand = new Demand();
+  let missing = groups.length;
+  for await (const batch of runGroups(child, groups, frame, demand)) {
+    for (const result of batch) {
+      const { origin, value } = result;
+      if (values[origin] !== undefined || accepts?.(result) === false) continue;
       values[origin] = value;
       holding.add(value);
+      demand.meet(origin);
       missing--;
     }
     if (missing === 0) break;
   }
   holding.release();
   return values;
+}
+
+/** Each traverser as a group of its own. */
+export function singles(batch: Batch): Batch[] {
+  return batch.map((parent) => [parent.bulk === 1 ? parent : parent.copy(1)]);
 }
 
 /** One row per traverser, with one column per projection. */
@@ -255,13 +305,21 @@ export class Frontier {
     }
   }
 
+  get traversers(): Batch {
+    return [...this.#traversers.values()];
+  }
+
+  clear(): void {
+    this.#traversers.clear();
+    this.#holding.release();
+  }
+
   /** Empties the buffer. Its memory counts until the consumer has finished. */
   *drain(): Iterable<Batch> {
     try {
-      yield [...this.#traversers.values()];
+      yield this.traversers;
     } finally {
-      this.#traversers.clear();
-      this.#holding.release();
+      this.clear();
     }
   }
 }

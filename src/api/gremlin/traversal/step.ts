@@ -11,8 +11,8 @@ export interface Step extends Call {
 
 export interface Compiler {
   readonly run: Run;
-  /** Compiles a child traversal. */
-  child(traversal: Argument | undefined): Operator;
+  /** Compiles a child traversal. `wanted`: as in `Position`, for its last step. */
+  child(traversal: Argument | undefined, wanted?: number): Operator;
   /** The first result of a child traversal, or a constant. */
   value(argument: Argument | undefined): Projection;
   /** Whether a child traversal has a result, or a predicate holds. */
@@ -32,6 +32,8 @@ export interface Position {
   readonly previous: readonly Step[];
   /** A step may remove the following steps that it does itself. */
   readonly following: Step[];
+  /** How many of the step's results per origin may be enough; Infinity unless a limit follows. */
+  readonly wanted: number;
 }
 
 export interface StepDefinition {

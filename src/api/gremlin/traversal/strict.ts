@@ -7,6 +7,9 @@ import { Token } from '../language/values.ts';
 const MISSING_STEPS = new Set([
   ...['match', 'elementMap', 'fail', 'withSideEffect', 'skip', 'none', 'discard', 'filter'],
   ...['mergeV', 'mergeE', 'element', 'asString', 'toLower', 'toUpper', 'trim', 'length'],
+  ...['concat', 'format', 'lTrim', 'rTrim', 'replace', 'split', 'substring', 'reverse'],
+  ...['all', 'any', 'combine', 'conjoin', 'difference', 'disjunct', 'intersect', 'merge', 'product'],
+  ...['asDate', 'dateAdd', 'dateDiff', 'hasNext', 'timeLimit'],
 ]);
 
 export function checkServiceSupport(call: Call): void {

@@ -42,6 +42,7 @@ export const TYPE = {
   TextP: 0x28,
   Strategy: 0x29,
   Merge: 0x2e,
+  DT: 0x2f,
   OffsetDateTime: 0x88,
   Null: 0xfe,
 } as const;

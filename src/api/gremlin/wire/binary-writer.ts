@@ -64,6 +64,7 @@ class BinaryWriter extends ByteWriter {
     if (typeof value === 'string') return this.type('String').text(value);
     if (typeof value === 'boolean') return this.type('Boolean').u8(Number(value));
     if (typeof value === 'number' || typeof value === 'bigint') return this.#number(value, isCount);
+    if (value instanceof Date) return this.type('Date').long(value.getTime());
     if (value instanceof Token) return this.type(value.type as TypeName).value(value.name);
     if (value instanceof ValueMap) return this.type('Map').entries(value.entries(), isCount);
     if (value instanceof Path) return this.type('Path').value(value.labels.map(setOf)).value(value.objects);

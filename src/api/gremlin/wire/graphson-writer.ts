@@ -47,6 +47,7 @@ export function untypedWriter(layout: Layout): (value: Value) => Json {
   function write(value: Value): Json {
     if (typeof value === 'number' && !Number.isFinite(value)) return String(value);
     if (typeof value !== 'object' || value === null) return value as Json;
+    if (value instanceof Date) return value.getTime();
     if (value instanceof Vertex)
       return withProperties({ id: value.id, label: value.label, type: 'vertex' }, value, layout, member);
     if (value instanceof Edge)
@@ -89,6 +90,7 @@ function typedWriter(layout: Layout, version: number): (value: Value, isCount?: 
         Number.isFinite(Number(value)) ? (value as Json) : String(value),
       );
     if (typeof value !== 'object' || value === null) return value;
+    if (value instanceof Date) return typed('Date', value.getTime());
     if (value instanceof Token) return typed(value.type, value.name);
     if (value instanceof VertexProperty) {
       const fields = { id: value.id, value: write(value.value), label: value.key };

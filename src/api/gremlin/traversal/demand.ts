@@ -1,0 +1,129 @@
+/** How the steps that need only some of their input tell the steps before them. */
+import { isNumeric } from '../../../base/index.ts';
+import {
+  allCalls,
+  asPredicate,
+  type Call,
+  isLocal,
+  isRecording,
+  Traversal,
+  WRITING,
+} from '../language/syntax.ts';
+import type { Step } from './step.ts';
+import type { Traverser } from './traverser.ts';
+
+/** Pages and batches before a limit grow by this factor, so a search needs few of them. */
+export const GROWTH = 8;
+/** The index counts the vertices of `V()` faster than this many are loaded. */
+const COUNTED_VERTICES_MAX = 1_000;
+
+/** The origins of a frame whose further results no later step would use. */
+export class Demand {
+  readonly #outer: Demand | undefined;
+  #met: Set<number> | undefined;
+
+  constructor(outer?: Demand) {
+    this.#outer = outer;
+  }
+
+  meet(origin: number): void {
+    this.#met ??= new Set();
+    this.#met.add(origin);
+  }
+
+  isMet(origin: number): boolean {
+    return this.#met?.has(origin) === true || this.#outer?.isMet(origin) === true;
+  }
+}
+
+/**
+ * How many results a step may produce ahead of their use. It grows while the later steps ask for more, so
+ * that work done in vain stays in proportion to the work that they needed.
+ */
+export class ReadAhead {
+  count = 0;
+
+  /** Call it after the later steps have taken `results`, which stand for `count` traversers. */
+  note(results: readonly Traverser[], demand: Demand, count = results.length): void {
+    if (results.length === 0) return;
+    let unmet = 0;
+    for (const { origin } of results) if (!demand.isMet(origin)) unmet++;
+    const share = unmet / results.length;
+    this.count = Math.floor((this.count * (1 + share)) / 2 + 2 * share * count);
+  }
+}
+
+/** The bounds of `limit()`, `range()`, `skip()`, `next()` or `hasNext()`. The upper bound -1 means none. */
+export function boundsOf({ name, args }: Call): readonly [low: number, high: number] | undefined {
+  if (!/^(limit|range|skip|next|hasNext)$/.test(name)) return undefined;
+  const [first = 1, second = -1] = args.filter(isNumeric).map((arg) => Math.trunc(Number(arg)));
+  return name === 'range' || name === 'skip' ? [first, second] : [0, first];
+}
+
+/** Whether the step reports to a `Demand` of its own. */
+export function isLimit(step: Call): boolean {
+  return boundsOf(step) !== undefined && !isLocal(step);
+}
+
+/** The step, its modulators, and the calls of their child traversals. */
+export function callsIn(step: Step): Call[] {
+  return allCalls([new Traversal([step, ...step.modulators])]);
+}
+
+export function hasEffects(step: Step): boolean {
+  return callsIn(step).some((call) => WRITING.test(call.name) || isRecording(call));
+}
+
+const BARRIERS = new Set([
+  ...['count', 'sum', 'min', 'max', 'mean', 'fold', 'group', 'groupCount', 'tree', 'aggregate', 'cap'],
+  ...['order', 'tail', 'sample', 'barrier', 'discard', 'iterate'],
+]);
+
+/** Whether a step gives no result before it has all of its input. */
+export function isBarrier(call: Call): boolean {
+  if (call.name === 'none') return call.args.length === 0;
+  return BARRIERS.has(call.name) && !isLocal(call);
+}
+
+/**
+ * Steps that may give many results for one traverser, or whose order of results depends on their batches.
+ * Their input must not depend on the bounds of a `range()`, or successive ranges would overlap.
+ */
+const FANNING = /^((out|in|both)E?|V|E|union|choose|branch|repeat|coalesce|flatMap|local|optional|match)$/;
+
+function wantedInput(step: Step, wanted: number): number {
+  const [low, high] = (isLimit(step) && boundsOf(step)) || [0, -1];
+  const needed = step.name === 'timeLimit' ? 1 : Math.min(low + wanted, high < 0 ? Infinity : high);
+  if (needed === Infinity || isBarrier(step) || callsIn(step).some(({ name }) => WRITING.test(name)))
+    return Infinity;
+  return FANNING.test(step.name) ? 1 : Math.max(1, needed);
+}
+
+/**
+ * For each step, how many of its results per origin may be enough; Infinity if all are needed. It only
+ * sizes reads and batches: a step goes on for as long as it is asked.
+ */
+export function wantedResults(steps: readonly Step[], wantedAtEnd: number): Map<Step, number> {
+  const wanted = new Map<Step, number>();
+  steps.reduceRight((count, step) => {
+    wanted.set(step, count);
+    return wantedInput(step, count);
+  }, wantedAtEnd);
+  return wanted;
+}
+
+/** Limits the input of `count().is(…)` to the number from which the answer no longer changes. */
+export function withBoundedCounts(steps: readonly Step[], isTest: boolean): Step[] {
+  return steps.flatMap((step, at) => {
+    const next = steps[at + 1];
+    if (step.name !== 'count' || isLocal(step) || next?.name !== 'is') return step;
+    const predicate = asPredicate(next.args[0]);
+    const operands = predicate.operands.flat();
+    if (!operands.every(isNumeric) || steps.slice(0, at).some(hasEffects)) return step;
+    const bound = operands.reduce<number>((max, one) => Math.max(max, Math.floor(Number(one)) + 1), 1);
+    const isCountUsed = predicate.test(bound) && !(isTest && at + 2 === steps.length);
+    const boundMax = steps[0]?.name === 'V' ? COUNTED_VERTICES_MAX : Number.MAX_SAFE_INTEGER;
+    if (isCountUsed || !(bound <= boundMax)) return step;
+    return [{ name: 'limit', args: [bound], modulators: [], leading: 0 }, step];
+  });
+}
