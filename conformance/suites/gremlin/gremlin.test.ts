@@ -109,6 +109,17 @@ describe('the gremlin package', () => {
     ).toEqual([2, -1.5, 2 ** 40]);
     const { value: path } = await g.V().where(__.out()).outE().inV().path().by(t.label).by().next();
     expect(path.objects).toMatchObject(['x', { label: 'to', inV: { id: second.id } }, 'y']);
+    const dates = g.V(first).values('at').asDate().dateAdd(gremlin.process.dt.hour, -1);
+    expect(await dates.toList()).toEqual([new Date(2 ** 40 - 3_600_000)]);
+    expect(
+      await g
+        .V(first)
+        .values('at')
+        .dateDiff(new Date(2 ** 40 - 5))
+        .toList(),
+    ).toEqual([5]);
+    const labels = g.V().label().order().fold().toUpper(gremlin.process.scope.local).combine(['z']);
+    expect(await labels.any(P.eq('z')).conjoin('-').concat('!').toList()).toEqual(['X-Y-z!']);
     expect(await g.V().constant(1).barrier().toList()).toEqual([1, 1]);
     await expect(g.V().label().sum().next()).rejects.toMatchObject({ statusCode: 597 });
   });

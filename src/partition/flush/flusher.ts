@@ -40,7 +40,7 @@ const CREATED_EVERY_MS = 100;
 const CREATED_SHARE_MIN = 1 / 4;
 /** What the flusher claims of a busy event loop when another batch is full before this one is through. */
 const CLAIM_BEHIND = 0.25;
-/** Each scan visits every dirty item. After so many scans over so many items, they wait for a flush. */
+/** After so many scans that each visit so many dirty items, they wait for a flush. */
 const SCAN_BACKPRESSURE = { scans: 16, dirtyItemsMin: 256, waitMsMax: 1_000 };
 
 export interface FlusherOptions {

@@ -29,7 +29,14 @@ export function serveWebSockets(
   http.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
     upgrader.handleUpgrade(request, socket, head, (webSocket) => {
       const framing: Framing = {
-        write: (data) => webSocket.send(data),
+        write(data) {
+          // The responses that one group commit releases leave in one system call.
+          if (socket.writableCorked === 0) {
+            socket.cork();
+            process.nextTick(() => socket.uncork());
+          }
+          webSocket.send(data);
+        },
         pause: () => webSocket.pause(),
         resume: () => webSocket.resume(),
         end: () => webSocket.close(1000),

@@ -42,7 +42,6 @@ export class GraphWriter {
   /** Whether a write has taken effect, or may have. */
   hasWritten = false;
   readonly editor: Editor;
-  readonly created = new WeakSet<Element>();
   /** The properties that a `PartitionStrategy` gives to new elements. */
   readonly defaults: Assignment[] = [];
   readonly #graph: Graph;
@@ -62,6 +61,10 @@ export class GraphWriter {
 
   /** Runs writes concurrently, so that they share group commits. A failure waits for the writes under way. */
   async each<T, R>(inputs: readonly T[], write: (input: T, index: number) => Promise<R>): Promise<R[]> {
+    if (inputs.length === 1) {
+      await this.#budget.spend(4_000);
+      return [await write(inputs[0] as T, 0)];
+    }
     const results: R[] = [];
     while (results.length < inputs.length) {
       const started: Promise<PromiseSettledResult<R>[]>[] = [];
@@ -84,8 +87,8 @@ export class GraphWriter {
     const item: JsonObject = {
       id: this.#context.runtime.uuid(),
       label: ends ? 'edge' : 'vertex',
-      ...(ends && layout.edgeFields(...ends)),
     };
+    if (ends) layout.addEdgeFields(item, ...ends);
     const all = [...this.defaults, ...assignments];
     const isIdentity = ({ name }: Assignment): boolean =>
       name === 'id' || name === 'label' || (layout.keyNames.includes(name) && !(ends && layout.isColocated));
@@ -115,8 +118,8 @@ export class GraphWriter {
       ends ? new Edge(stored, partitionKey, ...ends) : new Vertex(stored, partitionKey),
       text.length,
     );
-    this.created.add(element);
-    graph.reads.addWrite(element);
+    element.isCreated = true;
+    element.isWritten = true;
     return element;
   }
 
@@ -255,7 +258,7 @@ export class GraphWriter {
       element.item = parseWithLongs(text) as JsonObject;
       element.bytes = text.length;
       this.#ownEtags.set(element.key, element.item._etag);
-      this.#graph.reads.addWrite(element);
+      element.isWritten = true;
     }
     return [];
   }

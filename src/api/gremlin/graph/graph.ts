@@ -89,17 +89,24 @@ export class Graph {
       yield (await this.read(isEdge, keys)).filter((element) => this.meets(element, own));
       return;
     }
-    const startMs = this.#budget.elapsedMs;
-    const found = ids?.length === 1 && (await this.#scans.findById(this.path, String(ids[0])));
+    const found = ids?.length === 1 && (await this.findById(isEdge, String(ids[0])));
     if (found) {
-      await this.#account(found, startMs, true);
-      yield (await this.#elements(isEdge, found.rows)).filter((element) => this.meets(element, own));
+      yield found.filter((element) => this.meets(element, own));
       return;
     }
     const terms = filtersOf(conditions, isEdge);
     if (ids === undefined) terms.push(isEdge ? IS_EDGE : IS_VERTEX);
     const pages = this.#scan(terms, partitions?.length === 1 ? partitions[0] : undefined, wanted);
     yield* this.#matches(isEdge, pages, own, () => true);
+  }
+
+  /** The elements with an id, in any partition. Undefined if they are too large for a shared scan. */
+  async findById(isEdge: boolean, id: string): Promise<Element[] | undefined> {
+    const startMs = this.#budget.elapsedMs;
+    const found = await this.#scans.findById(this.path, id);
+    if (found === undefined) return undefined;
+    await this.#account(found, startMs, true);
+    return this.#elements(isEdge, found.rows);
   }
 
   /**
@@ -164,7 +171,8 @@ export class Graph {
   async read(isEdge: boolean, keys: readonly ItemKey[]): Promise<Element[]> {
     const found: Element[] = [];
     const holding = this.#budget.holding();
-    for await (const { rows, bytes } of this.#readRows(keys)) {
+    for (let at = 0; at < keys.length; at += READ_ITEMS) {
+      const { rows, bytes } = await this.#readRows(keys.slice(at, at + READ_ITEMS));
       holding.grow(bytes);
       found.push(...(await this.#elements(isEdge, rows)));
     }
@@ -172,12 +180,10 @@ export class Graph {
     return found;
   }
 
-  async *#readRows(keys: readonly ItemKey[]): AsyncGenerator<{ rows: readonly Buffer[]; bytes: number }> {
-    for (let at = 0; at < keys.length; at += READ_ITEMS) {
-      const startMs = this.#budget.elapsedMs;
-      const result = await this.items.readMany({ path: this.path, keys: keys.slice(at, at + READ_ITEMS) });
-      yield { rows: result.rows, bytes: await this.#account(result, startMs, false) };
-    }
+  async #readRows(keys: readonly ItemKey[]): Promise<{ rows: readonly Buffer[]; bytes: number }> {
+    const startMs = this.#budget.elapsedMs;
+    const result = await this.items.readMany({ path: this.path, keys });
+    return { rows: result.rows, bytes: await this.#account(result, startMs, false) };
   }
 
   /** Pages of the edges of `vertices`; may include edges of vertices with the same id in other partitions. */
@@ -349,8 +355,11 @@ export class Graph {
   /** `tombstones` has the keys to look up, by the rid of the vertex. */
   async #withoutDropped(edges: Edge[], tombstones: ReadonlyMap<string, ItemKey>): Promise<Edge[]> {
     const found = new Set<unknown>();
-    for await (const { rows } of this.#readRows([...tombstones.values()]))
+    const keys = [...tombstones.values()];
+    while (keys.length > 0) {
+      const { rows } = await this.#readRows(keys.splice(0, READ_ITEMS));
       for (const row of rows) found.add(JSON.parse(row.toString()).id);
+    }
     const isDropped = (rid: unknown): boolean => found.has(tombstones.get(String(rid))?.id);
     return edges.filter(({ item }) => !isDropped(item._vertexRid) && !isDropped(item._sinkRid));
   }

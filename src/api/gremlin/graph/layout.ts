@@ -78,28 +78,21 @@ export class Layout {
     return extractPartitionKey(this.definition, item);
   }
 
-  /** The fields that make an item an edge between two vertices. */
-  edgeFields(source: Vertex, sink: Vertex): JsonObject {
-    const placement = this.isColocated
-      ? Object.fromEntries(
-          this.keyNames.map((name, at) => [
-            name,
-            isLong(source.item[name]) ? source.item[name] : source.partitionKey[at],
-          ]),
-        )
-      : { _vertexPartition: storedKey(source.partitionKey) };
-    const fields: Record<string, Json | undefined> = {
-      ...placement,
-      _isEdge: true,
-      _vertexId: source.id,
-      _vertexLabel: source.label,
-      _vertexRid: source.item._rid,
-      _sink: sink.id,
-      _sinkRid: sink.item._rid,
-      _sinkLabel: sink.label,
-      _sinkPartition: storedKey(sink.partitionKey),
-    };
-    return fields as JsonObject;
+  /** Adds the fields that make an item an edge between two vertices. */
+  addEdgeFields(item: JsonObject, source: Vertex, sink: Vertex): void {
+    const fields: Record<string, Json | undefined> = item;
+    if (this.isColocated) {
+      for (const [at, name] of this.keyNames.entries())
+        fields[name] = isLong(source.item[name]) ? source.item[name] : source.partitionKey[at];
+    } else fields._vertexPartition = storedKey(source.partitionKey);
+    fields._isEdge = true;
+    fields._vertexId = source.id;
+    fields._vertexLabel = source.label;
+    fields._vertexRid = source.item._rid;
+    fields._sink = sink.id;
+    fields._sinkRid = sink.item._rid;
+    fields._sinkLabel = sink.label;
+    fields._sinkPartition = storedKey(sink.partitionKey);
   }
 
   /**

@@ -33,12 +33,12 @@ function contentOf(item: JsonObject, name: string): unknown {
 }
 
 export class ReadSet {
-  readonly #names = new WeakMap<Element, Set<string>>();
-  readonly #written = new WeakSet<Element>();
+  #names: WeakMap<Element, Set<string>> | undefined;
   readonly #searches: IsPhantom[] = [];
 
   /** Records a read of the named properties, or of all if there are no names. */
   addProperties(element: Element, names: readonly string[]): void {
+    this.#names ??= new WeakMap();
     const known = this.#names.get(element) ?? new Set();
     this.#names.set(element, known);
     for (const name of names.length > 0 ? names : [ALL_PROPERTIES]) known.add(name);
@@ -48,22 +48,17 @@ export class ReadSet {
     if (this.#searches.push(isPhantom) > SEARCHES_MAX) this.#searches.shift();
   }
 
-  /** The traversal's own write may make the element match an earlier search, which is no conflict. */
-  addWrite(element: Element): void {
-    this.#written.add(element);
-  }
-
   /** Whether a change of the element's properties could outdate a read. */
   includes(element: Element): boolean {
-    return this.#names.has(element) || this.#searches.length > 0;
+    return this.#names?.has(element) || this.#searches.length > 0;
   }
 
   namesOf(element: Element): string[] {
-    return [...(this.#names.get(element) ?? [])];
+    return [...(this.#names?.get(element) ?? [])];
   }
 
   forget(element: Element, name: string): void {
-    this.#names.get(element)?.delete(name);
+    this.#names?.get(element)?.delete(name);
   }
 
   /** Whether the traversal's reads of `element.item` would give the same results for `current`. */
@@ -76,7 +71,8 @@ export class ReadSet {
     return (
       ['label', '_vertexId', '_sink'].every((name) => item[name] === current[name] || isSame(name)) &&
       names.every((name) => (name === ALL_PROPERTIES ? isAllSame() : isSame(name))) &&
-      (this.#written.has(element) || !this.#searches.some((isPhantom) => isPhantom(element, current)))
+      // The traversal's own write may make the element match an earlier search, which is no conflict.
+      (element.isWritten || !this.#searches.some((isPhantom) => isPhantom(element, current)))
     );
   }
 }

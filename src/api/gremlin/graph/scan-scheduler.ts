@@ -1,6 +1,6 @@
 /**
  * Limits the concurrent scans of a graph, and serves concurrent `g.V(id)` lookups with one scan. Opening a
- * scan costs time for each unflushed item, which would dominate a bulk load of edges.
+ * scan takes a snapshot of the store, which would dominate a bulk load of edges.
  */
 
 import type { ContainerPath, ScanRequest, ScanResult } from '../../../engine/index.ts';

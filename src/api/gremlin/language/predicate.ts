@@ -8,6 +8,7 @@ const memberKeys = new WeakMap<Value[], Set<string>>();
 
 function isWithin(value: Value, list: Value): boolean {
   if (!Array.isArray(list)) return isEqual(value, list);
+  if (list.length <= 4) return list.some((member) => keyOf(member) === keyOf(value));
   if (!memberKeys.has(list)) memberKeys.set(list, new Set(list.map(keyOf)));
   return memberKeys.get(list)?.has(keyOf(value)) === true;
 }

@@ -29,6 +29,9 @@ export abstract class Element {
   bytes = 0;
   /** False for a dropped element, and for a client's reference that matches no item. */
   exists = true;
+  /** Whether this request created the element, and whether it created or changed it. */
+  isCreated = false;
+  isWritten = false;
 
   constructor(item: JsonObject, partitionKey: PartitionKey) {
     this.item = item;

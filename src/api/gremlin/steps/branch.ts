@@ -124,11 +124,13 @@ function perTraverser(
   if (!writes && wanted < Infinity)
     return perBatch((batch, frame) => apply(unbulk(batch, frame.holding), frame));
   const isSerial = writes && uses(args, /^(V|E|(out|in|both)E?)$/);
-  return async function* (input, frame) {
-    const all = unbulk(await collect(input, frame.holding), frame.holding);
-    const batches = isSerial ? all.map((traverser) => [traverser]) : [all];
-    yield await collect(operator(paced(batches, frame.run.budget), frame), frame.holding);
-  };
+  return (input, frame) => applyToAll(input, frame, operator, isSerial);
+}
+
+async function* applyToAll(input: Flow, frame: Frame, operator: Operator, isSerial: boolean): Flow {
+  const all = unbulk(await collect(input, frame.holding), frame.holding);
+  const batches = isSerial ? all.map((traverser) => [traverser]) : [all];
+  yield await collect(operator(paced(batches, frame.run.budget), frame), frame.holding);
 }
 
 /** For each traverser, up to `countMax` results of the first child that has any. */

@@ -6,6 +6,7 @@ import { type Argument, asPredicate, type Call, literal, Traversal, token } from
 import { keyOf, setOf, Token, textOf, unfold, type Value } from '../language/values.ts';
 import {
   drain,
+  type Flow,
   filtering,
   filterValues,
   isComplete,
@@ -122,14 +123,12 @@ const dedup = modulated('Scope? String*', ['by'], (step, compiler) => {
   });
 });
 
-const discard = define(
-  '',
-  () =>
-    async function* (input) {
-      await drain(input);
-      yield [];
-    },
-);
+async function* discardAll(input: Flow): Flow {
+  await drain(input);
+  yield [];
+}
+
+const discard = define('', () => discardAll);
 
 export const FILTER_STEPS: StepTable = {
   has,

@@ -8,8 +8,19 @@ import type { ItemKey } from '../graph/layout.ts';
 import { Predicate } from '../language/predicate.ts';
 import { literal, token } from '../language/syntax.ts';
 import { Edge, type Element, elementKey, isScalar, textOf, unfold, type Value } from '../language/values.ts';
-import { expand, flatMapValues, mapping, mapValues, paced, type Run } from '../traversal/flow.ts';
+import {
+  type Batch,
+  expand,
+  type Flow,
+  type Frame,
+  flatMapValues,
+  mapping,
+  mapValues,
+  paced,
+  type Run,
+} from '../traversal/flow.ts';
 import { define, type Step, type StepDefinition, type StepTable, stringsOf } from '../traversal/step.ts';
+import type { Traverser } from '../traversal/traverser.ts';
 import { conditionsOf } from './filter.ts';
 import { hopping, hoppingLazily } from './hop.ts';
 import { growingBarrier, lazyBarrier, MERGED_MAX } from './order.ts';
@@ -47,36 +58,57 @@ function addressesOf(value: Value, run: Run): (string | ItemKey)[] {
 }
 
 /** The addressed elements, in the order of the addresses. */
-async function* lookUp(
+async function lookUp(
   { graph, budget }: Run,
   isEdge: boolean,
   addresses: (string | ItemKey)[],
   conditions: Condition[],
-): AsyncGenerator<Element[]> {
+): Promise<Element[]> {
+  const [first] = addresses;
+  const isPlainId = addresses.length === 1 && conditions.length + graph.scope.length === 0;
+  const plain = isPlainId && typeof first === 'string' && (await graph.findById(isEdge, first));
+  if (plain) return plain;
   const ids = addresses.filter((address) => typeof address === 'string');
-  const keyed = await graph.read(
-    isEdge,
-    addresses.filter((address) => typeof address !== 'string'),
-  );
-  const byKey = new Map(
-    keyed.filter((element) => graph.meets(element, conditions)).map((element) => [element.key, [element]]),
-  );
-  const byId = new Map<string, Element[]>();
+  const keys = addresses.filter((address) => typeof address !== 'string');
+  const read = keys.length > 0 ? await graph.read(isEdge, keys) : [];
+  const keyed = read.filter((element) => graph.meets(element, conditions));
+  if (addresses.length <= 1 && ids.length === 0) return keyed;
+  const found: Element[] = [];
   const holding = budget.holding();
   const hasId = { name: 'id', predicate: new Predicate('within', ids) };
   for await (const page of ids.length > 0 ? graph.find(isEdge, [hasId, ...conditions]) : []) {
     for (const element of page) {
       holding.add(element);
-      append(byId, element.id, element);
+      found.push(element);
     }
   }
   holding.release();
-  yield addresses.flatMap(
+  if (addresses.length === 1) return found;
+  const byKey = new Map(keyed.map((element) => [element.key, [element]]));
+  const byId = new Map<string, Element[]>();
+  for (const element of found) append(byId, element.id, element);
+  return addresses.flatMap(
     (address) =>
       (typeof address === 'string'
         ? byId.get(address)
         : byKey.get(elementKey(address.partitionKey, address.id))) ?? [],
   );
+}
+
+/** Moves each traverser to each of the elements. */
+async function* moveToAll(
+  input: Flow,
+  { demand }: Frame,
+  find: () => AsyncIterable<Element[]> | Iterable<Promise<Element[]>>,
+): Flow {
+  for await (const batch of input) {
+    for await (const page of find()) {
+      const successors = (traverser: Traverser): Batch =>
+        demand.isMet(traverser.origin) ? [] : page.map((element) => traverser.moveTo(element));
+      for (const part of expand(batch, successors)) yield part;
+      if (batch.every(({ origin }) => demand.isMet(origin))) break;
+    }
+  }
 }
 
 const REDUCTIONS = new Set(['count', 'sum', 'mean', 'min', 'max', 'groupCount']);
@@ -108,19 +140,11 @@ function source(isEdge: boolean): StepDefinition {
       return mapping(async () => [await graph.countVertices()]);
     }
     const reduced = isStart && !isEdge ? reducedFields(following) : undefined;
-    const find = () =>
-      reduced ? graph.findCovered(conditions, reduced) : graph.find(isEdge, conditions, wanted);
-    return async function* (input, { demand }) {
-      for await (const batch of input) {
-        const pages = args.length > 0 ? lookUp(run, isEdge, addresses, conditions) : find();
-        for await (const page of pages) {
-          yield* expand(batch, (traverser) =>
-            demand.isMet(traverser.origin) ? [] : page.map((element) => traverser.moveTo(element)),
-          );
-          if (batch.every(({ origin }) => demand.isMet(origin))) break;
-        }
-      }
+    const find = () => {
+      if (args.length > 0) return [lookUp(run, isEdge, addresses, conditions)];
+      return reduced ? graph.findCovered(conditions, reduced) : graph.find(isEdge, conditions, wanted);
     };
+    return (input, frame) => moveToAll(input, frame, find);
   });
 }
 

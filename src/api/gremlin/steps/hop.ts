@@ -5,7 +5,15 @@ import type { Direction } from '../graph/graph.ts';
 import { type Edge, type Element, textOf, type Value, Vertex } from '../language/values.ts';
 import type { Holding } from '../traversal/budget.ts';
 import { ReadAhead } from '../traversal/demand.ts';
-import { BATCH_SIZE, type Batch, expand, type Flow, type Frame, type Operator } from '../traversal/flow.ts';
+import {
+  BATCH_SIZE,
+  type Batch,
+  expand,
+  type Flow,
+  type Frame,
+  flatMapBatches,
+  type Operator,
+} from '../traversal/flow.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 
 /** A scan costs about as much as loading this many edges. */
@@ -75,84 +83,96 @@ async function targetsOf(
   return targets;
 }
 
+async function* hopMany(batch: Batch, frame: Frame, hop: Hop): Flow {
+  const holding = frame.run.budget.holding();
+  try {
+    const targets = (await targetsOf(batch, frame, hop, { holding })) as Targets;
+    yield* expand(batch, (traverser) => successorsOf(traverser, targets, hop));
+  } finally {
+    holding.release();
+  }
+}
+
 /** A hop whose results are all needed. They keep the order of the input. */
 export function hopping(hop: Hop): Operator {
-  return async function* (input, frame) {
-    for await (const batch of input) {
-      if (batch.length === 1) {
-        yield* hopOne(batch[0] as Traverser, frame, hop);
-        continue;
-      }
-      const holding = frame.run.budget.holding();
-      try {
-        const targets = (await targetsOf(batch, frame, hop, { holding })) as Targets;
-        yield* expand(batch, (traverser) => successorsOf(traverser, targets, hop));
-      } finally {
-        holding.release();
-      }
-    }
-  };
+  return flatMapBatches((batch, frame) =>
+    batch.length === 1 ? hopOne(batch[0] as Traverser, frame, hop) : hopMany(batch, frame, hop),
+  );
 }
 
 /**
  * A hop before a limit, with the results in the same order. It begins with a small page of one vertex, and
  * doubles the vertices per scan while they have few edges or the later steps use those edges.
  */
-export function hoppingLazily(hop: Hop, wanted: number): Operator {
-  const ahead = new ReadAhead();
-  let size = 1;
-  /** After a scan that found too many edges, `size` stays for this many scans. */
-  let pause = 0;
-  let nextPause = 2;
+class LazyHop {
+  readonly #hop: Hop;
+  readonly #wanted: number;
+  readonly #ahead = new ReadAhead();
+  /** The vertices of the next scan. */
+  #size = 1;
+  /** After a scan that found too many edges, `#size` stays for this many scans. */
+  #pause = 0;
+  #nextPause = 2;
 
-  async function* hopSome(some: Batch, frame: Frame): AsyncGenerator<Batch, boolean> {
-    const { demand, run } = frame;
-    const [first] = some;
-    if (some.length === 1 && first) {
-      for await (const results of hopOne(first, frame, hop, Math.max(wanted, ahead.count))) {
-        yield results;
-        ahead.note(results, demand);
-        if (demand.isMet(first.origin)) break;
+  constructor(hop: Hop, wanted: number) {
+    this.#hop = hop;
+    this.#wanted = wanted;
+  }
+
+  async *run(batch: Batch, frame: Frame): Flow {
+    for (let start = 0; start < batch.length; ) {
+      const some: Traverser[] = [];
+      let end = start;
+      while (end < batch.length && some.length < this.#size) {
+        const traverser = batch[end++] as Traverser;
+        if (!frame.demand.isMet(traverser.origin)) some.push(traverser);
       }
-      return true;
+      const [first] = some;
+      if (first === undefined) return;
+      if (yield* some.length === 1 ? this.#one(first, frame) : this.#several(some, frame)) {
+        start = end;
+        if (this.#pause > 0) this.#pause--;
+        else if (some.length === this.#size) this.#size = Math.min(2 * this.#size, BATCH_SIZE);
+        continue;
+      }
+      this.#size = Math.ceil(some.length / 4);
+      this.#pause = this.#nextPause;
+      this.#nextPause = Math.min(2 * this.#nextPause, PAUSE_MAX);
     }
+  }
+
+  async *#one(traverser: Traverser, frame: Frame): AsyncGenerator<Batch, true> {
+    const pageSize = Math.max(this.#wanted, this.#ahead.count);
+    for await (const results of hopOne(traverser, frame, this.#hop, pageSize)) {
+      yield results;
+      this.#ahead.note(results, frame.demand);
+      if (frame.demand.isMet(traverser.origin)) break;
+    }
+    return true;
+  }
+
+  /** Returns false, and gives no results, if the vertices have too many edges to read ahead. */
+  async *#several(some: Batch, frame: Frame): AsyncGenerator<Batch, boolean> {
+    const { demand, run } = frame;
     const holding = run.budget.holding();
     try {
-      const edgesMax = EDGES_PER_SCAN * some.length + wanted + ahead.count;
-      const targets = await targetsOf(some, frame, hop, { holding, edgesMax });
+      const edgesMax = EDGES_PER_SCAN * some.length + this.#wanted + this.#ahead.count;
+      const targets = await targetsOf(some, frame, this.#hop, { holding, edgesMax });
       if (targets === undefined) return false;
-      const successors = (one: Traverser) =>
-        demand.isMet(one.origin) ? [] : successorsOf(one, targets, hop);
+      const successors = (one: Traverser): Batch =>
+        demand.isMet(one.origin) ? [] : successorsOf(one, targets, this.#hop);
       for (const results of expand(some, successors)) {
         yield results;
-        ahead.note(results, demand);
+        this.#ahead.note(results, demand);
       }
       return true;
     } finally {
       holding.release();
     }
   }
+}
 
-  return async function* (input, frame) {
-    for await (const batch of input) {
-      for (let start = 0; start < batch.length; ) {
-        const some: Traverser[] = [];
-        let end = start;
-        while (end < batch.length && some.length < size) {
-          const traverser = batch[end++] as Traverser;
-          if (!frame.demand.isMet(traverser.origin)) some.push(traverser);
-        }
-        if (some.length === 0) break;
-        if (yield* hopSome(some, frame)) {
-          start = end;
-          if (pause > 0) pause--;
-          else if (some.length === size) size = Math.min(2 * size, BATCH_SIZE);
-          continue;
-        }
-        size = Math.ceil(some.length / 4);
-        pause = nextPause;
-        nextPause = Math.min(2 * nextPause, PAUSE_MAX);
-      }
-    }
-  };
+export function hoppingLazily(hop: Hop, wanted: number): Operator {
+  const lazy = new LazyHop(hop, wanted);
+  return flatMapBatches((batch, frame) => lazy.run(batch, frame));
 }

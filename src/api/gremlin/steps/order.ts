@@ -9,6 +9,7 @@ import { boundsOf, ReadAhead } from '../traversal/demand.ts';
 import {
   type Batch,
   collect,
+  type Flow,
   type Frame,
   Frontier,
   flatMapValues,
@@ -69,24 +70,26 @@ function localSlice(start: number, end: number, width: number): Operator {
   });
 }
 
+async function* takeRange(input: Flow, frame: Frame, [low, high]: [number, number], isLimit: boolean): Flow {
+  const counts: number[] = [];
+  let open = frame.origins.length;
+  for await (const batch of input) {
+    yield batch.flatMap((traverser) => {
+      const before = counts[traverser.origin] ?? 0;
+      const after = before + traverser.bulk;
+      counts[traverser.origin] = after;
+      if (before < high && after >= high) open--;
+      if (isLimit && after >= high) frame.demand.meet(traverser.origin);
+      const bulk = Math.min(after, high) - Math.max(before, low);
+      return bulk > 0 ? traverser.copy(bulk) : [];
+    });
+    if (open === 0 || high === 0) return;
+  }
+}
+
 /** `isLimit`: the step has a `Demand` of its own, through which it stops the steps before it. */
 function slicing(low: number, high: number, isLimit = false): Operator {
-  return async function* (input, frame) {
-    const counts: number[] = [];
-    let open = frame.origins.length;
-    for await (const batch of input) {
-      yield batch.flatMap((traverser) => {
-        const before = counts[traverser.origin] ?? 0;
-        const after = before + traverser.bulk;
-        counts[traverser.origin] = after;
-        if (before < high && after >= high) open--;
-        if (isLimit && after >= high) frame.demand.meet(traverser.origin);
-        const bulk = Math.min(after, high) - Math.max(before, low);
-        return bulk > 0 ? traverser.copy(bulk) : [];
-      });
-      if (open === 0 || high === 0) return;
-    }
-  };
+  return (input, frame) => takeRange(input, frame, [low, high], isLimit);
 }
 
 function range(pattern: string): StepDefinition {
@@ -151,7 +154,7 @@ function sorting(columns: Projection[], signs: number[], wanted = Infinity): Ope
       for (const key of row.keys) holding.add(key ?? null);
       rows.push(row);
     };
-    const sorted = () => sortInTurns(rows, compareRows, () => budget.spend(WORK_PER_SLICE));
+    const sorted = () => sortInTurns(rows, compareRows, async () => budget.spend(WORK_PER_SLICE));
     try {
       for await (const batch of input) {
         for (const [at, keys] of (await projectRows(columns, batch, frame)).entries())

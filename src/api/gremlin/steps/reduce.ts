@@ -7,6 +7,7 @@ import {
   type Batch,
   createFrame,
   drain,
+  type Flow,
   type Frame,
   mapping,
   type Operator,
@@ -36,20 +37,21 @@ async function feed(add: Accumulator['add'], by: Projection, batch: Batch, frame
   return batch;
 }
 
+async function* reduce(input: Flow, frame: Frame, by: Projection, create: CreateAccumulator): Flow {
+  const accumulators = new Map(frame.origins.map(({ origin }) => [origin, create(frame)]));
+  const add: Accumulator['add'] = (key, traverser) => accumulators.get(traverser.origin)?.add(key, traverser);
+  for await (const batch of input) await feed(add, by, batch, frame);
+  const results: Traverser[] = [];
+  for (const start of frame.origins) {
+    const value = await accumulators.get(start.origin)?.result();
+    if (value !== undefined) results.push(start.moveTo(value));
+  }
+  yield results;
+}
+
 /** Gives one result per origin. */
 function reduction(by: Projection, create: CreateAccumulator): Operator {
-  return async function* (input, frame) {
-    const accumulators = new Map(frame.origins.map(({ origin }) => [origin, create(frame)]));
-    const add: Accumulator['add'] = (key, traverser) =>
-      accumulators.get(traverser.origin)?.add(key, traverser);
-    for await (const batch of input) await feed(add, by, batch, frame);
-    const results: Traverser[] = [];
-    for (const start of frame.origins) {
-      const value = await accumulators.get(start.origin)?.result();
-      if (value !== undefined) results.push(start.moveTo(value));
-    }
-    yield results;
-  };
+  return (input, frame) => reduce(input, frame, by, create);
 }
 
 /** A step with a name records into that side effect and passes its input on; one without reduces. */
@@ -147,9 +149,9 @@ export const REDUCE_STEPS: StepTable = {
     const [only, ...more] = allCalls(value ?? []);
     // Counting need not hold the members.
     if (only?.name === 'count' && only.args.length + more.length === 0) return groupCount(step, compiler);
-    const reduce = groupValue(value?.[0], compiler);
+    const valueOfGroup = groupValue(value?.[0], compiler);
     return accumulating(step, compiler, compiler.by(key?.[0]), (frame, initial) =>
-      grouping(reduce, frame, initial),
+      grouping(valueOfGroup, frame, initial),
     );
   }),
   groupCount: grouped(groupCount),

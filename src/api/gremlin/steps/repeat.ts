@@ -4,7 +4,7 @@ import { fail } from '../errors.ts';
 import { type Argument, type Call, Traversal, token } from '../language/syntax.ts';
 import { keyOf } from '../language/values.ts';
 import { SERVICE_LIMITS } from '../limits.ts';
-import { callsIn, hasEffects, isBarrier, isLimit } from '../traversal/demand.ts';
+import { hasEffects, isBarrier, isLimit, someCall } from '../traversal/demand.ts';
 import {
   type Batch,
   type Flow,
@@ -205,7 +205,7 @@ export const repeat = modulated(
     const body = step.args.at(-1) as Traversal;
     const isLimited = wanted < Infinity && !hasEffects(step);
     const isDivisible =
-      isLimited && isStateless(body) && !callsIn(step).some(isRandom) && run.keepsBulk && !run.mergeSacks;
+      isLimited && isStateless(body) && !someCall(step, isRandom) && run.keepsBulk && !run.mergeSacks;
     const end = following.findIndex((next) => conditionsOf(next) === undefined);
     const filters = following.slice(0, end < 0 ? undefined : end);
     const loop: Loop = {

@@ -32,7 +32,7 @@ export function conflictOf({ element, current }: StaleElement): WriteConflict {
 /** Drops the new elements among `input`: without their key, they would block a corrected upsert. */
 async function refuseLateKey({ writer }: Run, input: Batch, name: string): Promise<never> {
   const elements = input.map(({ value }) => value).filter((value) => value instanceof Element);
-  await writer.dropElements(elements.filter((element) => writer.created.has(element)));
+  await writer.dropElements(elements.filter(({ isCreated }) => isCreated));
   return fail('runtime', `The property '${name}' is read-only. Set it directly after addV() or addE().`);
 }
 

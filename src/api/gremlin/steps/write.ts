@@ -21,7 +21,9 @@ import {
   afterBarrier,
   type Batch,
   collect,
+  type Flow,
   type Frame,
+  hold,
   isComplete,
   type Operator,
   type PerTraverser,
@@ -53,14 +55,24 @@ function checkWritable(run: Run): void {
   );
 }
 
+type Write = (batch: Batch, frame: Frame, input: Batch) => Promise<Batch>;
+
+async function* writeAll(input: Flow, frame: Frame, write: Write): Flow {
+  const all = unbulk(await collect(input, frame.holding), frame.holding);
+  const results: Traverser[] = [];
+  for await (const batch of all.length === 1 ? [all] : paced([all], frame.run.budget)) {
+    for (const result of await write(batch, frame, all)) {
+      hold(result, frame.holding);
+      results.push(result);
+    }
+  }
+  yield results;
+}
+
 /** Finishes all writes before it passes anything on: a later `limit()` does not cut them short. */
-function writing(run: Run, write: (batch: Batch, frame: Frame, input: Batch) => Promise<Batch>): Operator {
+function writing(run: Run, write: Write): Operator {
   checkWritable(run);
-  return async function* (input, frame) {
-    const all = unbulk(await collect(input, frame.holding), frame.holding);
-    const operator = perBatch((batch) => write(batch, frame, all));
-    yield await collect(operator(paced([all], run.budget), frame), frame.holding);
-  };
+  return (input, frame) => writeAll(input, frame, write);
 }
 
 function assignmentOf([key, value]: readonly [Value, Value]): Assignment {
@@ -76,7 +88,8 @@ function assignmentsIn(args: Value[]): Assignment[] {
   const pairs: Assignment[] = [];
   for (let at = 0; at < args.length; at += 2)
     pairs.push(assignmentOf([args[at] ?? null, args[at + 1] ?? null]));
-  return [{ ...(pairs[0] as Assignment), cardinality, meta: pairs.slice(1) }];
+  const { name, value } = pairs[0] as Assignment;
+  return [{ name, value, cardinality, meta: pairs.slice(1) }];
 }
 
 function assignmentsOf(calls: readonly Call[], compiler: Compiler): PerTraverser<Assignment[]> {
@@ -118,7 +131,7 @@ function add(step: Step, compiler: Compiler): Operator {
   return writing(run, async (batch, frame) => {
     // A key that is repeated in `addV()` keeps all of its values.
     const assignments = (await assignmentsFor(batch, frame)).map((list) =>
-      list.map((one) => ({ ...one, cardinality: one.cardinality ?? 'list' })),
+      list.map(({ name, value, cardinality = 'list', meta = [] }) => ({ name, value, cardinality, meta })),
     );
     const ends = (await projectRows(endColumns, batch, frame)).map((row) =>
       row.length > 0 ? ([vertexEnd(row[0]), vertexEnd(row[1])] as const) : undefined,

@@ -43,13 +43,15 @@ export class Budget {
     this.#work += work;
   }
 
-  /** Counts work and checks the deadline. Yields to other requests at the end of a time slice. */
-  async spend(work: number): Promise<void> {
+  /** Counts work and checks the deadline. At the end of a time slice, the result waits for other requests. */
+  spend(work: number): Promise<void> | undefined {
     this.#work += work;
-    if (this.#work >= WORK_PER_SLICE) {
-      this.#work = 0;
-      await new Promise<void>((resolve) => this.#runtime.soon(resolve));
-    }
+    if (this.#work < WORK_PER_SLICE) return this.#checkDeadline();
+    this.#work = 0;
+    return new Promise<void>((resolve) => this.#runtime.soon(resolve)).then(() => this.#checkDeadline());
+  }
+
+  #checkDeadline(): undefined {
     if (this.isCancelled || this.elapsedMs >= this.timeoutMs)
       fail('timeout', `The traversal did not end within ${this.timeoutMs} ms.`);
   }

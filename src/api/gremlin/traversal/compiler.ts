@@ -1,15 +1,7 @@
 /** Compiles a traversal into a chain of operators. */
 import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
-import {
-  type Argument,
-  type Call,
-  isRecording,
-  literal,
-  Traversal,
-  unknownMethod,
-  WRITING,
-} from '../language/syntax.ts';
+import { type Argument, type Call, literal, Traversal, unknownMethod } from '../language/syntax.ts';
 import { Token } from '../language/values.ts';
 import { BRANCH_STEPS } from '../steps/branch.ts';
 import { DATE_STEPS } from '../steps/date.ts';
@@ -23,7 +15,7 @@ import { PATTERN_STEPS, withoutInfix } from '../steps/pattern.ts';
 import { REDUCE_STEPS } from '../steps/reduce.ts';
 import { TEXT_STEPS } from '../steps/text.ts';
 import { WRITE_STEPS } from '../steps/write.ts';
-import { callsIn, Demand, isBarrier, isLimit, wantedResults, withBoundedCounts } from './demand.ts';
+import { Demand, isBarrier, isLimit, records, wantedResults, withBoundedCounts, writes } from './demand.ts';
 import { withEarlyKeys } from './early-keys.ts';
 import {
   type Frame,
@@ -127,11 +119,6 @@ interface Stage {
   readonly isLimit: boolean;
 }
 
-function recordsLazily(step: Step): boolean {
-  const calls = callsIn(step);
-  return !isBarrier(step) && calls.some(isRecording) && !calls.some(({ name }) => WRITING.test(name));
-}
-
 /** Gives a step one traverser at a time, so that it records only those that a later limit asks for. */
 function singly(operator: Operator): Operator {
   return (input, frame) =>
@@ -159,7 +146,8 @@ export class TraversalCompiler implements Compiler {
       const wanted = wantedOf.get(step) ?? Infinity;
       const position = { isStart: isRoot && previous.length === 0, isRoot, previous, following, wanted };
       const built = (STEPS.get(step.name) ?? unknownMethod(step)).build(step, this, position);
-      const operator = wanted < Infinity && recordsLazily(step) ? singly(built) : built;
+      const recordsLazily = wanted < Infinity && records(step) && !isBarrier(step) && !writes(step);
+      const operator = recordsLazily ? singly(built) : built;
       stages.push({
         operator: profiler?.measure(step.name, operator) ?? operator,
         wanted,

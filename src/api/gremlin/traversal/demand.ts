@@ -1,14 +1,6 @@
 /** How the steps that need only some of their input tell the steps before them. */
 import { isNumeric } from '../../../base/index.ts';
-import {
-  allCalls,
-  asPredicate,
-  type Call,
-  isLocal,
-  isRecording,
-  Traversal,
-  WRITING,
-} from '../language/syntax.ts';
+import { asPredicate, type Call, isLocal, isRecording, Traversal, WRITING } from '../language/syntax.ts';
 import type { Step } from './step.ts';
 import type { Traverser } from './traverser.ts';
 
@@ -65,13 +57,23 @@ export function isLimit(step: Call): boolean {
   return boundsOf(step) !== undefined && !isLocal(step);
 }
 
-/** The step, its modulators, and the calls of their child traversals. */
-export function callsIn(step: Step): Call[] {
-  return allCalls([new Traversal([step, ...step.modulators])]);
+/** Tests the step, its modulators, and the calls of their child traversals. */
+export function someCall(step: Step, test: (call: Call) => boolean): boolean {
+  const holds = (call: Call): boolean =>
+    test(call) || call.args.some((arg) => arg instanceof Traversal && arg.calls.some(holds));
+  return holds(step) || step.modulators.some(holds);
+}
+
+export function writes(step: Step): boolean {
+  return someCall(step, ({ name }) => WRITING.test(name));
+}
+
+export function records(step: Step): boolean {
+  return someCall(step, isRecording);
 }
 
 export function hasEffects(step: Step): boolean {
-  return callsIn(step).some((call) => WRITING.test(call.name) || isRecording(call));
+  return writes(step) || records(step);
 }
 
 const BARRIERS = new Set([
@@ -94,8 +96,7 @@ const FANNING = /^((out|in|both)E?|V|E|union|choose|branch|repeat|coalesce|flatM
 function wantedInput(step: Step, wanted: number): number {
   const [low, high] = (isLimit(step) && boundsOf(step)) || [0, -1];
   const needed = step.name === 'timeLimit' ? 1 : Math.min(low + wanted, high < 0 ? Infinity : high);
-  if (needed === Infinity || isBarrier(step) || callsIn(step).some(({ name }) => WRITING.test(name)))
-    return Infinity;
+  if (needed === Infinity || isBarrier(step) || writes(step)) return Infinity;
   return FANNING.test(step.name) ? 1 : Math.max(1, needed);
 }
 

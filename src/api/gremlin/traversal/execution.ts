@@ -23,7 +23,7 @@ import { Edge, type Element, type ValueMap } from '../language/values.ts';
 import { LIMITS, SERVICE_LIMITS } from '../limits.ts';
 import { Budget, type MemoryPool } from './budget.ts';
 import { TraversalCompiler } from './compiler.ts';
-import { createFrame, drain, type Flow, type Run } from './flow.ts';
+import { type Batch, createFrame, drain, type Flow, type Run } from './flow.ts';
 import { Profiler } from './profiler.ts';
 import { SideEffects } from './side-effects.ts';
 import { configureSource } from './source.ts';
@@ -203,14 +203,34 @@ export class Execution {
 
 /** Runs a flow up to its first results, while the request can still start over unnoticed. */
 async function started(flow: Flow): Promise<Flow> {
-  const rest = (async function* () {
-    yield* flow;
-  })();
-  const first = await rest.next();
-  return (async function* () {
-    if (!first.done) yield first.value;
-    yield* rest;
-  })();
+  if (!(Symbol.asyncIterator in flow)) return flow;
+  const rest = flow[Symbol.asyncIterator]();
+  return new Resumed(await rest.next(), rest);
+}
+
+class Resumed implements AsyncIterableIterator<Batch> {
+  #first: IteratorResult<Batch> | undefined;
+  readonly #rest: AsyncIterator<Batch>;
+
+  constructor(first: IteratorResult<Batch>, rest: AsyncIterator<Batch>) {
+    this.#first = first;
+    this.#rest = rest;
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  next(): Promise<IteratorResult<Batch>> {
+    const first = this.#first;
+    this.#first = undefined;
+    return first === undefined ? this.#rest.next() : Promise.resolve(first);
+  }
+
+  async return(): Promise<IteratorResult<Batch>> {
+    await this.#rest.return?.();
+    return { done: true, value: undefined };
+  }
 }
 
 async function* profile(flow: Flow, profiler: Profiler, script: string): Flow {

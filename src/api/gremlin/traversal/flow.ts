@@ -83,7 +83,8 @@ export async function* paced(input: Flow, budget: Budget, ration?: Ration): Flow
         checkValueSize(bytes);
         work += TRAVERSER_BYTES + bytes;
       }
-      await budget.spend(work);
+      const turn = budget.spend(work);
+      if (turn !== undefined) await turn;
       const part = end - start === batch.length ? batch : batch.slice(start, end);
       const needed = ration ? part.filter(({ origin }) => !ration.demand.isMet(origin)) : part;
       if (needed.length > 0) yield needed;
@@ -92,10 +93,25 @@ export async function* paced(input: Flow, budget: Budget, ration?: Ration): Flow
   }
 }
 
-export function perBatch(change: (batch: Batch, frame: Frame) => Batch | Promise<Batch>): Operator {
-  return async function* (input, frame) {
-    for await (const batch of input) yield change(batch, frame);
-  };
+type BatchChange = (batch: Batch, frame: Frame) => Batch | Promise<Batch>;
+
+// The generators of common steps are top-level functions: for each generator closure V8 allocates a
+// prototype and a hidden class, which only a major collection frees.
+async function* changeEach(input: Flow, frame: Frame, change: BatchChange): Flow {
+  for await (const batch of input) yield change(batch, frame);
+}
+
+export function perBatch(change: BatchChange): Operator {
+  return (input, frame) => changeEach(input, frame, change);
+}
+
+async function* expandEach(input: Flow, frame: Frame, flowOf: (batch: Batch, frame: Frame) => Flow): Flow {
+  for await (const batch of input) for await (const part of flowOf(batch, frame)) yield part;
+}
+
+/** Like `perBatch`, for a change that gives any number of batches. */
+export function flatMapBatches(flowOf: (batch: Batch, frame: Frame) => Flow): Operator {
+  return (input, frame) => expandEach(input, frame, flowOf);
 }
 
 export function filtering(test: PerTraverser<boolean>): Operator {
@@ -139,10 +155,9 @@ export function* expand(
 }
 
 export function flatMapValues(change: (value: Value) => readonly Value[]): Operator {
-  return async function* (input) {
-    for await (const batch of input)
-      yield* expand(batch, (traverser) => change(traverser.value).map((value) => traverser.moveTo(value)));
-  };
+  return flatMapBatches((batch) =>
+    expand(batch, (traverser) => change(traverser.value).map((value) => traverser.moveTo(value))),
+  );
 }
 
 export function hold({ value, path, sack }: Traverser, holding: Holding): void {
@@ -179,10 +194,12 @@ export function afterBarrier(operator: Operator): Operator {
 async function* runGroups(child: Operator, groups: readonly Batch[], outer: Frame, demand?: Demand): Flow {
   if (groups.length === 0) return;
   const origins = groups.map((group, origin) => (group[0] as Traverser).copy(1, origin));
-  const members = groups.flatMap((group, origin) => group.map((member) => member.copy(member.bulk, origin)));
+  const members: Traverser[] = [];
+  for (const [origin, group] of groups.entries())
+    for (const member of group) members.push(member.copy(member.bulk, origin));
   const frame = createFrame(outer.run, origins, outer.loops, demand);
   try {
-    yield* child(paced([members], outer.run.budget), frame);
+    yield* child(members.length === 1 ? [members] : paced([members], outer.run.budget), frame);
   } finally {
     frame.holding.release();
   }
