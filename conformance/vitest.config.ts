@@ -36,6 +36,7 @@ const SLOW = suites(
     'mongo/indexes',
     'mongo/large-documents',
     'mongo/replica-set',
+    'mongo/transactions',
     'cassandra/change-feed',
     'cassandra/regions',
     'cassandra/reconnection',

@@ -93,6 +93,8 @@ interface Touched {
   intent: PutIntent | undefined;
   edits: readonly PathEdit[] | undefined;
   verdict: Verdict | undefined;
+  /** The unique values that its last write has taken. */
+  values: readonly UniqueValue[] | undefined;
 }
 
 export interface TransactionOutcome {
@@ -140,7 +142,7 @@ export class Transaction {
     const touched = this.#touch(key);
     if (intent.kind === 'delete') {
       assert(touched.shown !== undefined, 'only what is there is deleted');
-      if (touched.intent !== undefined) this.#giveValuesBack(key);
+      this.#giveValuesBack(touched);
       this.#writtenBytes -= writtenBytes(touched);
       if (touched.created === undefined) touched.endsOld = true;
       touched.created = undefined;
@@ -212,6 +214,7 @@ export class Transaction {
         intent: undefined,
         edits: undefined,
         verdict: undefined,
+        values: undefined,
       };
       this.#touched.set(key, touched);
     }
@@ -234,7 +237,7 @@ export class Transaction {
    * transaction.
    * @throws DatabaseError `Conflict` when another item has one of them, and then nothing changes.
    */
-  #takeValues(key: ItemKey, put: StoredPut, { intent }: Touched, isRounded: boolean): void {
+  #takeValues(key: ItemKey, put: StoredPut, touched: Touched, isRounded: boolean): void {
     const { unique } = this.#host;
     if (unique === undefined) return;
     const values = unique.valuesToTake(key, put.body, isRounded);
@@ -242,12 +245,14 @@ export class Transaction {
       const holder = this.#holderOf(value, unique) ?? key;
       if (holder !== key) throw new UniqueViolation(unique.keyNameOf(value), idIn(holder));
     }
-    if (intent !== undefined) this.#giveValuesBack(key);
+    this.#giveValuesBack(touched);
+    touched.values = values;
     for (const value of values) this.#ownValues.set(value, key);
   }
 
-  #giveValuesBack(key: ItemKey): void {
-    for (const [value, holder] of this.#ownValues) if (holder === key) this.#ownValues.delete(value);
+  #giveValuesBack(touched: Touched): void {
+    for (const value of touched.values ?? []) this.#ownValues.delete(value);
+    touched.values = undefined;
   }
 
   /** The visible item that has the value as far as this transaction sees; undefined when it is free. */
