@@ -113,7 +113,10 @@ test('a sort of 120 MB spills to files that a restart removes, and $out stores i
     return folder !== undefined ? readdirSync(`${first.server.data}/${folder}`) : [];
   };
   expect(files()).toEqual([]);
-  expect((await aggregate(sorted, { batchSize: 1 }).next())._id).toBe(1199);
+  // The driver does not know this cursor, so it stays open after the client has closed.
+  const { cursor } = await database.command({ aggregate: 'c', pipeline: sorted, cursor: { batchSize: 1 } });
+  expect(cursor.firstBatch[0]._id).toBe(1199);
+  await first.close();
   expect(files()).toHaveLength(1);
   await first.server.kill();
   await start({ flags, data: first.server.data });
