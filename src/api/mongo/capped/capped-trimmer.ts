@@ -6,7 +6,8 @@ import { bsonSize, type Doc, doc } from '../bson/index.ts';
 import type { Cap, Collection } from '../catalog/collection.ts';
 import { ChangeReader } from '../change-stream/change-reader.ts';
 import { toMongoError } from '../error-reply.ts';
-import { Operation, type Services } from '../operation.ts';
+import type { Operation, Services } from '../operation.ts';
+import { patientOperation } from '../patient-operation.ts';
 import { type Query, wholeCollection } from '../query/query.ts';
 import { modifyDocument } from '../write/documents.ts';
 import { settleAll } from '../write/write-batch.ts';
@@ -83,8 +84,8 @@ export class CappedTrimmer {
       if (collection?.cap === undefined) return;
       try {
         const command = doc({ delete: collection.name, $db: collection.path.database });
-        const operation = new Operation(services, { id: 0, host: '', peer: '' }, command);
-        while (await trimOldest(operation, collection, collection.cap, state)) operation.restartTimeout();
+        const operation = patientOperation(services, { id: 0, host: '', peer: '' }, command);
+        while (await trimOldest(operation, collection, collection.cap, state)) await operation.pause();
       } catch (error) {
         state.ledger = undefined;
         toMongoError(error, services);

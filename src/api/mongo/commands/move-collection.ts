@@ -9,7 +9,8 @@ import { type Doc, doc, MongoError } from '../bson/index.ts';
 import { type Collection, UNSHARDED } from '../catalog/collection.ts';
 import { checkNewName, type Namespace } from '../catalog/namespace.ts';
 import { ChangeReader } from '../change-stream/change-reader.ts';
-import { Operation } from '../operation.ts';
+import type { Operation } from '../operation.ts';
+import { patientOperation } from '../patient-operation.ts';
 import { Query, wholeCollection } from '../query/query.ts';
 import { insertDocument, modifyDocument } from '../write/documents.ts';
 import { settleAll, WRITES_AT_ONCE } from '../write/write-batch.ts';
@@ -33,7 +34,7 @@ export async function moveCollection(
   catalog.checkRenameTarget(to, dropsTarget);
   // The source may have documents from before its validator.
   const command = doc({ insert: source.name, bypassDocumentValidation: true, $db: source.path.database });
-  const operation = new Operation(
+  const operation = patientOperation(
     request.services,
     request.client,
     command.set('maxTimeMS', request.count('maxTimeMS') ?? 0),
@@ -51,7 +52,6 @@ export async function moveCollection(
     for await (const batch of wholeCollection(operation, source).batches()) {
       // A duplicate comes from a write during the scan, which `copyChanges` repeats.
       await settleAll(batch.map((one) => insertDocument(operation, copy, one).catch(unlessDuplicate)));
-      operation.noteProgress();
     }
     await catalog.rename(source, parkedName, { dropsTarget: false });
     const parked = catalog.require({ ...source.path, container: parkedName });

@@ -9,6 +9,7 @@ import { type Collection, nameOf } from '../catalog/collection.ts';
 import { type SortedView, sortedViewsOf } from '../catalog/sorted-definition.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Commands, Operation } from '../operation.ts';
+import { patientOperation } from '../patient-operation.ts';
 import { type Query, wholeCollection } from '../query/query.ts';
 import { Snapshot } from '../session/snapshot.ts';
 
@@ -60,7 +61,6 @@ async function checkDocuments(
       if (matcher?.test(document) === false) counts.nNonCompliantDocuments++;
       for (const [view, tally] of expected) for (const entry of entriesOf(view, item)) tally.add(item, entry);
     }
-    query.operation.noteProgress();
   }
   const counted = await query.count();
   if (counted !== counts.nrecords)
@@ -96,7 +96,6 @@ async function walk(query: Query, request: SortedRequest, take: (item: JsonObjec
     for (const row of page.rows) take(JSON.parse(row.toString()) as JsonObject);
     count += page.count;
     continuation = page.continuation;
-    query.operation.noteProgress();
     await query.operation.pause();
   } while (continuation !== undefined);
   return count;
@@ -166,7 +165,9 @@ async function report(operation: Operation, collection: Collection): Promise<Doc
   ]);
 }
 
-async function validate(operation: Operation): Promise<Doc> {
+async function validate(request: Operation): Promise<Doc> {
+  const operation = patientOperation(request.services, request.client, request.body);
+  operation.interruption = request.interruption;
   const { services } = operation.refuse(['repair', 'metadata']);
   // Every run is a full one that blocks no write.
   for (const option of ['full', 'background', 'checkBSONConformance']) operation.flag(option);
@@ -180,6 +181,7 @@ async function validate(operation: Operation): Promise<Doc> {
     return await report(operation, collection);
   } finally {
     snapshot.end();
+    request.charge += operation.charge;
   }
 }
 

@@ -1,0 +1,44 @@
+import type { Engine, Items } from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { sleep } from '../../runtime/index.ts';
+import type { Doc } from './bson/index.ts';
+import { type Client, Operation, type Services } from './operation.ts';
+
+const WAIT_MS_MIN = 10;
+
+/**
+ * An operation that waits for throughput where a client's would get 16500. It is for work on a whole
+ * collection, which no retry by the client could finish.
+ */
+export function patientOperation(services: Services, client: Client, body: Doc): Operation {
+  const { engine, runtime } = services;
+  const patiently = async <T>(call: () => Promise<T>): Promise<T> => {
+    for (;;) {
+      try {
+        const result = await call();
+        operation.noteProgress();
+        return result;
+      } catch (error) {
+        if (!(error instanceof DatabaseError) || error.kind.status !== 429) throw error;
+        await sleep(runtime, Math.max(WAIT_MS_MIN, error.retryAfterMs ?? 0));
+        await operation.pause();
+      }
+    }
+  };
+  const items: Items = {
+    ...engine.items,
+    scan: (request) => patiently(() => engine.items.scan(request)),
+    readMany: (request) => patiently(() => engine.items.readMany(request)),
+    changes: (request) => patiently(() => engine.items.changes(request)),
+    modify: (target, change) => patiently(() => engine.items.modify(target, change)),
+  };
+  const patient: Engine = {
+    ...engine,
+    items,
+    get account() {
+      return engine.account;
+    },
+  };
+  const operation = new Operation({ ...services, engine: patient }, client, body);
+  return operation;
+}
