@@ -30,6 +30,19 @@ describe('--workers 2', SLOW, () => {
   /** Consecutive containers go to different shards. */
   const NAMES = ['first', 'second'];
 
+  test('a logged batch of CQL commits in both shards', async () => {
+    const cql = cassandra(server.apis.cassandra);
+    await cql.execute("CREATE KEYSPACE logged WITH replication = {'class': 'SimpleStrategy'}");
+    await cql.execute(
+      'CREATE TABLE logged.t (k int PRIMARY KEY, l list<int>) WITH cosmosdb_provisioned_throughput=12000',
+    );
+    const append = (n) =>
+      NUMBERS.map((k) => ({ query: 'UPDATE logged.t SET l = l + ? WHERE k = ?', params: [[n], k] }));
+    await Promise.all([1, 2, 3].map((n) => cql.batch(append(n), { prepare: true })));
+    const { rows } = await cql.execute('SELECT l FROM logged.t');
+    expect(rows.map(({ l }) => l.toSorted())).toEqual(NUMBERS.map(() => [1, 2, 3]));
+  });
+
   test('the other four APIs write to both shards', async () => {
     const client = mongo(server.apis.mongo);
     for (const collection of NAMES.map((name) => client.db(`shop-${name}`).collection(name))) {

@@ -13,6 +13,7 @@ export const FEATURES: readonly Feature[] = [
   'exactPatches',
   'exactIntegers',
   'largeItems',
+  'cqlSchemas',
   'jointCommits',
   'sortedIndexes',
 ];

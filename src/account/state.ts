@@ -304,4 +304,5 @@ export type Feature =
   | 'sortedIndexes'
   | 'exactPatches'
   | 'largeItems'
+  | 'cqlSchemas'
   | 'exactIntegers';

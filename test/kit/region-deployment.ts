@@ -68,6 +68,8 @@ function impatientRunner(machine: SimulatedMachine, options: RegionDeploymentOpt
 
 export interface RegionDeploymentOptions extends Partial<Omit<AccountPlan, 'id'>> {
   readonly seed?: number;
+  /** The account's features at the start; all unless given. */
+  readonly features?: readonly string[];
   readonly settings?: Settings;
   readonly link?: Partial<LinkQuality>;
   readonly operationTimeoutMs?: number;
@@ -227,18 +229,21 @@ export class RegionDeployment {
     const opening = openEmbeddedDirectory({
       runtime: machine,
       log: createMemoryLog({ runtime: machine }),
-      initial: initialAccountState({
-        id: 'tested',
-        tokenSecret: 'secret',
-        regions: options.regions ?? ['A', 'B', 'C'],
-        multipleWriteRegions: options.multipleWriteRegions ?? false,
-        consistency: options.consistency ?? {
-          level: 'Session',
-          stalenessOperations: 100_000,
-          stalenessSeconds: 300,
-        },
-        ...(options.topology === undefined ? {} : { topology: options.topology }),
-      }),
+      initial: {
+        ...initialAccountState({
+          id: 'tested',
+          tokenSecret: 'secret',
+          regions: options.regions ?? ['A', 'B', 'C'],
+          multipleWriteRegions: options.multipleWriteRegions ?? false,
+          consistency: options.consistency ?? {
+            level: 'Session',
+            stalenessOperations: 100_000,
+            stalenessSeconds: 300,
+          },
+          ...(options.topology === undefined ? {} : { topology: options.topology }),
+        }),
+        ...(options.features && { features: options.features }),
+      },
     });
     const directory = await settle(runtime, opening);
     const deployment = new RegionDeployment(options, { runtime, network, directory, random });

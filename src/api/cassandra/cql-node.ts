@@ -5,6 +5,7 @@ import type { ApiContext } from '../protocol/index.ts';
 import { parseCql } from './cql/parse.ts';
 import { CqlError, refuse } from './errors.ts';
 import { compilePlan, type Plan } from './plan/plan.ts';
+import { checkStrictStatement } from './plan/strict.ts';
 import type { Node, QueryOptions, Request, Session } from './request.ts';
 import { Catalog, type SchemaChange } from './schema/catalog.ts';
 
@@ -76,6 +77,7 @@ export class CqlNode implements Node {
   compile(text: string, keyspace: string | undefined): Plan {
     const statement = parseCql(text);
     const plan = compilePlan(statement, this.catalog, keyspace);
+    if (this.context.strict) checkStrictStatement(statement, plan.table);
     plan.source = { kind: statement.kind, text };
     return plan;
   }

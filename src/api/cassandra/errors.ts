@@ -7,6 +7,7 @@ export const ERROR_CODES = {
   overloaded: 0x1001,
   writeTimeout: 0x1100,
   readTimeout: 0x1200,
+  functionFailure: 0x1400,
   syntax: 0x2000,
   unauthorized: 0x2100,
   invalid: 0x2200,
@@ -21,6 +22,8 @@ interface Details {
   /** What already exists. */
   readonly keyspace?: string;
   readonly table?: string;
+  /** The function that failed, and the types of its arguments. */
+  readonly call?: { readonly name: string; readonly types: readonly string[] };
   /** Of the statement that is not prepared. */
   readonly id?: Buffer;
 }

@@ -6,11 +6,15 @@ import type { Tokens } from './tokens.ts';
 
 /** Parses what follows the statement's first keyword. */
 export function parseDefinition(tokens: Tokens, kind: Definition['kind']): Definition {
+  const isCustom = kind === 'create' && tokens.is('index', 1) && tokens.accept('custom');
   const object = parseObject(tokens);
   const isOptional = kind === 'create' ? tokens.accept('if', 'not', 'exists') : tokens.accept('if', 'exists');
   const clauses = { options: new Map(), added: [], dropped: [], renamed: [], primaryKeys: [], order: [] };
-  if (object === 'index' && kind === 'create')
-    return { kind, object, isOptional, ...clauses, ...parseIndex(tokens) };
+  if (object === 'index' && kind === 'create') {
+    const definition: Definition = { kind, object, isOptional, ...clauses, ...parseIndex(tokens, isCustom) };
+    if (tokens.is('with')) parseOptions(tokens, definition);
+    return definition;
+  }
   if (object === 'index' && kind === 'alter') tokens.fail();
   const target = object === 'keyspace' ? { name: tokens.name() } : tokens.qualifiedName();
   const definition: Definition = { kind, object, target, isOptional, ...clauses };
@@ -19,7 +23,8 @@ export function parseDefinition(tokens: Tokens, kind: Definition['kind']): Defin
     parseOptions(tokens, definition);
   else if (kind === 'alter') parseAlteration(tokens, definition);
   else {
-    tokens.expect('(').until(')', () => parseMember(tokens, definition));
+    tokens.expect('(').separated(() => parseMember(tokens, definition));
+    tokens.expect(')');
     if (object === 'table' && tokens.is('with')) parseOptions(tokens, definition);
   }
   return definition;
@@ -28,7 +33,6 @@ export function parseDefinition(tokens: Tokens, kind: Definition['kind']): Defin
 function parseObject(tokens: Tokens): Definition['object'] {
   tokens.accept('or', 'replace');
   if (tokens.is('materialized')) refuse('Materialized views are not supported');
-  if (tokens.is('custom')) refuse('Custom indexes are not supported');
   const unsupported = tokens.oneOf('function', 'aggregate', 'trigger', 'role', 'user');
   if (unsupported) refuse(`${unsupported.toUpperCase()} statements are not supported`);
   if (tokens.accept('columnfamily')) return 'table';
@@ -36,7 +40,10 @@ function parseObject(tokens: Tokens): Definition['object'] {
   return tokens.oneOf('keyspace', 'table', 'type', 'index') ?? tokens.fail();
 }
 
-function parseIndex(tokens: Tokens): Pick<Definition, 'target' | 'index'> {
+const parseString = (tokens: Tokens) =>
+  tokens.peek().kind === 'string' ? tokens.take().text : tokens.fail();
+
+function parseIndex(tokens: Tokens, isCustom: boolean): Pick<Definition, 'target' | 'index'> {
   const name = tokens.is('on') ? undefined : tokens.name();
   const target = tokens.expect('on').qualifiedName();
   tokens.expect('(');
@@ -44,16 +51,21 @@ function parseIndex(tokens: Tokens): Pick<Definition, 'target' | 'index'> {
   const column = tokens.name();
   if (part !== undefined) tokens.expect(')');
   tokens.expect(')');
-  return { target, index: { name, column, part } };
+  const using = tokens.accept('using') ? parseString(tokens) : undefined;
+  if (isCustom && using === undefined) refuse('CUSTOM index requires specifying the index class');
+  return { target, index: { name, column, part, using } };
 }
 
 function parseColumn(tokens: Tokens): ColumnSyntax {
-  return { name: tokens.name(), type: parseType(tokens), isStatic: tokens.accept('static') };
+  const column = { name: tokens.name(), type: parseType(tokens), isStatic: tokens.accept('static') };
+  return tokens.is('masked')
+    ? refuse('Column masks are not supported: call a masking function in SELECT')
+    : column;
 }
 
 function parseMember(tokens: Tokens, { added, primaryKeys }: Definition): void {
-  // A trailing comma is allowed.
-  if (tokens.is(')')) return;
+  // Extra commas are allowed after the first member.
+  if (added.length + primaryKeys.length > 0 && (tokens.is(')') || tokens.is(','))) return;
   if (tokens.accept('primary', 'key', '(')) {
     const partition = tokens.accept('(') ? tokens.until(')', parseName) : [tokens.name()];
     if (partition.length === 0) tokens.fail();
@@ -69,13 +81,22 @@ function parseMember(tokens: Tokens, { added, primaryKeys }: Definition): void {
 function parseAlteration(tokens: Tokens, definition: Definition): void {
   const list = <T>(parse: (tokens: Tokens) => T) =>
     tokens.accept('(') ? tokens.until(')', parse) : tokens.separated(parse);
-  if (tokens.is('alter')) refuse('Altering of types is not allowed');
-  if (tokens.accept('add')) definition.added = list(parseColumn);
-  else if (definition.object === 'table' && tokens.accept('drop')) definition.dropped = list(parseName);
-  else
-    definition.renamed = tokens
-      .expect('rename')
-      .separated(() => [tokens.name(), tokens.expect('to').name()], 'and');
+  if (tokens.is('alter')) refuse('Altering of types and column masks is not allowed');
+  const isTable = definition.object === 'table';
+  if (isTable && tokens.accept('drop', 'compact', 'storage')) {
+    definition.isCompact = false;
+    return;
+  }
+  const verb =
+    (isTable ? tokens.oneOf('add', 'drop', 'rename') : tokens.oneOf('add', 'rename')) ?? tokens.fail();
+  definition.isChangeOptional =
+    verb === 'add' ? tokens.accept('if', 'not', 'exists') : tokens.accept('if', 'exists');
+  if (verb === 'add') definition.added = list(parseColumn);
+  else if (verb === 'drop') definition.dropped = list(parseName);
+  else definition.renamed = tokens.separated(() => [tokens.name(), tokens.expect('to').name()], 'and');
+  // Schema dumps carry the time of a drop. A dropped column loses its cells of all times.
+  if (verb === 'drop' && tokens.accept('using', 'timestamp') && tokens.take().kind !== 'integer')
+    tokens.fail();
 }
 
 function parseOptions(tokens: Tokens, definition: Definition): void {
@@ -87,7 +108,14 @@ function parseOptions(tokens: Tokens, definition: Definition): void {
     return [key, constant()];
   };
   tokens.expect('with').separated(() => {
-    if (tokens.accept('compact', 'storage')) refuse('COMPACT STORAGE is not supported');
+    if (
+      definition.kind === 'create' &&
+      definition.object === 'table' &&
+      tokens.accept('compact', 'storage')
+    ) {
+      definition.isCompact = true;
+      return;
+    }
     if (definition.kind === 'create' && tokens.accept('clustering', 'order', 'by', '(')) {
       definition.order = tokens.until(')', parseOrdering);
       return;

@@ -1,6 +1,7 @@
 /** Parses types, terms and relations. */
 import { refuse } from '../errors.ts';
-import type { Ordering, Relation, Term, TypeSyntax } from './syntax.ts';
+import type { ArithmeticOperator, Ordering, Relation, Term, TypeSyntax } from './syntax.ts';
+import { termText } from './term-text.ts';
 import type { Tokens } from './tokens.ts';
 
 const GENERIC_TYPES = ['frozen', 'list', 'set', 'map', 'tuple'];
@@ -8,6 +9,7 @@ const GENERIC_TYPES = ['frozen', 'list', 'set', 'map', 'tuple'];
 export const parseName = (tokens: Tokens): string => tokens.name();
 
 export function parseType(tokens: Tokens): TypeSyntax {
+  if (tokens.accept('vector', '<')) return parseVectorType(tokens);
   const name = GENERIC_TYPES.find((generic) => tokens.accept(generic, '<'));
   if (name === undefined) return { ...tokens.qualifiedName(), parts: [] };
   const parts = tokens.nested(() => tokens.separated(parseType));
@@ -16,19 +18,56 @@ export function parseType(tokens: Tokens): TypeSyntax {
   return { name, parts };
 }
 
+function parseVectorType(tokens: Tokens): TypeSyntax {
+  const element = tokens.nested(() => parseType(tokens));
+  if (tokens.expect(',').peek().kind !== 'integer') tokens.fail();
+  const dimension = Number(tokens.take().text);
+  tokens.expect('>');
+  return { name: 'vector', parts: [element], dimension };
+}
+
 export function parseTerm(tokens: Tokens): Term {
-  return tokens.nested(() => parseSuffixes(tokens, parsePrimary(tokens)));
+  const product = () => parseChain(tokens, parseUnary(tokens), () => tokens.oneOf('*', '/', '%'), parseUnary);
+  return parseChain(tokens, product(), () => tokens.sign(), product);
+}
+
+/** Operations of one precedence, from left to right. Each is a level of nesting. */
+function parseChain(
+  tokens: Tokens,
+  left: Term,
+  nextOperator: () => ArithmeticOperator | undefined,
+  operand: (tokens: Tokens) => Term,
+): Term {
+  const operator = nextOperator();
+  if (operator === undefined) return left;
+  const term: Term = { kind: 'operation', operator, items: [left, operand(tokens)] };
+  return tokens.nested(() => parseChain(tokens, term, nextOperator, operand));
+}
+
+function parseUnary(tokens: Tokens): Term {
+  return tokens.nested(() =>
+    tokens.accept('-') ? { kind: 'negation', of: parseUnary(tokens) } : parseOperand(tokens),
+  );
+}
+
+/** A term without operators. */
+export function parseOperand(tokens: Tokens): Term {
+  return parseSuffixes(tokens, parsePrimary(tokens));
 }
 
 function parseSuffixes(tokens: Tokens, of: Term): Term {
   const symbol = tokens.oneOf('.', '[');
   if (symbol === undefined) return of;
-  const term: Term =
-    symbol === '.'
-      ? { kind: 'field', of, name: tokens.name() }
-      : { kind: 'element', of, key: parseTerm(tokens) };
+  const term: Term = symbol === '.' ? { kind: 'field', of, name: tokens.name() } : parseSubscript(tokens, of);
   if (symbol === '[') tokens.expect(']');
   return tokens.nested(() => parseSuffixes(tokens, term));
+}
+
+function parseSubscript(tokens: Tokens, of: Term): Term {
+  if (tokens.accept('..')) return { kind: 'slice', of, from: undefined, to: parseTerm(tokens) };
+  const key = parseTerm(tokens);
+  if (!tokens.accept('..')) return { kind: 'element', of, key };
+  return { kind: 'slice', of, from: key, to: tokens.is(']') ? undefined : parseTerm(tokens) };
 }
 
 function parsePrimary(tokens: Tokens): Term {
@@ -44,16 +83,24 @@ function parsePrimary(tokens: Tokens): Term {
   if (symbol === '{') return parseBraces(tokens);
   if (symbol !== '(')
     return { kind: 'marker', index: tokens.markerCount++, name: symbol === ':' ? tokens.name() : undefined };
-  if (!startsHint(tokens)) return { kind: 'tuple', items: tokens.until(')', parseTerm) };
-  return { kind: 'hint', type: parseType(tokens), of: parseTerm(tokens.expect(')')) };
+  if (startsHint(tokens))
+    return { kind: 'hint', type: parseType(tokens), of: parseUnary(tokens.expect(')')) };
+  const items = tokens.separated(parseTerm);
+  tokens.expect(')');
+  return { kind: 'tuple', items };
 }
 
-/** Tells the type hint `(int) 1` from the tuple in `(c) > (1)`. */
+/** Tells the type hint `(int) 1` from the parentheses in `(c) > (1)` and `(c) FROM`. */
 function startsHint(tokens: Tokens): boolean {
   if (tokens.is('<', 1)) return true;
-  if (!tokens.isName() || !tokens.is(')', 1)) return false;
-  const { kind, text } = tokens.peek(2);
-  return kind === 'symbol' ? '?:[{('.includes(text) : !tokens.is('in', 2);
+  const close = tokens.is('.', 1) ? 3 : 1;
+  if (!tokens.isName() || !tokens.is(')', close)) return false;
+  const { kind, text } = tokens.peek(close + 1);
+  if (kind === 'symbol') return '?:[{('.includes(text);
+  if (kind !== 'word') return kind !== 'end';
+  return tokens.isName(close + 1)
+    ? text !== 'as' && text !== 'contains'
+    : text === 'null' || text === 'token';
 }
 
 function parseNamed(tokens: Tokens): Term {
@@ -89,12 +136,14 @@ export function parseRelation(tokens: Tokens): Relation {
     return inner;
   }
   const left = parseTerm(tokens);
-  if (tokens.is('like') || tokens.is('is')) refuse('LIKE and IS NOT NULL restrictions are not supported');
+  if (tokens.is('like')) refuse('LIKE restrictions are not supported');
+  if (tokens.is('is')) refuse(`Unsupported restriction: ${termText(left)} IS NOT NULL`);
   const operator = tokens.accept('contains', 'key')
     ? 'contains key'
     : (tokens.oneOf('=', '!=', '<', '<=', '>', '>=', 'in', 'contains') ?? tokens.fail());
   if (operator === 'in' && tokens.accept('('))
     return { left, operator, right: { kind: 'list', items: tokens.until(')', parseTerm) } };
+  if (operator === 'in' && (tokens.is('null') || tokens.peek().kind === 'integer')) tokens.fail();
   return { left, operator, right: parseTerm(tokens) };
 }
 

@@ -1,13 +1,14 @@
 /** A recursive descent parser for CQL 3.4. */
 import { refuse } from '../errors.ts';
 import { parseDefinition } from './parse-definition.ts';
-import { parseName, parseOrdering, parseRelation, parseTerm } from './parse-term.ts';
+import { parseName, parseOperand, parseOrdering, parseRelation, parseTerm } from './parse-term.ts';
 import type {
   Assignment,
   Batch,
   CqlStatement,
   Describe,
   Modification,
+  Ordering,
   Relation,
   Select,
   Term,
@@ -28,6 +29,7 @@ export function parseCql(text: string): CqlStatement {
 function parseStatement(tokens: Tokens): CqlStatement {
   if (tokens.accept('select')) return parseSelect(tokens);
   if (tokens.accept('begin')) return parseBatch(tokens);
+  if (tokens.accept('use', '?')) refuse('Bind variables cannot be used for keyspace names');
   if (tokens.accept('use')) return { kind: 'use', keyspace: tokens.name() };
   if (tokens.oneOf('describe', 'desc')) return parseDescribe(tokens);
   if (tokens.oneOf('grant', 'revoke', 'list')) refuse('Roles and permissions are not supported');
@@ -44,7 +46,7 @@ const parseWhere = (tokens: Tokens): Relation[] => tokens.expect('where').separa
 function parseSelect(tokens: Tokens): Select {
   // Both modifiers are also valid column names.
   const modifier = (word: string) =>
-    !['from', ',', 'as', '.'].some((next) => tokens.is(next, 1)) && tokens.accept(word);
+    !['from', ',', 'as', '.', '+', '/', '%'].some((next) => tokens.is(next, 1)) && tokens.accept(word);
   const selector = () => ({
     term: parseTerm(tokens),
     alias: tokens.accept('as') ? tokens.name() : undefined,
@@ -56,12 +58,23 @@ function parseSelect(tokens: Tokens): Select {
     selectors: tokens.accept('*') ? [] : tokens.separated(selector),
     table: tokens.expect('from').qualifiedName(),
     where: tokens.is('where') ? parseWhere(tokens) : [],
-    groupBy: tokens.accept('group', 'by') ? tokens.separated(parseName) : [],
-    orderBy: tokens.accept('order', 'by') ? tokens.separated(parseOrdering) : [],
+    groupBy: tokens.accept('group', 'by') ? tokens.separated(parseTerm) : [],
+    orderBy: tokens.accept('order', 'by') ? tokens.separated(parseResultOrdering) : [],
     partitionLimit: tokens.accept('per', 'partition', 'limit') ? parseTerm(tokens) : undefined,
     limit: tokens.accept('limit') ? parseTerm(tokens) : undefined,
     allowsFiltering: tokens.accept('allow', 'filtering'),
   };
+}
+
+function parseResultOrdering(tokens: Tokens): Ordering {
+  if (!tokens.is('ann', 1)) return parseOrdering(tokens);
+  const ordering = {
+    name: tokens.name(),
+    nearest: parseTerm(tokens.expect('ann', 'of')),
+    isDescending: false,
+  };
+  if (tokens.oneOf('asc', 'desc') === 'desc') refuse('Descending ANN ordering is not supported');
+  return ordering;
 }
 
 function parseUsing(tokens: Tokens): Using {
@@ -121,20 +134,24 @@ function parseInserted(tokens: Tokens): Pick<Modification, 'assignments' | 'json
 }
 
 function parseAssignment(tokens: Tokens): Assignment {
-  const target = parseTerm(tokens);
+  const target = parseOperand(tokens);
   const isTarget = (term: Term) =>
     term.kind === 'column' && target.kind === 'column' && term.name === target.name;
   const symbol = tokens.oneOf('=', '+=', '-=') ?? tokens.fail();
+  if (symbol !== '=')
+    return { target, operator: symbol === '+=' ? 'add' : 'subtract', value: parseTerm(tokens) };
+  if (tokens.isName() && isTarget({ kind: 'column', name: tokens.peek().text }) && !tokens.is('(', 1)) {
+    tokens.take();
+    const sign = tokens.sign() ?? refuse('Only expressions of the form X = X + <value> can read a column');
+    return { target, operator: sign === '+' ? 'add' : 'subtract', value: parseTerm(tokens) };
+  }
   const value = parseTerm(tokens);
-  if (symbol !== '=') return { target, operator: symbol === '+=' ? 'add' : 'subtract', value };
-  // In `c = c -1` the lexer takes the minus as the number's sign.
-  const isSigned = tokens.peek().kind === 'integer' && tokens.peek().text.startsWith('-');
-  const sign = isSigned ? '+' : tokens.oneOf('+', '-');
-  if (sign === undefined) return { target, operator: 'set', value };
-  const operand = parseTerm(tokens);
-  if (isTarget(value)) return { target, operator: sign === '+' ? 'add' : 'subtract', value: operand };
-  if (sign === '+' && isTarget(operand)) return { target, operator: 'prepend', value };
-  return tokens.fail(`Only expressions of the form X = X ${sign} <value> are supported.`);
+  if (value.kind !== 'operation') return { target, operator: 'set', value };
+  const [left, right] = value.items;
+  if (value.operator === '+' && isTarget(right)) return { target, operator: 'prepend', value: left };
+  if (left.kind === 'column' || isTarget(right))
+    tokens.fail(`Only expressions of the form X = X ${value.operator} <value> are supported.`);
+  return { target, operator: 'set', value };
 }
 
 function parseBatch(tokens: Tokens): Batch {

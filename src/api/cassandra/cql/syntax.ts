@@ -9,13 +9,18 @@ export interface QualifiedName {
 /** A type as written. `frozen` is a name with one part. */
 export interface TypeSyntax extends QualifiedName {
   readonly parts: readonly TypeSyntax[];
+  /** Of a vector. */
+  readonly dimension?: number;
 }
+
+export type ArithmeticOperator = '+' | '-' | '*' | '/' | '%';
 
 /** A value or a selector. */
 export type Term =
   | { readonly kind: 'null' }
   | { readonly kind: 'constant'; readonly form: ConstantForm; readonly text: string }
   | { readonly kind: 'marker'; readonly index: number; readonly name: string | undefined }
+  /** A tuple of one item also stands for parentheses. */
   | { readonly kind: 'list' | 'set' | 'tuple'; readonly items: readonly Term[] }
   /** Also a user-defined value, whose keys parse as columns. */
   | { readonly kind: 'map'; readonly entries: readonly (readonly [Term, Term])[] }
@@ -23,7 +28,19 @@ export type Term =
   | { readonly kind: 'hint' | 'cast'; readonly of: Term; readonly type: TypeSyntax }
   | { readonly kind: 'column'; readonly name: string }
   | { readonly kind: 'field'; readonly of: Term; readonly name: string }
-  | { readonly kind: 'element'; readonly of: Term; readonly key: Term };
+  | { readonly kind: 'element'; readonly of: Term; readonly key: Term }
+  | {
+      readonly kind: 'slice';
+      readonly of: Term;
+      readonly from: Term | undefined;
+      readonly to: Term | undefined;
+    }
+  | { readonly kind: 'negation'; readonly of: Term }
+  | {
+      readonly kind: 'operation';
+      readonly operator: ArithmeticOperator;
+      readonly items: readonly [Term, Term];
+    };
 
 export type TermOf<Kind extends Term['kind']> = Term & { readonly kind: Kind };
 
@@ -38,6 +55,8 @@ export interface Relation {
 export interface Ordering {
   readonly name: string;
   readonly isDescending: boolean;
+  /** The vector after ANN OF. */
+  readonly nearest?: Term;
 }
 
 export interface Select {
@@ -48,7 +67,7 @@ export interface Select {
   /** Empty for `*`. */
   readonly selectors: readonly { readonly term: Term; readonly alias: string | undefined }[];
   readonly where: readonly Relation[];
-  readonly groupBy: readonly string[];
+  readonly groupBy: readonly Term[];
   readonly orderBy: readonly Ordering[];
   readonly partitionLimit: Term | undefined;
   readonly limit: Term | undefined;
@@ -94,6 +113,14 @@ export interface ColumnSyntax {
   readonly isStatic: boolean;
 }
 
+export interface IndexSyntax {
+  readonly name: string | undefined;
+  readonly column: string;
+  readonly part: string | undefined;
+  /** The implementation after USING. */
+  readonly using: string | undefined;
+}
+
 /** A CREATE, ALTER or DROP statement. The clauses that it lacks are empty. */
 export interface Definition {
   readonly kind: 'create' | 'alter' | 'drop';
@@ -108,7 +135,11 @@ export interface Definition {
   renamed: [from: string, to: string][];
   primaryKeys: { partition: string[]; clustering: string[] }[];
   order: Ordering[];
-  index?: { readonly name: string | undefined; readonly column: string; readonly part: string | undefined };
+  /** ADD IF NOT EXISTS, DROP IF EXISTS or RENAME IF EXISTS. */
+  isChangeOptional?: boolean;
+  /** True for WITH COMPACT STORAGE, false for DROP COMPACT STORAGE. */
+  isCompact?: boolean;
+  index?: IndexSyntax;
 }
 
 export interface Describe {

@@ -17,17 +17,17 @@ const RESERVED = new Set(
   truncate unlogged update use using view where with`.split(/\s+/),
 );
 const TOKENS_MAX = 200_000;
-const DEPTH_MAX = 32;
+const DEPTH_MAX = 64;
 const PATTERNS: readonly [Token['kind'] | 'space', RegExp][] = [
   ['space', /\s+|(?:--|\/\/)[^\n]*|\/\*.*?\*\//sy],
   ['uuid', /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/iy],
   ['duration', /-?(?:\d{1,19}(?:mo|[mnuµ]s|[ywdhms])){1,10}\b|-?P\d{4}-\d\d-\d\dT[\d:]{8}|-PT?\d\w+/iy],
   ['boolean', /(?:true|false)\b/iy],
-  ['float', /-?(?:nan\b|infinity\b|\d+(?:\.\d*(?:e[-+]?\d+)?|e[-+]?\d+))/iy],
+  ['float', /-?(?:nan\b|infinity\b|\d+(?:\.(?!\.)\d*(?:e[-+]?\d+)?|e[-+]?\d+))/iy],
   ['word', /[a-z]\w*/iy],
   ['hex', /0x[\da-f]*/iy],
   ['integer', /-?\d+/y],
-  ['symbol', /[<>!+-]=|[-+*=<>()[\]{},.;:?]/y],
+  ['symbol', /[<>!+-]=|\.\.|[-+*/%=<>()[\]{},.;:?]/y],
 ];
 
 /** A name as a statement must spell it. */
@@ -109,8 +109,23 @@ export class Tokens {
     return this;
   }
 
-  isName(): boolean {
-    const { kind, text } = this.peek();
+  /** Consumes a plus or a minus, even one that the lexer took as the sign of a constant, as in `c -1`. */
+  sign(): '+' | '-' | undefined {
+    const token = this.peek();
+    if (!['integer', 'float', 'duration'].includes(token.kind) || token.text[0] !== '-')
+      return this.oneOf('+', '-');
+    this.#tokens[this.#next] = { ...token, text: token.text.slice(1), position: token.position + 1 };
+    return '-';
+  }
+
+  /** The next token, with a word in its original case. */
+  #spelling(): string {
+    const { kind, text, position } = this.peek();
+    return kind === 'word' ? this.#source.slice(position, position + text.length) : text;
+  }
+
+  isName(ahead = 0): boolean {
+    const { kind, text } = this.peek(ahead);
     return (kind === 'quoted' && text !== '') || (kind === 'word' && !RESERVED.has(text));
   }
 
@@ -146,7 +161,7 @@ export class Tokens {
   }
 
   fail(
-    reason = `no viable alternative at input '${this.peek().text}'`,
+    reason = `no viable alternative at input '${this.#spelling()}'`,
     position = this.peek().position,
   ): never {
     const lines = this.#source.slice(0, position).split('\n');

@@ -7,7 +7,10 @@ import type { Request } from '../request.ts';
 import { hashOf, partitionKeyOf } from '../rows/keys.ts';
 import type { Row } from '../rows/row.ts';
 import type { Access } from '../rows/row-reader.ts';
+import { analyzerOf } from '../schema/indexes.ts';
+import type { StoredIndex } from '../schema/stored.ts';
 import type { Table } from '../schema/table.ts';
+import { isText } from '../types/arithmetic.ts';
 import { isCollection } from '../types/cql-type.ts';
 import { combinationsOf, hashRangeOf, slicesOf } from './key-ranges.ts';
 import { isBound, isLowerBound, predicateOf, type Restriction, requiredOperands } from './restriction.ts';
@@ -23,12 +26,22 @@ export interface BoundAccess extends Access {
   matches(row: Row): boolean;
 }
 
-/** The kind of index that serves a restriction. */
+/** The kind of index that serves a restriction other than a bound. */
 function indexPartOf({ form, operator, left }: Restriction): string | undefined {
   if (form !== 'column') return form === 'element' ? 'entries' : undefined;
-  if (operator === '=') return isCollection(left.type) ? 'full' : '';
+  if (operator === '=' || operator === 'in') return isCollection(left.type) ? 'full' : '';
   if (operator === 'contains') return 'values';
   return operator === 'contains key' ? 'keys' : undefined;
+}
+
+/** The index that permits a restriction without ALLOW FILTERING. Bounds need a storage-attached one. */
+function indexOf({ stored }: Table, restriction: Restriction): StoredIndex | undefined {
+  const isRange = restriction.form === 'column' && isBound(restriction);
+  const wanted = isRange ? '' : indexPartOf(restriction);
+  const indexes = stored.indexes.filter(
+    ({ column, part }) => column === restriction.columns[0].name && part === wanted,
+  );
+  return indexes.find(({ attached }) => attached) ?? (isRange ? undefined : indexes[0]);
 }
 
 /** False where equal values need not be equal JSON scalars, or the value is not in the row's item. */
@@ -36,49 +49,54 @@ function isIndexable({ columns: [{ kind }], operandType }: Restriction): boolean
   return kind !== 'static' && Boolean(operandType.scalar) && operandType.kind !== 'decimal';
 }
 
-function indexFilter(restriction: Restriction, request: Request): Filter | undefined {
-  if (!isIndexable(restriction)) return undefined;
+function indexFilter(restriction: Restriction, request: Request): Filter {
   const {
     columns: [{ property, type }],
     operator,
   } = restriction;
   const path = isCollection(type) ? [property, ANY_ELEMENT] : [property];
   if (type.kind === 'map') path.push(operator === 'contains key' ? 'key' : 'value');
-  return { kind: 'equals', path, value: requiredOperands(restriction, request)[0] as FilterValue };
+  const values = requiredOperands(restriction, request) as FilterValue[];
+  return operator === 'in'
+    ? { kind: 'in', path, values }
+    : { kind: 'equals', path, value: values[0] as FilterValue };
 }
 
-/** The types whose JSON values sort as CQL sorts them. */
-const INDEX_ORDERED = new Set(['tinyint', 'smallint', 'int', 'ascii', 'text']);
+function allOf(terms: Filter[]): Filter | undefined {
+  return terms.length > 1 ? { kind: 'and', terms } : terms[0];
+}
 
-/** The value of zero bytes, which every type has and which sorts first. */
-const EMPTY = '';
+/** The types whose JSON numbers sort as CQL sorts them. Their other values, if any, are strings. */
+const NUMBER_ORDERED = new Set(
+  'tinyint smallint int bigint varint float double timestamp date time'.split(' '),
+);
 
 function isIndexOrdered({ form, columns: [{ kind, type }] }: Restriction): boolean {
-  return form === 'column' && kind === 'regular' && INDEX_ORDERED.has(type.kind);
+  return form === 'column' && kind !== 'static' && (isText(type) || NUMBER_ORDERED.has(type.kind));
 }
 
-/** The bounds on the first regular column whose index can serve them. */
-function indexedBounds(table: Table, restrictions: readonly Restriction[]): Restriction[] {
-  const hasIndex = ({ columns: [{ name }] }: Restriction) =>
-    table.stored.indexes.some(({ column }) => column === name);
-  const bounds = restrictions.filter(isBound).filter(isIndexOrdered).filter(hasIndex);
-  return bounds.filter(({ columns }) => columns[0] === bounds[0]?.columns[0]);
+/** For each column whose index can serve bounds, those bounds. */
+function indexedBounds({ stored }: Table, restrictions: readonly Restriction[]): Restriction[][] {
+  const bounds = restrictions.filter(isBound).filter(isIndexOrdered);
+  return [...new Set(stored.indexes.map(({ column }) => column))]
+    .map((name) => bounds.filter(({ columns }) => columns[0].name === name))
+    .filter((ofColumn) => ofColumn.length > 0);
 }
 
-/** A superset of the rows within the bounds. */
-function rangeFilter(bounds: readonly Restriction[], request: Request): Filter | undefined {
-  if (bounds[0] === undefined) return undefined;
-  const path = [bounds[0].columns[0].property];
+/** A superset of the rows within the bounds of one column, if the index can give one. */
+function rangeFilter(bounds: readonly Restriction[], request: Request): Filter[] {
+  const [{ property, type }] = (bounds[0] as Restriction).columns;
+  const path = [property];
   const terms: Filter[] = [];
   for (const restriction of bounds) {
     const bound = { value: requiredOperands(restriction, request)[0] as FilterValue, isInclusive: true };
-    if (bound.value === EMPTY) return undefined;
+    if (!isText(type) && typeof bound.value !== 'number') return [];
     terms.push({ kind: 'range', path, ...(isLowerBound(restriction) ? { from: bound } : { to: bound }) });
   }
   const range: Filter = { kind: 'and', terms };
-  return bounds.some(isLowerBound)
-    ? range
-    : { kind: 'or', terms: [range, { kind: 'equals', path, value: EMPTY }] };
+  if (isText(type)) return [range];
+  // The strings are huge integers, infinities, negative zero and the value of zero bytes.
+  return [{ kind: 'or', terms: [range, { kind: 'range', path, from: { value: '', isInclusive: true } }] }];
 }
 
 /** The statement that creates an index for a query which scans the whole table. */
@@ -97,6 +115,15 @@ export function suggestedIndex(table: Table, { all, partition }: Where): string 
   return `CREATE INDEX ON ${quoteName(table.keyspace.name)}.${quoteName(table.name)} (${target})`;
 }
 
+/** Without ALLOW FILTERING, a query may use one ordinary index, or any number of storage-attached ones. */
+function checkUnfiltered(table: Table, where: Where, unserved: readonly Restriction[]): void {
+  const indexes = unserved.map((restriction) => indexOf(table, restriction));
+  if (!indexes.some(Boolean)) checkClusteringOrder(where);
+  if (indexes.every((index) => index?.attached)) return;
+  if (indexes.length > 1 || indexes[0] === undefined || unserved[0]?.operator === 'in')
+    refuse(NEEDS_FILTERING);
+}
+
 export function compileAccess(
   table: Table,
   where: Where,
@@ -104,15 +131,17 @@ export function compileAccess(
 ): (request: Request) => BoundAccess {
   const { all, partition, prefix, bounds, tokens } = where;
   const unserved = partition ? where.residual : all;
-  const indexed = unserved.find((restriction) =>
-    table.stored.indexes.some(
-      ({ column, part }) => column === restriction.columns[0].name && part === indexPartOf(restriction),
-    ),
+  if (!allowsFiltering && !table.keyspace.isSystem) checkUnfiltered(table, where, unserved);
+  const analyzers = new Map(
+    unserved.map((restriction) => {
+      const index = indexOf(table, restriction);
+      return [restriction, index && analyzerOf(index)];
+    }),
   );
-  if (!allowsFiltering && !table.keyspace.isSystem) {
-    if (indexed === undefined) checkClusteringOrder(where);
-    if (unserved.length > (indexed ? 1 : 0)) refuse(NEEDS_FILTERING);
-  }
+  // The stored index has the text as it was written, so a comparison of analyzed text scans.
+  const indexed = unserved.filter(
+    (each) => !isBound(each) && isIndexable(each) && indexOf(table, each) && !analyzers.get(each),
+  );
   const tested = table.keyspace.isSystem ? all : unserved;
   const withStaticRows = all.every(
     ({ columns: [{ kind }] }) => kind === 'partition_key' || kind === 'static',
@@ -121,7 +150,7 @@ export function compileAccess(
   return (request) => {
     const hashes = hashRangeOf(tokens, request);
     const tests: ((row: Row) => boolean)[] = tested.map((each) =>
-      predicateOf(each, requiredOperands(each, request), request),
+      predicateOf(each, requiredOperands(each, request), request, analyzers.get(each)),
     );
     if (tokens.length > 0)
       tests.push(({ item }) => {
@@ -133,8 +162,8 @@ export function compileAccess(
         partition && combinationsOf(partition, request).map((values) => partitionKeyOf(table, values)),
       hashes,
       slices: slicesOf(table, combinationsOf(prefix, request), bounds, request),
-      filter: indexed && indexFilter(indexed, request),
-      narrowing: rangeFilter(ranged, request),
+      filter: allOf(indexed.map((each) => indexFilter(each, request))),
+      narrowing: allOf(ranged.flatMap((each) => rangeFilter(each, request))),
       withStaticRows,
       matches: (row) => tests.every((test) => test(row)),
     };

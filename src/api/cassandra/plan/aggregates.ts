@@ -1,10 +1,10 @@
 /** The built-in aggregates. Sums and averages have the type of their argument. */
 import type { Json } from '../../../base/index.ts';
 import { refuse } from '../errors.ts';
+import { floatOf, integerOf, isFloating, shiftDigits } from '../types/arithmetic.ts';
 import { type CqlType, isNumeric, TYPES } from '../types/cql-type.ts';
 import { joinDecimal, type Numeric, splitDecimal } from '../types/numbers.ts';
 import { compareValues } from '../types/values.ts';
-import { floatOf, integerOf, isFloating, shiftDigits } from './functions.ts';
 
 /** Receives the values of one group, without nulls. */
 export interface Accumulator {

@@ -10,9 +10,11 @@ import {
   deleteCells,
   groupOf,
   jsonInteger,
+  NEVER_DELETED,
   putCell,
 } from '../../../resource/index.ts';
 import type { Assignment, Term } from '../cql/syntax.ts';
+import { termText } from '../cql/term-text.ts';
 import { refuse } from '../errors.ts';
 import type { ColumnSpec, Request } from '../request.ts';
 import type { ItemKey } from '../rows/keys.ts';
@@ -20,8 +22,8 @@ import type { PartitionWriter } from '../rows/partition-writer.ts';
 import type { Column } from '../schema/table.ts';
 import { isCollection, partOf } from '../types/cql-type.ts';
 import { hexOf } from '../types/scalar.ts';
-import { elementKey, sortKey } from '../types/values.ts';
-import { compileOptional, compileSubscript, type Evaluate, fieldIndex, type Scope } from './terms.ts';
+import { compareText, elementKey, sortKey } from '../types/values.ts';
+import { compileOptional, compileSubscript, type Evaluate, type Scope } from './terms.ts';
 
 /** The row that a statement is changing. */
 export interface Edit {
@@ -30,6 +32,8 @@ export interface Edit {
   readonly row: CellRow;
   readonly time: CellTime;
   readonly expiry: number;
+  /** The list elements that the statement has written so far, which its later operations see. */
+  readonly listWrites: [column: Column, key: string, cell: Cell][];
 }
 
 type Apply = (edit: Edit, value: Json) => void;
@@ -56,7 +60,9 @@ function groupIn({ row }: Edit, { property, type }: Column): CellGroup {
 }
 
 function putElement(edit: Edit, column: Column, key: string, value: Json): void {
-  putCell(groupIn(edit, column), key, cellOf(edit, value));
+  const cell = cellOf(edit, value);
+  putCell(groupIn(edit, column), key, cell);
+  if (column.type.kind === 'list') edit.listWrites.push([column, key, cell]);
 }
 
 /** A number that no other region has, nor this region after it loses its disk. */
@@ -84,12 +90,13 @@ function addElements(edit: Edit, column: Column, value: Json, isPrepended = fals
     if (element !== null) putElement(edit, column, keyOf(element, index), element);
 }
 
-/** The live elements of a list before the statement, in order. */
-function listCells({ writer, row }: Edit, { property }: Column): [string, Cell][] {
+/** The live elements of a list, in order. Other statements of a batch have not changed them. */
+function listCells({ writer, row, listWrites }: Edit, column: Column): [string, Cell][] {
   const item = writer.live((row.key as ItemKey).id);
-  return [...((item && decodeRow(item).groups.get(property)?.cells) ?? [])].filter(
-    ([, cell]) => cell.value !== null,
-  );
+  const cells = new Map(item && decodeRow(item).groups.get(column.property)?.cells);
+  const list = { deletedAt: NEVER_DELETED, cells };
+  for (const [written, key, cell] of listWrites) if (written === column) putCell(list, key, cell);
+  return [...cells].filter(([, cell]) => cell.value !== null).sort(([a], [b]) => compareText(a, b));
 }
 
 /** Replaces a column's value. */
@@ -132,12 +139,26 @@ function removalOf(column: Column): Operation {
   };
 }
 
-function columnOperation(column: Column, operator: Assignment['operator']): Operation {
+/** `kind` describes the column. */
+function refuseOperation({ target, operator, value }: Assignment, kind: string, { name }: Column): never {
+  const [left, right] = [termText(target), termText(value)];
+  if (operator === 'delete') refuse(`Invalid deletion operation for ${kind} column ${name}`);
+  const sources = {
+    set: right,
+    add: `${left} + ${right}`,
+    subtract: `${left} - ${right}`,
+    prepend: `${right} + ${left}`,
+  };
+  return refuse(`Invalid operation (${left} = ${sources[operator]}) for ${kind} column ${name}`);
+}
+
+function columnOperation(column: Column, assignment: Assignment): Operation {
   const { name, type } = column;
+  const { operator } = assignment;
   const on = (apply: Apply) => ({ receiver: column, apply });
   if (operator === 'delete' && (type.isMultiCell || type.kind === 'counter'))
     return on((edit) => deleteCells(groupIn(edit, column), edit.time));
-  if (operator === 'prepend' && type.kind !== 'list') refuse(`Invalid operation for non list column ${name}`);
+  if (operator === 'prepend' && type.kind !== 'list') refuseOperation(assignment, 'non list', column);
   if (type.kind === 'counter') {
     if (operator === 'set')
       refuse(
@@ -147,8 +168,9 @@ function columnOperation(column: Column, operator: Assignment['operator']): Oper
     return on(incrementOf(column, operator === 'add' ? 1n : -1n));
   }
   if (operator === 'set' || operator === 'delete') return on(setterOf(column));
-  if (!isCollection(type)) refuse(`Invalid operation for non counter column ${name}`);
-  if (!type.isMultiCell) refuse(`Invalid operation for frozen collection column ${name}`);
+  if (!isCollection(type))
+    refuseOperation(assignment, type.kind === 'tuple' ? 'tuple' : 'non counter', column);
+  if (!type.isMultiCell) refuseOperation(assignment, 'frozen collection', column);
   return operator === 'subtract'
     ? removalOf(column)
     : on((edit, value) => addElements(edit, column, value, operator === 'prepend'));
@@ -156,14 +178,13 @@ function columnOperation(column: Column, operator: Assignment['operator']): Oper
 
 function elementOperation(column: Column, keyTerm: Term, isDeletion: boolean, scope: Scope): Operation {
   const { name, type } = column;
-  if (!isCollection(type) || (type.kind === 'set' && !isDeletion))
-    refuse(`Invalid operation for ${type.kind} column ${name}`);
   const subscript = compileSubscript(keyTerm, column, scope);
   const setByKey: Apply = (edit, value) => {
     const key = subscript(edit.request);
     putElement(edit, column, sortKey(partOf(type, 0), key), value === null ? null : { key, value });
   };
   const setByIndex: Apply = (edit, value) => {
+    if (isDeletion && keyTerm.kind === 'marker' && edit.request.values[keyTerm.index] === undefined) return;
     const [cells, index] = [listCells(edit, column), Number(subscript(edit.request))];
     if (cells.length === 0)
       refuse(
@@ -178,12 +199,23 @@ function elementOperation(column: Column, keyTerm: Term, isDeletion: boolean, sc
   };
 }
 
-function operationOf(column: Column, { target, operator }: Assignment, scope: Scope): Operation {
-  if (target.kind !== 'element' && target.kind !== 'field') return columnOperation(column, operator);
-  if (!column.type.isMultiCell || (operator !== 'set' && operator !== 'delete'))
-    refuse(`Invalid operation for a part of column ${column.name} of type ${column.typeText}`);
-  if (target.kind === 'element') return elementOperation(column, target.key, operator === 'delete', scope);
-  const index = fieldIndex(column.type, target.name);
+function operationOf(column: Column, assignment: Assignment, scope: Scope): Operation {
+  const { target, operator } = assignment;
+  const { name, type } = column;
+  if (target.kind !== 'element' && target.kind !== 'field') return columnOperation(column, assignment);
+  if (operator !== 'set' && operator !== 'delete') refuseOperation(assignment, 'a part of', column);
+  if (target.kind === 'element') {
+    if (!isCollection(type)) refuseOperation(assignment, 'non collection', column);
+    if (!type.isMultiCell) refuseOperation(assignment, 'frozen collection', column);
+    if (type.kind === 'set' && operator === 'set') refuseOperation(assignment, 'set', column);
+    return elementOperation(column, target.key, operator === 'delete', scope);
+  }
+  if (!type.udt) refuseOperation(assignment, 'non-UDT', column);
+  if (!type.isMultiCell && operator === 'delete')
+    refuse(`Frozen UDT column ${name} does not support field deletions`);
+  if (!type.isMultiCell) refuseOperation(assignment, 'frozen UDT', column);
+  const index = type.udt.fields.indexOf(target.name);
+  if (index < 0) refuse(`UDT column ${name} does not have a field named ${target.name}`);
   return {
     receiver: { name: `${column.name}.${target.name}`, type: partOf(column.type, index) },
     apply: (edit, value) => putElement(edit, column, String(index), value),

@@ -1,8 +1,8 @@
 /** Finds the aggregating SELECTs that secondary indexes can answer without the rows. */
 import type { Select, Term } from '../cql/syntax.ts';
 import type { Column, Table } from '../schema/table.ts';
+import { isFloating } from '../types/arithmetic.ts';
 import { AGGREGATE_NAMES } from './aggregates.ts';
-import { isFloating } from './functions.ts';
 import type { Selection } from './selection.ts';
 import type { Where } from './where.ts';
 

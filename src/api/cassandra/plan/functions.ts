@@ -1,132 +1,132 @@
 /** The built-in scalar functions and casts. */
 import type { Json } from '../../../base/index.ts';
-import { jsonInteger } from '../../../resource/index.ts';
-import { refuse } from '../errors.ts';
-import type { Request } from '../request.ts';
-import { type CqlType, isNumeric, nativeType, TYPES } from '../types/cql-type.ts';
-import { ticksOf, uuidOf } from '../types/native.ts';
-import { DIGITS_MAX, jsonFloat, type Numeric, splitDecimal } from '../types/numbers.ts';
-import { hexOf } from '../types/scalar.ts';
-import { DAY_MS } from '../types/temporal.ts';
-import { formatValue, parseValue, readValue, serialize } from '../types/values.ts';
+import { CqlError, refuse } from '../errors.ts';
+import { castNumber, floatOf, isFloating, isText, negate, roundDecimal } from '../types/arithmetic.ts';
+import { type CqlType, isCollection, isNumeric, nativeType, partOf, TYPES } from '../types/cql-type.ts';
+import { fromJson, parseJson, toJson } from '../types/json.ts';
+import type { Numeric } from '../types/numbers.ts';
+import { type Entry, formatValue, readValue, serialize } from '../types/values.ts';
+import { isFloatVector, SIMILARITIES, type Similarity } from '../types/vector.ts';
+import { aggregateOf } from './aggregates.ts';
+import { MASK_FUNCTIONS } from './mask-functions.ts';
+import { type Builtin, type Overload, unary, withFunctionFailure } from './overload.ts';
+import { TIME_FUNCTIONS, timeConversions } from './time-functions.ts';
 
-/** A function of at most one argument, which is never null. */
-export interface Overload {
-  readonly parameter?: CqlType;
-  readonly returns: CqlType;
-  apply(value: Json, request: Request): Json;
+const { timestamp, date, blob, text, int, float, double } = TYPES;
+
+/** The result has the argument's type. */
+function numeric(apply: (type: CqlType, value: Json) => Json): Builtin {
+  return (type) => (type && isNumeric(type) ? [unary(type, type, (value) => apply(type, value))] : []);
 }
 
-const { timestamp, timeuuid, date, bigint, blob } = TYPES;
-/** UUID time counts 100 ns from 1582-10-15. */
-const TICKS_AT_UNIX_EPOCH = 122_192_928_000_000_000n;
-const TICKS_PER_MS = 10_000n;
+const throughDouble = (apply: (value: number) => number) =>
+  numeric((type, value) => castNumber(double, type, floatOf(double, apply(Number(value)))));
 
-function timeUuid(unixTicks: bigint, tail: string): string {
-  const hex = hexOf(BigInt.asUintN(60, unixTicks + TICKS_AT_UNIX_EPOCH), 15);
-  return uuidOf(`${hex.slice(7)}${hex.slice(3, 7)}1${hex.slice(0, 3)}${tail}`);
+function round(type: CqlType, value: Json): Json {
+  if (type.kind === 'decimal') return roundDecimal(value as Numeric);
+  // Adding zero turns a negative zero into zero.
+  return isFloating(type) ? floatOf(type, Math.round(Number(value)) + 0) : value;
 }
 
-function millisecondsOf(type: CqlType, value: Json): number {
-  if (type !== timeuuid) return Number(value) * (type === date ? DAY_MS : 1);
-  return Number((BigInt(`0x${ticksOf(value as string)}`) - TICKS_AT_UNIX_EPOCH) / TICKS_PER_MS);
+function mapPart(kind: 'set' | 'list', side: keyof Entry): Builtin {
+  return (type) => {
+    if (type?.kind !== 'map') return [];
+    const returns: CqlType = { kind, parts: [partOf(type, side === 'key' ? 0 : 1)] };
+    return [unary(type, returns, (entries) => (entries as Entry[]).map((entry) => entry[side]))];
+  };
 }
 
-function timeConversions(returns: CqlType, parameters = [timestamp, timeuuid, date]): Overload[] {
-  const unitMs = returns === date ? DAY_MS : 1;
-  return parameters.map((parameter) => ({
-    parameter,
-    returns,
-    apply: (value) => jsonInteger(BigInt(Math.floor(millisecondsOf(parameter, value) / unitMs))),
-  }));
+function overElements(aggregate: string): Builtin {
+  return (type) => {
+    if (type?.kind !== 'list' && type?.kind !== 'set') return [];
+    const { returns, start } = aggregateOf(aggregate, partOf(type, 0));
+    const apply = (elements: Json) => {
+      const accumulator = start();
+      for (const element of elements as Json[]) accumulator.add(element);
+      return accumulator.result();
+    };
+    return [unary(type, returns, apply)];
+  };
 }
 
-const uuidBound = (ticks: bigint, byte: string): Overload[] => [
-  {
-    parameter: timestamp,
-    returns: timeuuid,
-    apply: (ms) => timeUuid(BigInt(ms as Numeric) * TICKS_PER_MS + ticks, byte.repeat(8)),
-  },
+function similarityOf(name: string, similarity: Similarity): Builtin {
+  const apply: Overload['apply'] = (vectors) => {
+    const [a = [], b = []] = vectors as Json[][];
+    if (name === 'cosine' && [a, b].some((vector) => vector.every((element) => Number(element) === 0)))
+      refuse("Function similarity_cosine doesn't support all-zero vectors");
+    return floatOf(float, similarity(a, b));
+  };
+  return (type) => (type && isFloatVector(type) ? [{ parameters: [type, type], returns: float, apply }] : []);
+}
+
+const BUILTINS: readonly (readonly [string, Builtin])[] = [
+  ...TIME_FUNCTIONS.map(([name, overloads]) => [name, () => overloads] as const),
+  ...MASK_FUNCTIONS,
+  [
+    'uuid',
+    () => [{ parameters: [], returns: TYPES.uuid, apply: (_, { node }) => node.context.runtime.uuid() }],
+  ],
+  [
+    'to_json',
+    (type) => (type ? [{ ...unary(type, text, (value) => toJson(type, value)), takesNull: true }] : []),
+  ],
+  ['abs', numeric((type, value) => (String(value).startsWith('-') ? negate(type, value) : value))],
+  ['exp', throughDouble(Math.exp)],
+  ['log', throughDouble(Math.log)],
+  ['log10', throughDouble(Math.log10)],
+  ['round', numeric(round)],
+  ['map_keys', mapPart('set', 'key')],
+  ['map_values', mapPart('list', 'value')],
+  [
+    'collection_count',
+    (type) => (type && isCollection(type) ? [unary(type, int, (all) => (all as Json[]).length)] : []),
+  ],
+  ...['min', 'max', 'sum', 'avg'].map((name) => [`collection_${name}`, overElements(name)] as const),
+  ...[...SIMILARITIES].map(([name, each]) => [`similarity_${name}`, similarityOf(name, each)] as const),
 ];
 
-const fromClock = (returns: CqlType, convert: (ms: number) => number): Overload[] => [
-  { returns, apply: (_, { node }) => Math.floor(convert(node.context.runtime.nowMs())) },
-];
+/** Cassandra 5 writes `to_date` where earlier versions write `toDate`. */
+export const plainName = (name: string): string => name.replaceAll('_', '');
 
-const now: Overload = {
-  returns: timeuuid,
-  apply: (_, { node }) =>
-    timeUuid(BigInt(node.tick()) * 10n, node.context.runtime.uuid().slice(19).replace('-', '')),
-};
+const FUNCTIONS = new Map(BUILTINS.map(([name, builtin]) => [plainName(name), builtin]));
 
-const FUNCTIONS = new Map<string, Overload[]>([
-  ['now', [now]],
-  ['currenttimeuuid', [now]],
-  ['currenttimestamp', fromClock(timestamp, (ms) => ms)],
-  ['currentdate', fromClock(date, (ms) => ms / DAY_MS)],
-  ['currenttime', fromClock(TYPES.time, (ms) => (ms % DAY_MS) * 1e6)],
-  ['uuid', [{ returns: TYPES.uuid, apply: (_, { node }) => node.context.runtime.uuid() }]],
-  ['mintimeuuid', uuidBound(0n, '80')],
-  ['maxtimeuuid', uuidBound(TICKS_PER_MS - 1n, '7f')],
-  ['dateof', timeConversions(timestamp, [timeuuid])],
-  ['unixtimestampof', timeConversions(bigint, [timeuuid])],
-  ['todate', timeConversions(date)],
-  ['totimestamp', timeConversions(timestamp)],
-  ['tounixtimestamp', timeConversions(bigint)],
-]);
-
-export function overloadsOf(name: string): Overload[] {
-  const parameter = name.startsWith('blobas') ? blob : nativeType(/^(.*)asblob$/.exec(name)?.[1] ?? '');
-  const returns = name.startsWith('blobas') ? nativeType(name.slice('blobas'.length)) : blob;
-  if (parameter && returns)
-    return [{ parameter, returns, apply: (value) => readValue(returns, serialize(parameter, value)) }];
-  return FUNCTIONS.get(name) ?? refuse(`Unknown function '${name}'`);
+function blobConversion(name: string): Builtin | undefined {
+  const plain = plainName(name);
+  const parameter = plain.startsWith('blobas') ? blob : nativeType(/^(.*)asblob$/.exec(plain)?.[1] ?? '');
+  const returns = plain.startsWith('blobas') ? nativeType(plain.slice('blobas'.length)) : blob;
+  if (!parameter || !returns) return undefined;
+  const convert = (value: Json) => {
+    try {
+      return readValue(returns, serialize(parameter, value));
+    } catch (error) {
+      if (!(error instanceof CqlError)) throw error;
+      return refuse(`In call to function system.${name}: ${error.message}`);
+    }
+  };
+  return () => [unary(parameter, returns, convert)];
 }
 
-export const isFloating = ({ kind }: CqlType): boolean => kind === 'float' || kind === 'double';
-
-export function floatOf({ kind }: CqlType, value: number): Json {
-  return jsonFloat(kind === 'float' ? Math.fround(value) : value);
-}
-
-/** Wraps around on overflow. */
-export function integerOf({ scalar }: CqlType, value: bigint): Json {
-  return jsonInteger(scalar?.size === undefined ? value : BigInt.asIntN(8 * scalar.size, value));
-}
-
-/** Multiplies by a power of ten, rounding towards zero. */
-export function shiftDigits(value: bigint, digits: number): bigint {
-  if (Math.abs(digits) > DIGITS_MAX) refuse(`Decimal arithmetic is limited to ${DIGITS_MAX} digits`);
-  return digits < 0 ? value / 10n ** BigInt(-digits) : value * 10n ** BigInt(digits);
-}
-
-/** As in Java: NaN is 0, and the value saturates at the range of int or long. */
-function truncateFloat(value: number, to: CqlType): bigint {
-  const limit = (to.scalar?.size ?? 8) === 8 ? 2n ** 63n : 2n ** 31n;
-  if (value >= limit) return limit - 1n;
-  return value < -limit ? -limit : BigInt(Math.trunc(value) || 0);
-}
-
-function castNumber(from: CqlType, to: CqlType, value: Json): Json {
-  if (isFloating(to)) return floatOf(to, Number(value));
-  if (to.kind === 'decimal') return parseValue(to, formatValue(from, value));
-  if (isFloating(from)) return integerOf(to, truncateFloat(Number(value), to));
-  const { unscaled, scale } = splitDecimal(value as Numeric);
-  return integerOf(to, shiftDigits(unscaled, -scale));
+/** `receiver` is the type that the result must have, if any. */
+export function builtinOf(name: string, receiver: CqlType | undefined): Builtin {
+  if (plainName(name) !== 'fromjson')
+    return blobConversion(name) ?? FUNCTIONS.get(plainName(name)) ?? refuse(`Unknown function '${name}'`);
+  const returns =
+    receiver ?? refuse('fromJson() cannot be used in the selection clause of a SELECT statement');
+  const overload = unary(text, returns, (json) => fromJson(returns, parseJson(json as string)));
+  return () => [withFunctionFailure(name, `execution of 'system.${name}[text]'`, overload)];
 }
 
 export function castOf(from: CqlType, to: CqlType): Overload {
-  if (from === to) return { returns: to, apply: (value) => value };
-  if (isNumeric(from) && isNumeric(to)) return { returns: to, apply: (value) => castNumber(from, to, value) };
-  if ((to.kind === 'text' || to.kind === 'ascii') && from.scalar && from !== blob && from.kind !== 'text')
-    return {
-      returns: to,
-      apply: (value) =>
-        from === timestamp ? formatValue(from, value).replace(' ', 'T') : formatValue(from, value),
-    };
+  if (from === to) return unary(from, to, (value) => value);
+  if (isNumeric(from) && isNumeric(to) && to.kind !== 'counter')
+    return unary(from, to, (value) => castNumber(from, to, value));
+  if (isText(to) && from.scalar && from !== blob && from !== text)
+    return unary(from, to, (value) =>
+      from === timestamp ? formatValue(from, value).replace(' ', 'T') : formatValue(from, value),
+    );
   const conversions = to === date || to === timestamp ? timeConversions(to) : [];
   return (
-    conversions.find(({ parameter }) => parameter === from) ??
+    conversions.find(({ parameters }) => parameters[0] === from) ??
     refuse(`${from.kind} cannot be cast to ${to.kind}`)
   );
 }

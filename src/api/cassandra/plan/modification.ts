@@ -19,6 +19,7 @@ import { TTL_MAX } from '../schema/options.ts';
 import { type Column, namesOf, type Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { fromJson, namedMembers, parseJson } from '../types/json.ts';
+import { serialize } from '../types/values.ts';
 import { type ColumnWrite, cellOf, compileAssignments, setterOf } from './assignments.ts';
 import { checkKeyCount, combinationsOf, slicesOf } from './key-ranges.ts';
 import { compileRestriction, predicateOf, type Restriction } from './restriction.ts';
@@ -99,7 +100,7 @@ function compileExpiry(term: Term | undefined, scope: Scope): Evaluate<number> {
 }
 
 function compileTest(relation: Relation, scope: Scope): Restriction {
-  const test = compileRestriction(relation, scope);
+  const test = compileRestriction(relation, scope, true);
   const key = test.columns.find(({ isKey }) => isKey);
   return key ? refuse(`PRIMARY KEY column '${key.name}' cannot have IF conditions`) : test;
 }
@@ -135,7 +136,7 @@ function withKeyInWhere(statement: Modification, table: Table): Modification {
 function checkKeyRestrictions(
   table: Table,
   where: Where,
-  { condition }: Modification,
+  { kind, condition }: Modification,
 ): readonly Restriction[] {
   if (where.tokens.length > 0)
     refuse('The token function cannot be used in WHERE clauses for UPDATE and DELETE statements');
@@ -144,13 +145,24 @@ function checkKeyRestrictions(
   if (missing.length > 0) refuse(`Some partition key parts are missing: ${namesOf(missing)}`);
   const others = restricted.filter(({ isKey }) => !isKey);
   if (others.length > 0) refuse(`Non PRIMARY KEY columns found in where clause: ${namesOf(others)}`);
-  if (condition && where.all.some(({ operator }) => operator === 'in'))
-    refuse('IN on the primary key is not supported with conditional updates');
-  return where.partition ?? refuse('Only EQ and IN relation are supported on the partition key');
+  const listed = condition && where.all.find(({ operator }) => operator === 'in');
+  if (listed)
+    refuse(
+      `IN on the ${listed.columns[0].kind === 'clustering' ? 'clustering key columns' : 'partition key'} ` +
+        `is not supported with conditional ${kind === 'delete' ? 'deletions' : 'updates'}`,
+    );
+  return (
+    where.partition ??
+    refuse(
+      'Only EQ and IN relation are supported on the partition key ' +
+        '(unless you use the token() function in SELECT)',
+    )
+  );
 }
 
 /** What a statement changes in each partition. */
 function targetOf(
+  table: Table,
   { kind, condition }: Modification,
   where: Where,
   written: Column[],
@@ -162,9 +174,15 @@ function targetOf(
   if (written.length > 0 && [...written, ...tested].every(isStatic)) {
     if (restricted.length === 0) return 'statics';
     if (kind !== 'insert')
-      refuse('Invalid restrictions on clustering columns since the statement modifies only static columns');
+      refuse(
+        `Invalid restrictions on clustering columns ` +
+          `since the ${kind.toUpperCase()} statement modifies only static columns`,
+      );
   }
   if (where.open.length === 0) return 'rows';
+  // A row of a compact table may lack its last clustering values.
+  const isPrefix = where.prefix.length > 0 && where.bounds.length + where.residual.length === 0;
+  if (kind !== 'delete' && table.stored.isCompact && isPrefix) return 'rows';
   if (kind !== 'delete') {
     const missing = where.open.filter((column) => !restricted.includes(column));
     refuse(
@@ -174,7 +192,8 @@ function targetOf(
     );
   }
   checkClusteringOrder(where);
-  if (written.length > 0) refuse('Range deletions are not supported for specific columns');
+  if (written.length > 0)
+    refuse('Range deletions are not supported for specific columns: restrict the whole primary key');
   if (condition === 'exists' || !tested.every(isStatic))
     refuse('DELETE statements must restrict all PRIMARY KEY columns with equality relations to use IF');
   return 'slices';
@@ -190,6 +209,7 @@ function compileKeyed(
   const where = compileWhere(statement.where, scope);
   const partitionKey = checkKeyRestrictions(scope.table, where, statement);
   const target = targetOf(
+    scope.table,
     statement,
     where,
     writes.map(({ column }) => column),
@@ -219,7 +239,8 @@ function compileJsonInsert(
   const evaluate = compileValue(text, { name: '[json]', type: TYPES.text }, scope);
   const names = columns.map(({ name }) => name);
   const mutations = (request: Request) => {
-    const members = namedMembers(parseJson(String(evaluate(request))), names);
+    const json = evaluate(request) ?? refuse('Got null for INSERT JSON values');
+    const members = namedMembers(parseJson(String(json)), names);
     const valueIn = (column: Column) => fromJson(column.type, members[columns.indexOf(column)]);
     const keyPart = (column: Column) =>
       valueIn(column) ?? refuse(`Invalid null value in condition for column ${column.name}`);
@@ -231,17 +252,29 @@ function compileJsonInsert(
   return { routing: [], mutations };
 }
 
+function compactClustering({ clustering }: Table, values: readonly Json[] = []): Json[] {
+  if (clustering.length === 1 && serialize((clustering[0] as Column).type, values[0] ?? null).length === 0)
+    refuse(`Invalid empty or null value for column ${namesOf(clustering)}`);
+  return clustering.map((_, index) => values[index] ?? null);
+}
+
 function rowMutation(
   { kind, table, request, writes, timestamp, expiry, condition }: Bound,
   partition: Json[],
   clustering: Json[] | undefined,
 ): Mutation {
-  const key = itemKeyOf(table, partition, clustering);
+  const { isCompact } = table.stored;
+  const key = itemKeyOf(table, partition, isCompact ? compactClustering(table, clustering) : clustering);
+  // A row of a compact table exists through its values, if the table has columns for any.
+  const hasMarker =
+    kind === 'insert' && key.id !== STATIC_ID && !(isCompact && table.columns.at(-1)?.isKey === false);
+  if (isCompact && kind === 'insert' && !hasMarker && writes.length === 0 && table.clustering.length > 0)
+    refuse(`Column ${table.columns.at(-1)?.name} is mandatory for this COMPACT STORAGE table`);
   // Evaluated now, so that a bad value refuses a whole batch before any of it is written.
   const values = writes.map(({ value }) => value(request));
   const apply: Mutation['apply'] = (writer, time) => {
-    const edit = { request, writer, row: writer.edit(key), time, expiry };
-    if (kind === 'insert' && key.id !== STATIC_ID) putCell(edit.row, ROW_MARKER, cellOf(edit, true));
+    const edit = { request, writer, row: writer.edit(key), time, expiry, listWrites: [] };
+    if (hasMarker) putCell(edit.row, ROW_MARKER, cellOf(edit, true));
     if (kind === 'delete' && writes.length === 0) deleteCells(edit.row, time);
     for (const [index, write] of writes.entries()) {
       const value = values[index];

@@ -20,7 +20,7 @@ export interface PageRules {
   readonly limit: number;
   readonly partitionLimit: number;
   /** With GROUP BY, gives the same text for the rows of a group. */
-  readonly groupKey: ((row: Row) => string) | undefined;
+  readonly groupKey: ((request: Request, row: Row) => string) | undefined;
 }
 
 const PAGE_BYTES = 16 << 20;
@@ -80,7 +80,7 @@ export class Page {
   add(row: Row): Verdict {
     const position = this.#position;
     const { limit, partitionLimit, groupKey } = this.#rules;
-    const key = this.#isOneGroup ? '' : groupKey?.(row);
+    const key = this.#isOneGroup ? '' : groupKey?.(this.#request, row);
     const startsResult = key === undefined || key !== this.#group?.key;
     const counts = startsResult || this.#isOneGroup;
     const inPartition = (row.item._pk === position._pk ? position.inPartition : 0) + Number(counts);

@@ -11,6 +11,7 @@ import { compileChangeFeed, isChangeFeed } from './change-feed.ts';
 import { compileDescribe } from './description.ts';
 import { compileModification } from './modification.ts';
 import { compileSelect } from './select.ts';
+import { checkStrictBatch } from './strict.ts';
 
 export interface Plan {
   readonly variables: readonly ColumnSpec[];
@@ -55,7 +56,7 @@ export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace:
         table,
         routing,
         mutations,
-        run: (request) => commitMutations(request, mutations(request), false),
+        run: (request) => commitMutations(request, mutations(request), undefined),
       };
     }
     case 'batch':
@@ -130,5 +131,6 @@ export function runBatch(
   if (type === 'counter' && hasOthers) refuse('Cannot include non-counter statement in a counter batch');
   if (type === 'logged' && hasCounters) refuse('Cannot include a counter statement in a logged batch');
   if (hasCounters && hasOthers) refuse('Counter and non-counter mutations cannot exist in the same batch');
-  return commitMutations(request, mutations, true);
+  if (request.node.context.strict) checkStrictBatch(type, mutations);
+  return commitMutations(request, mutations, type);
 }

@@ -1,13 +1,21 @@
 /** One relation of a WHERE or IF clause. */
 import type { Json } from '../../../base/index.ts';
 import type { Operator, Relation, Term } from '../cql/syntax.ts';
-import { refuse } from '../errors.ts';
+import { termText } from '../cql/term-text.ts';
+import { CqlError, refuse } from '../errors.ts';
 import type { ColumnSpec, Request } from '../request.ts';
 import { columnValue, type Row } from '../rows/row.ts';
 import { type Column, namesOf } from '../schema/table.ts';
 import { type CqlType, hasDuration, isCollection, partOf } from '../types/cql-type.ts';
 import { compareValues, type Entry, sortKey } from '../types/values.ts';
-import { compileTerm, compileValue, type Evaluate, type Expression, type Scope } from './terms.ts';
+import {
+  compileOptional,
+  compileTerm,
+  compileValue,
+  type Evaluate,
+  type Expression,
+  type Scope,
+} from './terms.ts';
 
 export interface Restriction {
   /** What the left side is: `call` stands for `token()`. */
@@ -30,6 +38,8 @@ export const isBound = ({ operator }: Restriction): boolean => operator[0] === '
 function columnsOf(left: Term, { table }: Scope): Restriction['columns'] {
   const named = (term?: Term) =>
     term?.kind === 'column' ? table.column(term.name) : refuse('A relation must start with a column');
+  if (left.kind === 'call' && left.name === 'token' && left.items.length < table.partitionKey.length)
+    refuse('The token() function must be applied to all partition key components or none of them');
   if (left.kind === 'tuple' || (left.kind === 'call' && left.name === 'token'))
     return [named(left.items[0]), ...left.items.slice(1).map(named)];
   return [named(left.kind === 'element' || left.kind === 'field' ? left.of : left)];
@@ -41,6 +51,12 @@ function receiverOf(
   type: CqlType,
 ): ColumnSpec {
   const [{ name }] = columns;
+  if (
+    operator.startsWith('contains') &&
+    !isCollection(type) &&
+    (left.kind === 'element' || left.kind === 'field')
+  )
+    throw new CqlError('syntax', `CONTAINS needs a collection, which ${termText(left)} is not`);
   if (operator === 'contains key')
     return type.kind === 'map'
       ? { name: `key(${name})`, type: partOf(type, 0) }
@@ -54,7 +70,8 @@ function receiverOf(
   return { name: left.kind === 'element' ? `value(${name})` : name, type };
 }
 
-export function compileRestriction(relation: Relation, scope: Scope): Restriction {
+/** In a condition, IN and CONTAINS ignore unset values. */
+export function compileRestriction(relation: Relation, scope: Scope, isCondition = false): Restriction {
   const {
     operator,
     right,
@@ -80,14 +97,40 @@ export function compileRestriction(relation: Relation, scope: Scope): Restrictio
       (list(request) as Json[] | null) ?? refuse(`Invalid null value for column ${namesOf(columns)}`);
   } else {
     const terms = operator === 'in' && right.kind === 'list' ? right.items : [right];
-    const values = terms.map((term) => compileValue(term, receiver, scope));
-    operands = (request) => values.map((value) => value(request));
+    if (form === 'tuple') for (const term of terms) checkTupleSize(term, columns.length, operator);
+    const skipsUnset = isCondition && (operator === 'in' || operator.startsWith('contains'));
+    const values = terms.map((term) => (skipsUnset ? compileOptional : compileValue)(term, receiver, scope));
+    operands = (request) => values.map((value) => value(request)).filter((value) => value !== undefined);
   }
   const marker = right.kind === 'marker' ? right.index : undefined;
   const restriction = { form, columns, operator, left, operandType: receiver.type, operands, marker };
   if (isBound(restriction) && hasDuration(left.type))
     refuse('Slice restrictions are not supported on duration columns');
-  return restriction;
+  return form === 'tuple' && columns.length === 1 && columns[0].kind === 'clustering'
+    ? unwrapped(restriction)
+    : restriction;
+}
+
+function checkTupleSize(term: Term, size: number, operator: Operator): void {
+  if (term.kind !== 'tuple' || term.items.length === size) return;
+  const literal = operator === 'in' && term.items.length > size ? 'Invalid list literal for in(): ' : '';
+  refuse(
+    `${literal}Expected ${size} elements in value tuple, but got ${term.items.length}: ${termText(term)}`,
+  );
+}
+
+/** Turns `(c) = (1)` into `c = 1`, which an index can serve. */
+function unwrapped(restriction: Restriction): Restriction {
+  const [column] = restriction.columns;
+  return {
+    ...restriction,
+    form: 'column',
+    left: { type: column.type, evaluate: (_, row) => columnValue(row, column) },
+    operandType: column.type,
+    operands: (request) =>
+      restriction.operands(request).map((tuple) => (tuple as Json[] | null)?.[0] ?? null),
+    marker: undefined,
+  };
 }
 
 /** The operands in a WHERE clause, where null is an error. */
@@ -102,12 +145,15 @@ export function predicateOf(
   restriction: Restriction,
   operands: Json[],
   request: Request,
+  analyze?: (text: string) => string,
 ): (row: Row | undefined) => boolean {
   const { operator, left, operandType: type } = restriction;
+  if (operator.startsWith('contains') && operands.includes(null))
+    refuse(`Invalid comparison with null for operator "${operator.toUpperCase()}"`);
   if (isBound(restriction)) {
     const bound = operands[0] ?? refuse(`Invalid comparison with null for operator "${operator}"`);
     return (row) => {
-      const value = left.evaluate(request, row);
+      const value = left.evaluate(request, row) ?? (type.isMultiCell && isCollection(type) ? [] : null);
       if (value === null) return false;
       const order = compareValues(type, value, bound);
       return order === 0 ? operator.endsWith('=') : order > 0 === isLowerBound(restriction);
@@ -115,8 +161,9 @@ export function predicateOf(
   }
   // An empty collection that is not frozen is the same as null.
   const isEmpty = (value: Json) => type.isMultiCell && (value as Json[] | null)?.length === 0;
-  const keys = new Set(operands.map((value) => sortKey(type, isEmpty(value) ? null : value)));
-  const matches = (value: Json) => keys.has(sortKey(type, value));
+  const keyOf = (value: Json) => sortKey(type, analyze && typeof value === 'string' ? analyze(value) : value);
+  const keys = new Set(operands.map((value) => keyOf(isEmpty(value) ? null : value)));
+  const matches = (value: Json) => keys.has(keyOf(value));
   if (!operator.startsWith('contains'))
     return (row) => matches(left.evaluate(request, row)) !== (operator === '!=');
   const side = operator === 'contains' ? 'value' : 'key';

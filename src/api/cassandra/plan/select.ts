@@ -1,5 +1,6 @@
 /** Compiles SELECT. */
 import type { Select, Term } from '../cql/syntax.ts';
+import { termText } from '../cql/term-text.ts';
 import { refuse } from '../errors.ts';
 import type { Request, Rows } from '../request.ts';
 import { readCovered } from '../rows/covered-reader.ts';
@@ -11,9 +12,10 @@ import { TYPES } from '../types/cql-type.ts';
 import { compareText } from '../types/values.ts';
 import { type BoundAccess, compileAccess, suggestedIndex } from './access.ts';
 import { coveredColumns } from './covered-columns.ts';
+import { compileNearest, type NearestRows } from './nearest.ts';
 import { Page, type PageRules } from './page.ts';
 import { compileSelection, type Selection } from './selection.ts';
-import { compileOptional, type Evaluate, type Scope } from './terms.ts';
+import { compileOptional, compileTerm, type Evaluate, type Scope } from './terms.ts';
 import { compileWhere, routingMarkers, type Where } from './where.ts';
 
 export function compileSelect(select: Select, scope: Scope) {
@@ -22,9 +24,10 @@ export function compileSelect(select: Select, scope: Scope) {
   const where = compileWhere(select.where, scope);
   if (select.isDistinct) checkDistinct(table, select, selection, where);
   const bindAccess = compileAccess(table, where, select.allowsFiltering);
-  const isReversed = checkOrder(table, select, where);
+  const nearest = compileNearest(select, selection, scope);
+  const isReversed = nearest === undefined && checkOrder(table, select, where);
   const lastOrdered = select.orderBy.at(-1);
-  const groupKey = compileGroupKey(table, select, where);
+  const groupKey = compileGroupKey(select, where, scope);
   const limit = compileLimit(select.limit, '[limit]', scope);
   const partitionLimit = select.isDistinct
     ? () => 1
@@ -53,6 +56,7 @@ export function compileSelect(select: Select, scope: Scope) {
   const run = (request: Request): Promise<Rows> => {
     const access = bindAccess(request);
     const rules = { selection, groupKey, limit: limit(request), partitionLimit: partitionLimit(request) };
+    if (nearest) return readNearest(table, request, access, selection, nearest(request, rules.limit));
     const isMerged =
       lastOrdered !== undefined &&
       (access.partitions?.length ?? 0) > 1 &&
@@ -73,6 +77,27 @@ export function compileSelect(select: Select, scope: Scope) {
     routing: routingMarkers(where),
     suggestedIndex: suggestedIndex(table, where),
     run,
+  };
+}
+
+/** The result is one page, as in Cassandra. */
+async function readNearest(
+  table: Table,
+  request: Request,
+  access: BoundAccess,
+  selection: Selection,
+  best: NearestRows,
+): Promise<Rows> {
+  const visit = (row: Row): Verdict => {
+    if (access.matches(row)) best.add(row);
+    return 'next row';
+  };
+  const options = { isReversed: false, expected: Number.POSITIVE_INFINITY, after: undefined, visit };
+  await new RowReader(table, request, access, options).read();
+  return {
+    kind: 'rows',
+    columns: selection.specs,
+    rows: best.rows.map((row) => selection.project(request, row)),
   };
 }
 
@@ -128,7 +153,7 @@ function checkDistinct(table: Table, select: Select, { columns }: Selection, whe
   if (missing && !where.partition)
     refuse(`SELECT DISTINCT queries must request all the partition key columns (missing ${missing.name})`);
   if (select.partitionLimit) refuse('PER PARTITION LIMIT is not allowed with SELECT DISTINCT queries');
-  if (select.groupBy.some((name) => isPerRow(table.column(name))))
+  if (select.groupBy.some((term) => isPerRow(groupedColumn(table, term))))
     refuse('Grouping on clustering columns is not allowed for SELECT DISTINCT queries');
 }
 
@@ -159,8 +184,19 @@ function checkOrder(table: Table, { orderBy }: Select, where: Where): boolean {
   return reversals.size > 1 ? refuse('Unsupported order by relation') : reversals.has(true);
 }
 
-function compileGroupKey(table: Table, { groupBy }: Select, where: Where): PageRules['groupKey'] {
-  const columns = groupBy.map((name) => table.column(name));
+/** Only `floor` keeps the order of its column, so that the rows of a group are neighbours. */
+function groupedColumn(table: Table, term: Term): Column {
+  const first = term.kind === 'call' && term.name === 'floor' ? term.items[0] : term;
+  if (first?.kind !== 'column')
+    refuse(
+      `Only columns and floor() of a column are supported in the GROUP BY clause. Got: ${termText(term)}`,
+    );
+  return table.column(first.name);
+}
+
+function compileGroupKey({ groupBy }: Select, where: Where, scope: Scope): PageRules['groupKey'] {
+  const { table } = scope;
+  const columns = groupBy.map((term) => groupedColumn(table, term));
   const last = columns.at(-1);
   if (last === undefined) return undefined;
   const other = columns.find(({ isKey }) => !isKey);
@@ -170,8 +206,17 @@ function compileGroupKey(table: Table, { groupBy }: Select, where: Where): PageR
     refuse('Group by currently only support groups of columns following their declared order');
   if (table.primaryKey.indexOf(last) < table.partitionKey.length - 1)
     refuse('Group by is not supported on only a part of the partition key');
-  const keyOf = clusteringKeyUpTo(table, last);
-  return (row) => `${keyOf(row)} ${row.item._pk}`;
+  const call = groupBy.find(({ kind }) => kind === 'call');
+  if (call === undefined) {
+    const keyOf = clusteringKeyUpTo(table, last);
+    return (_, row) => `${keyOf(row)} ${row.item._pk}`;
+  }
+  const read = new Set<Column>();
+  const { evaluate } = compileTerm(call, { ...scope, columns: read });
+  if (call !== groupBy.at(-1) || last.kind !== 'clustering' || read.size > 1)
+    refuse('Functions are only supported on the last element of the GROUP BY clause, a clustering column');
+  const keyOf = clusteringKeyUpTo(table, table.primaryKey[table.primaryKey.indexOf(last) - 1] as Column);
+  return (request, row) => `${evaluate(request, row)} ${keyOf(row)} ${row.item._pk}`;
 }
 
 /** The sort key of a row's clustering columns up to `last`. A row of static values alone sorts first. */

@@ -1,9 +1,9 @@
 /** The result columns of a SELECT. */
 import type { Json } from '../../../base/index.ts';
 import type { Select, Term } from '../cql/syntax.ts';
-import { quoteString } from '../cql/tokens.ts';
+import { termText, typeText } from '../cql/term-text.ts';
 import type { ColumnSpec } from '../request.ts';
-import { type Column, typeText } from '../schema/table.ts';
+import type { Column, Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { toJsonObject } from '../types/json.ts';
 import { type Aggregate, compileTerm, type Evaluate, type Scope } from './terms.ts';
@@ -21,7 +21,7 @@ export function compileSelection({ selectors, isJson }: Select, { table, variabl
   const star = () =>
     table.columns.map(({ name }) => ({ term: { kind: 'column', name } as const, alias: name }));
   const specs = (selectors.length > 0 ? selectors : star()).map(({ term, alias }) => ({
-    name: alias ?? nameOf(term),
+    name: alias ?? nameOf(term, table),
     table,
     ...compileTerm(term, scope),
   }));
@@ -34,26 +34,11 @@ export function compileSelection({ selectors, isJson }: Select, { table, variabl
   };
 }
 
-function nameOf(term: Term): string {
-  switch (term.kind) {
-    case 'column':
-      return term.name;
-    case 'constant':
-      return term.form === 'string' ? quoteString(term.text) : term.text;
-    case 'field':
-      return `${nameOf(term.of)}.${term.name}`;
-    case 'element':
-      return `${nameOf(term.of)}[${nameOf(term.key)}]`;
-    case 'cast':
-      return `cast(${nameOf(term.of)} as ${typeText(term.type)})`;
-    case 'hint':
-      return `(${typeText(term.type)})${nameOf(term.of)}`;
-    case 'call': {
-      if (term.name === 'count' && term.items.length === 0) return 'count';
-      const keyspace = term.name === 'ttl' || term.name === 'writetime' ? '' : 'system.';
-      return `${keyspace}${term.name}(${term.items.map(nameOf).join(', ')})`;
-    }
-    default:
-      return '?';
-  }
+/** A cast of a column to its own type is no operation, and keeps the column's name. */
+function nameOf(term: Term, table: Table): string {
+  const isIdle =
+    term.kind === 'cast' &&
+    term.of.kind === 'column' &&
+    table.column(term.of.name).typeText === typeText(term.type);
+  return termText(isIdle ? term.of : term);
 }

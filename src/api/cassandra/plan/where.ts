@@ -1,5 +1,6 @@
 /** Checks a WHERE clause by Cassandra's rules and sorts its relations by how they are served. */
-import type { Relation } from '../cql/syntax.ts';
+import type { Relation, Term } from '../cql/syntax.ts';
+import { termText } from '../cql/term-text.ts';
 import { refuse } from '../errors.ts';
 import { type Column, namesOf, type Table } from '../schema/table.ts';
 import { compileRestriction, isBound, isEquality, isLowerBound, type Restriction } from './restriction.ts';
@@ -25,7 +26,7 @@ const RELATIONS_MAX = 500;
 export function compileWhere(relations: readonly Relation[], scope: Scope): Where {
   const { table } = scope;
   if (relations.length > RELATIONS_MAX) refuse(`A WHERE clause has at most ${RELATIONS_MAX} relations`);
-  const restrictions = relations.map((relation) => compileRestriction(relation, scope));
+  const restrictions = relations.map((relation) => compileRestriction(simplified(relation, table), scope));
   for (const [index, restriction] of restrictions.entries()) {
     checkRestriction(table, restriction);
     for (const earlier of restrictions.slice(0, index)) checkPair(earlier, restriction);
@@ -56,12 +57,23 @@ export function compileWhere(relations: readonly Relation[], scope: Scope): Wher
   };
 }
 
+/** Refuses `!=`, and turns an IN of one value into `=`. */
+function simplified(relation: Relation, table: Table): Relation {
+  const { left, operator, right } = relation;
+  if (operator === '!=') refuse(`Unsupported "!=" relation: ${termText(left)} != ${termText(right)}`);
+  const isSingle =
+    operator === 'in' && left.kind !== 'call' && right.kind === 'list' && right.items.length === 1;
+  const isComparable = left.kind !== 'column' || !table.column(left.name).type.isMultiCell;
+  return isSingle && isComparable ? { left, operator: '=', right: right.items[0] as Term } : relation;
+}
+
 function checkRestriction(table: Table, restriction: Restriction): void {
   const { form, columns, operator } = restriction;
-  const [{ name, type, typeText, isKey }] = columns;
-  if (operator === '!=') refuse(`Unsupported "!=" relation on ${name}`);
+  const [{ name, type, typeText }] = columns;
   if (form === 'field') refuse(`Fields of the user-defined column ${name} cannot be restricted`);
   if (form === 'tuple') checkTuple(table, columns);
+  if (form === 'call' && new Set(columns).size < columns.length)
+    refuse('The token() function contains duplicate partition key components');
   if (
     form === 'call' &&
     (operator === 'in' || columns.some((column, index) => column !== table.partitionKey[index]))
@@ -70,12 +82,15 @@ function checkRestriction(table: Table, restriction: Restriction): void {
       `The token function takes no IN, and its arguments ` +
         `must be in the partition key order: ${namesOf(table.partitionKey)}`,
     );
+  if (form === 'element' && type.kind === 'map' && !type.isMultiCell)
+    refuse(`Map-entry equality predicates on frozen map column ${name} are not supported`);
   if (form === 'element' && !(type.kind === 'map' && type.isMultiCell && operator === '='))
     refuse(`Only entries of non-frozen maps can be restricted, and only by "=" (not ${name})`);
   if (form === 'column' && type.isMultiCell && !operator.startsWith('contains'))
-    refuse(`Collection column '${name}' (${typeText}) cannot be restricted by a '${operator}' relation`);
-  if (operator === 'in' && !isKey)
-    refuse(`IN predicates on non-primary-key columns (${name}) is not yet supported`);
+    refuse(
+      `Collection column '${name}' (${typeText}) ` +
+        `cannot be restricted by a '${operator.toUpperCase()}' relation`,
+    );
 }
 
 function checkTuple({ clustering }: Table, columns: Restriction['columns']): void {
@@ -107,9 +122,10 @@ function checkPair(a: Restriction, b: Restriction): void {
 
 /** Refuses restrictions on clustering columns that are not a prefix followed by at most one slice. */
 export function checkClusteringOrder({ residual, bounds, open: [preceding] }: Where): void {
-  const column = residual.find(({ columns }) => columns[0].kind === 'clustering')?.columns[0];
-  if (column === undefined) return;
-  if (column === preceding)
+  const restriction = residual.find(({ columns }) => columns[0].kind === 'clustering');
+  if (restriction === undefined) return;
+  const [column] = restriction.columns;
+  if (restriction.operator.startsWith('contains'))
     refuse('Clustering columns can only be restricted with CONTAINS with a secondary index or filtering');
   if (bounds.length > 0)
     refuse(

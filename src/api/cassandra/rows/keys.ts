@@ -1,8 +1,12 @@
 /** How primary keys become partition keys, item ids and tokens. */
 import type { Json, JsonObject } from '../../../base/index.ts';
-import { effectivePartitionKey, type PartitionKeyDefinition } from '../../../resource/index.ts';
+import {
+  effectivePartitionKey,
+  MODEL_ID_BYTES_MAX,
+  type PartitionKeyDefinition,
+} from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
-import type { Column, Table } from '../schema/table.ts';
+import { type Column, namesOf, type Table } from '../schema/table.ts';
 import { invertKey } from '../types/scalar.ts';
 import { sortKey } from '../types/values.ts';
 
@@ -10,6 +14,7 @@ import { sortKey } from '../types/values.ts';
 export const STATIC_ID = 'partition';
 const ROW_PREFIX = 'r';
 const HASHED: PartitionKeyDefinition = { paths: ['/_pk'], kind: 'Hash', version: 2 };
+const PARTITION_KEY_BYTES_MAX = 2048;
 const TOKEN_BIAS = 2n ** 63n;
 /** An effective partition key has 126 bits, of which a token is the first 64. */
 const TOKEN_SHIFT = 62n;
@@ -25,7 +30,18 @@ export interface Slice {
 /** The least id after all that start with `prefix`: ids go on in hex digits only. */
 export const afterPrefix = (prefix: string): string => `${prefix}g`;
 
-export function partitionKeyOf({ partitionKey }: Table, values: readonly Json[]): string {
+export function partitionKeyOf(table: Table, values: readonly Json[]): string {
+  const key = partitionText(table, values);
+  // A UTF-16 unit takes at most three bytes.
+  if (3 * key.length > PARTITION_KEY_BYTES_MAX && Buffer.byteLength(key) > PARTITION_KEY_BYTES_MAX)
+    refuse(
+      `Key length of the partition key (${namesOf(table.partitionKey)}) is ${Buffer.byteLength(key)} bytes ` +
+        `as stored, and the maximum is ${PARTITION_KEY_BYTES_MAX}`,
+    );
+  return key;
+}
+
+function partitionText({ partitionKey }: Table, values: readonly Json[]): string {
   if (values.length > 1)
     return JSON.stringify(partitionKey.map((column, index) => keyPart(column, values[index] as Json)));
   const column = partitionKey[0] as Column;
@@ -54,6 +70,11 @@ export function itemKeyOf(table: Table, partition: readonly Json[], clustering?:
     id: clustering ? rowIdOf(table, clustering) : STATIC_ID,
     _pk: partitionKeyOf(table, partition),
   };
+  if (key.id.length > MODEL_ID_BYTES_MAX)
+    refuse(
+      `Key length of the clustering key (${namesOf(table.clustering)}) is ${(key.id.length - 1) >> 1} ` +
+        `bytes as stored, and the maximum is ${(MODEL_ID_BYTES_MAX - 1) >> 1}`,
+    );
   for (const [index, value] of [...partition, ...(clustering ?? [])].entries())
     key[(table.primaryKey[index] as Column).property] = value;
   return key;

@@ -1,6 +1,9 @@
-/** Commits writes: one engine transaction for each partition. */
-import type { ItemTransaction } from '../../../engine/index.ts';
+/** Commits writes: one engine transaction for each partition or, in a logged batch, for each shard. */
+import { hasFeature } from '../../../account/index.ts';
+import { type ItemTransaction, shardFor } from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
 import { type CellTime, decodeRow, metadataOf } from '../../../resource/index.ts';
+import type { BatchType } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { type Request, type Result, VOID } from '../request.ts';
 import type { Table } from '../schema/table.ts';
@@ -46,15 +49,20 @@ async function transact(
   request.charge += charge;
 }
 
+export const partitionOf = ({ table, key }: Mutation): string =>
+  `${table.keyspace.name}.${table.name}.${key._pk}`;
+
+const scopeOf = ([{ table, key }]: Group<Mutation>) => ({ path: table.path, partitionKey: [key._pk] });
+
 /** Runs the mutations of a statement or batch with one timestamp. */
 export async function commitMutations(
   request: Request,
   mutations: readonly Mutation[],
-  isBatch: boolean,
+  batch: BatchType | undefined,
 ): Promise<Result> {
   const isConditional = mutations.some(({ condition }) => condition);
   checkWriteLevel(request, isConditional);
-  const groups = groupBy(mutations, ({ table, key }) => `${table.keyspace.name}.${table.name}.${key._pk}`);
+  const groups = groupBy(mutations, partitionOf);
   if (isConditional && groups.length > 1)
     refuse('Batch with conditions cannot span multiple partitions or tables');
   if (isConditional && mutations.some(({ timestamp }) => timestamp !== undefined))
@@ -77,16 +85,79 @@ export async function commitMutations(
               now - CLOCK_RESOLUTION,
             )
           : (request.options.timestamp ?? now);
-      for (const mutation of group) mutation.apply(writer, mutation.timestamp ?? time);
-      writer.flush();
+      write(writer, group, time);
     });
-    if (conditions) result = await conditions.outcome(request, failure, isBatch);
-    for (const { deletedSlices = [] } of failure ? [] : group)
-      for (const slice of deletedSlices) await sweep(request, table, key._pk, slice);
+    if (conditions) result = await conditions.outcome(request, failure, batch !== undefined);
+    if (!failure) await sweepAll(request, group);
   };
-  for (let start = 0; start < groups.length; start += CONCURRENT_PARTITIONS)
-    await Promise.all(groups.slice(start, start + CONCURRENT_PARTITIONS).map(commit));
+  const isJoint = batch === 'logged' && groups.length > 1;
+  const separate = isJoint ? await commitByShard(request, groups, request.options.timestamp ?? now) : groups;
+  for (let start = 0; start < separate.length; start += CONCURRENT_PARTITIONS)
+    await Promise.all(separate.slice(start, start + CONCURRENT_PARTITIONS).map(commit));
   return result;
+}
+
+function write(writer: PartitionWriter, group: Group<Mutation>, time: CellTime): void {
+  for (const mutation of group) mutation.apply(writer, mutation.timestamp ?? time);
+  writer.flush();
+}
+
+/** Commits the partitions of each shard together. Returns those that are left to commit one by one. */
+async function commitByShard(
+  request: Request,
+  groups: Group<Mutation>[],
+  time: CellTime,
+): Promise<Group<Mutation>[]> {
+  const { account, resources } = request.node.context.engine;
+  if (!hasFeature(account, 'jointCommits')) return groups;
+  const shardOf = (group: Group<Mutation>) => {
+    const scope = scopeOf(group);
+    return String(shardFor(resources.containerOf(scope.path), scope));
+  };
+  const left = await Promise.all(
+    groupBy(groups, shardOf).map(async (ofShard) =>
+      ofShard.length > 1 && (await commitJointly(request, ofShard, time)) ? [] : ofShard,
+    ),
+  );
+  return left.flat();
+}
+
+/** Returns false, having written nothing, if the rows do not fit one entry of the log. */
+async function commitJointly(
+  request: Request,
+  groups: Group<Group<Mutation>>,
+  time: CellTime,
+): Promise<boolean> {
+  const [first, ...others] = groups;
+  let areRowsValid = false;
+  const body = (parts: readonly ItemTransaction[]) => {
+    areRowsValid = false;
+    for (const [index, group] of groups.entries())
+      write(
+        new PartitionWriter(group[0].table, parts[index] as ItemTransaction, request.nowSeconds),
+        group,
+        time,
+      );
+    areRowsValid = true;
+  };
+  try {
+    const { charge } = await request.node.context.engine.items.transactMany(
+      { ...scopeOf(first), others: others.map(scopeOf) },
+      body,
+    );
+    request.charge += charge;
+  } catch (error) {
+    if (areRowsValid && error instanceof DatabaseError && error.code === 'RequestEntityTooLarge')
+      return false;
+    throw error;
+  }
+  for (const group of groups) await sweepAll(request, group);
+  return true;
+}
+
+async function sweepAll(request: Request, group: Group<Mutation>): Promise<void> {
+  for (const { table, key, deletedSlices = [] } of group)
+    for (const slice of deletedSlices) await sweep(request, table, key._pk, slice);
 }
 
 /** Applies a new range tombstone to the stored rows, which frees their space and hides them from SQL. */

@@ -8,11 +8,13 @@ import {
   emptyRow,
   encodeRow,
   GRACE_SECONDS,
+  ITEM_BYTES_MAX,
   jsonInteger,
   purgeCells,
   retentionOf,
   setsOf,
 } from '../../../resource/index.ts';
+import { refuse } from '../errors.ts';
 import type { Table } from '../schema/table.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
 import { liveItem, parseItem, type Row, rangeDeletionOf, removeDroppedColumns } from './row.ts';
@@ -87,12 +89,13 @@ export class PartitionWriter {
   flush(): void {
     for (const [id, row] of this.#edited) {
       const { ttl, isUnindexed } = retentionOf(row, this.#nowSeconds);
-      this.#transaction.write(id, {
-        kind: 'put',
-        body: Buffer.from(JSON.stringify(encodeRow(row))),
-        ttl,
-        isUnindexed,
-      });
+      const body = Buffer.from(JSON.stringify(encodeRow(row)));
+      if (body.length > ITEM_BYTES_MAX)
+        refuse(
+          `A row of ${this.#table.name} would take ${body.length} bytes as stored, ` +
+            `and the maximum is ${ITEM_BYTES_MAX}`,
+        );
+      this.#transaction.write(id, { kind: 'put', body, ttl, isUnindexed });
     }
   }
 }

@@ -1,11 +1,13 @@
 /** The contents of the system tables. */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import { typeText } from '../cql/term-text.ts';
 import { releaseOf } from '../release.ts';
 import type { Request } from '../request.ts';
 import { tableIdOf, uuidOfText } from '../schema/catalog.ts';
 import { indexTarget } from '../schema/describe.ts';
+import { ATTACHED_CLASS } from '../schema/indexes.ts';
 import { tableOptions } from '../schema/options.ts';
-import { type Column, type Keyspace, type Table, typeText } from '../schema/table.ts';
+import type { Column, Keyspace, Table } from '../schema/table.ts';
 import { SCALARS } from '../types/native.ts';
 import { collectionOf } from '../types/values.ts';
 import { afterPrefix, type ItemKey, itemKeyOf, rowIdOf, type Slice, tokenOf } from './keys.ts';
@@ -160,8 +162,11 @@ function tableRecords(name: string, table: Table): JsonObject[] {
     case 'indexes':
       return stored.indexes.map((index) => ({
         index_name: index.name,
-        kind: 'COMPOSITES',
-        options: { target: indexTarget(index) },
+        kind: index.attached ? 'CUSTOM' : 'COMPOSITES',
+        options: {
+          ...(index.attached && { ...index.attached, class_name: ATTACHED_CLASS }),
+          target: indexTarget(index),
+        },
       }));
     case 'IndexInfo':
       return stored.indexes.map((index) => ({ table_name: keyspace.name, index_name: index.name }));

@@ -1,16 +1,18 @@
 /** Runs CREATE, ALTER and DROP. A keyspace is a database and a table is a container. */
+import { hasFeature } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { containerBody } from '../../../resource/index.ts';
-import type { Definition } from '../cql/syntax.ts';
+import type { Definition, TypeSyntax } from '../cql/syntax.ts';
 import { CqlError, refuse } from '../errors.ts';
 import { containsType, nativeType } from '../types/cql-type.ts';
 import { Catalog, checkModifiable, type SchemaChange, tableOfIndex } from './catalog.ts';
+import { newIndex } from './indexes.ts';
 import { setKeyspaceOptions, throughputOf } from './options.ts';
 import type { StoredKeyspace, StoredTable, StoredType } from './stored.ts';
 import { type Keyspace, resolveType, Table } from './table.ts';
-import { alterTable, checkName, checkTable, newIndex, newTable } from './table-changes.ts';
+import { alterTable, checkName, checkTable, newTable } from './table-changes.ts';
 
 const CHANGES = { create: 'CREATED', alter: 'UPDATED', drop: 'DROPPED' };
 const ATTEMPTS_MAX = 20;
@@ -32,11 +34,24 @@ export async function define(
   }
 }
 
+const hasVector = ({ dimension, parts }: TypeSyntax): boolean =>
+  dimension !== undefined || parts.some(hasVector);
+
+/** Whether the statement stores what older releases would misread. */
+export function needsNewSchema({ added, index, isCompact }: Definition): boolean {
+  return isCompact !== undefined || index?.using !== undefined || added.some(({ type }) => hasVector(type));
+}
+
 async function defineOnce(
   engine: Engine,
   definition: Definition,
   current: string | undefined,
 ): Promise<SchemaChange | undefined> {
+  if (needsNewSchema(definition) && !hasFeature(engine.account, 'cqlSchemas'))
+    throw new CqlError(
+      'unavailable',
+      'Vectors, storage-attached indexes and COMPACT STORAGE become available once all nodes are upgraded',
+    );
   const catalog = new Catalog(engine.account);
   const {
     kind,
@@ -50,7 +65,8 @@ async function defineOnce(
     await defineKeyspace(engine, definition, catalog.keyspaces.get(name));
     return [CHANGES[kind], 'KEYSPACE', name];
   }
-  if (kind === 'drop' && isOptional && owner !== undefined && !catalog.keyspaces.has(owner)) return undefined;
+  if (kind !== 'create' && isOptional && owner !== undefined && !catalog.keyspaces.has(owner))
+    return undefined;
   const keyspace = catalog.keyspace(owner);
   checkModifiable(keyspace.name);
   if (object === 'index') {
@@ -70,18 +86,26 @@ function applies(
   exists: boolean,
   keyspace: string,
 ): boolean {
-  if (kind === 'create') checkName(object, name);
+  // A type is no resource, so its name needs to be no valid id.
+  if (kind === 'create' && (object !== 'type' || name.length > 222)) checkName(object, name);
   if (exists !== (kind === 'create')) return true;
   if (isOptional) return false;
   if (object === 'type')
-    refuse(exists ? `A user type of name ${name} already exists` : `No user type named ${name} exists.`);
+    refuse(
+      exists
+        ? `A user type of name ${name} already exists`
+        : `No user type named ${keyspace}.${name} exists.`,
+    );
   if (exists)
     throw new CqlError('alreadyExists', `Cannot add already existing ${object} "${name}"`, {
       keyspace,
       table: object === 'table' ? name : '',
     });
   if (object === 'table') refuse(`unconfigured table ${name}`);
-  throw new CqlError('configuration', `Cannot ${kind} non existing keyspace '${name}'.`);
+  throw new CqlError(
+    kind === 'drop' ? 'configuration' : 'invalid',
+    `Cannot ${kind} non existing keyspace '${name}'.`,
+  );
 }
 
 const modelOf = (stored: StoredKeyspace | StoredTable) =>
@@ -135,7 +159,11 @@ async function changeThroughput(
 function containerOf(keyspace: Keyspace, name: string, stored: StoredTable) {
   const table = new Table(keyspace, name, stored);
   checkTable(table);
-  const properties = new Set(stored.indexes.map(({ column }) => table.column(column).property));
+  const indexed = stored.indexes.map(({ column }) => table.column(column));
+  // A search for the nearest vectors reads the rows.
+  const properties = new Set(
+    indexed.filter(({ type }) => type.kind !== 'vector').map(({ property }) => property),
+  );
   const includedPaths = [...properties].map((property) => ({ path: `/${property}/*` }));
   // Aggregates from indexes must find the rows with expired cells. Only rows with a TTL have this entry.
   if (properties.size > 0 && table.clustering.length === 0)
@@ -185,7 +213,7 @@ async function defineTable(engine: Engine, definition: Definition, keyspace: Key
 
 async function defineIndex(
   engine: Engine,
-  { index: syntax, target, isOptional }: Definition,
+  { index: syntax, target, isOptional, options }: Definition,
   table: Table | undefined,
 ): Promise<SchemaChange | undefined> {
   const skip = (message: string) => (isOptional ? undefined : refuse(message));
@@ -194,9 +222,12 @@ async function defineIndex(
   if (syntax === undefined) indexes = indexes.filter(({ name }) => name !== target.name);
   else {
     const isTaken = (name: string) => tableOfIndex(table.keyspace, name) !== undefined;
-    const index = newIndex(table, syntax, isTaken);
+    const index = newIndex(table, syntax, options, isTaken);
     if (isTaken(index.name)) return skip(`Index ${index.name} already exists`);
-    const same = indexes.find(({ column, part }) => column === index.column && part === index.part);
+    const same = indexes.find(
+      ({ column, part, attached }) =>
+        column === index.column && part === index.part && !attached === !index.attached,
+    );
     if (same) return skip(`Index ${index.name} is a duplicate of existing index ${same.name}`);
     indexes = [...indexes, index];
   }
@@ -231,9 +262,14 @@ function defineType(engine: Engine, definition: Definition, keyspace: Keyspace):
   return saveKeyspace(engine, keyspace.name, stored);
 }
 
-function changeFields({ name: typeName, fields }: StoredType, { added, renamed }: Definition): void {
-  for (const { name, type } of added) fields.push({ name, type });
+function changeFields(
+  { name: typeName, fields }: StoredType,
+  { added, renamed, isChangeOptional }: Definition,
+): void {
+  const has = (name: string) => fields.some((field) => field.name === name);
+  for (const { name, type } of added) if (!(isChangeOptional && has(name))) fields.push({ name, type });
   for (const [from, to] of renamed) {
+    if (isChangeOptional && !has(from)) continue;
     const field =
       fields.find(({ name }) => name === from) ?? refuse(`Unknown field ${from} in type ${typeName}`);
     field.name = to;

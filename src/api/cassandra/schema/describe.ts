@@ -1,14 +1,16 @@
 /** The schema as the statements that would create it. */
 import { isJsonObject, type Json } from '../../../base/index.ts';
 import type { Describe } from '../cql/syntax.ts';
+import { typeText } from '../cql/term-text.ts';
 import { quoteName, quoteString } from '../cql/tokens.ts';
 import { refuse } from '../errors.ts';
 import { containsType } from '../types/cql-type.ts';
 import { compareText } from '../types/values.ts';
 import { type Catalog, tableIdOf } from './catalog.ts';
+import { ATTACHED_CLASS } from './indexes.ts';
 import { tableOptions } from './options.ts';
 import type { StoredIndex, StoredType } from './stored.ts';
-import { type Keyspace, namesOf, resolveType, type Table, typeText } from './table.ts';
+import { type Keyspace, namesOf, resolveType, type Table } from './table.ts';
 
 type Description = [keyspace: string, type: string, name: string, statement: string];
 
@@ -106,6 +108,14 @@ export function indexTarget({ column, part }: StoredIndex): string {
   return part === '' ? quoteName(column) : `${part}(${quoteName(column)})`;
 }
 
+function indexStatement(index: StoredIndex, table: string): string {
+  const definition = `INDEX ${quoteName(index.name)} ON ${table} (${indexTarget(index)})`;
+  if (index.attached === undefined) return `CREATE ${definition};`;
+  const options =
+    Object.keys(index.attached).length > 0 ? ` WITH OPTIONS = ${literalOf(index.attached)}` : '';
+  return `CREATE CUSTOM ${definition} USING '${ATTACHED_CLASS}'${options};`;
+}
+
 function describeTable(table: Table, hasInternals: boolean): Description[] {
   const { keyspace, name, columns, partitionKey, clustering, primaryKey, stored } = table;
   const qualified = `${quoteName(keyspace.name)}.${quoteName(name)}`;
@@ -123,6 +133,7 @@ function describeTable(table: Table, hasInternals: boolean): Description[] {
     );
     options.unshift(`CLUSTERING ORDER BY (${order.join(', ')})`);
   }
+  if (stored.isCompact) options.unshift('COMPACT STORAGE');
   if (hasInternals) options.unshift(`ID = ${tableIdOf(table)}`);
   if (primaryKey.length === 1) lines[0] += ' PRIMARY KEY';
   else lines.push(`PRIMARY KEY (${key.join(', ')})`);
@@ -134,12 +145,7 @@ function describeTable(table: Table, hasInternals: boolean): Description[] {
       `CREATE TABLE ${qualified} ${block(lines)} WITH ${options.join('\n    AND ')};`,
     ],
     ...stored.indexes.map(
-      (index): Description => [
-        keyspace.name,
-        'index',
-        index.name,
-        `CREATE INDEX ${quoteName(index.name)} ON ${qualified} (${indexTarget(index)});`,
-      ],
+      (index): Description => [keyspace.name, 'index', index.name, indexStatement(index, qualified)],
     ),
   ];
 }

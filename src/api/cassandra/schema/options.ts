@@ -27,7 +27,15 @@ const TABLE_DEFAULTS = new Map<string, number | string | boolean | Record<string
 const MANUAL = 'cosmosdb_provisioned_throughput';
 const AUTOSCALE = 'cosmosdb_autoscale_max_throughput';
 /** Accepted and not stored; some come from schemas that later Cassandra versions describe. */
-const IGNORED = /^(cosmosdb_cell_level_\w+|id|extensions|additional_write_policy|read_repair|memtable)$/;
+const IGNORED = [
+  'additional_write_policy',
+  'allow_auto_snapshot',
+  'extensions',
+  'id',
+  'incremental_backups',
+  'memtable',
+  'read_repair',
+];
 
 function misconfigured(message: string): never {
   throw new CqlError('configuration', message);
@@ -57,7 +65,10 @@ function isValidNumber(name: string, value: number): boolean {
 
 /** Validates the given options and stores them. */
 export function setTableOptions(stored: StoredOptions, options: Options): void {
-  checkKnown(options, (name) => TABLE_DEFAULTS.has(name) || IGNORED.test(name));
+  checkKnown(
+    options,
+    (name) => TABLE_DEFAULTS.has(name) || IGNORED.includes(name) || name.startsWith('cosmosdb_cell_level_'),
+  );
   for (const [name, value] of options) {
     const type = typeof TABLE_DEFAULTS.get(name);
     if (type === 'undefined') continue;

@@ -28,6 +28,8 @@ export interface StoredIndex {
   column: string;
   /** `keys`, `values`, `entries` or `full` for a collection, otherwise empty. */
   part: string;
+  /** The options of a storage-attached index. Needs the feature `cqlSchemas`. */
+  attached?: Record<string, string>;
 }
 
 export interface StoredTable {
@@ -37,5 +39,7 @@ export interface StoredTable {
   indexes: StoredIndex[];
   /** Unix seconds. Cells that lived then do not expire, until `default_time_to_live` is set again. */
   ttlDisabledAt?: number;
+  /** WITH COMPACT STORAGE. Needs the feature `cqlSchemas`. */
+  isCompact?: true;
   options: StoredOptions;
 }

@@ -2,10 +2,10 @@
 import type { JsonObject } from '../../../base/index.ts';
 import type { ColumnSyntax, Definition } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
-import { hasDuration, isCollection } from '../types/cql-type.ts';
+import { hasDuration } from '../types/cql-type.ts';
 import { setTableOptions } from './options.ts';
-import type { StoredColumn, StoredIndex, StoredTable } from './stored.ts';
-import type { Column, Table } from './table.ts';
+import type { StoredColumn, StoredTable } from './stored.ts';
+import { namesOf, type Table } from './table.ts';
 
 const COLUMNS_MAX = 2000;
 
@@ -36,11 +36,12 @@ function addColumn(
   stored.columns.push({ name, property, type, kind: keyKind ?? (isStatic ? 'static' : 'regular') });
 }
 
-export function newTable({ added, primaryKeys, order, options }: Definition): StoredTable {
+export function newTable({ added, primaryKeys, order, options, isCompact }: Definition): StoredTable {
   const [key, second] = primaryKeys;
   if (key === undefined || second)
     refuse(`${second ? 'Multiple PRIMARY KEYs' : 'No PRIMARY KEY'} specified (exactly one required)`);
   const stored: StoredTable = { columns: [], droppedProperties: [], indexes: [], options: {} };
+  if (isCompact) stored.isCompact = true;
   const others = new Set(added);
   for (const name of [...key.partition, ...key.clustering]) {
     const column =
@@ -69,8 +70,16 @@ function storedColumn({ columns }: StoredTable, name: string): StoredColumn {
 export function alterTable(
   table: Table,
   stored: StoredTable,
-  { added, dropped, renamed, options }: Definition,
+  { added, dropped, renamed, options, isChangeOptional, isCompact }: Definition,
 ): void {
+  const has = (name: string) => stored.columns.some((column) => column.name === name);
+  if (isCompact === false && !stored.isCompact)
+    refuse('Cannot DROP COMPACT STORAGE on table without COMPACT STORAGE');
+  if (isCompact === false) delete stored.isCompact;
+  if (stored.isCompact && (dropped.length > 0 || (added.length > 0 && table.clustering.length > 0)))
+    refuse(
+      `Cannot ${dropped.length > 0 ? 'drop columns from' : 'add new column to'} a COMPACT STORAGE table`,
+    );
   const unindexed = (name: string) => {
     const index = stored.indexes.find(({ column }) => column === name);
     if (index)
@@ -78,19 +87,21 @@ export function alterTable(
     return storedColumn(stored, name);
   };
   const checkFree = (name: string) => {
-    if (stored.columns.some((column) => column.name === name))
-      refuse(`Invalid column name ${name} because it conflicts with an existing column`);
+    if (has(name)) refuse(`Invalid column name ${name} because it conflicts with an existing column`);
   };
   for (const column of added) {
+    if (isChangeOptional && has(column.name)) continue;
     checkFree(column.name);
     addColumn(stored, column);
   }
   for (const name of dropped) {
+    if (isChangeOptional && !has(name)) continue;
     stored.droppedProperties.push(unindexed(name).property);
     if (table.column(name).isKey) refuse(`Cannot drop PRIMARY KEY part ${name}`);
     stored.columns = stored.columns.filter((column) => column.name !== name);
   }
   for (const [from, to] of renamed) {
+    if (isChangeOptional && !has(from)) continue;
     if (!table.column(from).isKey) refuse(`Cannot rename non PRIMARY KEY part ${from}`);
     checkFree(to);
     unindexed(from).name = to;
@@ -106,15 +117,19 @@ export function schemaWithoutTtl(schema: JsonObject, atMs: number): JsonObject {
 }
 
 /** The rules that hold between the columns of every table. */
-export function checkTable({ columns, primaryKey, clustering, hasCounters, defaultTtl }: Table): void {
-  for (const { name, type, typeText } of primaryKey) {
+export function checkTable(table: Table): void {
+  const { columns, primaryKey, clustering, hasCounters, defaultTtl } = table;
+  if (table.stored.isCompact) checkCompactTable(table);
+  for (const { name, type } of primaryKey) {
     if (type.isMultiCell)
       refuse(
         `Invalid non-frozen ${type.udt ? 'user-defined' : 'collection'} type ` +
           `for PRIMARY KEY component ${name}`,
       );
     if (type.kind === 'counter' || hasDuration(type))
-      refuse(`${typeText} type is not supported for PRIMARY KEY part ${name}`);
+      refuse(
+        `${hasDuration(type) ? 'duration' : 'counter'} type is not supported for PRIMARY KEY part ${name}`,
+      );
   }
   if (clustering.length === 0 && columns.some(({ kind }) => kind === 'static'))
     refuse(
@@ -125,27 +140,17 @@ export function checkTable({ columns, primaryKey, clustering, hasCounters, defau
   if (hasCounters && defaultTtl > 0) refuse('Cannot set default_time_to_live on a table with counters');
 }
 
-function indexableParts({ type }: Column): string[] {
-  if (!isCollection(type)) return type.isMultiCell ? [] : [''];
-  if (!type.isMultiCell) return ['full'];
-  return type.kind === 'map' ? ['values', 'keys', 'entries'] : ['values'];
-}
-
-export function newIndex(
-  table: Table,
-  syntax: NonNullable<Definition['index']>,
-  isTaken: (name: string) => boolean,
-): StoredIndex {
-  const column = table.column(syntax.column);
-  const part = syntax.part ?? (isCollection(column.type) ? 'values' : '');
-  if (table.hasCounters) refuse('Secondary indexes are not supported on counter tables');
-  if (column.kind === 'partition_key' && table.partitionKey.length === 1)
-    refuse(`Cannot create secondary index on partition key column ${column.name}`);
-  if (hasDuration(column.type) || !indexableParts(column).includes(part))
-    refuse(`Cannot create ${part ? `${part}()` : 'an'} index on ${column.name} of type ${column.typeText}`);
-  if (syntax.name !== undefined) checkName('index', syntax.name);
-  const base = `${table.name}_${column.name}_idx`.replace(/\W/g, '');
-  let name = base;
-  for (let suffix = 1; isTaken(name); suffix++) name = `${base}_${suffix}`;
-  return { name: syntax.name ?? name, column: column.name, part };
+function checkCompactTable({ columns, clustering }: Table): void {
+  const values = columns.filter(({ isKey }) => !isKey);
+  if (values.some(({ kind }) => kind === 'static'))
+    refuse('Static columns are not supported in COMPACT STORAGE tables');
+  if (values.some(({ type }) => type.isMultiCell))
+    refuse('Non-frozen collections and UDTs are not supported with COMPACT STORAGE');
+  if (clustering.length > 0 && values.length > 1)
+    refuse(
+      'COMPACT STORAGE with composite PRIMARY KEY allows no more than one column ' +
+        `not part of the PRIMARY KEY (got: ${namesOf(values)})`,
+    );
+  if (clustering.length === 0 && values.length === 0)
+    refuse('No definition found that is not part of the PRIMARY KEY of this COMPACT STORAGE table');
 }

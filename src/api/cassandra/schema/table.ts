@@ -1,10 +1,12 @@
 /** Keyspaces and tables with their types resolved. */
 import type { ContainerPath } from '../../../engine/index.ts';
 import type { TypeSyntax } from '../cql/syntax.ts';
+import { typeText } from '../cql/term-text.ts';
 import { quoteName } from '../cql/tokens.ts';
 import { refuse } from '../errors.ts';
-import { type CqlType, hasDuration, nativeType, partOf } from '../types/cql-type.ts';
+import { type CqlType, hasDuration, nativeType, partOf, typeName } from '../types/cql-type.ts';
 import { compareText } from '../types/values.ts';
+import { DIMENSION_MAX } from '../types/vector.ts';
 import type { StoredColumn, StoredKeyspace, StoredTable } from './stored.ts';
 
 export interface Keyspace {
@@ -25,25 +27,21 @@ export interface Column extends Readonly<Omit<StoredColumn, 'type'>> {
 /** Types that refer to each other could otherwise expand exponentially, or for ever. */
 const TYPE_NODES_MAX = 1000;
 
-export function typeText({ name, parts }: TypeSyntax): string {
-  return parts.length > 0
-    ? `${name}<${parts.map(typeText).join(', ')}>`
-    : (nativeType(name)?.kind ?? quoteName(name));
-}
-
 /** Validates a type and looks up the user-defined types in it. */
 export function resolveType(root: TypeSyntax, keyspace: Pick<Keyspace, 'name' | 'stored'>): CqlType {
   let nodes = 0;
   const resolve = (syntax: TypeSyntax, isFrozen: boolean): CqlType => {
     const { name, parts } = syntax;
     if (++nodes > TYPE_NODES_MAX)
-      refuse(`Type ${typeText(root)} is circular or has over ${TYPE_NODES_MAX} parts`);
+      refuse(`Type ${typeText(root)} would create a circular reference or has over ${TYPE_NODES_MAX} parts`);
     if (name === 'frozen' && parts[0] !== undefined) {
       const inner = resolve(parts[0], true);
       return inner.scalar
         ? refuse('frozen<> is only allowed on collections, tuples, and user-defined types')
         : inner;
     }
+    if (syntax.dimension !== undefined)
+      return vectorType(resolve(parts[0] as TypeSyntax, true), syntax.dimension);
     if (parts.length > 0) {
       const isMultiCell = !isFrozen && name !== 'tuple';
       return checkParts(
@@ -60,7 +58,10 @@ export function resolveType(root: TypeSyntax, keyspace: Pick<Keyspace, 'name' | 
   const resolveUserType = (syntax: TypeSyntax, isFrozen: boolean): CqlType => {
     const { name, keyspace: owner = keyspace.name } = syntax;
     if (owner !== keyspace.name)
-      refuse(`Statement on keyspace ${keyspace.name} cannot refer to a user type in keyspace ${owner}`);
+      refuse(
+        `Statement on keyspace ${keyspace.name} cannot refer to a user type in keyspace ${owner}; ` +
+          'user types can only be used in the keyspace they are defined in',
+      );
     const { fields } =
       keyspace.stored.types.find((type) => type.name === name) ?? refuse(`Unknown type ${owner}.${name}`);
     const udt = { keyspace: owner, name, fields: fields.map((field) => field.name) };
@@ -72,9 +73,17 @@ export function resolveType(root: TypeSyntax, keyspace: Pick<Keyspace, 'name' | 
   return resolve(root, false);
 }
 
+function vectorType(element: CqlType, dimension: number): CqlType {
+  if (!element.scalar || element.kind === 'counter')
+    refuse('Vectors can only hold native types other than counter');
+  if (dimension < 1 || dimension > DIMENSION_MAX) refuse(`A vector has 1 to ${DIMENSION_MAX} dimensions`);
+  return { kind: 'vector', parts: [element], dimension };
+}
+
 function checkParts(type: CqlType, syntax: TypeSyntax): CqlType {
   for (const part of type.parts) {
-    if (part.kind === 'counter') refuse(`Counters are not allowed inside ${typeText(syntax)}`);
+    if (part.kind === 'counter')
+      refuse(`Counters are not allowed inside collections, tuples or user types: ${typeText(syntax)}`);
     if (part.isMultiCell)
       refuse(
         `Non-frozen ${part.udt ? 'UDTs' : 'collections'} are not allowed ` +
@@ -82,7 +91,9 @@ function checkParts(type: CqlType, syntax: TypeSyntax): CqlType {
       );
   }
   if ((type.kind === 'set' || type.kind === 'map') && hasDuration(partOf(type, 0)))
-    refuse(`Durations are not allowed inside sets or as map keys: ${typeText(syntax)}`);
+    refuse(
+      `Durations are not allowed ${type.kind === 'set' ? 'inside sets' : 'as map keys'}: ${typeName(type)}`,
+    );
   return type;
 }
 

@@ -39,6 +39,15 @@ export class Reader {
     return this.#data.subarray(this.#skip(length), this.#at);
   }
 
+  /** An unsigned integer; the leading one bits of its first byte count the bytes that follow. */
+  vint(): bigint {
+    const first = this.byte();
+    const extra = Math.clz32(~(first << 24));
+    let value = BigInt(first & (0xff >> extra));
+    for (const byte of this.raw(extra)) value = (value << 8n) | BigInt(byte);
+    return value;
+  }
+
   string(length = this.short()): string {
     return this.#data.toString('utf8', this.#skip(length), this.#at);
   }
@@ -101,6 +110,12 @@ export class Writer {
     const at = this.#reserve(bytes.length);
     this.#data.set(bytes, at);
     return this;
+  }
+
+  vint(value: bigint): this {
+    const extra = Math.min(8, Math.ceil(value.toString(2).length / 7) - 1);
+    const prefix = BigInt((0xff00 >> extra) & 0xff) << BigInt(8 * extra);
+    return this.text((prefix | value).toString(16).padStart(2 * extra + 2, '0'), 'hex');
   }
 
   /** Without a length prefix. */

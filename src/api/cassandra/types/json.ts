@@ -2,7 +2,7 @@
 import { LosslessNumber, parse } from 'lossless-json';
 import type { Json } from '../../../base/index.ts';
 import { refuse } from '../errors.ts';
-import { type CqlType, isCollection, isNumeric, partOf } from './cql-type.ts';
+import { type CqlType, isNumeric, isSequence, partOf } from './cql-type.ts';
 import { collectionOf, type Entry, formatValue, parseValue } from './values.ts';
 
 export function toJson(type: CqlType, value: Json = null): string {
@@ -19,7 +19,7 @@ export function toJson(type: CqlType, value: Json = null): string {
       parts,
     );
   if (type.kind !== 'map') {
-    const texts = parts.map((part, index) => toJson(partOf(type, isCollection(type) ? 0 : index), part));
+    const texts = parts.map((part, index) => toJson(partOf(type, isSequence(type) ? 0 : index), part));
     return `[${texts.join(', ')}]`;
   }
   const members = (parts as Entry[]).map((entry) => {
@@ -55,7 +55,7 @@ export function parseJson(text: string): unknown {
 
 function membersOf(json: unknown): [string, unknown][] {
   if (typeof json !== 'object' || json === null || Object.getPrototypeOf(json) !== Object.prototype)
-    refuse('Error decoding JSON value: expected a map');
+    refuse('Could not decode JSON string as a map');
   return Object.entries(json);
 }
 
@@ -86,7 +86,7 @@ export function fromJson(type: CqlType, json: unknown = null): Json {
     );
   const parts = type.udt ? namedMembers(parsed, type.udt.fields) : parsed;
   if (!Array.isArray(parts)) refuse('Error decoding JSON value: expected a list');
-  if (isCollection(type))
+  if (isSequence(type))
     return collectionOf(
       type,
       parts.map((value) => part(0, value)),

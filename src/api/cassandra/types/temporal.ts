@@ -1,6 +1,7 @@
 /** Timestamps are Unix milliseconds, dates Unix days, and times nanoseconds since midnight. */
 import { jsonInteger } from '../../../resource/index.ts';
-import { Reader, type Writer } from './bytes.ts';
+import { refuse } from '../errors.ts';
+import { Reader } from './bytes.ts';
 import { fixedInteger, type Numeric } from './numbers.ts';
 import { hexOf, type Scalar } from './scalar.ts';
 
@@ -94,27 +95,22 @@ function withUnits(text: string): string {
   return days.replace('m', 'mo') + clock;
 }
 
-function checkedDuration(parts: bigint[]): Numeric[] | undefined {
-  const hasOneSign = parts.every((part) => part >= 0n) || parts.every((part) => part <= 0n);
-  const fits = parts.every((part, index) => BigInt.asIntN(index < 2 ? 32 : 64, part) === part);
-  return hasOneSign && fits ? parts.map(jsonInteger) : undefined;
+function checkedDuration(parts: bigint[]): Numeric[] {
+  if (parts.some((part) => part > 0n) && parts.some((part) => part < 0n))
+    refuse(`The duration months, days and nanoseconds must be all of the same sign (${parts.join(', ')})`);
+  for (const [index, name] of ['months', 'days', 'nanoseconds'].entries()) {
+    const [part = 0n, bits] = [parts[index], index < 2 ? 32 : 64];
+    if (BigInt.asIntN(bits, part) !== part)
+      refuse(
+        `Invalid duration. The duration ${name} must be a ${bits} bit integer: ` +
+          `the number of ${name} must be less than or equal to ${2n ** BigInt(bits - 1) - 1n}`,
+      );
+  }
+  return parts.map(jsonInteger);
 }
 
-/** A zigzag integer; the leading one bits of its first byte count the bytes that follow. */
-function readVint(reader: Reader): bigint {
-  const first = reader.byte();
-  const extra = Math.clz32(~(first << 24));
-  let value = BigInt(first & (0xff >> extra));
-  for (const byte of reader.raw(extra)) value = (value << 8n) | BigInt(byte);
-  return (value >> 1n) ^ -(value & 1n);
-}
-
-function writeVint(out: Writer, value: bigint): void {
-  const zigzag = (value << 1n) ^ (value >> 63n);
-  const extra = Math.min(8, Math.ceil(zigzag.toString(2).length / 7) - 1);
-  const prefix = BigInt((0xff00 >> extra) & 0xff) << BigInt(8 * extra);
-  out.text(hexOf(prefix | zigzag, 2 * extra + 2), 'hex');
-}
+const toZigzag = (value: bigint) => (value << 1n) ^ (value >> 63n);
+const fromZigzag = (value: bigint) => (value >> 1n) ^ -(value & 1n);
 
 /** Months, days and nanoseconds. Before protocol version 5 it is a custom type. */
 export const duration: Scalar<Numeric[]> = {
@@ -134,10 +130,10 @@ export const duration: Scalar<Numeric[]> = {
   },
   read(bytes) {
     const reader = new Reader(bytes, 'invalid');
-    return checkedDuration(reader.list(() => readVint(reader), 3));
+    return checkedDuration(reader.list(() => fromZigzag(reader.vint()), 3));
   },
   write(out, value) {
-    for (const part of value) writeVint(out, BigInt(part));
+    for (const part of value) out.vint(toZigzag(BigInt(part)));
   },
   sortKey: (value) => value.map(long.sortKey).join(''),
   format(value) {

@@ -5,7 +5,8 @@
 import type { Json } from '../../../base/index.ts';
 import { refuse } from '../errors.ts';
 import { Reader, Writer } from './bytes.ts';
-import { type CqlType, isCollection, partOf } from './cql-type.ts';
+import { type CqlType, isCollection, isSequence, partOf } from './cql-type.ts';
+import { elementSizeOf, vectorOf } from './vector.ts';
 
 export type Entry = { key: Json; value: Json };
 
@@ -24,15 +25,31 @@ export function readValue(type: CqlType, bytes: Buffer): Json {
     return part ? readValue(partOf(type, index), part) : null;
   };
   const element = () => (kind === 'map' ? { key: next(0), value: next(1) } : next(0));
-  const value = isCollection(type)
-    ? collectionOf(type, reader.list(element, reader.int()))
-    : type.parts.map((_, index) => (reader.remaining > 0 ? next(index) : null));
+  let value: Json[];
+  if (kind === 'vector') value = readVector(type, reader);
+  else if (isCollection(type)) value = collectionOf(type, reader.list(element, reader.int()));
+  else value = type.parts.map((_, index) => (reader.remaining > 0 ? next(index) : null));
   if (reader.remaining > 0) refuse(`Unexpected extraneous bytes after ${kind} value`);
   return value;
 }
 
+function readVector(type: CqlType, reader: Reader): Json[] {
+  const size = elementSizeOf(type);
+  const element = () => readValue(partOf(type, 0), reader.raw(size ?? Number(reader.vint())));
+  return reader.list(element, type.dimension);
+}
+
+function writeVector(out: Writer, type: CqlType, elements: Json[]): void {
+  const [part, size] = [partOf(type, 0), elementSizeOf(type)];
+  for (const element of elements) {
+    if (size === undefined) out.vint(BigInt(serialize(part, element).length));
+    if (element !== '') part.scalar?.write(out, element);
+  }
+}
+
 /** Refuses nulls; sorts a set or map and removes its duplicates. */
 export function collectionOf(type: CqlType, elements: Json[]): Json[] {
+  if (type.kind === 'vector') return vectorOf(type, elements);
   const parts =
     type.kind === 'map' ? (elements as Entry[]).flatMap(({ key, value }) => [key, value]) : elements;
   if (parts.includes(null)) refuse('null is not supported inside collections');
@@ -53,7 +70,8 @@ export function writeValue(out: Writer, type: CqlType, value: Json = null): void
     return;
   }
   const start = out.begin();
-  if (type.scalar === undefined) writeParts(out, type, value as Json[]);
+  if (type.kind === 'vector') writeVector(out, type, value as Json[]);
+  else if (type.scalar === undefined) writeParts(out, type, value as Json[]);
   else if (value !== '') type.scalar.write(out, value);
   out.end(start);
 }
@@ -83,7 +101,7 @@ export function sortKey(type: CqlType, value: Json): string {
   const parts = value as Json[];
   // Trailing nulls are left out, so that a key stays the same when its type gains a field.
   const keys = parts.slice(0, parts.findLastIndex((part) => part !== null) + 1).map((part, index) => {
-    if (!isCollection(type)) return sortKey(partOf(type, index), part);
+    if (!isSequence(type)) return sortKey(partOf(type, index), part);
     return (
       elementKey(type, part) + (type.kind === 'map' ? sortKey(partOf(type, 1), (part as Entry).value) : '')
     );

@@ -7,12 +7,18 @@ import { CONSISTENCY_LEVELS, type ColumnSpec, type QueryOptions, type Result } f
 import { Writer } from '../types/bytes.ts';
 import type { CqlType } from '../types/cql-type.ts';
 import { writeValue } from '../types/values.ts';
+import { vectorClassOf } from '../types/vector.ts';
 
 const RESULT_KINDS = { void: 1, rows: 2, keyspace: 3, prepared: 4, schema: 5 };
 const METADATA = { oneTable: 1, hasMorePages: 2, none: 4 };
 const TYPE_IDS = { list: 0x20, map: 0x21, set: 0x22, udt: 0x30, tuple: 0x31 };
 
-function writeType(out: Writer, { kind, scalar, parts, udt }: CqlType): void {
+function writeType(out: Writer, type: CqlType): void {
+  const { kind, scalar, parts, udt } = type;
+  if (kind === 'vector') {
+    out.short(0).string(vectorClassOf(type));
+    return;
+  }
   out.short(scalar?.id ?? TYPE_IDS[kind as keyof typeof TYPE_IDS]);
   if (kind === 'duration') out.string('org.apache.cassandra.db.marshal.DurationType');
   if (udt) out.string(udt.keyspace).string(udt.name);
@@ -124,5 +130,9 @@ export function writeError(
   if (kind === 'writeTimeout') out.short(level).int(0).int(1).string(writeType);
   if (kind === 'readTimeout') out.short(level).int(0).int(1).byte(0);
   if (kind === 'alreadyExists') out.string(details.keyspace ?? '').string(details.table ?? '');
+  if (details.call) {
+    out.string('system').string(details.call.name).short(details.call.types.length);
+    for (const type of details.call.types) out.string(type);
+  }
   if (details.id) out.short(details.id.length).raw(details.id);
 }

@@ -15,11 +15,20 @@ const COVERED = [
   'count(*) FROM $',
   'count(n), sum(n), avg(n), min(n) FROM $',
   'sum(big), max(big), min(f), max(s) FROM $',
+  'count(*) FROM $ WHERE big >= 1 AND f <= 9e15 ALLOW FILTERING',
   'count(*), min(s) FROM $ WHERE n < 8 AND f >= 0 ALLOW FILTERING',
 ];
-const NARROWED = ['n < 0', 'n > 1 AND n <= 7', "s > '～'", "s < 'b'"].map(
-  (where) => `k FROM $ WHERE ${where} ALLOW FILTERING`,
-);
+const NARROWED = [
+  'n < 0',
+  'n > 1 AND n <= 7',
+  "s > '～'",
+  "s < 'b'",
+  'big < 0',
+  'f < -1',
+  'n IN (0, 3)',
+  'n = 1 AND big = 1',
+  "n > 2 AND s < 'c'",
+].map((where) => `k FROM $ WHERE ${where} ALLOW FILTERING`);
 const SCANNED = ['sum(f) FROM $', 'n, count(*) FROM $', 'max(k) FROM $'];
 
 test.each(seeds(4))('a table with indexes answers as one without, seed %i', async (seed) => {

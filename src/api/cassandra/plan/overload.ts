@@ -1,0 +1,36 @@
+/** What all scalar functions, casts and operators have in common. */
+import type { Json } from '../../../base/index.ts';
+import { CqlError } from '../errors.ts';
+import type { Request } from '../request.ts';
+import { type CqlType, typeName } from '../types/cql-type.ts';
+
+export interface Overload {
+  readonly parameters: readonly CqlType[];
+  readonly returns: CqlType;
+  /** Without it, a null argument gives null. */
+  readonly takesNull?: boolean;
+  apply(values: readonly Json[], request: Request): Json;
+}
+
+/** The overloads of a function, given the type of its first argument where that is known. */
+export type Builtin = (first: CqlType | undefined) => readonly Overload[];
+
+export function unary(parameter: CqlType, returns: CqlType, apply: (value: Json) => Json): Overload {
+  return { parameters: [parameter], returns, apply: ([value = null]) => apply(value) };
+}
+
+/** Turns the overload's refusals into the protocol's function failure. `what` begins the message. */
+export function withFunctionFailure(name: string, what: string, overload: Overload): Overload {
+  return {
+    ...overload,
+    apply(values, request) {
+      try {
+        return overload.apply(values, request);
+      } catch (error) {
+        if (!(error instanceof CqlError)) throw error;
+        const call = { name, types: overload.parameters.map(typeName) };
+        throw new CqlError('functionFailure', `${what} failed: ${error.message}`, { call });
+      }
+    },
+  };
+}
