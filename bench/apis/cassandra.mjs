@@ -1,65 +1,66 @@
-// The Cassandra API beside the SQL API of the same server: `node bench/apis/cassandra.mjs [SECONDS] [ROWS]`.
-// The driver comes from `npm ci --prefix conformance`.
+// The Cassandra API beside PostgreSQL, with the same table and prepared statements:
+// `node bench/apis/cassandra.mjs [SECONDS] [ROWS] [POSTGRES_FOLDER]`. The driver comes from `npm ci --prefix conformance`.
+import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { compareOperations, startOrreryWithApis } from '../lib/api-bench.mjs';
+import { installedPostgres, Postgres } from '../lib/postgres.mjs';
 import { memory, settled } from '../lib/process-figures.mjs';
-import { call, makeContainer, makeDatabase } from '../lib/wire.mjs';
 
 const { Client } = createRequire(new URL('../../conformance/', import.meta.url))('cassandra-driver');
 const seconds = Number(process.argv[2] ?? 3);
-/** The table's size. The SQL container always has `ITEMS` items, and both sides read that many. */
 const rows = Number(process.argv[3] ?? 100_000);
-const ITEMS = 5000;
+const installed = process.argv[4] ?? installedPostgres();
+if (installed === undefined) throw new Error('PostgreSQL is missing: apt-get install postgresql');
+
 const PARTITION_SIZE = 100;
-const INSERT = 'INSERT INTO ks.rows (pk, n, price, filler) VALUES (?, ?, ?, ?)';
+const STATEMENTS = {
+  read: 'SELECT pk, n, price, filler FROM ks.rows WHERE pk = ? AND n = ?',
+  slice: 'SELECT pk, n, price, filler FROM ks.rows WHERE pk = ? AND n >= ? ORDER BY n',
+  insert: 'INSERT INTO ks.rows (pk, n, price, filler) VALUES (?, ?, ?, ?)',
+};
+const tableWith = (double) =>
+  `CREATE TABLE ks.rows (pk text, n int, price ${double}, filler text, PRIMARY KEY (pk, n))`;
 
 const keyOf = (n) => `p${Math.floor(n / PARTITION_SIZE)}`;
-const rowOf = (n) => ({ pk: keyOf(n), n, price: n + 0.5, filler: `${n}`.padEnd(900, ' filler') });
-const partitionFrom = (first) => Array.from({ length: PARTITION_SIZE }, (_, at) => first + at);
-const scattered = (n) => (n * 7919) % ITEMS;
+const rowOf = (n) => [keyOf(n), n, n + 0.5, `${n}`.padEnd(900, ' filler')];
+const partitionFrom = (first) => Array.from({ length: PARTITION_SIZE }, (_, at) => rowOf(first + at));
+const firsts = Array.from({ length: rows / PARTITION_SIZE }, (_, index) => index * PARTITION_SIZE);
+const scattered = (n) => (n * 7919) % rows;
 
-async function cqlTarget(client) {
-  await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy'}");
-  await client.execute(
-    'CREATE TABLE ks.rows (pk text, n int, price double, filler text, PRIMARY KEY (pk, n))',
-  );
-  for (let first = 0; first < rows; first += PARTITION_SIZE)
-    await client.batch(partitionFrom(first).map((n) => ({ query: INSERT, params: rowOf(n) })));
-  return {
-    read: (n) => client.execute('SELECT * FROM ks.rows WHERE pk = ? AND n = ?', [keyOf(n), n]),
-    slice: (n) => client.execute('SELECT * FROM ks.rows WHERE pk = ? AND n >= 0', [keyOf(n)]),
-    write: (n) => client.execute(INSERT, rowOf(n)),
-  };
+/** Both loaders return a function that runs one of `STATEMENTS`. */
+async function loadOrrery(driver) {
+  await driver.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy'}");
+  await driver.execute(tableWith('double'));
+  for (const first of firsts)
+    await driver.batch(partitionFrom(first).map((params) => ({ query: STATEMENTS.insert, params })));
+  return async (name, values) => (await driver.execute(STATEMENTS[name], values)).rows;
 }
 
-async function sqlTarget(port) {
-  await makeDatabase(port);
-  await makeContainer(port, 'items');
-  const link = 'dbs/bench/colls/items';
-  const keyed = (n) => ({ 'x-ms-documentdb-partitionkey': `["${keyOf(n)}"]` });
-  const post = (headers, body) =>
-    call(port, { method: 'POST', target: `/${link}/docs`, type: 'docs', link, headers, body });
-  const write = (n) =>
-    post({ ...keyed(n), 'x-ms-documentdb-is-upsert': 'true' }, { id: `${n}`, ...rowOf(n) });
-  for (let first = 0; first < ITEMS; first += PARTITION_SIZE)
-    await Promise.all(partitionFrom(first).map(write));
-  const asQuery = { 'content-type': 'application/query+json', 'x-ms-documentdb-isquery': 'true' };
-  return {
-    read: (n) =>
-      call(port, {
-        method: 'GET',
-        target: `/${link}/docs/${n}`,
-        type: 'docs',
-        link: `${link}/docs/${n}`,
-        headers: keyed(n),
-      }),
-    slice: (n) =>
-      post(
-        { ...keyed(n), ...asQuery },
-        { query: 'SELECT * FROM c WHERE c.pk = @pk', parameters: [{ name: '@pk', value: keyOf(n) }] },
-      ),
-    write,
-  };
+async function loadPostgres(postgres) {
+  await postgres.query('CREATE SCHEMA ks');
+  await postgres.query(tableWith('double precision'));
+  const insert = 'INSERT INTO ks.rows SELECT * FROM unnest($1::text[], $2::int[], $3::float8[], $4::text[])';
+  for (const partition of firsts.map(partitionFrom))
+    await postgres.query(
+      insert,
+      partition[0].map((_, column) => partition.map((row) => row[column])),
+    );
+  await postgres.query('VACUUM (ANALYZE) ks.rows');
+  await postgres.query('CHECKPOINT');
+  const texts = Object.entries(STATEMENTS).map(([name, text]) => {
+    let count = 0;
+    return [name, text.replaceAll('?', () => `$${++count}`)];
+  });
+  const numbered = Object.fromEntries(texts);
+  return (name, values) => postgres.query(numbered[name], values);
+}
+
+/** Reads every row once, which also warms the caches. */
+async function checkRows(run) {
+  const asText = (found) => found.map((row) => Object.values(row).join());
+  for (const first of firsts)
+    assert.deepEqual(asText(await run('slice', [keyOf(first), 0])), asText(partitionFrom(first)));
+  assert.deepEqual(asText(await run('read', [keyOf(1), 1])), asText([rowOf(1)]));
 }
 
 const server = await startOrreryWithApis();
@@ -70,21 +71,24 @@ const driver = new Client({
   credentials,
   queryOptions: { prepare: true },
 });
+let postgres;
 try {
-  const { pid, port } = server;
+  postgres = await Postgres.start(installed);
   const targets = [
-    { name: 'CQL', pid, client: await cqlTarget(driver) },
-    { name: 'SQL', pid, client: await sqlTarget(port) },
+    { name: 'Orrery', pid: server.pid, client: await loadOrrery(driver) },
+    { name: 'PostgreSQL', pid: postgres.pid, client: await loadPostgres(postgres) },
   ];
-  await settled(pid);
+  for (const { client } of targets) await checkRows(client);
+  await settled(server.pid);
   const operations = {
-    'point read': ({ read }, n) => read(scattered(n)),
-    '100 rows': ({ slice }, n) => slice(scattered(n)),
-    insert: ({ write }, n) => write(rows + n),
+    'point read': (run, n) => run('read', [keyOf(scattered(n)), scattered(n)]),
+    '100 rows': (run, n) => run('slice', [keyOf(scattered(n)), 0]),
+    insert: (run, n) => run('insert', rowOf(rows + n)),
   };
   await compareOperations(`Cassandra, ${rows} rows of 1 KB, 32 callers`, targets, operations, { seconds });
-  console.log(memory(pid));
+  console.log(memory(server.pid));
 } finally {
   await driver.shutdown();
   await server.dispose();
+  await postgres?.dispose();
 }

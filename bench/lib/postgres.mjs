@@ -2,13 +2,14 @@
 import { execFile, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { existsSync, readdirSync } from 'node:fs';
 import { chown, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import pg from 'pg';
-import { freePorts } from './servers.mjs';
+import { folderOnPath, freePorts } from './servers.mjs';
 
 /** PostgreSQL refuses to run as root, so root starts it as this user. */
 const UNPRIVILEGED_ID = 65_534;
@@ -26,6 +27,17 @@ const SETTINGS = [
 ];
 const READY_MS_MAX = 30_000;
 const CHUNK_ROWS = 1_000;
+
+/** Debian keeps PostgreSQL's server programs off the search path. */
+const DEBIAN_FOLDER = '/usr/lib/postgresql';
+
+/** The folder that contains `bin/postgres`, if there is one. */
+export function installedPostgres() {
+  const bin = folderOnPath('initdb');
+  if (bin !== undefined) return join(bin, '..');
+  const [newest] = existsSync(DEBIAN_FOLDER) ? readdirSync(DEBIAN_FOLDER).sort((a, b) => b - a) : [];
+  return newest && join(DEBIAN_FOLDER, newest);
+}
 
 export class Postgres {
   #folder;
