@@ -18,7 +18,7 @@ export function noteIfSlow(request: Request, plans: readonly Plan[], result: Res
   if (!slowLog?.isSlow(durationMs)) return;
   const { table, source, suggestedIndex } = plans[0] ?? {};
   if (table === undefined || source === undefined || table.keyspace.isSystem) return;
-  const shape = listShape(new Set(plans), (plan) => statementShape(plan.source?.text ?? ''));
+  const shape = listShape(new Set(plans), shapeOfPlan);
   slowLog.add(durationMs, {
     api: 'cassandra',
     database: table.path.database,
@@ -31,6 +31,15 @@ export function noteIfSlow(request: Request, plans: readonly Plan[], result: Res
     failed: result === undefined,
     suggestedIndexes: suggestedIndex === undefined ? [] : [suggestedIndex],
   });
+}
+
+/** Under overload every run of a prepared statement is slow. */
+const shapes = new WeakMap<Plan, string>();
+
+function shapeOfPlan(plan: Plan): string {
+  const shape = shapes.get(plan) ?? statementShape(plan.source?.text ?? '');
+  shapes.set(plan, shape);
+  return shape;
 }
 
 /** The start of a valid statement without its comments, with `?` for each constant. */

@@ -93,8 +93,10 @@ export class ModelReads {
   async readMany(request: ReadManyRequest): Promise<ReadManyResult> {
     const handle = this.#options.items.owner(request.path, request);
     const pace = beginPace(this.#options, this.#turns.begin());
-    const targets = request.keys.map(({ partitionKey, id }) => {
-      const epk = effectiveKeyOf(handle, partitionKey);
+    let epk = '';
+    const targets = request.keys.map(({ partitionKey, id }, index, keys) => {
+      if (index === 0 || partitionKey !== keys[index - 1]?.partitionKey)
+        epk = effectiveKeyOf(handle, partitionKey);
       return { record: partitionFor(handle, epk), key: itemKey(epk, id) };
     });
     const records = targets.length === 0 ? [partitionFor(handle, '')] : targets.map(({ record }) => record);
@@ -123,7 +125,8 @@ export class ModelReads {
     }
     for (const [partition, lsn] of newestRead) await partition.settled(lsn);
     const head = this.#headOf(handle, parts, scanCharge(targets.length, bytes, 0));
-    return { ...head, rows, keyIndexes, continuation: undefined, metrics: undefined };
+    // Fields after a spread would miss V8's inline caches.
+    return { rows, keyIndexes, continuation: undefined, metrics: undefined, ...head };
   }
 
   async readRetry(request: RetryRequest): Promise<RetryResult> {

@@ -49,21 +49,26 @@ export async function* scanKeys(
   const snapshot = store.snapshot();
   const loader = new DocumentLoader(partition, snapshot);
   const cursor = snapshot.scan({ from: stateKey(number, from), to: stateKey(number, to), reverse });
+  // A function of its own: the generator's locals would outlive the batch, and be promoted by the collector.
+  const readBatch = async (): Promise<{ rows: KeyedText[]; isLast: boolean }> => {
+    const records = (await cursor.next(batchSize)).map(([key, state]) => ({ key: keyText(key), state }));
+    const last = records[batchSize - 1];
+    const current = shadowed.size === 0 ? records : records.filter(({ key }) => !shadowed.has(key));
+    const documents = await loader.load(current.map(({ state }) => settledNumber(state)));
+    const rows = current.map(({ key }, index) =>
+      rowOf(key, documents[index]?.put ?? loadItem(snapshot, number, key)?.visible),
+    );
+    const beyond = last === undefined ? -1 : dirty.findIndex((item) => compare(item, last) > 0);
+    for (const item of dirty.splice(0, beyond < 0 ? dirty.length : beyond))
+      rows.push(rowOf(item.key, item.hold().visible));
+    return { rows: rows.length > current.length ? rows.sort(compare) : rows, isLast: last === undefined };
+  };
   try {
     await partition.settled(partition.applied.lsn);
-    for (let isLast = false; !isLast; ) {
-      const records = (await cursor.next(batchSize)).map(([key, state]) => ({ key: keyText(key), state }));
-      const last = records[batchSize - 1];
-      isLast = last === undefined;
-      const current = records.filter(({ key }) => !shadowed.has(key));
-      const documents = await loader.load(current.map(({ state }) => settledNumber(state)));
-      const rows = current.map(({ key }, index) =>
-        rowOf(key, documents[index]?.put ?? loadItem(snapshot, number, key)?.visible),
-      );
-      const beyond = last === undefined ? -1 : dirty.findIndex((item) => compare(item, last) > 0);
-      for (const item of dirty.splice(0, beyond < 0 ? dirty.length : beyond))
-        rows.push(rowOf(item.key, item.hold().visible));
-      yield rows.length > current.length ? rows.sort(compare) : rows;
+    for (;;) {
+      const { rows, isLast } = await readBatch();
+      yield rows;
+      if (isLast) return;
     }
   } finally {
     await cursor.close();

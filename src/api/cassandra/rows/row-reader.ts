@@ -144,8 +144,11 @@ export class RowReader {
   }
 
   async #lookUp(keys: { partitionKey: string[]; id: string }[]): Promise<ItemKey[]> {
-    const { items } = this.#request.node.context.engine;
-    const { rows, charge } = await items.readMany({ path: this.#table.path, keys, ...this.#context });
+    const { engine, runtime } = this.#request.node.context;
+    const { path } = this.#table;
+    // With the time in place, the engine's copy of the request keeps its shape, which is faster.
+    const requestedAtMs = runtime.monotonicMs();
+    const { rows, charge } = await engine.items.readMany({ path, keys, requestedAtMs, ...this.#context });
     this.#request.charge += charge;
     this.#request.examined += rows.length;
     return rows.map(parseItem);

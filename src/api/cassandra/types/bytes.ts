@@ -67,6 +67,11 @@ export class Reader {
   }
 }
 
+/** A writer that is used again keeps a buffer of up to this size. */
+const KEPT_BYTES_MAX = 1 << 20;
+/** Shorter text is not measured before it is written. */
+const MEASURED_LENGTH_MIN = 4096;
+
 /** A growing output buffer. */
 export class Writer {
   #data = Buffer.allocUnsafe(256);
@@ -120,7 +125,8 @@ export class Writer {
 
   /** Without a length prefix. */
   text(text: string, encoding: 'utf8' | 'hex' = 'utf8'): this {
-    const at = this.#reserve(Buffer.byteLength(text, encoding));
+    const isShort = text.length < MEASURED_LENGTH_MIN;
+    const at = this.#reserve(isShort ? 3 * text.length : Buffer.byteLength(text, encoding));
     this.#length = at + this.#data.write(text, at, encoding);
     return this;
   }
@@ -143,5 +149,23 @@ export class Writer {
 
   finish(): Buffer {
     return this.#data.subarray(0, this.#length);
+  }
+
+  /** Like `finish`, but the result stays valid after `clear`. */
+  take(): Buffer {
+    if (this.#data.length > KEPT_BYTES_MAX) {
+      const bytes = this.finish();
+      this.clear();
+      return bytes;
+    }
+    const copy = Buffer.allocUnsafe(this.#length);
+    this.#data.copy(copy, 0, 0, this.#length);
+    return copy;
+  }
+
+  clear(): this {
+    if (this.#data.length > KEPT_BYTES_MAX) this.#data = Buffer.allocUnsafe(256);
+    this.#length = 0;
+    return this;
   }
 }

@@ -5,6 +5,7 @@ import type { CqlNode } from '../cql-node.ts';
 import { CqlError } from '../errors.ts';
 import { Reader, Writer } from '../types/bytes.ts';
 import { Conversation, OPCODES, type Response } from './conversation.ts';
+import { FrameBatch } from './frame-batch.ts';
 import { compress, decompress } from './lz4.ts';
 import { violation } from './requests.ts';
 import { type Attempt, toCqlError, writeError } from './responses.ts';
@@ -21,11 +22,14 @@ const COMPRESSED_BYTES_MIN = 512;
 const LAST_RESPONSE_MS = 250;
 /** A custom payload up to its only value, a double. */
 const CHARGE_PREFIX = new Writer().short(1).string('RequestCharge').int(8).finish();
+/** Every response is built here and then copied, so that a long one does not grow a buffer of its own. */
+const scratch = new Writer();
 
 export class CqlConnection implements ConnectionHandler {
   readonly #node: CqlNode;
   readonly #connection: Connection;
   readonly #conversation: Conversation;
+  readonly #output: FrameBatch;
   readonly #inFlight = { count: 0, bytes: 0 };
   #chunks: Buffer[] = [];
   #buffered = 0;
@@ -43,6 +47,7 @@ export class CqlConnection implements ConnectionHandler {
   constructor(node: CqlNode, connection: Connection) {
     this.#node = node;
     this.#connection = connection;
+    this.#output = new FrameBatch(connection);
     const { host, port } = connection;
     const own = node.context.addresses(connection).find(({ name }) => name === node.context.engine.region);
     const session = {
@@ -53,7 +58,7 @@ export class CqlConnection implements ConnectionHandler {
       isReadOnly: false,
       isClosed: false,
     };
-    this.#conversation = new Conversation(node, session, (event) => this.#send(EVENT_STREAM, event));
+    this.#conversation = new Conversation(node, session, (event) => void this.#send(EVENT_STREAM, event));
   }
 
   onData(data: Buffer): void {
@@ -151,32 +156,35 @@ export class CqlConnection implements ConnectionHandler {
 
   /** After a bad header the next frame cannot be found, so the connection ends. */
   #abort(stream: number, message: string): undefined {
-    this.#sendError(stream, new CqlError('protocol', message), {
+    void this.#sendError(stream, new CqlError('protocol', message), {
       consistency: undefined,
       writeType: undefined,
     });
     this.#isClosed = true;
+    this.#output.flush();
     this.#connection.close();
   }
 
   async #serve(frame: Buffer): Promise<void> {
-    const [flags, stream, opcode] = [frame.readUInt8(1), frame.readInt16BE(2), frame.readUInt8(4)];
+    const flags = frame.readUInt8(1);
+    const stream = frame.readInt16BE(2);
+    const opcode = frame.readUInt8(4);
     const attempt: Attempt = { consistency: undefined, writeType: undefined };
     this.#inFlight.count++;
     let bytes = 0;
-    let hasRoom: boolean;
+    let written: Promise<void>;
     try {
       const body = new Reader(this.#bodyOf(frame, flags));
       bytes = body.remaining;
       this.#inFlight.bytes += bytes;
       if (flags & FLAGS.payload) body.list(() => [body.string(), body.value()]);
       if (opcode === OPCODES.register && this.#conversation.isAuthenticated) this.#noteRegister();
-      hasRoom = this.#send(stream, await this.#conversation.respond(opcode, body, attempt));
+      written = this.#send(stream, await this.#conversation.respond(opcode, body, attempt));
     } catch (error) {
-      hasRoom = this.#sendError(stream, toCqlError(error, attempt, this.#node.context), attempt);
+      written = this.#sendError(stream, toCqlError(error, attempt, this.#node.context), attempt);
     }
     // Always yields, so that a run of bad frames does not recurse.
-    await (hasRoom || this.#connection.drained());
+    await written;
     this.#inFlight.count--;
     this.#inFlight.bytes -= bytes;
     if (this.#isPaused) this.#serveBuffered();
@@ -190,13 +198,14 @@ export class CqlConnection implements ConnectionHandler {
     return body.length === 0 ? body : decompress(body, this.#bodyBytesMax);
   }
 
-  #sendError(stream: number, error: CqlError, attempt: Attempt): boolean {
+  #sendError(stream: number, error: CqlError, attempt: Attempt): Promise<void> {
     return this.#send(stream, { opcode: OPCODES.error, write: (out) => writeError(out, error, attempt) });
   }
 
-  #send(stream: number, { opcode, charge, write }: Response): boolean {
+  #send(stream: number, { opcode, charge, write }: Response): Promise<void> {
     const hasCharge = charge !== undefined && this.#version >= 4;
-    const out = new Writer()
+    const out = scratch
+      .clear()
       .byte(RESPONSE | this.#version)
       .byte(hasCharge ? FLAGS.payload : 0)
       .short(stream)
@@ -204,9 +213,9 @@ export class CqlConnection implements ConnectionHandler {
     const start = out.begin();
     if (hasCharge) out.raw(CHARGE_PREFIX).float(Math.round(charge * 100) / 100, 8);
     write?.(out, this.#version);
-    const frame = out.end(start).finish();
+    const frame = out.end(start).take();
     const isWorthIt = this.#conversation.isCompressed && frame.length >= HEADER_BYTES + COMPRESSED_BYTES_MIN;
-    return this.#connection.write(isWorthIt ? compressed(frame) : frame);
+    return this.#output.add(isWorthIt ? compressed(frame) : frame);
   }
 }
 

@@ -116,7 +116,7 @@ test('size estimates count partitions, not rows', async () => {
   );
   await insertAll(
     'sampled',
-    range(2000).map((n) => [n >> 1, n]),
+    range(1200).map((n) => [n >> 1, n]),
   );
   const estimate = (table) =>
     run(`SELECT partitions_count, mean_partition_size FROM system.size_estimates
@@ -125,7 +125,7 @@ test('size estimates count partitions, not rows', async () => {
   expect([narrow, wide]).toEqual([30, 5]);
   expect(wideBytes / rowBytes).toBeGreaterThan(30);
   const [[sampled]] = await estimate('sampled');
-  expect(Math.abs(sampled - 1000)).toBeLessThan(150);
+  expect(Math.abs(sampled - 600)).toBeLessThan(60);
   expect(await run('SELECT table_name, partitions_count FROM system.table_estimates')).toContainEqual([
     'wide',
     5,

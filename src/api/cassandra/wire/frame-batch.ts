@@ -1,0 +1,40 @@
+import type { Connection } from '../../../runtime/index.ts';
+
+/** Joining longer frames would cost more in copying than it saves in system calls. */
+const JOINED_BYTES_MAX = 32 << 10;
+
+/** Joins the responses that are ready together, such as those of one group commit, into one write. */
+export class FrameBatch {
+  readonly #connection: Connection;
+  #frames: Buffer[] = [];
+  #bytes = 0;
+  #hasRoom = true;
+  #written: Promise<void> | undefined;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  /** Resolves when the frame is written and the connection has room for more. */
+  add(frame: Buffer): Promise<void> {
+    if (this.#bytes + frame.length > JOINED_BYTES_MAX) this.flush();
+    this.#frames.push(frame);
+    this.#bytes += frame.length;
+    // Requests that resumed together reach this point before a microtask that the first of them queues.
+    this.#written ??= Promise.resolve().then(() => {
+      this.#written = undefined;
+      this.flush();
+      return this.#hasRoom ? undefined : this.#connection.drained();
+    });
+    return this.#written;
+  }
+
+  flush(): void {
+    const [first, second] = this.#frames;
+    if (first === undefined) return;
+    const data = second === undefined ? first : Buffer.concat(this.#frames, this.#bytes);
+    this.#frames = [];
+    this.#bytes = 0;
+    this.#hasRoom = this.#connection.write(data);
+  }
+}
