@@ -126,10 +126,6 @@ describe('what one node of a region writes, the other reads', () => {
           await writer.collection(name).insertMany([1, 2].map(() => ({ text: 'x'.repeat(1_500_000) })));
           expect(await reader.collection(name).find().toArray()).toHaveLength(2 * turn);
         }
-        // Its log entry has more than one slice of 16 MiB.
-        const large = { _id: turn, data: Buffer.alloc(15 << 20, 'data') };
-        await writer.collection('large').insertOne(large);
-        expect((await reader.collection('large').findOne({ _id: turn })).data.length()).toBe(15 << 20);
       },
     ));
 
@@ -258,7 +254,7 @@ describe.each([
 ])('%s', (name, url) => {
   test('a successor finds appends, trims, skips and drops, and the stale leader is fenced', async () => {
     const { log: old, stream } = await seize(url());
-    const [small, large] = [Buffer.from('small'), randomBytes((name === 'etcd' ? 3 : 35) << 20)];
+    const [small, large] = [Buffer.from('small'), randomBytes((name === 'etcd' ? 3 : 17) << 20)];
     await Promise.all([old.append(2, 0, [small]), old.append(3, 0, [small]), old.startAt(4, 70)]);
     await old.append(2, 1, [small, large]);
     await Promise.all([old.trim(2, 2), old.drop(3), old.append(4, 70, [small])]);

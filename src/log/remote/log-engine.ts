@@ -49,7 +49,15 @@ export interface StreamSnapshot {
  * One stream in PostgreSQL or etcd. Every call ends within a timeout. Reads may show a write that has no
  * quorum yet; a successful `swap` proves that everything before it has one.
  */
+/** Each slice is written by a swap of its own; the reference then takes the place of the batch. */
+export interface SlicedBatch {
+  readonly slices: readonly Batch[];
+  readonly reference: Batch;
+}
+
 export interface LogEngine {
+  /** For a batch with a large entry. `firstSeq` is that of the next swap. `read` joins the slices again. */
+  slice?(batch: Batch, firstSeq: number): SlicedBatch;
   /** Creates a missing stream. Rejects if the engine is not configured to commit by majority. */
   peek(): Promise<StreamHead>;
   /**

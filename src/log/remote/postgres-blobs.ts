@@ -3,7 +3,9 @@
 import type { BlobStore } from '../blob-store.ts';
 import { LogEngineError } from './log-engine.ts';
 import type { PostgresPrimary } from './postgres-primary.ts';
-import { SLICE_BYTES } from './postgres-statements.ts';
+
+/** PostgreSQL sends a value as hex, which has to fit a string. */
+const READ_BYTES_MAX = 16 << 20;
 
 const OF_BLOB = 'stream = $1 AND name = $2';
 const LEADER = 'WITH leader AS (SELECT id FROM orrery_stream WHERE id = $1 AND claim = $3 FOR KEY SHARE)';
@@ -56,7 +58,7 @@ export function createPostgresBlobs(
           'read',
           name,
           offset + done,
-          Math.min(length - done, SLICE_BYTES),
+          Math.min(length - done, READ_BYTES_MAX),
         );
         if (row === undefined || row.data.length === 0) break;
         parts.push(row.data);

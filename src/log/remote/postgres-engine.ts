@@ -12,6 +12,7 @@ import type { EngineOptions } from './open-engine.ts';
 import { createPostgresBlobs } from './postgres-blobs.ts';
 import { type DurabilitySettings, durabilityProblem } from './postgres-durability.ts';
 import { PostgresPrimary, type Statement } from './postgres-primary.ts';
+import { seqsOf, slice, slicePartitionOf } from './postgres-slices.ts';
 import * as sql from './postgres-statements.ts';
 
 const READ_ROWS_MAX = 1024;
@@ -67,31 +68,36 @@ export class PostgresEngine implements LogEngine {
     const rows = Math.min(READ_ROWS_MAX, 1 + Math.floor(bytesMax / ROW_BYTES_GUESS));
     const values = [this.#id, partition, fromLsn, rows, bytesMax];
     const batches: Batch[] = [];
-    for (const { size, ...batch } of await this.#primary.query<Batch & { size: number }>(
-      'bulk',
-      sql.READ,
-      values,
-    ))
-      batches.push(size === batch.data.length ? batch : await this.#completed(batch, size));
+    let bytes = 0;
+    for (const row of await this.#primary.query<Batch>('bulk', sql.READ, values)) {
+      if (bytes > bytesMax) break;
+      const seqs = seqsOf(row);
+      const batch = seqs === undefined ? row : await this.#joined(row, seqs);
+      batches.push(batch);
+      bytes += batch.data.length;
+    }
     return batches;
   }
 
-  /** Reads the slices of a large batch that follow its first. */
-  async #completed(batch: Batch, size: number): Promise<Batch> {
-    const slices = [batch.data];
-    for (let offset = batch.data.length; offset < size; offset += sql.SLICE_BYTES) {
-      const values = [this.#id, batch.partition, batch.lastLsn, offset];
-      const [row] = await this.#primary.query<{ data: Buffer }>('bulk', sql.READ_SLICE, values);
-      if (row === undefined) throw new LogEngineError('a batch was trimmed while it was read');
-      slices.push(row.data);
+  readonly slice = slice;
+
+  async #joined(reference: Batch, [first, last]: readonly [number, number]): Promise<Batch> {
+    const parts: Buffer[] = [];
+    while (first + parts.length <= last) {
+      const values = [this.#id, slicePartitionOf(reference), first + parts.length, last];
+      const rows = await this.#primary.query<{ data: Buffer }>('bulk', sql.READ_SLICES, values);
+      if (rows.length === 0) throw new LogEngineError('a batch was trimmed while it was read');
+      parts.push(...rows.map(({ data }) => data));
     }
-    return { ...batch, data: Buffer.concat(slices) };
+    return { ...reference, data: Buffer.concat(parts) };
   }
 
   async purge(): Promise<void> {
-    let deleted: unknown[];
-    do deleted = await this.#primary.query('bulk', sql.PURGE, [this.#id]);
-    while (deleted.length > 0);
+    for (const statement of [sql.PURGE, sql.PURGE_SLICES]) {
+      let deleted: unknown[];
+      do deleted = await this.#primary.query('bulk', statement, [this.#id]);
+      while (deleted.length > 0);
+    }
   }
 
   blobs(claim: string): BlobStore {

@@ -73,26 +73,33 @@ export const SWAP = {
     SELECT ${SETTINGS} FROM swapped`,
 };
 
-/** The most bytes to ask for in one value: PostgreSQL sends them as hex, which has to fit a string. */
-export const SLICE_BYTES = 16 << 20;
-
-/** Returns the first slice of each batch, and its whole size. */
 export const READ = {
   name: 'read',
   text: `
-    SELECT part::float8 AS partition, first_lsn::float8 AS "firstLsn", last_lsn::float8 AS "lastLsn",
-      length(data) AS size, substring(data FOR ${SLICE_BYTES}) AS data
+    SELECT part::float8 AS partition, first_lsn::float8 AS "firstLsn", last_lsn::float8 AS "lastLsn", data
     FROM (
       SELECT *, sum(length(data)) OVER (ORDER BY last_lsn ROWS UNBOUNDED PRECEDING) - length(data) AS before
       FROM orrery_batch WHERE stream = $1 AND part = $2 AND last_lsn >= $3 ORDER BY last_lsn LIMIT $4
     ) b WHERE before <= $5::float8 ORDER BY last_lsn`,
 };
 
-export const READ_SLICE = {
-  name: 'read-slice',
+/** See postgres-slices.ts. */
+export const READ_SLICES = {
+  name: 'read-slices',
   text: `
-    SELECT substring(data FROM $4::int + 1 FOR ${SLICE_BYTES}) AS data
-    FROM orrery_batch WHERE stream = $1 AND part = $2 AND last_lsn = $3`,
+    SELECT data FROM orrery_batch WHERE stream = $1 AND part = $2 AND last_lsn BETWEEN $3 AND $4
+    ORDER BY last_lsn LIMIT 8`,
+};
+
+/** Also deletes the slices of a leader that did not get to write their reference. Returns as `PURGE`. */
+export const PURGE_SLICES = {
+  name: 'purge-slices',
+  text: `
+    WITH deleted AS (
+      DELETE FROM orrery_batch WHERE ctid = ANY (ARRAY (
+        SELECT b.ctid FROM orrery_extent e JOIN orrery_batch b ON b.stream = $1 AND b.part = -1 - e.part
+        WHERE e.stream = $1 AND b.part < 0 AND b.first_lsn < e.head LIMIT 16)) RETURNING 1)
+    SELECT 1 FROM deleted LIMIT 1`,
 };
 
 /** Returns a row if it deleted any. */

@@ -3,7 +3,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 import { FrameKind } from '../frame.ts';
 import { GroupCommit } from '../group-commit.ts';
-import type { Log, Lsn, PartitionNumber } from '../log.ts';
+import { ENTRY_BYTES_MAX, type Log, type Lsn, type PartitionNumber } from '../log.ts';
 import type { LogRecord } from '../log-record.ts';
 import { encodeBatch } from './batch.ts';
 import {
@@ -119,18 +119,37 @@ export class RemoteLog extends StreamView implements Log {
   }
 
   async #commit(records: readonly LogRecord[]): Promise<void> {
+    const group = this.#groupOf(records);
+    // Only an account whose nodes can all read slices has such entries.
+    const isLarge = records.some(({ payloads }) => payloads?.some(({ length }) => length > ENTRY_BYTES_MAX));
+    const batches = isLarge ? await this.#writeSlices(group.batches) : group.batches;
+    await this.#swap({ ...group, batches }, records.at(-1)?.kind === FrameKind.close);
+    for (const batch of group.batches) this.recent.add(batch);
+  }
+
+  /** Returns the batches with a reference in place of each large one. Every slice renews the lease. */
+  async #writeSlices(batches: readonly Batch[]): Promise<Batch[]> {
+    const remaining: Batch[] = [];
+    for (const batch of batches) {
+      const isLarge = batch.data.length > ENTRY_BYTES_MAX;
+      const sliced = isLarge ? this.engine.slice?.(batch, this.#position.seq + 1) : undefined;
+      for (const slice of sliced?.slices ?? []) await this.#swap({ batches: [slice], extents: [] }, false);
+      remaining.push(sliced?.reference ?? batch);
+    }
+    return remaining;
+  }
+
+  async #swap(group: Group, isClosing: boolean): Promise<void> {
     const expected = this.#position;
     assert(expected.owner !== '', 'a leader sends no group after it has released the log');
-    const owner = records.at(-1)?.kind === FrameKind.close ? '' : expected.owner;
+    const owner = isClosing ? '' : expected.owner;
     const next = { ...expected, seq: expected.seq + 1, owner };
-    const group = this.#groupOf(records);
     const sentAtMs = this.#options.runtime.monotonicMs();
     const isLeader = await this.engine.swap(expected, next, group).catch((cause) => this.#fail(cause));
     if (!isLeader) this.#fail('another node has claimed the log');
     assert(this.#position === expected, 'a leader has one group in flight at a time');
     this.#position = next;
     this.#renewedAtMs = sentAtMs;
-    for (const batch of group.batches) this.recent.add(batch);
   }
 
   #fail(cause: unknown): never {
