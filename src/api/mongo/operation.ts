@@ -75,7 +75,8 @@ export interface WritePosition {
 
 /** One run of a command: its fields, timeout and charge. A cursor keeps the operation that opened it. */
 export class Operation extends Fields {
-  readonly services: Services;
+  /** Only `madePatient` replaces them. */
+  services: Services;
   readonly client: Client;
   readonly database: string;
   readonly startedMs: number;

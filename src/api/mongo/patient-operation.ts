@@ -11,6 +11,12 @@ const WAIT_MS_MIN = 10;
  * collection, which no retry by the client could finish.
  */
 export function patientOperation(services: Services, client: Client, body: Doc): Operation {
+  return madePatient(new Operation(services, client, body));
+}
+
+/** Makes an operation wait for throughput from now on. */
+export function madePatient(operation: Operation): Operation {
+  const { services } = operation;
   const { engine, runtime } = services;
   const patiently = async <T>(call: () => Promise<T>): Promise<T> => {
     for (;;) {
@@ -30,6 +36,7 @@ export function patientOperation(services: Services, client: Client, body: Doc):
     scan: (request) => patiently(() => engine.items.scan(request)),
     readMany: (request) => patiently(() => engine.items.readMany(request)),
     changes: (request) => patiently(() => engine.items.changes(request)),
+    transact: (scope, body) => patiently(() => engine.items.transact(scope, body)),
     modify: (target, change) => patiently(() => engine.items.modify(target, change)),
   };
   const patient: Engine = {
@@ -39,6 +46,6 @@ export function patientOperation(services: Services, client: Client, body: Doc):
       return engine.account;
     },
   };
-  const operation = new Operation({ ...services, engine: patient }, client, body);
+  operation.services = { ...services, engine: patient };
   return operation;
 }

@@ -4,6 +4,7 @@ import { nameOf } from '../catalog/collection.ts';
 import { openChangeStream } from '../change-stream/change-stream.ts';
 import { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
+import { madePatient } from '../patient-operation.ts';
 import { type Batches, runPipeline } from '../pipeline/index.ts';
 import { batchesOf, planAggregation } from '../query/aggregation.ts';
 import { indexStats } from '../query/index-usage.ts';
@@ -28,12 +29,13 @@ async function aggregate(operation: Operation): Promise<Doc> {
   // Refuses a view.
   if (name !== undefined && stages[0]?.has('$changeStream'))
     operation.services.catalog.find(operation.namespace);
+  const writes = stages.at(-1)?.has('$out') || stages.at(-1)?.has('$merge');
+  if (writes) madePatient(operation);
   const source = stages[0]?.has('$changeStream')
     ? await openChangeStream(operation, name, stages)
     : sourceOf(await resultsOf(operation, name !== undefined, stages));
   // An output stage runs now, even if the first batch may hold no document.
-  if (stages.at(-1)?.has('$out') || stages.at(-1)?.has('$merge'))
-    while (await source.next(0)) await operation.pause();
+  if (writes) while (await source.next(0)) await operation.pause();
   return operation.services.cursors.open(operation, name ?? '$cmd.aggregate', source);
 }
 

@@ -25,3 +25,11 @@ test('the trimming of a capped collection waits for throughput', async () => {
   await runThrottled(insert);
   expect(await find('c')).toEqual(withIds(198, 199));
 });
+
+test.each(['$out', '$merge'])('%s waits for throughput', async (stage) => {
+  const many = [{ _id: { $range: [0, 400] }, pad: 'x'.repeat(4000) }];
+  const pipeline = [{ $documents: many }, { $unwind: '$_id' }, { [stage]: 'written' }];
+  await run({ aggregate: 1, pipeline, cursor: {} });
+  await regions.run(60_000);
+  expect((await run({ count: 'written' })).n).toBe(400);
+});
