@@ -35,11 +35,11 @@ export async function openApiDeployment(
       engine: region.engine,
       runtime: region.runtime,
       settings: options.settings,
+      apiAddressOf: (_api, name) => ({ port: 1 + regions.names.indexOf(name) }),
       ...options.context,
       loaders: { [api]: async () => create },
       keys: () => KEYS,
       admits: () => regions.isUp(region.name),
-      apiAddressOf: (_api, name) => ({ port: 1 + regions.names.indexOf(name) }),
       onFault: (error) => running.has(region) && regions.failures.push(error),
     });
   const endpoint = (name: string): ApiEndpoint => {

@@ -42,6 +42,31 @@ describe('the announced release', () => {
     ]);
   });
 
+  test('lists the regions with an address of their own in both tables of peers', async () => {
+    const addresses = {
+      A: { port: 1 },
+      B: { host: '127.0.0.2', port: 1 },
+      C: { host: '127.0.0.3', port: 2 },
+    };
+    const context = { apiAddressOf: (_api, name) => addresses[name] };
+    const spread = await openApiDeployment('cassandra', { context });
+    const connection = await spread.regions.until(signIn(spread.endpoint('A')));
+    const ask = (text) => spread.regions.until(connection.request(queryFrame(text)));
+    const [count, address, port] = [Buffer.of(0, 0, 0, 1), Buffer.of(127, 0, 0, 2), Buffer.of(0, 0, 0, 1)];
+    const endsWith = (response, ...cells) => {
+      const row = Buffer.concat([count, ...cells.map((cell) => sized(4, cell))]);
+      expect(response.subarray(-row.length)).toEqual(row);
+    };
+    endsWith(await ask('SELECT data_center, rpc_address FROM system.peers'), 'B', address);
+    endsWith(
+      await ask('SELECT data_center, native_address, native_port FROM system.peers_v2'),
+      'B',
+      address,
+      port,
+    );
+    await spread.regions.close();
+  });
+
   test("is Azure's under --strict", async () => {
     const strict = await openApiDeployment('cassandra', { settings: { strict: true } });
     const ask = (text) => strict.regions.until(cqlRows(strict.endpoint('A'), text));
