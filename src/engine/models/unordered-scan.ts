@@ -5,6 +5,7 @@ import {
   chooseCandidates,
   type FilterTarget,
   type Gathered,
+  gatherCandidates,
   type ItemNumber,
   NOTHING,
   planFilter,
@@ -14,6 +15,8 @@ import { scanColumns } from './column-page.ts';
 import type { ScanPage } from './scan-page.ts';
 
 const COUNT_BATCH_SIZE = 4096;
+/** A page of up to `items` is filled from up to `postings` matches of all keys, if there are no more. */
+const SMALL_PAGE = { items: 8, postings: 128 };
 
 /** Fills the page. Returns the number after which the next page starts; undefined at the end. */
 export async function scanUnordered(
@@ -34,6 +37,7 @@ export async function scanUnordered(
     page.count = await total;
     return undefined;
   }
+  if (page.room <= SMALL_PAGE.items && scope.epkRange !== undefined) gathered ??= await fewMatches(scope);
   const candidates = await chooseCandidates(
     {
       ...scope,
@@ -55,6 +59,14 @@ export async function scanUnordered(
   } finally {
     await candidates.numbers.close();
   }
+}
+
+/** Listing all items of a range of keys would cost more than the few loads that it spares a small page. */
+async function fewMatches(scope: CandidateScope): Promise<Gathered | undefined> {
+  const terms = scope.access.kind === 'and' ? scope.access.terms : [scope.access];
+  if (!terms.every((term) => term.kind === 'scan' && term.isPoint)) return undefined;
+  const gathered = await gatherCandidates({ ...scope, epkRange: undefined }, SMALL_PAGE.postings);
+  return gathered && { ...gathered, isConfined: false };
 }
 
 /** Whether the item lies in the key range that the scan is confined to. */
