@@ -20,6 +20,22 @@ async function rowsOf(text, values = [], fetchSize = 5000) {
   return rows;
 }
 
+test('vectors are bound, searched and read', async () => {
+  await client.execute('CREATE TABLE near (k int PRIMARY KEY, v vector<float, 2>)');
+  await client.execute("CREATE INDEX ON near (v) USING 'sai'");
+  for (const k of [1, 2, 3])
+    await client.execute('INSERT INTO near (k, v) VALUES (?, ?)', [k, Float32Array.of(k, 1)]);
+  const rows = await rowsOf('SELECT k, v FROM near ORDER BY v ANN OF ? LIMIT 2', [Float32Array.of(9, 1)]);
+  expect(rows.map(([k, v]) => [k, ...v])).toEqual([
+    [3, 3, 1],
+    [2, 2, 1],
+  ]);
+  await expect(rowsOf('SELECT k / (k - ?) FROM near', [2])).rejects.toMatchObject({
+    code: 0x1400,
+    functionName: '/',
+  });
+});
+
 test('every type makes the round trip, in binary and through JSON', async () => {
   const samples = {
     ascii: 'a',

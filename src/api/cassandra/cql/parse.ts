@@ -29,7 +29,7 @@ export function parseCql(text: string): CqlStatement {
 function parseStatement(tokens: Tokens): CqlStatement {
   if (tokens.accept('select')) return parseSelect(tokens);
   if (tokens.accept('begin')) return parseBatch(tokens);
-  if (tokens.accept('use', '?')) refuse('Bind variables cannot be used for keyspace names');
+  if (tokens.accept('use', '?')) tokens.fail('Bind variables cannot be used for keyspace names');
   if (tokens.accept('use')) return { kind: 'use', keyspace: tokens.name() };
   if (tokens.oneOf('describe', 'desc')) return parseDescribe(tokens);
   if (tokens.oneOf('grant', 'revoke', 'list')) refuse('Roles and permissions are not supported');

@@ -23,7 +23,7 @@ const PATTERNS: readonly [Token['kind'] | 'space', RegExp][] = [
   ['uuid', /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/iy],
   ['duration', /-?(?:\d{1,19}(?:mo|[mnuµ]s|[ywdhms])){1,10}\b|-?P\d{4}-\d\d-\d\dT[\d:]{8}|-PT?\d\w+/iy],
   ['boolean', /(?:true|false)\b/iy],
-  ['float', /-?(?:nan\b|infinity\b|\d+(?:\.(?!\.)\d*(?:e[-+]?\d+)?|e[-+]?\d+))/iy],
+  ['float', /-?(?:nan\b|infinity\b|\d+(?:\.(?!\.[^.])\d*(?:e[-+]?\d+)?|e[-+]?\d+))/iy],
   ['word', /[a-z]\w*/iy],
   ['hex', /0x[\da-f]*/iy],
   ['integer', /-?\d+/y],

@@ -13,7 +13,14 @@ import type { Table } from '../schema/table.ts';
 import { isText } from '../types/arithmetic.ts';
 import { isCollection } from '../types/cql-type.ts';
 import { combinationsOf, hashRangeOf, slicesOf } from './key-ranges.ts';
-import { isBound, isLowerBound, predicateOf, type Restriction, requiredOperands } from './restriction.ts';
+import {
+  filterOperands,
+  isBound,
+  isLowerBound,
+  predicateOf,
+  type Restriction,
+  requiredOperands,
+} from './restriction.ts';
 import { checkClusteringOrder, type Where } from './where.ts';
 
 const NEEDS_FILTERING =
@@ -150,7 +157,12 @@ export function compileAccess(
   return (request) => {
     const hashes = hashRangeOf(tokens, request);
     const tests: ((row: Row) => boolean)[] = tested.map((each) =>
-      predicateOf(each, requiredOperands(each, request), request, analyzers.get(each)),
+      predicateOf(
+        each,
+        (where.residual.includes(each) ? filterOperands : requiredOperands)(each, request),
+        request,
+        analyzers.get(each),
+      ),
     );
     if (tokens.length > 0)
       tests.push(({ item }) => {

@@ -21,7 +21,8 @@ export function isUntyped(term: Term): boolean {
 
 /** The type of an untyped term where its surroundings allow several. Bind markers have none. */
 export function preferredType(term: Term): CqlType | undefined {
-  const [first, second] = term.kind === 'call' ? [] : subterms(term).map(preferredType);
+  const parts = term.kind === 'call' ? [] : subterms(term).map(preferredType);
+  const [first, second] = parts;
   switch (term.kind) {
     case 'constant': {
       const { form, text } = term;
@@ -33,24 +34,20 @@ export function preferredType(term: Term): CqlType | undefined {
     }
     case 'list':
     case 'set':
-      return first && { kind: term.kind, parts: [widest(term.items) ?? first] };
+      return first && { kind: term.kind, parts: [widest(parts) ?? first] };
     case 'map':
       return first && second && { kind: 'map', parts: [first, second] };
-    case 'tuple': {
-      const parts = term.items.length > 1 ? term.items.flatMap((item) => preferredType(item) ?? []) : [];
-      return parts.length === term.items.length ? { kind: 'tuple', parts } : first;
-    }
+    case 'tuple':
+      return parts.length > 1 && parts.every((part) => part !== undefined) ? { kind: 'tuple', parts } : first;
     case 'operation':
-      if (second === TYPES.duration) return TYPES.timestamp;
-      return [decimal, double, varint, bigint].find((type) => type === first || type === second) ?? first;
+      return second === TYPES.duration ? TYPES.timestamp : (widest(parts) ?? first);
     default:
       return first;
   }
 }
 
-/** The numeric type that holds all constants among the items. */
-function widest(items: readonly Term[]): CqlType | undefined {
-  const types = items.filter(({ kind }) => kind === 'constant').map(preferredType);
+/** Undefined unless one of the types is a number wider than `int`. */
+function widest(types: readonly (CqlType | undefined)[]): CqlType | undefined {
   return [decimal, double, varint, bigint].find((type) => types.includes(type));
 }
 

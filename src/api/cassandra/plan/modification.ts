@@ -184,6 +184,7 @@ function targetOf(
   const isPrefix = where.prefix.length > 0 && where.bounds.length + where.residual.length === 0;
   if (kind !== 'delete' && table.stored.isCompact && isPrefix) return 'rows';
   if (kind !== 'delete') {
+    if (table.stored.isCompact) checkClusteringOrder(where);
     const missing = where.open.filter((column) => !restricted.includes(column));
     refuse(
       missing.length > 0
@@ -239,8 +240,8 @@ function compileJsonInsert(
   const evaluate = compileValue(text, { name: '[json]', type: TYPES.text }, scope);
   const names = columns.map(({ name }) => name);
   const mutations = (request: Request) => {
-    const json = evaluate(request) ?? refuse('Got null for INSERT JSON values');
-    const members = namedMembers(parseJson(String(json)), names);
+    const json = parseJson(String(evaluate(request))) ?? refuse('Got null for INSERT JSON values');
+    const members = namedMembers(json, names);
     const valueIn = (column: Column) => fromJson(column.type, members[columns.indexOf(column)]);
     const keyPart = (column: Column) =>
       valueIn(column) ?? refuse(`Invalid null value in condition for column ${column.name}`);

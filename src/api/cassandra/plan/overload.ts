@@ -1,6 +1,6 @@
 /** What all scalar functions, casts and operators have in common. */
 import type { Json } from '../../../base/index.ts';
-import { CqlError } from '../errors.ts';
+import { CqlError, refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
 import { type CqlType, typeName } from '../types/cql-type.ts';
 
@@ -14,6 +14,15 @@ export interface Overload {
 
 /** The overloads of a function, given the type of its first argument where that is known. */
 export type Builtin = (first: CqlType | undefined) => readonly Overload[];
+
+const RESULT_LENGTH_MAX = 64 << 20;
+
+/** Nested calls can double a text at each level. */
+export function checkedLength(result: Json): Json {
+  if (typeof result === 'string' && result.length > RESULT_LENGTH_MAX)
+    refuse('The result of a function is limited to 64 MiB');
+  return result;
+}
 
 export function unary(parameter: CqlType, returns: CqlType, apply: (value: Json) => Json): Overload {
   return { parameters: [parameter], returns, apply: ([value = null]) => apply(value) };

@@ -29,6 +29,8 @@ export interface Restriction {
   readonly operands: Evaluate<Json[]>;
   /** The index of the bind marker that is the whole right side. */
   readonly marker: number | undefined;
+  /** The index of the bind marker in `map[?]`. */
+  readonly keyMarker?: number;
 }
 
 export const isEquality = ({ operator }: Restriction): boolean => operator === '=' || operator === 'in';
@@ -103,7 +105,17 @@ export function compileRestriction(relation: Relation, scope: Scope, isCondition
     operands = (request) => values.map((value) => value(request)).filter((value) => value !== undefined);
   }
   const marker = right.kind === 'marker' ? right.index : undefined;
-  const restriction = { form, columns, operator, left, operandType: receiver.type, operands, marker };
+  const key = relation.left.kind === 'element' ? relation.left.key : undefined;
+  const restriction = {
+    form,
+    columns,
+    operator,
+    left,
+    operandType: receiver.type,
+    operands,
+    marker,
+    ...(key?.kind === 'marker' && { keyMarker: key.index }),
+  };
   if (isBound(restriction) && hasDuration(left.type))
     refuse('Slice restrictions are not supported on duration columns');
   return form === 'tuple' && columns.length === 1 && columns[0].kind === 'clustering'
@@ -139,6 +151,22 @@ export function requiredOperands({ operands, form, columns }: Restriction, reque
   if (values.some((value) => value === null || (form === 'tuple' && (value as Json[]).includes(null))))
     refuse(`Invalid null value in condition for column ${namesOf(columns)}`);
   return values;
+}
+
+/** The operands of a restriction that filters rows. Refuses bad ones even if there is no row to test. */
+export function filterOperands(restriction: Restriction, request: Request): Json[] {
+  const { form, operator, columns, marker, keyMarker, operands } = restriction;
+  if (form === 'tuple' || operator === 'in') return requiredOperands(restriction, request);
+  const check = (value: Json | undefined, role: string) =>
+    value ??
+    refuse(`Unsupported ${value === null ? 'null' : 'unset'} ${role} for column ${namesOf(columns)}`);
+  if (keyMarker !== undefined) check(request.values[keyMarker], 'map key');
+  return [
+    check(
+      marker === undefined ? operands(request)[0] : request.values[marker],
+      form === 'element' ? 'map value' : 'value',
+    ),
+  ];
 }
 
 export function predicateOf(

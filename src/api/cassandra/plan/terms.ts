@@ -33,7 +33,7 @@ import { type Accumulator, AGGREGATE_NAMES, aggregateOf } from './aggregates.ts'
 import { type CellSelection, cellFunctionOf } from './cell-functions.ts';
 import { builtinOf, castOf } from './functions.ts';
 import { canHaveType, isUntyped, preferredType } from './inference.ts';
-import { type Overload, unary, withFunctionFailure } from './overload.ts';
+import { checkedLength, type Overload, unary, withFunctionFailure } from './overload.ts';
 
 export type Evaluate<Value = Json> = (request: Request, row?: Row) => Value;
 
@@ -352,7 +352,7 @@ function applied(
     evaluate(request, row) {
       const values = evaluators.map((evaluate) => evaluate(request, row));
       const isNull = !takesNull && (values.includes(null) || (!takesEmpty && values.includes('')));
-      return isNull ? null : apply(values, request);
+      return isNull ? null : checkedLength(apply(values, request));
     },
   };
 }

@@ -125,7 +125,7 @@ export function checkClusteringOrder({ residual, bounds, open: [preceding] }: Wh
   const restriction = residual.find(({ columns }) => columns[0].kind === 'clustering');
   if (restriction === undefined) return;
   const [column] = restriction.columns;
-  if (restriction.operator.startsWith('contains'))
+  if (column === preceding || (restriction.operator.startsWith('contains') && bounds.length === 0))
     refuse('Clustering columns can only be restricted with CONTAINS with a secondary index or filtering');
   if (bounds.length > 0)
     refuse(

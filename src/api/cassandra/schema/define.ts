@@ -71,7 +71,7 @@ async function defineOnce(
   checkModifiable(keyspace.name);
   if (object === 'index') {
     const table = kind === 'create' ? catalog.table(definition.target, owner) : tableOfIndex(keyspace, name);
-    return defineIndex(engine, definition, table);
+    return defineIndex(engine, definition, keyspace, table);
   }
   const exists =
     object === 'table' ? keyspace.tables.has(name) : keyspace.stored.types.some((type) => type.name === name);
@@ -214,10 +214,14 @@ async function defineTable(engine: Engine, definition: Definition, keyspace: Key
 async function defineIndex(
   engine: Engine,
   { index: syntax, target, isOptional, options }: Definition,
+  keyspace: Keyspace,
   table: Table | undefined,
 ): Promise<SchemaChange | undefined> {
   const skip = (message: string) => (isOptional ? undefined : refuse(message));
-  if (table === undefined) return skip(`Index '${target.name}' could not be found in any of the tables`);
+  if (table === undefined)
+    return skip(
+      `Index '${target.name}' could not be found in any of the tables of keyspace '${keyspace.name}'`,
+    );
   let { indexes } = table.stored;
   if (syntax === undefined) indexes = indexes.filter(({ name }) => name !== target.name);
   else {

@@ -84,10 +84,14 @@ function checkParts(type: CqlType, syntax: TypeSyntax): CqlType {
   for (const part of type.parts) {
     if (part.kind === 'counter')
       refuse(`Counters are not allowed inside collections, tuples or user types: ${typeText(syntax)}`);
+    if (part.isMultiCell && type.udt)
+      refuse(
+        `Non-frozen UDTs with nested non-frozen ${part.udt ? 'UDTs' : 'collections'} are not supported ` +
+          `in columns, and not allowed inside collections: ${typeText(syntax)}`,
+      );
     if (part.isMultiCell)
       refuse(
-        `Non-frozen ${part.udt ? 'UDTs' : 'collections'} are not allowed ` +
-          `inside ${type.udt ? 'non-frozen UDTs' : 'collections'}: ${typeText(syntax)}`,
+        `Non-frozen ${part.udt ? 'UDTs' : 'collections'} are not allowed ` + `inside collections: ${typeText(syntax)}`,
       );
   }
   if ((type.kind === 'set' || type.kind === 'map') && hasDuration(partOf(type, 0)))

@@ -41,6 +41,11 @@ describe('an unset value', () => {
     expect(await run('SELECT y, l FROM a WHERE k = 3')).toEqual([[1, [1, 2]]]);
   });
 
+  test('is refused in a filter, even if no row is tested', async () => {
+    const response = await withUnset('SELECT y FROM ks.a WHERE k = 99 AND m[?] = 1 ALLOW FILTERING');
+    expect(response.toString()).toContain('Unsupported unset map key for column m');
+  });
+
   test.each(['DELETE m[?] FROM ks.a WHERE k = 3', 'SELECT y FROM ks.a WHERE k IN (?, 1)'])(
     'is refused in %s',
     async (text) => {
@@ -106,9 +111,15 @@ test('an oversized key or row is refused in the words of CQL', async () => {
   expect(await run(`SELECT v FROM big WHERE p = 'p' AND c = ${blob(1100)}`)).toEqual([]);
 });
 
-test('long chains of operators and huge numbers are refused', async () => {
+test('the cost of an expression is bounded', async () => {
   await expect(run(`SELECT ${'1 + '.repeat(5000)}1 FROM a`)).rejects.toThrow('nesting is limited');
   await expect(run(`SELECT ${'- '.repeat(5000)}k FROM a`)).rejects.toThrow('nesting is limited');
+  const pairs = `${'('.repeat(50)}1${', 1)'.repeat(50)}`;
+  expect(await run(`SELECT count(*) * 0, mask_null(${pairs}) FROM a`)).toEqual([[0, null]]);
+  const doubled = (depth) => (depth === 0 ? 's' : `(${doubled(depth - 1)} + ${doubled(depth - 1)})`);
+  await run('CREATE TABLE texts (k int PRIMARY KEY, s text)');
+  await run(`INSERT INTO texts (k, s) VALUES (1, '${'x'.repeat(1 << 20)}')`);
+  await expect(run(`SELECT ${doubled(10)} FROM texts`)).rejects.toThrow('limited to 64 MiB');
   const huge = '9'.repeat(6000);
   await expect(run(`SELECT count(*), ${huge} * ${huge} FROM a`)).rejects.toThrow('limited to 10000 digits');
 });
