@@ -20,6 +20,19 @@ async function rowsOf(text, values = [], fetchSize = 5000) {
   return rows;
 }
 
+test('a full page has a paging state, unless it reaches the limit', async () => {
+  await client.execute('CREATE TABLE paged (k int PRIMARY KEY, v int)');
+  await client.execute('UPDATE paged SET v = 1 WHERE k IN (1, 2, 3, 4)');
+  const pageSizes = async (text, pageState?) => {
+    const page = await client.execute(text, [], { fetchSize: 2, pageState });
+    return [page.rows.length, ...(page.pageState ? await pageSizes(text, page.pageState) : [])];
+  };
+  expect(await pageSizes('SELECT k FROM paged')).toEqual([2, 2, 0]);
+  expect(await pageSizes('SELECT count(*) FROM paged GROUP BY k')).toEqual([2, 2, 0]);
+  expect(await pageSizes('SELECT k FROM paged WHERE k IN (1, 2)')).toEqual([2, 0]);
+  expect(await pageSizes('SELECT k FROM paged LIMIT 4')).toEqual([2, 2]);
+});
+
 test('vectors are bound, searched and read', async () => {
   await client.execute('CREATE TABLE near (k int PRIMARY KEY, v vector<float, 2>)');
   await client.execute("CREATE INDEX ON near (v) USING 'sai'");

@@ -46,6 +46,8 @@ export interface QueryOptions {
   readonly consistency?: (typeof CONSISTENCY_LEVELS)[number];
   readonly pageSize?: number | undefined;
   readonly pagingState?: Buffer | undefined;
+  /** A full page gets a paging state only if rows follow. */
+  readonly avoidsEmptyPage?: boolean;
   readonly timestamp?: CellTime | undefined;
 }
 

@@ -59,7 +59,12 @@ export async function runStatement(
     const plan = node.compile(text, session.keyspace);
     if (plan.variables.length > 0) refuse('Bind markers need a driver');
     const pagingState = continuation ? Buffer.from(continuation, 'base64url') : undefined;
-    const request = node.request(plan, session, { pageSize: PAGE_SIZE, pagingState }, []);
+    const request = node.request(
+      plan,
+      session,
+      { pageSize: PAGE_SIZE, pagingState, avoidsEmptyPage: true },
+      [],
+    );
     const result = await plan.run(request).catch((error: unknown) => {
       noteIfSlow(request, [plan], undefined);
       throw error;

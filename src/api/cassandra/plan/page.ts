@@ -142,7 +142,10 @@ export class Page {
     if (this.#isOneGroup) this.#openGroup('', NO_ROW);
     this.#closeGroup();
     const { total, inPartition, id, _pk } = this.#position;
-    const pagingState = this.#hasMore ? Buffer.from(`${total} ${inPartition} ${id} ${_pk}`) : undefined;
+    // Cassandra gives every full page a paging state, and some applications page until one is short.
+    const isFull = this.#rows.length >= this.#size && total < this.#rules.limit && !this.#isOneGroup;
+    const continues = this.#hasMore || (isFull && !this.#request.options.avoidsEmptyPage);
+    const pagingState = continues ? Buffer.from(`${total} ${inPartition} ${id} ${_pk}`) : undefined;
     return { kind: 'rows', columns: this.#rules.selection.specs, rows: this.#rows, pagingState };
   }
 }

@@ -91,7 +91,8 @@ function checkParts(type: CqlType, syntax: TypeSyntax): CqlType {
       );
     if (part.isMultiCell)
       refuse(
-        `Non-frozen ${part.udt ? 'UDTs' : 'collections'} are not allowed ` + `inside collections: ${typeText(syntax)}`,
+        `Non-frozen ${part.udt ? 'UDTs' : 'collections'} are not allowed ` +
+          `inside collections: ${typeText(syntax)}`,
       );
   }
   if ((type.kind === 'set' || type.kind === 'map') && hasDuration(partOf(type, 0)))
