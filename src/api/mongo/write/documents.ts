@@ -14,6 +14,7 @@ import {
   valueAtPath,
 } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
+import { collationOf } from '../catalog/sorted-definition.ts';
 import { timeOf } from '../catalog/time-series.ts';
 import { compileFilter, explainMismatch, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
@@ -88,14 +89,17 @@ function validate(
 }
 
 /** Two arrays in one unique index would claim every combination of their elements. */
-function checkParallelArrays({ indexes }: Collection, document: Doc): void {
-  for (const { isUnique, fields } of indexes) {
+function checkParallelArrays(collection: Collection, document: Doc): void {
+  for (const index of collection.indexes) {
+    const { isUnique, fields, partialFilter } = index;
     if (!isUnique || fields.length === 1) continue;
     const prefixes = fields.flatMap((field) =>
       field.split('.').map((_, at, parts) => parts.slice(0, at + 1)),
     );
     const arrays = prefixes.map((parts) => valueAtPath(document, parts)).filter(Array.isArray);
-    if (new Set(arrays).size > 1)
+    if (new Set(arrays).size <= 1) continue;
+    const context = { nowMs: 0, random: () => 0, collation: collationOf(index, collection) };
+    if (partialFilter === undefined || compileFilter(partialFilter, context).test(document))
       throw new MongoError(
         'CannotIndexParallelArrays',
         `cannot index parallel arrays in ${fields.join(', ')}`,

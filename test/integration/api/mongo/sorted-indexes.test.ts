@@ -224,3 +224,10 @@ test('the NoSQL API can sort by _id and by every indexed field', async () => {
     expect(rows.map(String)).toEqual(['1', '2']);
   }
 });
+
+test('a partial unique index refuses parallel arrays only in the documents that it has', async () => {
+  const { insert, index } = await open();
+  await index({ a: 1, b: 1 }, { unique: true, partialFilterExpression: { isOn: true } });
+  await insert({ a: [1], b: [1] });
+  await expect(insert({ a: [1], b: [1], isOn: true })).rejects.toMatchObject({ code: 171 });
+});
