@@ -46,5 +46,7 @@ const operations = {
 await compareOperations(`MongoDB indexes, ${documents} documents`, targets, operations, {
   seconds,
   callers: 1,
+  // V8 needs a few thousand calls to compile the server's path.
+  countMin: 4_000,
 });
 process.exit(0);

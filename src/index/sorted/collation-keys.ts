@@ -29,6 +29,10 @@ const DECOMPOSABLE = new RegExp(
     '\\u3200-\\u33ff\\uf900-\\ufad9\\ufb13-\\ufdfc\\ufe30-\\ufefc\\uff61-\\uffee\\u{1d400}-\\u{1d7ff}]',
   'gu',
 );
+const NO_ACCENT = chr(COMMON);
+const ASCII_LENGTH_MAX = 512;
+const scratch = Buffer.alloc(3 * ASCII_LENGTH_MAX + 3);
+const tertiaries = new Uint8Array(ASCII_LENGTH_MAX);
 const PRINTABLE_ASCII = /^[ -~]*$/;
 
 /** Two bytes, neither of which ends a level. */
@@ -40,6 +44,8 @@ export class CollationKeys {
   readonly #weights = new Map<string, Weights>();
   readonly #tokens: RegExp;
   readonly #distinct: RegExp;
+  /** By character code; empty if a token can have several ASCII characters. */
+  readonly #ascii: readonly (Weights | undefined)[];
   readonly #contractions: RegExp | undefined;
 
   constructor(table: CollationTable) {
@@ -52,6 +58,8 @@ export class CollationKeys {
       'gu',
     );
     for (const character of table.ignored) this.#weights.set(character, IGNORED);
+    const isSimple = contractions.length === 0 && !table.isNumeric;
+    this.#ascii = Array.from({ length: isSimple ? 0x80 : 0 }, (_, code) => this.#weights.get(chr(code)));
     for (const [rank, marks] of table.marks.entries()) {
       const weights = { ...IGNORED, secondary: `\xfe${wide(rank)}`, isOrdered: false };
       for (const mark of marks) this.#weights.set(mark, weights);
@@ -67,6 +75,29 @@ export class CollationKeys {
         tertiary: varied(whole.tertiary, tertiary),
       });
     }
+  }
+
+  /** Most strings are ASCII. They need no normalization and no strings in between. */
+  #asciiKeyOf(text: string): string | undefined {
+    const { length } = text;
+    if (length > ASCII_LENGTH_MAX) return undefined;
+    let end = 0;
+    let count = 0;
+    for (let at = 0; at < length; at++) {
+      const weights = this.#ascii[text.charCodeAt(at)];
+      if (weights === undefined) return undefined;
+      if (weights === IGNORED) continue;
+      if (weights.primary.length !== 2 || weights.secondary !== NO_ACCENT) return undefined;
+      scratch[end++] = weights.primary.charCodeAt(0);
+      scratch[end++] = weights.primary.charCodeAt(1);
+      tertiaries[count++] = weights.tertiary.charCodeAt(0);
+    }
+    while (tertiaries[count - 1] === COMMON) count--;
+    scratch[end++] = 1;
+    scratch[end++] = 1;
+    for (let at = 0; at < count; at++) scratch[end++] = tertiaries[at] as number;
+    scratch[end++] = 0;
+    return scratch.toString('latin1', 0, end);
   }
 
   /** Returns the contractions. */
@@ -91,6 +122,8 @@ export class CollationKeys {
   }
 
   keyOf(text: string): CollationKey {
+    const plain = this.#asciiKeyOf(text);
+    if (plain !== undefined) return { key: plain, fit: 'exact' };
     let variants = '';
     const folded = text.replace(DECOMPOSABLE, (character) => {
       if (this.#weights.has(character)) return character;

@@ -35,6 +35,10 @@ const COMBINATIONS_MAX = 10_000;
 /** Paths that lead through the same array take their values from the same element. */
 export function keyTuplesOf(item: JsonObject, paths: readonly Path[]): KeyTuples {
   const traits = paths.map(() => 0);
+  const starts = paths.map((path) =>
+    descend({ node: rootMember(item, path[0] as string), path, depth: 1, arrays: 0 }),
+  );
+  if (!starts.some(isAtArray)) return { tuples: [starts.map(({ node }) => node)], traits };
   const tuples: Annotated[][] = [];
   let isParallel = false;
   const visit = (given: readonly Descent[]): void => {
@@ -64,7 +68,7 @@ export function keyTuplesOf(item: JsonObject, paths: readonly Path[]): KeyTuples
     for (const element of elements.length === 0 ? [EMPTY_ARRAY] : elements)
       visit(descents.map((one, part) => (entering[part] ? into(one, element) : one)));
   };
-  visit(paths.map((path) => ({ node: rootMember(item, path[0] as string), path, depth: 1, arrays: 0 })));
+  visit(starts);
   return { tuples, traits };
 }
 

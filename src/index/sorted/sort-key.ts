@@ -167,7 +167,15 @@ function typeCodeOf(type: string): number | undefined {
 }
 
 function escaped(bytes: string): string {
-  return bytes.replaceAll('\x01', '\x01\x02').replaceAll('\0', '\x01\x01');
+  let text = '';
+  let from = 0;
+  for (let at = 0; at < bytes.length; at++) {
+    const byte = bytes.charCodeAt(at);
+    if (byte > 1) continue;
+    text += bytes.slice(from, at) + (byte === 0 ? '\x01\x01' : '\x01\x02');
+    from = at + 1;
+  }
+  return from === 0 ? bytes : text + bytes.slice(from);
 }
 
 function unescaped(bytes: string): string {
@@ -211,15 +219,15 @@ function digitsKey(numeral: string): string {
   const digits = (whole + fraction).replace(/^0+/, '');
   if (digits === '') return '\x02';
   const exponent = 0x8000 + digits.length - fraction.length + Number(power);
-  const magnitude = `${uint32Key(exponent).slice(2)}${digits.replace(/0+$/, '')}\0`;
+  const magnitude = `${uint32Key(exponent).slice(2)}${digits.slice(0, NUMBER_DIGITS).replace(/0+$/, '')}\0`;
   return sign === '-' ? `\x01${flipped(magnitude)}` : `\x03${magnitude}`;
 }
 
-/** Every bit inverted, which reverses the order. */
+/** Every bit inverted, which reverses the order. Takes keys that are cut to the size of an entry. */
 export function flipped(bytes: string): string {
-  const buffer = Buffer.from(bytes, 'latin1');
-  for (let at = 0; at < buffer.length; at++) buffer[at] = ~(buffer[at] as number);
-  return buffer.toString('latin1');
+  const codes: number[] = [];
+  for (let at = 0; at < bytes.length; at++) codes.push(255 - bytes.charCodeAt(at));
+  return chr(...codes);
 }
 
 /**

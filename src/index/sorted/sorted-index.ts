@@ -158,10 +158,13 @@ export function sortedIndex(definition: SortedIndexDefinition | string): SortedI
 /** Parses only those top-level properties of an item that the indexes read. */
 export function memberReader(indexes: readonly SortedIndex[]): (text: Buffer) => JsonObject {
   const names = new Set(indexes.flatMap((index) => index.members));
-  const wanted = [...names].map((name) => ({ name, quoted: Buffer.from(JSON.stringify(name)) }));
+  const byLength = new Map<number, { readonly name: string; readonly quoted: Buffer }[]>();
+  for (const name of names) {
+    const quoted = Buffer.from(JSON.stringify(name));
+    byLength.set(quoted.length, [...(byLength.get(quoted.length) ?? []), { name, quoted }]);
+  }
   const nameAt = (text: Buffer, from: number, to: number): string | undefined => {
-    for (const { name, quoted } of wanted)
-      if (quoted.length === to - from && spells(text, from, quoted)) return name;
+    for (const { name, quoted } of byLength.get(to - from) ?? []) if (spells(text, from, quoted)) return name;
     for (let at = from; at < to; at++) if (text[at] === BACKSLASH) return valueIn(text, from, to) as string;
     return undefined;
   };
