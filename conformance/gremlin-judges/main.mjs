@@ -1,4 +1,5 @@
-// Runs public Gremlin test data against a built server: `npm run test:external gremlin -- FOLDER [3.4|3.8]`.
+// Runs public Gremlin test data against a built server: `npm run test:external gremlin -- FOLDER [SET]`.
+// SET: 3.4 (the default), 3.8, or 3.7 for the scenarios of 3.8 that cover the string, list and date steps.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,6 +10,11 @@ import { judgeAccepted, judgeRefused } from './recorded.mjs';
 import { judgeScenarios } from './scenarios.mjs';
 
 const PASS_RATE_MIN = 0.95;
+const FEATURES_OF_3_7 = [
+  ...['AsString', 'Concat', 'Format', 'Length', 'ToLower', 'ToUpper', 'Trim', 'LTrim', 'RTrim', 'Replace'],
+  ...['Split', 'Substring', 'Reverse', 'All', 'Any', 'None', 'Combine', 'Conjoin', 'Difference', 'Disjunct'],
+  ...['Intersect', 'Merge', 'Product', 'AsDate', 'DateAdd', 'DateDiff'],
+];
 const [folder = '', version = '3.4'] = process.argv.slice(2);
 
 /** The text of each file in an archive, by file name. */
@@ -27,7 +33,12 @@ function unpack(name) {
   return files;
 }
 
-const features = unpack(`tinkerpop-${version}-features.tgz`);
+const features =
+  version === '3.7'
+    ? unpack('tinkerpop-3.8-features.tgz').filter(([name]) =>
+        FEATURES_OF_3_7.includes(basename(name, '.feature')),
+      )
+    : unpack(`tinkerpop-${version}-features.tgz`);
 const graphs = new Map(unpack('graphs-graphson-v3.tgz'));
 const recordings = new Map(unpack('cosmos-recorded-answers.tgz'));
 const tallies = new Map();
