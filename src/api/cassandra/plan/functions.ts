@@ -100,7 +100,10 @@ function blobConversion(name: string): Builtin | undefined {
       return readValue(returns, serialize(parameter, value));
     } catch (error) {
       if (!(error instanceof CqlError)) throw error;
-      return refuse(`In call to function system.${name}: ${error.message}`);
+      return refuse(
+        `In call to function system.${name}, the value is not a valid binary representation ` +
+          `for type ${returns.kind}: ${error.message}`,
+      );
     }
   };
   return () => [unary(parameter, returns, convert)];

@@ -83,7 +83,8 @@ function compileTimestamp(term: Term | undefined, scope: Scope): Evaluate<CellTi
   return (request) => {
     const value = evaluate(request);
     if (value === null || value === '') refuse('Invalid null value of timestamp');
-    if (value === RESERVED_TIMESTAMP) refuse(`A timestamp must be greater than ${RESERVED_TIMESTAMP}`);
+    if (value === RESERVED_TIMESTAMP)
+      refuse(`Out of bounds: a timestamp must be greater than ${RESERVED_TIMESTAMP}`);
     return value === undefined ? undefined : cellTimeOf(value as number | string);
   };
 }

@@ -111,7 +111,7 @@ const inet: Scalar<string> = {
 };
 
 export const SCALARS = {
-  ascii: characters(0x01, isAscii),
+  ascii: { ...characters(0x01, isAscii), advice: 'Invalid ASCII character' },
   bigint: fixedInteger(0x02, 8),
   blob,
   boolean,

@@ -11,6 +11,8 @@ export interface Scalar<Value extends Json = Json> {
   /** The length of the serialized value, if it is fixed. */
   readonly size?: number;
   readonly forms: readonly ConstantForm[];
+  /** Added to the error when `parse` fails. */
+  readonly advice?: string;
   /** Undefined if the text is no value of this type; likewise for `read`. */
   parse(text: string): Value | undefined;
   read(bytes: Buffer): Value | undefined;

@@ -50,6 +50,7 @@ export const timestamp: Scalar<Numeric> = {
 
 export const date: Scalar<number> = {
   id: 0x11,
+  advice: 'Expected yyyy-mm-dd or an unsigned int',
   size: 4,
   forms: ['integer', 'string'],
   parse: (text) => (/^\d+$/.test(text) && Number(text) < 2 ** 32 ? Number(text) - EPOCH_DAY : parseDay(text)),

@@ -125,5 +125,9 @@ export function formatValue({ scalar }: CqlType, value: Json): string {
 
 /** The value of a native type that the text spells. */
 export function parseValue({ scalar, kind }: CqlType, text: string): Json {
-  return scalar?.parse(text) ?? refuse(`Unable to make ${kind} from '${text.slice(0, 100)}'`);
+  const value = scalar?.parse(text);
+  if (value !== undefined) return value;
+  return refuse(
+    `Unable to make ${kind} from '${text.slice(0, 100)}'${scalar?.advice ? `: ${scalar.advice}` : ''}`,
+  );
 }

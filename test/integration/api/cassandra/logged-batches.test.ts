@@ -3,10 +3,10 @@ import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows } from '../../../kit/cql-client.ts';
 
 const TABLES = ['orders', 'totals'];
-const KEYS = [1, 2, 3, 4];
-const batchOf = (statements) => `BEGIN BATCH ${statements.join(';')} APPLY BATCH`;
-const updates = (n) =>
-  TABLES.flatMap((table) => KEYS.map((k) => `UPDATE ${table} SET n = ${n} WHERE k = ${k}`));
+/** More partitions than an unlogged batch commits at once. */
+const KEYS = Array.from({ length: 70 }, (_, k) => k);
+const batchOf = (statements, type = '') => `BEGIN ${type} BATCH ${statements.join(';')} APPLY BATCH`;
+const updates = (n) => TABLES.map((table) => `UPDATE ${table} SET n = ${n} WHERE k IN (${KEYS})`);
 
 async function open(options) {
   const deployment = await openApiDeployment('cassandra', options);
@@ -28,31 +28,42 @@ async function open(options) {
   return { ...deployment, run, valuesIn };
 }
 
-test('a crash at any moment leaves all of a logged batch or none, in every region', async () => {
+/** Crashes the region ever later during a batch, until one is acknowledged. Tells how much each crash left. */
+async function outcomesOfCrashes(type) {
   const { regions, endpoint, crash, valuesIn } = await open({ regions: ['A', 'B'] });
   const outcomes = new Set();
-  for (let n = 1; n <= 24; n++) {
+  let wasAcknowledged = false;
+  for (let n = 1; !wasAcknowledged; n++) {
     let isAcknowledged = false;
-    cqlRows(endpoint('A'), batchOf(updates(n))).then(
+    cqlRows(endpoint('A'), batchOf(updates(n), type)).then(
       () => {
         isAcknowledged = true;
       },
       () => undefined,
     );
-    await regions.run((n - 1) ** 2 / 20);
-    const wasAcknowledged = isAcknowledged;
+    await regions.run((n - 1) / 2);
+    wasAcknowledged = isAcknowledged;
     crash('A');
-    await regions.run(500);
-    expect(await valuesIn('B')).toHaveLength(1);
     await regions.until(regions.start('A'));
     await regions.run(1000);
-    const values = await valuesIn('A');
-    expect(values).toEqual([wasAcknowledged ? n : values[0]]);
-    outcomes.add(values[0] === n);
+    for (const region of regions.names) {
+      const values = await valuesIn(region);
+      if (wasAcknowledged) expect(values).toEqual([n]);
+      if (values.includes(n)) outcomes.add(values.length === 1 ? 'all' : 'part');
+      else outcomes.add('none');
+    }
   }
-  expect([...outcomes].sort()).toEqual([false, true]);
   await regions.close();
   expect(regions.failures).toEqual([]);
+  return [...outcomes].sort();
+}
+
+test('a crash leaves all of a logged batch or none, in every region', async () => {
+  expect(await outcomesOfCrashes('')).toEqual(['all', 'none']);
+});
+
+test('the same crashes leave part of an unlogged batch', async () => {
+  expect(await outcomesOfCrashes('UNLOGGED')).toContain('part');
 });
 
 test('a logged batch beyond one entry of the log commits partition by partition', async () => {
