@@ -24,6 +24,7 @@ import type { ScanScheduler } from './scan-scheduler.ts';
 const PAGE_ITEMS = 1_000;
 /** Even items of the maximum size stay below the engine's limit for one `readMany`. */
 const READ_ITEMS = 120;
+const EXPECTED_IDS_MAX = 4;
 const FILTERS_KEPT = 8;
 const CACHE_BYTES = 4 * 2 ** 20;
 const IS_EDGE: Filter = { kind: 'equals', path: ['_isEdge'], value: true };
@@ -59,6 +60,8 @@ export class Graph {
   readonly #scans: ScanScheduler;
   readonly #cache = new Map<string, Element>();
   #cacheBytes = 0;
+  readonly #expectedIds: string[] = [];
+  readonly #early = new Map<string, ReturnType<ScanScheduler['findById']>>();
 
   constructor(engine: Engine, path: ContainerPath, budget: Budget, scans: ScanScheduler) {
     this.#scans = scans;
@@ -100,10 +103,28 @@ export class Graph {
     yield* this.#matches(isEdge, pages, own, () => true);
   }
 
-  /** The elements with an id, in any partition. Undefined if they are too large for a shared scan. */
-  async findById(isEdge: boolean, id: string): Promise<Element[] | undefined> {
+  /** Announces a lookup, so that it shares the scan of the traversal's first `findById`. */
+  expectId(id: string): void {
+    if (this.#expectedIds.length < EXPECTED_IDS_MAX) this.#expectedIds.push(id);
+  }
+
+  /**
+   * The elements with an id, in any partition. Undefined if they are too large for a shared scan.
+   * `mayBeEarly`: the request has not written, so a scan that an earlier lookup began will do.
+   */
+  async findById(isEdge: boolean, id: string, mayBeEarly = false): Promise<Element[] | undefined> {
     const startMs = this.#budget.elapsedMs;
-    const found = await this.#scans.findById(this.path, id);
+    for (const expected of mayBeEarly ? this.#expectedIds.splice(0) : []) {
+      if (expected === id || this.#early.has(expected)) continue;
+      // If the shared scan fails, the lookup that began it reports the error.
+      this.#early.set(
+        expected,
+        this.#scans.findById(this.path, expected).catch(() => undefined),
+      );
+    }
+    const early = mayBeEarly ? this.#early.get(id) : undefined;
+    this.#early.delete(id);
+    const found = await (early ?? this.#scans.findById(this.path, id));
     if (found === undefined) return undefined;
     await this.#account(found, startMs, true);
     return this.#elements(isEdge, found.rows);

@@ -3,7 +3,7 @@ import { rounded } from '../../../base/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import { fail } from '../errors.ts';
 import type { Condition } from '../graph/conditions.ts';
-import type { Direction } from '../graph/graph.ts';
+import type { Direction, Graph } from '../graph/graph.ts';
 import type { ItemKey } from '../graph/layout.ts';
 import { Predicate } from '../language/predicate.ts';
 import { literal, token } from '../language/syntax.ts';
@@ -57,16 +57,26 @@ function addressesOf(value: Value, run: Run): (string | ItemKey)[] {
   return unfold(value).flatMap((member) => addressesOf(member, run));
 }
 
+/** The id, if it is all that the step asks for. */
+function soleId(
+  addresses: (string | ItemKey)[],
+  conditions: Condition[],
+  { scope }: Graph,
+): string | undefined {
+  const [first] = addresses;
+  const isSole = addresses.length === 1 && conditions.length + scope.length === 0;
+  return isSole && typeof first === 'string' ? first : undefined;
+}
+
 /** The addressed elements, in the order of the addresses. */
 async function lookUp(
-  { graph, budget }: Run,
+  { graph, budget, hasWritten }: Run,
   isEdge: boolean,
   addresses: (string | ItemKey)[],
   conditions: Condition[],
 ): Promise<Element[]> {
-  const [first] = addresses;
-  const isPlainId = addresses.length === 1 && conditions.length + graph.scope.length === 0;
-  const plain = isPlainId && typeof first === 'string' && (await graph.findById(isEdge, first));
+  const id = soleId(addresses, conditions, graph);
+  const plain = id !== undefined && (await graph.findById(isEdge, id, !hasWritten()));
   if (plain) return plain;
   const ids = addresses.filter((address) => typeof address === 'string');
   const keys = addresses.filter((address) => typeof address !== 'string');
@@ -133,6 +143,8 @@ function source(isEdge: boolean): StepDefinition {
     const { graph } = run;
     const conditions = takeConditions(following);
     const addresses = args.flatMap((arg) => addressesOf(literal(arg), run));
+    const id = soleId(addresses, conditions, graph);
+    if (id !== undefined) graph.expectId(id);
     const [next] = following;
     const isUnfiltered = args.length + conditions.length + graph.scope.length === 0;
     if (isStart && !isEdge && isUnfiltered && next?.name === 'count' && next.args.length === 0) {

@@ -236,6 +236,15 @@ test('concurrent lookups by id share one scan', async () => {
   scan.mockRestore();
 });
 
+test('both ends of a new edge are found by one scan, unless the traversal has written', async () => {
+  const run = await towns('ends');
+  const scan = vi.spyOn(endpoint('A').engine.items, 'scan');
+  expect(await run("g.V('c').addE('road').to(g.V('a')).inV().id()")).toEqual(['a']);
+  expect(scan).toHaveBeenCalledTimes(1);
+  scan.mockRestore();
+  expect(await run("g.V('a').addV().property(id, 'd').V('d').id()")).toEqual(['d']);
+});
+
 test('a graph runs eight scans at a time, and the others wait', async () => {
   const { items } = endpoint('A').engine;
   const scanNow = items.scan.bind(items);
