@@ -84,8 +84,9 @@ function endsOf(n) {
   return { a: `v${from}`, pa: `p${from % 50}`, b: `v${to}`, pb: `p${to % 50}`, n };
 }
 
-/** A new graph with its vertices and `edges` edges. Returns its client. */
-async function loadGraph(server, name, edges) {
+/** A new graph with its vertices and `edges` edges. */
+async function loadGraph(server, edges) {
+  const name = randomUUID();
   await createGraph(`http://127.0.0.1:${server.port}`, name, '/pk');
   const client = connect(server.apis.gremlin, name, { mimeType: GRAPHSON_2 });
   const rows = Array.from({ length: VERTICES }, (_, n) => endsOf(n));
@@ -97,7 +98,7 @@ async function loadGraph(server, name, edges) {
       "g.V(b).as('b').V().addE('knows').to('b').property('weight', n).iterate()",
       endsOf(n),
     );
-  return client;
+  return { graph: name, client };
 }
 
 /** Creates the item that Gremlin stores for the n-th edge. */
@@ -111,10 +112,8 @@ function createEdgeItem(server, graph, n) {
   return call(server.port, { method: 'POST', target: `/${link}/docs`, type: 'docs', link, headers, body });
 }
 
-/** Server CPU for each of the last 6,000 of `edges` edges, in µs. Without a script, NoSQL creates add them. */
-async function measureAdding(server, { script, edges, callers, flushMs = FLUSH_MS }) {
-  const graph = randomUUID();
-  const client = await loadGraph(server, graph, edges - MEASURED_EDGES);
+/** Server CPU for each of 6,000 more edges, in µs. Without a script, NoSQL creates add them. */
+async function measureAdding(server, { graph, client }, { script, callers, flushMs = FLUSH_MS }) {
   const cpuAfterFlush = async () => {
     await new Promise((resolve) => setTimeout(resolve, flushMs));
     return cpuSeconds(processTree(server.pid));
@@ -129,21 +128,28 @@ async function measureAdding(server, { script, edges, callers, flushMs = FLUSH_M
   };
   await Promise.all(Array.from({ length: callers }, caller));
   const seconds = (await cpuAfterFlush()) - before;
-  await client.close();
   return (1e6 * seconds) / MEASURED_EDGES;
 }
 
 async function compareAdding(server, callers = 32) {
+  const scripts = [undefined, ...Object.values(ADD_EDGE)];
+  const warmUp = await loadGraph(server, 0);
+  for (const script of scripts) await measureAdding(server, warmUp, { script, callers, flushMs: 0 });
+  await warmUp.client.close();
   const rows = [];
-  // Warms the server up.
-  for (const script of [undefined, ...Object.values(ADD_EDGE)])
-    await measureAdding(server, { script, edges: MEASURED_EDGES, callers, flushMs: 0 });
   for (const edges of [MEASURED_EDGES, 60_000]) {
-    const peerUs = await measureAdding(server, { edges, callers });
-    for (const [name, script] of Object.entries(ADD_EDGE)) {
-      const oursUs = await measureAdding(server, { script, edges, callers });
-      rows.push({ name: `${name}, ${edges} edges`, callers, oursUs, peerUs });
+    // Each way of adding fills a small graph of its own; they extend the large graph one after the other.
+    const large = edges > MEASURED_EDGES ? await loadGraph(server, edges - MEASURED_EDGES) : undefined;
+    await settled(server.pid);
+    const costs = [];
+    for (const script of scripts) {
+      const target = large ?? (await loadGraph(server, 0));
+      costs.push(await measureAdding(server, target, { script, callers }));
+      if (large === undefined) await target.client.close();
     }
+    await large?.client.close();
+    for (const [at, name] of Object.keys(ADD_EDGE).entries())
+      rows.push({ name: `${name}, ${edges} edges`, callers, oursUs: costs[at + 1], peerUs: costs[0] });
   }
   printComparison('Gremlin, adding an edge, beside a NoSQL create of the same item', rows);
 }
