@@ -178,7 +178,7 @@ describe('what one node of a region writes, the other reads', () => {
 
   test('Table, in a read region', async () => {
     for (const name of ['first', 'second']) {
-      const [writer, reader] = ['East-US-1', 'East-US-2'].map((node) =>
+      const [writer, reader] = ['North-Europe-1', 'North-Europe-2'].map((node) =>
         TableClient.fromConnectionString(at(node, 'table'), name, { allowInsecureConnection: true }),
       );
       await writer.createTable();
