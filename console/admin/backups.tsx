@@ -81,7 +81,7 @@ export function Backups({ topology: { account } }: PageProps) {
                 text={
                   runs
                     ? 'The latest page of the audit log names no backup of this account.'
-                    : 'This list comes from the audit log, which a cluster lacks and a read-only key may not read.'
+                    : 'This list comes from the audit log, which a read-only key may not read.'
                 }
               />
             )

@@ -23,13 +23,13 @@ export async function listAt<T>(path: string): Promise<T[]> {
 }
 
 interface Props<T> {
-  /** What a cluster lacks, as the subject of a sentence. */
+  /** What needs the provider, as the subject of a sentence. */
   subject: string;
   load: (scopes: Scopes) => Promise<T>;
   children: (data: T, scopes: Scopes) => Children;
 }
 
-/** Loads from the provider. A cluster has none, and the page then says so. */
+/** Loads from the provider. A cluster has none until its upgrade ends, and the page then says so. */
 export function FromProvider<T>({ subject, load, children }: Props<T>) {
   const loading = useLoad(async () => {
     const account = await resourceId();
@@ -38,7 +38,7 @@ export function FromProvider<T>({ subject, load, children }: Props<T>) {
     const scopes = { account, group: upTo('/providers/'), subscription: upTo('/resourceGroups/') };
     return { scopes, data: await load(scopes) };
   }, []);
-  const text = `${subject} need the resource-provider API, which only a server run by orrery start has.`;
+  const text = `${subject} need the resource-provider API, which starts when every node has been upgraded.`;
   return (
     <Loaded from={loading}>
       {(found) => (found ? children(found.data, found.scopes) : <NotInCluster text={text} />)}

@@ -48,7 +48,8 @@ function rowOf({ time, caller, address, forwardedFor, method, path, status, body
 export function AuditLog() {
   const [trail, setTrail] = useState<string[]>([]);
   const loading = useLoad(() => loadAudit(trail.at(-1)), [trail]);
-  if (loading.data === null) return <NotInCluster text="The nodes of a cluster keep no audit log." />;
+  if (loading.data === null)
+    return <NotInCluster text="The coordinator runs a release that keeps no audit log." />;
   return (
     <Card title="Audit log">
       <p class="muted">

@@ -8,7 +8,7 @@ import { LAUNCH, ServerProcess } from '../../test/e2e/kit/server-process.ts';
 import { actionsOn } from './actions.ts';
 import { inspect, launchBrowser, openPage } from './browser.ts';
 
-test("a cluster's console shows nodes and shards, reaches the data, and says what it lacks", async () => {
+test("a cluster's console shows nodes and shards, reaches the data, and manages the account", async () => {
   const root = mkdtempSync(`${tmpdir()}/orrery-console-`);
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
   const browser = await launchBrowser();
@@ -52,20 +52,19 @@ test("a cluster's console shows nodes and shards, reaches the data, and says wha
   await see('Table API · keys PartitionKey and RowKey');
   await page.getByRole('button', { name: 'Settings' }).click();
   await see('Autoscale up to 2,000 RU/s');
+  await act('New container', { API: ['gremlin'], Database: 'sky', Name: 'stars' });
+  await see('sky / stars');
   await page.getByRole('link', { name: 'Operations' }).click();
   await page.getByText('NoSQL query').first().waitFor();
   await page.getByRole('button', { name: 'Events' }).click();
   await page.getByText('No events').waitFor();
   await page.getByRole('button', { name: 'Audit log' }).click();
-  await page.getByText('The nodes of a cluster keep no audit log.').waitFor();
+  await page.getByText('gremlinDatabases/sky/graphs/stars').first().waitFor();
   await page.getByRole('link', { name: 'Admin' }).click();
-  for (const name of ['Accounts', 'Roles', 'IP rules', 'Geo-fences']) {
-    await page.getByRole('button', { name }).click();
-    await page.getByText(`${name} need the resource-provider API`).waitFor();
-  }
+  await page.getByRole('button', { name: 'Roles' }).click();
+  await page.getByText('Cosmos DB Built-in Data Reader').first().waitFor();
   await inspect(page, 'cluster-admin');
   await page.getByRole('button', { name: 'Backups' }).click();
-  await page.getByText('which a cluster lacks').waitFor();
   await inspect(page, 'cluster-backups');
   expect(problems).toEqual([]);
 });

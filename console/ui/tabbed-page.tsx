@@ -38,11 +38,11 @@ export function TabbedPage({ title, text, tabs, ...account }: Props) {
   );
 }
 
-/** Stands in for a part whose routes only `orrery start` has. */
+/** Stands in for a part whose routes a cluster lacks during an upgrade. */
 export function NotInCluster({ text }: { text: string }) {
   return (
     <div class="card">
-      <Empty title="Not available in a cluster" text={text} />
+      <Empty title="Not available during the upgrade" text={text} />
     </div>
   );
 }

@@ -16,6 +16,7 @@ export const FEATURES: readonly Feature[] = [
   'cqlSchemas',
   'jointCommits',
   'sortedIndexes',
+  'controlPlane',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

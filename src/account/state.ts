@@ -300,6 +300,7 @@ export type Feature =
   | 'divisibleUpserts'
   | 'attemptFences'
   | 'jointCommits'
+  | 'controlPlane'
   | 'logLimit'
   | 'sortedIndexes'
   | 'exactPatches'

@@ -140,6 +140,13 @@ export class ClusterDeployment implements Deployment {
     return status;
   }
 
+  async hasRevision(region: string, revision: number): Promise<boolean> {
+    const { peers } = this.#options;
+    return !(await this.#gather(region, (address) => peers.call(address, 'hasRevision', revision))).includes(
+      false,
+    );
+  }
+
   async metrics(region: string): Promise<RegionMetrics | undefined> {
     const sum = this.#metrics.get(region) ?? new MetricsSum();
     this.#metrics.set(region, sum);

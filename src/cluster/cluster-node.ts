@@ -15,11 +15,12 @@ import type { Origin } from '../causality/index.ts';
 import type { ApiPorts } from '../deployment/index.ts';
 import { UnservedRequests } from '../engine/index.ts';
 import type { Log } from '../log/index.ts';
-import { SlowLog } from '../monitor/index.ts';
-import type { ApiAddressOf } from '../region/index.ts';
+import { Files, SlowLog } from '../monitor/index.ts';
+import { AccountAccess, type ApiAddressOf } from '../region/index.ts';
 import type { NetworkListener } from '../runtime/index.ts';
 import { ClientRouter } from './client-router.ts';
 import { ClusterError, problemReporter } from './cluster-error.ts';
+import type { ManagementFlags } from './control/account-term.ts';
 import { type Bindings, Coordinator } from './coordinator.ts';
 import { CoordinatorLink } from './coordinator-link.ts';
 import { type LogHome, streamOf } from './log-home.ts';
@@ -53,6 +54,7 @@ export interface ClusterNodeOptions extends Pick<ShardOptions, 'openStore' | 'dr
   /** The account for an empty directory, given the node's copy. */
   readonly seed: (copy: AccountState | undefined) => AccountState | undefined;
   readonly bindings?: Bindings | undefined;
+  readonly management: ManagementFlags;
   /** A leader has changed. */
   readonly onRouteChange?: () => void;
 }
@@ -75,6 +77,7 @@ export class ClusterNode {
   readonly #loop: Loop;
   readonly #placement: NodeShards;
   readonly #balancer: ShardBalancer;
+  #access: AccountAccess | undefined;
   #origin: Origin | undefined;
 
   /** Resolves once the node listens. It reaches the directory, its log and other nodes when it can. */
@@ -119,8 +122,10 @@ export class ClusterNode {
       address,
       home,
       bindings: options.bindings,
-      rootKey: options.shared.keys.primary,
-      monitoring: { ...options.shared, folder: `${options.data}/monitor` },
+      keys: options.shared.keys,
+      settings: options.shared.settings,
+      management: options.management,
+      localMonitor: new Files({ ...options.shared, folder: `${options.data}/monitor` }),
       seed: options.seed(copy),
       onFatal: options.onFatal,
     });
@@ -153,6 +158,17 @@ export class ClusterNode {
 
   get account(): AccountState | undefined {
     return this.directory?.state;
+  }
+
+  get management(): ManagementFlags {
+    return this.#options.management;
+  }
+
+  /** The keys and access settings in the node's copy of the account. */
+  get access(): AccountAccess | undefined {
+    const { directory } = this;
+    this.#access ??= directory && new AccountAccess({ ...this.#options.shared, directory });
+    return this.#access;
   }
 
   /** The coordinator's address, as far as it is known. */

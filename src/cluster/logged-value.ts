@@ -1,8 +1,6 @@
 import { SerialQueue } from '../base/index.ts';
 import type { Log } from '../log/index.ts';
-
-/** Free in the logs that hold only an account. */
-const PARTITION = 2;
+import { VALUE_PARTITION as PARTITION } from './control/partitions.ts';
 
 /** A small JSON value kept beside an account in its log. */
 export class LoggedValue<T> {

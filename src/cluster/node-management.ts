@@ -1,8 +1,22 @@
-import { servingRegions, shardNumbers } from '../account/index.ts';
-import { type HttpHandler, type HttpResponse, NoResponseError } from '../runtime/index.ts';
+import { hasFeature, servingRegions, shardNumbers } from '../account/index.ts';
+import { isDirectFromLoopback } from '../api/protocol/index.ts';
+import {
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  isLoopback,
+  NoResponseError,
+} from '../runtime/index.ts';
+import { refuseUnlessReader } from '../server/index.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import { isFromAdmin } from './control/cluster-service.ts';
+
+const NO_SIGN_IN = jsonResponse(503, {
+  code: 'ServiceUnavailable',
+  message: 'Sign-in starts when this node has reached the coordinator, and every node has been upgraded.',
+});
 
 /** A node's management listener. `/healthz` and `/cluster` are answered here, the rest by the coordinator. */
 export function createNodeManagement(node: ClusterNode): HttpHandler {
@@ -10,7 +24,12 @@ export function createNodeManagement(node: ClusterNode): HttpHandler {
     const { coordinator = null, peers } = node;
     const path = request.method === 'GET' ? request.target.split('?')[0] : undefined;
     if (path === '/healthz') return jsonResponse(200, { status: 'ok' });
-    if (path === '/cluster') return describeCluster(node);
+    if (path === '/cluster') return (await refuseStranger(node, request)) ?? describeCluster(node);
+    // A coordinator of an older release would serve anybody.
+    const mayBeOpen = node.account === undefined || !hasFeature(node.account, 'controlPlane');
+    const needsSignIn =
+      !isFromAdmin(request) && (node.management.requireSignIn || !isLoopback(`${request.peer}`));
+    if (mayBeOpen && needsSignIn) return NO_SIGN_IN;
     try {
       if (coordinator === null) throw new ClusterError('none is known');
       return await peers.call(coordinator, 'manage', request, RELAY_TIMEOUT_MS);
@@ -21,6 +40,15 @@ export function createNodeManagement(node: ClusterNode): HttpHandler {
       return jsonResponse(503, { code: 'ServiceUnavailable', message });
     }
   };
+}
+
+/** Judges by the node's own copy of the account, so it needs no coordinator. */
+async function refuseStranger(
+  { access, management }: ClusterNode,
+  request: HttpRequest,
+): Promise<HttpResponse | undefined> {
+  if (isFromAdmin(request) || (!management.requireSignIn && isDirectFromLoopback(request))) return undefined;
+  return access === undefined ? NO_SIGN_IN : refuseUnlessReader({ ...management, access }, request);
 }
 
 /** `GET /cluster`: the nodes as this one knows them, and the serving regions by priority. */

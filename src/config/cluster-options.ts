@@ -1,7 +1,7 @@
 /** The flags of `orrery node` and `orrery cluster`. Those shared with `start` are validated as there. */
 import { type Environment, readFlags } from './flags.ts';
 import { flagOf, type OptionTable, type Values } from './option.ts';
-import { OPTIONS } from './options.ts';
+import { OPTIONS, WELL_KNOWN_KEY } from './options.ts';
 import { readOptions, type StartOptions } from './start-options.ts';
 
 function shared<Name extends keyof typeof OPTIONS>(...names: Name[]): Pick<typeof OPTIONS, Name> {
@@ -13,6 +13,11 @@ function text(placeholder: string, help: string) {
 }
 
 const ACCOUNT_OPTIONS = {
+  requireSignIn: {
+    ...OPTIONS.requireSignIn,
+    default: undefined,
+    help: 'Management asks loopback callers to sign in too; on for a new cluster with a key of its own.',
+  },
   ...shared('write', 'consistency', 'staleness', 'unsafeBounds', 'topology', 'automaticFailover', 'json'),
   shards: {
     type: 'integer',
@@ -94,14 +99,28 @@ export const NODE_OPTIONS = {
   managementPort: {
     ...OPTIONS.port,
     default: undefined,
-    help: 'Port of the management listener, on loopback; 9 above --port unless given.',
+    help: 'Port of the management listener; 9 above --port unless given.',
   },
+  managementHost: {
+    ...OPTIONS.host,
+    default: undefined,
+    help: 'Listen address of the management listener; 127.0.0.1 unless given.',
+  },
+  requireSignIn: {
+    ...ACCOUNT_OPTIONS.requireSignIn,
+    help: 'Management asks loopback callers to sign in too; as at orrery cluster init unless given.',
+  },
+  proxyProtocol: text(
+    'RANGES',
+    'IPv4 addresses or CIDR ranges of load balancers that send the PROXY protocol.',
+  ),
   restoreDirectory: {
     type: 'switch',
     default: false,
     variable: false,
     help: "Refill an empty account directory from this node's copy of the account.",
   },
+  ...shared('publicUrl'),
   ...shared('apis', 'mongoPort', 'cassandraPort', 'gremlinPort', 'tablePort', 'operationTimeout'),
   ...shared('rateLimit', 'probeSeconds', 'slowMs', 'oidcIssuer', 'oidcAudience', 'cacheSize', 'httpFastPath'),
   ...shared('checkpointBytes', 'logKeep', 'strict', 'cors', 'tlsCert', 'tlsKey', 'logLevel', 'json'),
@@ -113,9 +132,13 @@ export interface ClusterFlags<T extends OptionTable> {
   /** The flags that `start` has too, in its validated form. */
   readonly start: StartOptions;
   readonly positionals: readonly string[];
+  /** Of `--proxy-protocol`. */
+  readonly proxies: readonly string[];
   /** Of `--region`. */
   readonly endpoints: readonly { readonly name: string; readonly endpoint: string }[];
 }
+
+const IPV4_RANGE = /^((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(\.(?=\d)|(?=\/|$))){4}(\/([12]?\d|3[0-2]))?$/;
 
 const FORMS: Readonly<Record<string, readonly [RegExp, string]>> = {
   log: [/^([^=:]+=)?(file$|postgres(ql)?:\/\/.)/, 'file or postgres://…'],
@@ -149,13 +172,22 @@ export function readClusterFlags<T extends OptionTable>(
     problems.push('--region must look like "West US=https://us.example.com"');
     return [];
   });
+  // Without --key, `cluster init` makes a random one.
+  const isKeyPublic = values.key === WELL_KNOWN_KEY && (sources.has('key') || !('directory' in table));
+  if (values.requireSignIn === true && isKeyPublic)
+    problems.push('--require-sign-in needs --key: the default key is public');
+  const proxies = listOf('proxyProtocol').flatMap((list) => list.split(',').map((range) => range.trim()));
+  if (!proxies.every((range) => IPV4_RANGE.test(range)))
+    problems.push('--proxy-protocol must list IPv4 addresses or CIDR ranges, such as 10.0.0.0/24');
   if (problems.length > 0) return problems;
   const startFlags = Object.keys(table)
     .filter((name) => sources.has(name) && name in OPTIONS && !(name in FORMS))
+    // `start` would judge it by --key, but a cluster has its key in its credentials.
+    .filter((name) => name !== 'requireSignIn')
     .map((name) => `${flagOf(name)}=${values[name]}`);
   if (endpoints.length > 0) startFlags.push(`--regions=${endpoints.map(({ name }) => name)}`, '--port=0');
   const result = readOptions(startFlags, {});
   return result.kind === 'problems'
     ? [...result.problems]
-    : { values, positionals, endpoints, start: result.options };
+    : { values, positionals, endpoints, proxies, start: result.options };
 }

@@ -26,6 +26,8 @@ export interface ApiListenOptions {
   readonly tls: { readonly key: string; readonly cert: string };
   /** Those of `--cors`. */
   readonly origins?: readonly string[];
+  /** Those of `--proxy-protocol`. */
+  readonly proxies?: readonly string[];
   readonly fastPath?: boolean | undefined;
   readonly ports: readonly ApiPort[];
   /** Ports that other listeners of the server need, now or later. */
@@ -55,7 +57,7 @@ export async function listenApis(
   target: () => ApiTarget | undefined,
   onUnserved?: (kind: UnservedKind | undefined) => void,
 ): Promise<ApiListeners> {
-  const { host, tls, origins } = options;
+  const { host, tls, origins, proxies } = options;
   const bound = new Map<
     Connection,
     { region: ApiTarget | undefined; handler: ConnectionHandler | undefined }
@@ -91,6 +93,7 @@ export async function listenApis(
         port,
         tls,
         origins,
+        proxies,
         transport,
         resets: needsResets(api),
         accept: (client) => accept(api, client),
@@ -99,6 +102,7 @@ export async function listenApis(
       host,
       port,
       tls,
+      proxies,
       fastPath: options.fastPath,
       bodyBytesMax: BODY_BYTES_MAX,
       handler: (request) => target()?.handle(api, request) ?? unavailable(request),

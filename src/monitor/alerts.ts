@@ -3,7 +3,7 @@ import { type Logger, SerialQueue } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { Cancel, PostWebhook, Runtime } from '../runtime/index.ts';
 import { type AlertRule, type Condition, OPERATORS } from './alert-rule.ts';
-import type { Files } from './files.ts';
+import type { Documents } from './files.ts';
 import type { History } from './history.ts';
 import { type AlertEvent, notificationOf } from './notification.ts';
 import { aggregate } from './summary.ts';
@@ -12,7 +12,7 @@ export interface AlertsOptions {
   readonly runtime: Runtime;
   readonly logger: Logger;
   readonly account: string;
-  readonly files: Files;
+  readonly files: Documents;
   readonly history: History;
   readonly post: PostWebhook;
 }

@@ -1,7 +1,7 @@
 /** What happened to an account, in sentences for its operator. */
 import { type AccountState, rangesOf, userContainers } from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
-import type { Files } from './files.ts';
+import type { Documents } from './files.ts';
 import { namesOf } from './sampler.ts';
 
 export interface AccountEvent {
@@ -50,12 +50,12 @@ export class Events {
     this.#add([{ kind: 'region', message: `${region} ${isUp ? 'answers again' : 'does not answer'}.` }]);
   }
 
-  async load(files: Files): Promise<void> {
+  async load(files: Documents): Promise<void> {
     if ((await files.list()).includes(FILE)) this.#events = (await files.read<AccountEvent[]>(FILE)) ?? [];
     this.#saved = this.#events;
   }
 
-  async save(files: Files): Promise<void> {
+  async save(files: Documents): Promise<void> {
     const events = this.#events;
     if (events !== this.#saved) await files.write(FILE, events);
     this.#saved = events;

@@ -1,8 +1,18 @@
 import { crc32c, type Logger } from '../base/index.ts';
 import { type Disk, readWholeFile, replaceFile } from '../runtime/index.ts';
 
+/** Named JSON values that outlast the process. */
+export interface Documents {
+  list(): Promise<string[]>;
+  /** Of a listed name. Undefined if the value is damaged. */
+  read<T>(name: string): Promise<T | undefined>;
+  /** Replaces the value atomically. */
+  write(name: string, value: unknown): Promise<void>;
+  remove(name: string): Promise<void>;
+}
+
 /** The monitor's folder: JSON files with a checksum line, each replaced atomically. */
-export class Files {
+export class Files implements Documents {
   readonly #disk: Disk;
   readonly #folder: string;
   readonly #logger: Logger;

@@ -1,7 +1,7 @@
 import { DatabaseError } from '../errors/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import { METRICS, type MetricName, oneOf } from './catalogue.ts';
-import type { Files } from './files.ts';
+import type { Documents } from './files.ts';
 import { merge, type Summary, stack } from './summary.ts';
 import { type Samples, Tier } from './tier.ts';
 
@@ -101,11 +101,11 @@ export class History {
     return [...found.values()];
   }
 
-  async load(files: Files): Promise<void> {
+  async load(files: Documents): Promise<void> {
     for (const tier of this.#tiers) await tier.load(files);
   }
 
-  async save(files: Files): Promise<void> {
+  async save(files: Documents): Promise<void> {
     for (const tier of this.#tiers) await tier.save(files);
   }
 }

@@ -10,6 +10,7 @@ export {
   oneOf,
   primaryAggregation,
 } from './catalogue.ts';
+export { type Documents, Files } from './files.ts';
 export {
   DAY_MS,
   type Dimensions,

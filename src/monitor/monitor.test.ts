@@ -40,7 +40,7 @@ async function open() {
     return world.items('A').create({ path: PATH, partitionKey: ['p'], body });
   };
   const write = (length) => world.until(Promise.allSettled(Array.from({ length }, create)));
-  const start = () => world.until(openMonitor(options));
+  const start = () => world.until(openMonitor({ ...options, documents: new Files(options) }));
   return { world, options, hook, lines, write, start, monitor: await start() };
 }
 

@@ -1,19 +1,18 @@
 import { type AccountState, type Directory, isRateLimited, servingRegions } from '../account/index.ts';
 import { type Logger, SerialQueue, type Settings } from '../base/index.ts';
 import type { UnservedCounts } from '../engine/index.ts';
-import { type Cancel, type Disk, type PostWebhook, postWebhook, type Runtime } from '../runtime/index.ts';
+import { type Cancel, type PostWebhook, postWebhook, type Runtime } from '../runtime/index.ts';
 import { Alerts } from './alerts.ts';
 import { type AccountEvent, EVENTS_MAX, Events } from './events.ts';
-import { Files } from './files.ts';
+import type { Documents } from './files.ts';
 import { History, MINUTE_MS, SAMPLE_MS } from './history.ts';
 import { overdueWrites, type RegionReading, Sampler } from './sampler.ts';
 import { slowThresholdMs } from './slow-log.ts';
 
 export interface MonitorOptions {
   readonly runtime: Runtime;
-  readonly disk: Disk;
-  /** Holds the history and the alerts. Created on the first write. */
-  readonly folder: string;
+  /** Holds the history and the alerts. */
+  readonly documents: Documents;
   readonly logger: Logger;
   readonly settings?: Settings | undefined;
   readonly post?: PostWebhook;
@@ -38,7 +37,7 @@ export class Monitor {
   readonly history: History;
   readonly alerts: Alerts;
   readonly #options: MonitorOptions;
-  readonly #files: Files;
+  readonly #files: Documents;
   readonly #events: Events;
   readonly #turns = new SerialQueue();
   readonly #openedMs: number;
@@ -54,7 +53,7 @@ export class Monitor {
 
   constructor(options: MonitorOptions) {
     this.#options = options;
-    this.#files = new Files(options);
+    this.#files = options.documents;
     this.#openedMs = options.runtime.nowMs();
     this.#sampledState = this.state;
     this.history = new History(options.runtime);

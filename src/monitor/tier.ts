@@ -1,5 +1,5 @@
 import { METRIC_NAMES, METRICS, type MetricName } from './catalogue.ts';
-import type { Files } from './files.ts';
+import type { Documents } from './files.ts';
 import { merge, type Summary } from './summary.ts';
 
 /** `labels` follow the order of the metric's dimensions. */
@@ -57,7 +57,7 @@ export class Tier {
     }
   }
 
-  async load(files: Files): Promise<void> {
+  async load(files: Documents): Promise<void> {
     const pattern = new RegExp(`^history-${this.stepMs / 1000}s-\\d+$`);
     for (const name of (await files.list()).filter((one) => pattern.test(one))) {
       const stored = await files.read<{ detailsFromMs: number; intervals: [number, Interval][] }>(name);
@@ -68,7 +68,7 @@ export class Tier {
   }
 
   /** Must not overlap with `add`. */
-  async save(files: Files): Promise<void> {
+  async save(files: Documents): Promise<void> {
     for (const name of this.#dirtyFiles) {
       const intervals = [...this.#intervals].filter(([startMs]) => this.#fileOf(startMs) === name);
       if (intervals.length === 0) await files.remove(name);

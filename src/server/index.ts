@@ -2,8 +2,13 @@
 
 export { loadOwnCertificate, readText } from './listeners/certificates.ts';
 export { type ApiConnections, apiConnections } from './listeners/connection-strings.ts';
-export { readConsoleFile } from './listeners/console-files.ts';
 export { withProbes } from './listeners/emulator-front.ts';
 export type { RunningServer } from './running-server.ts';
+export { type ControlPlane, type ControlPlaneOptions, openControlPlane } from './service/control-plane.ts';
+export { awaitPropagation } from './service/hosted-account.ts';
+export { refuseUnlessReader } from './service/management-gate.ts';
+export type { Service } from './service/service.ts';
+export type { ServiceStore } from './service/service-store.ts';
+export { OWNER } from './service/sign-in.ts';
 export { type ServerConsole, startServer } from './start-server.ts';
 export { ACCOUNT_ID, checkNewRegions, checkSameAccount, newAccount } from './stored-account.ts';

@@ -10,11 +10,9 @@ import {
   openEmbeddedDirectory,
 } from '../account/index.ts';
 import type { ConsoleBackend } from '../api/management/index.ts';
-import { awaitConvergence, createManagementApi, type Deployment } from '../api/management/index.ts';
+import { awaitConvergence, type Deployment } from '../api/management/index.ts';
 import { accountResourceId } from '../api/protocol/index.ts';
-import type { HostedAccount } from '../api/provider/index.ts';
 import { directMode } from '../api/sql/index.ts';
-import { serveBackup } from '../backup/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
 import {
@@ -26,7 +24,6 @@ import {
   urlHost,
 } from '../deployment/index.ts';
 import type { Log } from '../log/index.ts';
-import { type Monitor, openMonitor } from '../monitor/index.ts';
 import { AccountAccess, AccountSpace, DataDirectory, DiskReserve } from '../region/index.ts';
 import {
   createNodeDisk,
@@ -46,8 +43,9 @@ import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
 import { guardPublicKey, rememberOwnKey } from './public-key-guard.ts';
 import type { RunningServer } from './running-server.ts';
-import { consoleBackend, hostAccount, withFirewall } from './service/hosted-account.ts';
-import { openService } from './service/service.ts';
+import { type ControlPlane, openControlPlane } from './service/control-plane.ts';
+import { withFirewall } from './service/hosted-account.ts';
+import { ServiceFiles } from './service/service-files.ts';
 import { createTenantHost, tenantLogger } from './service/tenants.ts';
 import {
   applyAllowedRegions,
@@ -112,7 +110,8 @@ interface ServerContext {
 type Certificates = Awaited<ReturnType<typeof loadTls>>;
 
 interface OpenAccount {
-  readonly hosted: HostedAccount;
+  readonly plane: ControlPlane;
+  readonly store: ServiceFiles;
   readonly access: AccountAccess;
   readonly deployment: Deployment;
   readonly certificates: Certificates;
@@ -150,7 +149,7 @@ class Server {
   /** Starts the account's regions and data-plane listeners. */
   async #openAccount(): Promise<OpenAccount> {
     const { runtime, disk, data, tenant } = this.#around;
-    const { key, isolation, allowFaults, requireSignIn } = this.#options;
+    const { key, isolation, allowFaults, requireSignIn, settings } = this.#options;
     const accountLog = await data.openAccount(runtime, this.#space.disk);
     const directory = await this.#openDirectory(accountLog);
     this.#directory = directory;
@@ -185,42 +184,32 @@ class Server {
       await awaitConvergence({ runtime, deployment });
     }
     this.#space.waitsForRoom = true;
-    const monitor = await this.#openMonitor(deployment);
-    this.#lifetime.watch(deployment);
-    const serve = serveBackup.bind(undefined, { runtime, deployment, accountLog });
-    const manage = createManagementApi({
-      runtime,
-      deployment,
-      allowFaults,
-      globalPort,
-      endpoints,
-      backup: { runtime, access, requireSignIn, serve },
-      webConsole: consoleBackend(sql, access),
-      monitor,
-    });
-    const hosted = hostAccount({
-      runtime,
-      monitor,
-      deployment,
-      access,
-      manage,
-      handleGlobal,
-      globalPort,
-      apiPorts: apis.globalPorts,
-      regionPorts: this.#ports,
+    const store = new ServiceFiles(disk, data.path, logger);
+    const plane = await openControlPlane({
+      ...{ runtime, logger, settings, deployment, access, accountLog, allowFaults, requireSignIn },
+      ...{ globalPort, endpoints, sql, handleGlobal },
+      documents: store.monitor,
+      locate: (host) => ({
+        global: `${host}:${globalPort}`,
+        regions: new Map(this.#ports().map(({ name, port }) => [name, `${host}:${port}`])),
+        apiHost: host,
+        apiPorts: apis.globalPorts,
+      }),
       hasFailed: this.#lifetime.hasFailed,
       close: () => this.#close(),
     });
+    this.#lifetime.onClose(() => plane.close());
+    this.#lifetime.watch(deployment);
     this.#isReady = tenant !== undefined;
-    return { hosted, access, deployment, certificates, endpoints };
+    return { plane, store, access, deployment, certificates, endpoints };
   }
 
   /** Starts the default account, its tenants and the management listener. */
   async start(): Promise<RunningServer> {
     const { runtime, disk, data } = this.#around;
     const { logger, entry } = this.#around.terminal;
-    const { port, settings, requireSignIn, allowPublicKey, publicUrl } = this.#options;
-    const { hosted, access, deployment, certificates, endpoints } = await this.#openAccount();
+    const { port, allowPublicKey, publicUrl } = this.#options;
+    const { plane, store, access, deployment, certificates, endpoints } = await this.#openAccount();
     const tenants = createTenantHost({
       disk,
       folder: `${data.path}/tenants`,
@@ -231,23 +220,10 @@ class Server {
           terminal: { logger: tenantLogger(logger, name), entry },
           tenant: { name, certificates, isKeyPublic: access.isKeyPublic },
         };
-        return (await launch(options, context, (server) => server.#openAccount())).hosted;
+        return (await launch(options, context, (server) => server.#openAccount())).plane.hosted;
       },
     });
-    const folder = `${data.path}/service`;
-    const service = await openService({
-      runtime,
-      disk,
-      logger,
-      folder,
-      access,
-      settings,
-      requireSignIn,
-      allowPublicKey,
-      publicUrl,
-      defaultAccount: hosted,
-      tenants,
-    });
+    const service = await plane.openService({ store, allowPublicKey, publicUrl, tenants });
     this.#lifetime.onClose(() => service.close());
     const managementPort = port === 0 ? 0 : port + MANAGEMENT_OFFSET;
     const management = await this.#listen(managementPort, certificates.certificate, service.handle);
@@ -390,22 +366,6 @@ class Server {
       publicUrl: this.#options.publicUrl,
       isReady: () => this.#isReady && !this.#lifetime.hasFailed(),
     });
-  }
-
-  async #openMonitor(deployment: Deployment): Promise<Monitor> {
-    const { runtime, disk, data, terminal } = this.#around;
-    const { settings } = this.#options;
-    const folder = `${data.path}/monitor`;
-    const monitor = await openMonitor({
-      runtime,
-      disk,
-      folder,
-      deployment,
-      settings,
-      logger: terminal.logger,
-    });
-    this.#lifetime.onClose(() => monitor.close());
-    return monitor;
   }
 
   #portOf(region: string): number {

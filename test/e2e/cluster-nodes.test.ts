@@ -1,7 +1,10 @@
 /** Independent nodes on file logs, which need no other program. `npm run test:cluster` has the engines. */
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { afterAll, expect, test, vi } from 'vitest';
+import { accountResourceId } from '../../src/api/protocol/index.ts';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { listenTcp } from '../../src/runtime/index.ts';
 import { LAUNCH, ServerProcess } from './kit/server-process.ts';
@@ -82,13 +85,58 @@ test('a stopped server becomes a cluster whose nodes start in any order', async 
   expect(await b.stop()).toMatchObject({ code: 0 });
 }, 400_000);
 
+test('a new cluster asks for sign-in on loopback, and its IP rules see the clients of a balancer', async () => {
+  const address = await freeAddress();
+  const init = [
+    'cluster',
+    'init',
+    `${root}/own`,
+    `--directory=node://${address}`,
+    '--region=A=https://a.test',
+  ];
+  expect(await run(init)).toBe('0');
+  const flags = [
+    '--json',
+    '--port=0',
+    '--log=file',
+    `--advertise=${address}`,
+    '--proxy-protocol=127.0.0.0/8',
+  ];
+  const node = launch(['node', ...flags, `--cluster=${root}/own/A.json`, `--data=${root}/own/data`]);
+  const { endpoint, management } = JSON.parse(await node.firstLine());
+  const { key } = JSON.parse(readFileSync(`${root}/own/admin.json`, 'utf8'));
+  expect((await fetch(`${management}account`)).status).toBe(401);
+  expect(await run(['status', `--cluster=${root}/own/admin.json`])).toBe('0');
+  const account = new URL(`${accountResourceId('orrery')}?api-version=2025-10-15`, management);
+  const body = JSON.stringify({ properties: { ipRules: [{ ipAddressOrRange: '192.0.2.0/24' }] } });
+  const headers = { authorization: `Bearer ${key}` };
+  expect((await fetch(account, { method: 'PATCH', headers, body })).status).toBe(200);
+  const statusFor = async (client: string) => {
+    const socket = connect(Number(new URL(endpoint).port), '127.0.0.1');
+    socket.write(`PROXY TCP4 ${client} 192.0.2.1 5000 443\r\nGET /dbs HTTP/1.1\r\nhost: a\r\n\r\n`);
+    const [head] = await once(socket, 'data');
+    socket.destroy();
+    return Number(String(head).split(' ')[1]);
+  };
+  await eventually(async () => expect(await statusFor('198.51.100.7')).toBe(403));
+  expect(await statusFor('192.0.2.7')).toBe(401);
+  expect(await node.stop()).toMatchObject({ code: 0 });
+}, 200_000);
+
 test('cluster up names every missing program', async () => {
   const outcome = await run(['cluster', 'up', `--data=${root}/up`, '--port=0'], { PATH: root });
   expect(outcome).toMatch(/^1 .*etcd is missing \(apt install etcd-server.*patroni is missing \(apt/);
 });
 
 test('bad flags are listed together, without a password', async () => {
-  const outcome = await run(['node', '--log=mysql://user:secret@host', '--advertise=0.0.0.0']);
-  expect(outcome).toMatch(/^2 .*--cluster is required.*--log must be.*--advertise must be/s);
+  const outcome = await run([
+    'node',
+    '--log=mysql://user:secret@host',
+    '--advertise=0.0.0.0',
+    '--proxy-protocol=10.0.0',
+  ]);
+  expect(outcome).toMatch(
+    /^2 .*--cluster is required.*--log must be.*--advertise must be.*--proxy-protocol must/s,
+  );
   expect(outcome).not.toContain('secret');
 });

@@ -1,7 +1,7 @@
 /** Clients keep their own tally in simulated time, which the SLA report must match. */
 import { expect, test } from 'vitest';
 import { loggerOf } from '../../src/base/index.ts';
-import { aggregate, HOUR_MS, MINUTE_MS, openMonitor, slaReport } from '../../src/monitor/index.ts';
+import { aggregate, Files, HOUR_MS, MINUTE_MS, openMonitor, slaReport } from '../../src/monitor/index.ts';
 import { RegionDeployment } from '../kit/region-deployment.ts';
 import { SimulatedCluster } from './cluster/simulated-cluster.ts';
 import { SimulatedDisk } from './environment/simulated-disk.ts';
@@ -23,8 +23,9 @@ async function open(options = {}) {
     takeUnserved: async () => [],
   };
   const disk = new SimulatedDisk({ random: () => 0.5 }).mount(runtime);
+  const logger = loggerOf(() => undefined);
   const monitor = await world.until(
-    openMonitor({ runtime, disk, deployment, folder: 'monitor', logger: loggerOf(() => undefined) }),
+    openMonitor({ runtime, deployment, logger, documents: new Files({ disk, logger, folder: 'monitor' }) }),
   );
   const report = async (lengthMs = HOUR_MS) => {
     await world.until(monitor.refresh());

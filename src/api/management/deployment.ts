@@ -29,6 +29,8 @@ export interface Deployment {
   collect(region: string): Promise<void>;
   /** Passes a backup's request to a region. Undefined if the region is down. */
   backup?(region: string, request: BackupRequest): Promise<Buffer | undefined>;
+  /** Whether the region's live processes have applied that revision of the account; cheaper than `status`. */
+  hasRevision?(region: string, revision: number): Promise<boolean>;
   /** Undefined if the region is down or unresponsive. */
   status(region: string): Promise<RegionStatus | undefined>;
   /** Undefined if the region is down or unresponsive. */

@@ -33,6 +33,8 @@ export interface HostedAccount {
 
 /** Addresses as `host:port`. */
 export interface AccountEndpoints {
+  /** Such as `https:`; by default that of the caller's request. */
+  readonly protocol?: string | undefined;
   readonly global: string;
   readonly regions: ReadonlyMap<string, string>;
   readonly apis: Readonly<Record<string, string>>;
@@ -66,10 +68,12 @@ export interface ProviderOptions {
   readonly defaultAccount: HostedAccount;
   /** Absent if the server hosts only its default account. */
   readonly tenants?: TenantHost | undefined;
+  /** Throws to refuse a region in which no account can run. */
+  readonly demandRoom?: (region: string) => void;
   /** The provider's durable state. `write` replaces it atomically. */
   readonly document: { read(): Promise<Json | undefined>; write(value: Json): Promise<void> };
   /** Appends to the audit log; never rejects. */
   readonly audit: (entry: JsonObject) => Promise<void>;
-  /** The audit entries before a byte offset as `value`, newest first, and `before` for the next page. */
+  /** The audit entries before a position as `value`, newest first, and `before` for the next page. */
   readonly auditPage: (before: number) => Promise<JsonObject>;
 }

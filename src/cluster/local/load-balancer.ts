@@ -1,6 +1,7 @@
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import { BODY_BYTES_MAX } from '../../deployment/index.ts';
 import {
+  type CertificateWithKey,
   type HttpHandler,
   HttpProxy,
   type HttpRequest,
@@ -21,7 +22,6 @@ interface Endpoint {
 
 /** The addresses in the ready line. */
 export interface Endpoints extends Endpoint {
-  readonly management: string;
   readonly regions: readonly (Endpoint & { readonly name: string })[];
 }
 
@@ -43,8 +43,7 @@ export class LoadBalancer {
     this.#nodes = nodes;
   }
 
-  /** `describe` gives the body of `GET /cluster`. */
-  async open(names: readonly string[], describe: () => Promise<object>): Promise<Endpoints> {
+  async open(names: readonly string[]): Promise<Endpoints> {
     this.regions = names;
     this.#checks = new Loop(
       this.#workspace.runtime,
@@ -56,16 +55,31 @@ export class LoadBalancer {
     const regions: Endpoints['regions'][number][] = [];
     for (const [index, name] of names.entries())
       regions.push({ name, ...(await this.#openEndpoint(1 + index, name, () => this.#nodes.pick(name))) });
+    return { ...global, regions };
+  }
+
+  /** Returns the listener's URL. `describe` gives the body of `GET /cluster`. */
+  async openManagement(
+    endpoints: Endpoints,
+    tls: CertificateWithKey,
+    describe: () => Promise<object>,
+  ): Promise<string> {
     const handler: HttpHandler = async (request) => {
       const route = `${request.method} ${request.target}`;
+      const isKeyPublic = this.#workspace.options.flags.start.key === WELL_KNOWN_KEY;
+      if (route === 'GET /cluster' && isKeyPublic) return jsonResponse(200, await describe());
+      // Otherwise a node judges the caller first.
+      const response = await this.#manage(request);
+      if (response.status === 401 || response.status === 403) return response;
       if (route === 'GET /cluster') return jsonResponse(200, await describe());
-      if (route === 'GET /apis') return jsonResponse(200, { ...global, regions });
-      return this.#manage(request);
+      if (route !== 'GET /apis') return response;
+      const { resourceId } = JSON.parse(Buffer.from(response.body ?? '{}').toString());
+      return jsonResponse(200, { ...endpoints, resourceId });
     };
     const port = this.#portAt(MANAGEMENT_OFFSET);
-    const management = await listenHttp({ host: LOOPBACK, port, handler, bodyBytesMax: BODY_BYTES_MAX });
+    const management = await listenHttp({ host: LOOPBACK, port, tls, handler, bodyBytesMax: BODY_BYTES_MAX });
     this.#listeners.push(management);
-    return { ...global, management: `http://${LOOPBACK}:${management.port}/`, regions };
+    return `http://${LOOPBACK}:${management.port}/`;
   }
 
   async close(): Promise<void> {

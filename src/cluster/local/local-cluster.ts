@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { flagOf } from '../../config/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import { askCoordinator } from '../setup/admin-client.ts';
-import { ADMIN, credentialsPath, renewCredentials } from '../setup/credentials.ts';
+import { ADMIN, credentialsPath, readCredentials, renewCredentials } from '../setup/credentials.ts';
 import { initCluster } from '../setup/init-cluster.ts';
 import { isSettled } from '../shard-balancer.ts';
 import { type Endpoints, LoadBalancer } from './load-balancer.ts';
@@ -31,19 +31,24 @@ export class LocalCluster {
   }
 
   /** Resolves with the fields of the ready line. Call `close` after a rejection too. */
-  async start(): Promise<Endpoints & { data: string; certificate: string; processes: ProcessRow[] }> {
+  async start(): Promise<
+    Endpoints & { management: string; data: string; certificate: string; processes: ProcessRow[] }
+  > {
     const { workspace } = this;
     const postgresPrograms = await requirePrograms(workspace);
     await workspace.open();
     const regions = await this.#keptRegions();
-    const endpoints = await this.#balancer.open(regions, () => this.processes());
+    const endpoints = await this.#balancer.open(regions);
     await this.etcd.start(regions);
     await this.#writeCredentials(endpoints);
+    const { cert, key } = (await readCredentials(credentialsPath(this.#folder, regions[0] ?? ''))).tls;
+    const management = await this.#balancer.openManagement(endpoints, { cert, key }, () => this.processes());
     await this.postgres.start(postgresPrograms, this.etcd.addresses);
     await this.nodes.start(regions, this.postgres);
     await workspace.until('the nodes', () => this.isReady());
     return {
       ...endpoints,
+      management,
       data: workspace.path,
       certificate: `${this.#folder}/ca.pem`,
       processes: await this.processes(),
@@ -96,10 +101,15 @@ export class LocalCluster {
 
   async #writeCredentials({ regions }: Endpoints): Promise<void> {
     const { values, start } = this.workspace.options.flags;
+    const { requireSignIn } = values;
     const folder = this.#folder;
     const endpoints = regions.map(({ name, endpoint }) => ({ name, endpoint }));
     if ((await this.workspace.disk.list(folder)).includes(`${ADMIN}.json`)) {
-      await renewCredentials(folder, endpoints, { key: values.key, leaseMs: values.lease });
+      await renewCredentials(folder, endpoints, {
+        key: values.key,
+        leaseMs: values.lease,
+        ...(requireSignIn !== undefined && { requireSignIn }),
+      });
       return;
     }
     const directory = `etcd://${this.etcd.addresses.join(',')}`;

@@ -1,7 +1,9 @@
+import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import type { ApiPorts } from '../../deployment/index.ts';
 import { slug } from '../../region/index.ts';
 import type { Member } from '../members.ts';
-import { credentialsPath } from '../setup/credentials.ts';
+import { askNode } from '../setup/admin-client.ts';
+import { ADMIN, credentialsPath } from '../setup/credentials.ts';
 import type { LocalPostgres } from './local-postgres.ts';
 import { LOOPBACK, type ProcessRow, type Workspace } from './workspace.ts';
 
@@ -80,8 +82,15 @@ export class LocalNodes {
     await Promise.all(checks);
   }
 
-  view({ ports }: LocalNode): Promise<NodeView | undefined> {
-    return this.#workspace.probe(`${LOOPBACK}:${ports.management}`, '/cluster');
+  async view({ ports, address }: LocalNode): Promise<NodeView | undefined> {
+    const workspace = this.#workspace;
+    if (workspace.options.flags.start.key === WELL_KNOWN_KEY)
+      return workspace.probe(`${LOOPBACK}:${ports.management}`, '/cluster');
+    // The listener may ask for sign-in, and the key may have been regenerated.
+    return askNode(credentialsPath(`${workspace.path}/credentials`, ADMIN), address).then(
+      (response) => response.json() as Promise<NodeView>,
+      () => undefined,
+    );
   }
 
   rows(): Promise<ProcessRow | undefined>[] {

@@ -33,6 +33,8 @@ export interface ClusterDescription {
   readonly leaseMs: number;
   /** The account key. */
   readonly key: string;
+  /** Management asks loopback callers to sign in too. Absent from the files of older releases. */
+  readonly requireSignIn?: boolean;
   readonly endpoints: readonly RegionEndpoint[];
   /** The first account state, where a node keeps the directory on its own disk. */
   readonly account?: AccountState;

@@ -25,6 +25,8 @@ export interface ClusterPlan {
   readonly start: StartOptions;
   readonly key: string | undefined;
   readonly lease: number;
+  /** True unless given. */
+  readonly requireSignIn?: boolean | undefined;
   readonly shards?: number;
   readonly logDurability: Durability;
   /** A data directory to import, and one line `[REGION=]URL` for each log that receives it. */
@@ -50,6 +52,7 @@ export async function initCluster(plan: ClusterPlan): Promise<string[]> {
     directoryDurability: plan.logDurability,
     leaseMs: plan.lease,
     key,
+    requireSignIn: plan.requireSignIn ?? true,
     endpoints,
   };
   const context = { runtime, disk, cluster, owner: 'init', data: folder };

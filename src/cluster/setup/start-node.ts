@@ -2,8 +2,14 @@
 import { X509Certificate } from 'node:crypto';
 import { createHttpRefusal, directMode } from '../../api/sql/index.ts';
 import type { Logger } from '../../base/index.ts';
-import type { ClusterFlags, NODE_OPTIONS } from '../../config/index.ts';
-import { type ApiListeners, BODY_BYTES_MAX, createLogger, listenApis } from '../../deployment/index.ts';
+import { type ClusterFlags, type NODE_OPTIONS, WELL_KNOWN_KEY } from '../../config/index.ts';
+import {
+  type ApiListeners,
+  BODY_BYTES_MAX,
+  createLogger,
+  listenApis,
+  urlHost,
+} from '../../deployment/index.ts';
 import { openFileLog } from '../../log/index.ts';
 import { DiskReserve, openRegionStore } from '../../region/index.ts';
 import {
@@ -41,6 +47,7 @@ interface NodeContext extends HomeContext {
 }
 
 const DEFAULT_PEER_PORT = 8071;
+const LOOPBACK = '127.0.0.1';
 const MANAGEMENT_OFFSET = 9;
 const READY_POLL_MS = 50;
 const DAY_MS = 86_400_000;
@@ -57,8 +64,9 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   let opened: ClusterNode | undefined;
   const reserved = [port, managementPort, portOf(address)];
   const { httpFastPath: fastPath, cors: origins } = flags.start.settings;
+  const { proxies } = flags;
   const apis = await listenApis(
-    { host, tls, fastPath, origins, ports: flags.start.apis, reserved },
+    { host, tls, fastPath, origins, proxies, ports: flags.start.apis, reserved },
     () => opened?.router.apis(),
     (kind) => opened?.unserved.count(kind),
   );
@@ -75,22 +83,26 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
     ...http,
     host,
     port,
+    proxies,
     handler,
     refuse: createHttpRefusal(runtime),
     secondProtocol: directMode(runtime, context.logger),
   });
+  const manage = createNodeManagement(node);
+  const { managementHost } = flags.values;
   const management = await listenHttp({
     ...http,
-    host: '127.0.0.1',
+    host: managementHost ?? LOOPBACK,
     port: managementPort,
-    handler: createNodeManagement(node),
+    proxies: managementHost === undefined ? undefined : proxies,
+    handler: (request) => manage(unproxied(request)),
   });
   const awaitReady = async () => {
     while (!node.isReady) await sleep(runtime, READY_POLL_MS);
     const endpoint = `http://${hostOf(address)}:${sql.port}/`;
     return {
       endpoint,
-      management: `http://127.0.0.1:${management.port}/`,
+      management: `http://${urlHost(managementHost ?? LOOPBACK)}:${management.port}/`,
       region,
       address,
       apiPorts: apis.ports,
@@ -111,6 +123,8 @@ async function readContext(flags: NodeFlags, writeLog: (line: string) => void): 
   const cluster = await readCredentials(path);
   const { region } = cluster;
   if (region === undefined) throw new ClusterError(`${path} is not the credentials file of a region`);
+  if (flags.values.requireSignIn && cluster.key === WELL_KNOWN_KEY)
+    throw new ClusterError("--require-sign-in needs a key of the cluster's own: the default key is public");
   const runtime = createNodeRuntime();
   const logger = createLogger({ ...flags.start, key: cluster.key }, writeLog);
   watchExpiry(runtime, logger, new X509Certificate(cluster.tls.cert).validTo);
@@ -144,6 +158,11 @@ async function nodeOptions(context: NodeContext, apis: ApiListeners): Promise<Cl
     directoryHome: await directoryHome(context),
     shardHome: await logHomes(context, `${values.log}`, values.logDurability),
     bindings: cluster.bindings,
+    management: {
+      requireSignIn:
+        cluster.key !== WELL_KNOWN_KEY && (values.requireSignIn ?? cluster.requireSignIn ?? false),
+      publicUrl: start.publicUrl,
+    },
     seed: (copy) => (values.restoreDirectory ? copy : cluster.account),
     openStore: (store) =>
       openRegionStore({ disk, logger, region, paths: { store }, regionsInProcess: () => 1 }),

@@ -65,6 +65,8 @@ export interface HttpListenOptions {
   readonly handler: HttpHandler;
   /** PEM key and certificate. If set, the same port also accepts TLS, detected by the first byte. */
   readonly tls?: { readonly key: string; readonly cert: string };
+  /** IPv4 addresses or ranges of load balancers whose connections begin with a PROXY header. */
+  readonly proxies?: readonly string[] | undefined;
   /** The request body limit in bytes. Larger bodies get 413 without being read in full. */
   readonly bodyBytesMax: number;
   /** False leaves every connection to `node:http`; see plain-connections.ts. */

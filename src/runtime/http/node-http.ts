@@ -7,6 +7,7 @@ import {
 } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket, type Server as TlsServer } from 'node:tls';
+import { behindProxies, clientAddress, inheritClient } from '../net/proxy-protocol.ts';
 import type { HttpListener, HttpListenOptions, HttpRefusal, HttpRequest, HttpResponse } from './http.ts';
 import { isBodiless, KEEP_ALIVE_MS, ResponseWriter } from './http-response-writer.ts';
 import { Pipeline } from './pipeline.ts';
@@ -85,9 +86,13 @@ class NodeHttpListener {
     this.#second = new SecondConnections(options);
     this.#accept = options.fastPath === false ? handOver : (socket) => this.#plain.accept(socket);
     this.#server.removeAllListeners('connection');
-    this.#server.on('connection', (socket: Socket) => this.#greet(socket));
+    this.#server.on(
+      'connection',
+      behindProxies(options.proxies, (socket) => this.#greet(socket)),
+    );
     if (options.tls === undefined) return;
     this.#tls = createTlsServer({ ...options.tls, ALPNProtocols: ['http/1.1'] }, (socket) => {
+      inheritClient(socket, this.#greeting.get(peerOf(socket)));
       this.#greeting.delete(peerOf(socket));
       this.#watchForAbandonment(socket);
       // node:http would let a client that has sent nothing yet delay `close`.
@@ -137,7 +142,7 @@ class NodeHttpListener {
   /** .NET checks the certificate after the handshake, and sends no alert when it refuses it. */
   #watchForAbandonment(socket: TLSSocket): void {
     if (socket.alpnProtocol) return;
-    const peer = socket.remoteAddress ?? '';
+    const peer = clientAddress(socket) ?? '';
     socket.once('end', () => {
       if (socket.bytesRead === 0) this.#options.secondProtocol?.onAbandoned?.(peer);
     });
@@ -238,7 +243,7 @@ class NodeHttpListener {
       ...(message.httpVersion === '1.0' && { isHttp10: true }),
       repeatsHost: (message.headersDistinct.host?.length ?? 0) > 1,
       body,
-      peer: message.socket.remoteAddress ?? '',
+      peer: clientAddress(message.socket) ?? '',
       secure: (message.socket as { encrypted?: boolean }).encrypted === true,
     };
     const answer = this.#options.handler(request);

@@ -7,6 +7,7 @@
  * that is not answered yet. So nothing is refused here, and nothing that is difficult about HTTP is known.
  */
 import type { Socket } from 'node:net';
+import { clientAddress } from '../net/proxy-protocol.ts';
 import type { HttpHandler, HttpRequest, HttpResponse } from './http.ts';
 import { HeadReader, type RequestHead } from './http-head-reader.ts';
 import { isBodiless, KEEP_ALIVE_MS, ResponseWriter } from './http-response-writer.ts';
@@ -92,7 +93,7 @@ class PlainConnection {
   constructor(socket: Socket, commons: ListenerState) {
     this.#socket = socket;
     this.#commons = commons;
-    this.#peer = socket.remoteAddress ?? '';
+    this.#peer = clientAddress(socket) ?? '';
     this.#isSecure = 'encrypted' in socket;
     socket.on('data', this.#read).on('end', this.#ended).on('error', this.cut).on('close', this.#leave);
     socket.resume();

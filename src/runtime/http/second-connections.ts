@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net';
 import { assert } from '../../base/index.ts';
 import type { ConnectionHandler } from '../net/connection.ts';
+import { clientAddress } from '../net/proxy-protocol.ts';
 import { type Framing, SocketConnection } from '../net/socket-connection.ts';
 import type { HttpListenOptions } from './http.ts';
 
@@ -35,7 +36,7 @@ export class SecondConnections {
       const served = secondProtocol.accept(accepted, {
         handler,
         bodyBytesMax,
-        peer: socket.remoteAddress ?? '',
+        peer: clientAddress(socket) ?? '',
       });
       this.#open.set(socket, served);
       return served;

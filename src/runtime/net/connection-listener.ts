@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
 import type { AcceptConnection } from './connection.ts';
+import { behindProxies, inheritClient } from './proxy-protocol.ts';
 import { type Framing, SocketConnection } from './socket-connection.ts';
 import { listenTcp, resetSoon, type TcpListener, type TcpListenOptions } from './tcp-listener.ts';
 
@@ -9,6 +10,8 @@ export interface ConnectionListenOptions extends TcpListenOptions {
   readonly transport: 'stream' | 'websocket';
   /** The web pages, besides those on loopback, that may open a WebSocket; `*` admits all. */
   readonly origins?: readonly string[] | undefined;
+  /** IPv4 addresses or ranges of load balancers whose connections begin with a PROXY header. */
+  readonly proxies?: readonly string[] | undefined;
   /** PEM key and certificate. */
   readonly tls: { readonly key: string; readonly cert: string };
   /** Called once the client has sent its first bytes. */
@@ -33,13 +36,17 @@ export function listenConnections(options: ConnectionListenOptions): Promise<Tcp
     tls ??= createTlsServer(options.tls, (secured) => {
       secured.on('error', () => secured.destroy());
       const carrier = carriers.get(addressesOf(secured));
+      inheritClient(secured, carrier);
       if (carrier === undefined) secured.destroy();
       else serve(secured, carrier);
     }).on('tlsClientError', (_error, failed) => failed.destroy());
     tls.emit('connection', socket);
   };
-  return listenTcp(options, (socket) =>
-    peek(socket, (head) => (isClientHello(head) ? serveTls(socket) : serve(socket, socket))),
+  return listenTcp(
+    options,
+    behindProxies(options.proxies, (socket) =>
+      peek(socket, (head) => (isClientHello(head) ? serveTls(socket) : serve(socket, socket))),
+    ),
   );
 }
 

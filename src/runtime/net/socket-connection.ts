@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import type { AcceptConnection, Connection, ConnectionHandler } from './connection.ts';
+import { clientAddress } from './proxy-protocol.ts';
 
 /** How data crosses the socket: as bytes, or as WebSocket messages. */
 export interface Framing {
@@ -30,7 +31,7 @@ export class SocketConnection implements Connection {
     this.secure = encrypted === true;
     this.host = servername || hostOf(socket.localAddress);
     this.port = socket.localPort ?? 0;
-    this.peer = `${hostOf(socket.remoteAddress)}:${socket.remotePort}`;
+    this.peer = `${hostOf(clientAddress(socket))}:${socket.remotePort}`;
     this.#socket = socket;
     this.#framing = framing;
     socket.on('drain', () => this.#onDrain());

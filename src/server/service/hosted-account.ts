@@ -1,9 +1,9 @@
 /** Presents a running deployment to the resource provider, and guards its global endpoint. */
 import type { ConsoleBackend, Deployment } from '../../api/management/index.ts';
 import { demandAdmitted, firewallMessage } from '../../api/protocol/index.ts';
-import type { HostedAccount } from '../../api/provider/index.ts';
+import type { AccountEndpoints, HostedAccount } from '../../api/provider/index.ts';
 import { createRefusal } from '../../api/sql/index.ts';
-import type { ApiPorts } from '../../deployment/index.ts';
+import { type ApiPorts, waitAtMost } from '../../deployment/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { AccountAccess } from '../../region/index.ts';
 import { type HttpHandler, type Runtime, sleep } from '../../runtime/index.ts';
@@ -15,16 +15,21 @@ export interface AccountParts extends Pick<HostedAccount, 'manage' | 'monitor' |
   readonly deployment: Deployment;
   readonly access: AccountAccess;
   readonly handleGlobal: HttpHandler;
-  readonly globalPort: number;
+  /** `host` is the management listener's name as the caller reaches it. */
+  readonly locate: (host: string) => AccountPlace;
+}
+
+/** Where clients reach an account. */
+export interface AccountPlace extends Omit<AccountEndpoints, 'apis'> {
+  readonly apiHost: string;
   readonly apiPorts: ApiPorts;
-  readonly regionPorts: () => readonly { readonly name: string; readonly port: number }[];
 }
 
 const PROPAGATION_TIMEOUT_MS = 5000;
 const PROPAGATION_POLL_MS = 10;
 
 export function hostAccount(parts: AccountParts): HostedAccount {
-  const { deployment, access, apiPorts: ports, manage, close } = parts;
+  const { deployment, access, locate, manage, close } = parts;
   const { directory, changes } = deployment;
   const authorization = `type=aad&ver=1.0&sig=${access.providerToken}`;
   return {
@@ -43,12 +48,13 @@ export function hostAccount(parts: AccountParts): HostedAccount {
     regenerateKey: (kind) => propagated(parts, access.regenerate(kind)),
     sql: (request) =>
       parts.handleGlobal({ ...request, headers: { host: 'localhost', ...request.headers, authorization } }),
-    endpoints: (host) => ({
-      global: `${host}:${parts.globalPort}`,
-      regions: new Map(parts.regionPorts().map(({ name, port }) => [name, `${host}:${port}`])),
-      apis: Object.fromEntries(Object.entries(ports).map(([api, port]) => [api, `${host}:${port}`])),
-    }),
-    connectionStrings(host, key) {
+    endpoints(host) {
+      const { apiHost, apiPorts, ...sql } = locate(host);
+      const apis = Object.entries(apiPorts).map(([api, port]) => [api, `${apiHost}:${port}`]);
+      return { ...sql, apis: Object.fromEntries(apis) };
+    },
+    connectionStrings(listenerHost, key) {
+      const { apiHost: host, apiPorts: ports } = locate(listenerHost);
       const account = directory.state.id;
       const facts = { host, ports, account, key, region: '', isGlobal: true };
       const { cassandra, gremlin, ...others } = apiConnections(facts);
@@ -63,17 +69,32 @@ export function hostAccount(parts: AccountParts): HostedAccount {
   };
 }
 
-/** Resolves once the running regions have applied the change, so that the next request sees it. */
-async function propagated<T>({ runtime, deployment }: AccountParts, change: Promise<T>): Promise<T> {
+async function propagated<T>(parts: AccountParts, change: Promise<T>): Promise<T> {
   const result = await change;
-  const { revision } = deployment.directory.state;
-  const deadlineMs = runtime.monotonicMs() + PROPAGATION_TIMEOUT_MS;
-  const reach = async (region: string) => {
-    const lags = async () => ((await deployment.status(region))?.revision ?? revision) < revision;
-    while (runtime.monotonicMs() < deadlineMs && (await lags())) await sleep(runtime, PROPAGATION_POLL_MS);
-  };
-  await Promise.allSettled(deployment.regions.map(reach));
+  await awaitPropagation(parts, PROPAGATION_TIMEOUT_MS);
   return result;
+}
+
+/** Resolves once the running regions have applied the account's state, so that the next request sees it. */
+export async function awaitPropagation(
+  { runtime, deployment }: Pick<AccountParts, 'runtime' | 'deployment'>,
+  timeoutMs: number,
+): Promise<void> {
+  const { revision } = deployment.directory.state;
+  const hasApplied = async (region: string) =>
+    deployment.hasRevision?.(region, revision) ??
+    ((await deployment.status(region))?.revision ?? revision) >= revision;
+  let isOver = false;
+  const reach = async (region: string) => {
+    while (!isOver && !(await hasApplied(region))) await sleep(runtime, PROPAGATION_POLL_MS);
+  };
+  const reaching = Promise.allSettled(deployment.regions.map(reach));
+  await waitAtMost(
+    runtime,
+    reaching.then(() => undefined),
+    timeoutMs,
+  );
+  isOver = true;
 }
 
 /** Applies the IP rules in front of a proxy, behind which a region cannot see the client's address. */

@@ -2,6 +2,7 @@
 import { unescape as unescapePath } from 'node:querystring';
 import { CONSOLE_FILE_PATH, refuseForeignPage } from '../../api/management/index.ts';
 import { type Caller, isForwarded, jsonResponse, urlOf } from '../../api/protocol/index.ts';
+import type { ProviderOptions } from '../../api/provider/index.ts';
 import { refuseReboundPage } from '../../api/sql/index.ts';
 import type { Json, Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -10,20 +11,21 @@ import type { HttpHandler, HttpRequest, HttpResponse, Runtime } from '../../runt
 import { serveIssuer } from './development-issuer.ts';
 import { RequestAudit } from './request-audit.ts';
 import { innerPathOf, isBackup, isData, isRead, pathOf } from './request-kinds.ts';
-import type { ServiceFiles } from './service-files.ts';
 import { identify } from './sign-in.ts';
 
-export interface GateOptions {
-  readonly runtime: Runtime;
+export interface SignInOptions {
   /** Of the default account, whose keys sign in. */
   readonly access: AccountAccess;
   readonly settings?: Settings | undefined;
   /** Loopback callers need a credential too. */
   readonly requireSignIn: boolean;
-  readonly allowPublicKey: boolean;
   /** The origin of the proxy in front of the listener. */
   readonly publicUrl?: string | undefined;
-  readonly files: ServiceFiles;
+}
+
+interface GateOptions extends SignInOptions, Pick<ProviderOptions, 'audit' | 'auditPage'> {
+  readonly runtime: Runtime;
+  readonly allowPublicKey: boolean;
   /** The management API. */
   readonly manage: HttpHandler;
   /** The resource-provider API, which checks the caller's rights for each of its routes. */
@@ -36,11 +38,13 @@ const PROBE_PATH = /^\/(healthz|readyz)$/;
 const CONFIDENTIAL_PATH = /^\/(apis|alerts|audit|slow)(\/|$)/;
 const WEBHOOK_PATH = /\/(alerts|actionGroups)(\/|$)/i;
 
-/** Wraps the management API. The handler never rejects. */
-export function withSignIn(options: GateOptions): HttpHandler {
+/** Wraps the management API. The handler never rejects, and asks no credential of a `known` caller. */
+export function withSignIn(
+  options: GateOptions,
+): (request: HttpRequest, known?: Caller) => Promise<HttpResponse> {
   const audit = new RequestAudit(options.runtime);
   const publicUrl = options.publicUrl === undefined ? undefined : new URL(options.publicUrl);
-  return async (received) => {
+  return async (received, known) => {
     const request = publicUrl === undefined ? received : throughPublicUrl(received, publicUrl);
     const path = pathOf(request);
     const root = publicUrl ?? urlOf(request);
@@ -49,7 +53,7 @@ export function withSignIn(options: GateOptions): HttpHandler {
     try {
       response = await serveWithoutSignIn(options, request, root);
       if (response === undefined) {
-        caller = await admit(options, request, path);
+        caller = known ?? (await admit(options, request, path));
         response = await dispatch(options, request, path, caller);
         if (!caller.rights.includes('write')) response = withoutWebhooks(request, response);
       }
@@ -57,9 +61,30 @@ export function withSignIn(options: GateOptions): HttpHandler {
       response = refusal(error, request, root);
     }
     const entry = audit.entryOf(request, response, caller);
-    if (entry !== undefined) await options.files.audit(entry);
+    if (entry !== undefined) await options.audit(entry);
     return response;
   };
+}
+
+/** The refusal of a caller who may not read, for a route that is served outside of `withSignIn`. */
+export async function refuseUnlessReader(
+  options: SignInOptions,
+  received: HttpRequest,
+): Promise<HttpResponse | undefined> {
+  const publicUrl = options.publicUrl === undefined ? undefined : new URL(options.publicUrl);
+  const request = publicUrl === undefined ? received : throughPublicUrl(received, publicUrl);
+  try {
+    const path = pathOf(request);
+    const caller = await admit(options, request, path);
+    if (!caller.rights.includes('read')) throw forbidden(caller, request, path);
+    return undefined;
+  } catch (error) {
+    return refusal(error, request, publicUrl ?? urlOf(request));
+  }
+}
+
+function forbidden({ name }: Caller, { method }: HttpRequest, path: string): DatabaseError {
+  return new DatabaseError('Forbidden', `The caller '${name}' may not ${method} ${path}.`);
 }
 
 /**
@@ -103,7 +128,7 @@ async function serveWithoutSignIn(
 }
 
 async function admit(
-  { access, requireSignIn }: GateOptions,
+  { access, requireSignIn }: SignInOptions,
   request: HttpRequest,
   path: string,
 ): Promise<Caller> {
@@ -122,7 +147,7 @@ async function admit(
 }
 
 async function dispatch(
-  { provide, manage, files }: GateOptions,
+  { provide, manage, auditPage }: GateOptions,
   original: HttpRequest,
   path: string,
   caller: Caller,
@@ -133,12 +158,12 @@ async function dispatch(
   const right = isRead(request) || isData(request) ? 'read' : 'write';
   // The audit log covers all accounts.
   if (!caller.rights.includes(right) || (caller.isConfined && path === '/audit'))
-    throw new DatabaseError('Forbidden', `The caller '${caller.name}' may not ${request.method} ${path}.`);
+    throw forbidden(caller, request, path);
   if (path !== '/audit' || !isRead(request)) return manage(request);
   const before = new URLSearchParams(request.target.slice(path.length)).get('before');
   if (before !== null && !/^\d+$/.test(before))
     throw new DatabaseError('BadRequest', 'before must be the number that the previous page gave.');
-  return jsonResponse(await files.auditPage(Number(before ?? Number.POSITIVE_INFINITY)));
+  return jsonResponse(await auditPage(Number(before ?? Number.POSITIVE_INFINITY)));
 }
 
 /** A reader who sees a webhook's URL could call it, and its secret may be in any part of that URL. */

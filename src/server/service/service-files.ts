@@ -1,30 +1,26 @@
-/** The files of the `service` folder: the provider's state and the audit log. */
+/** The provider's state and the audit log in the folder `service`, and the monitor's files in `monitor`. */
 import { type Json, type JsonObject, type Logger, SerialQueue } from '../../base/index.ts';
+import { Files } from '../../monitor/index.ts';
 import { DataDirectoryError } from '../../region/index.ts';
-import type { Disk, DiskFile, Runtime } from '../../runtime/index.ts';
+import type { Disk, DiskFile } from '../../runtime/index.ts';
+import type { ServiceStore } from './service-store.ts';
 
 const STATE = 'provider.json';
 const AUDIT = 'audit.jsonl';
 const AUDIT_PAGE_BYTES = 256 << 10;
 const NEWLINE = 0x0a;
 
-export interface ServiceFilesOptions {
-  readonly runtime: Runtime;
-  readonly disk: Disk;
-  readonly logger: Logger;
-  /** Created at the first write. */
-  readonly folder: string;
-}
-
-export class ServiceFiles {
-  readonly #options: ServiceFilesOptions;
+export class ServiceFiles implements ServiceStore {
+  readonly monitor: Files;
+  readonly #options: { readonly disk: Disk; readonly folder: string };
   readonly #turns = new SerialQueue();
 
-  constructor(options: ServiceFilesOptions) {
-    this.#options = options;
+  /** Each folder below `data` is created at its first write. */
+  constructor(disk: Disk, data: string, logger: Logger) {
+    this.monitor = new Files({ disk, logger, folder: `${data}/monitor` });
+    this.#options = { disk, folder: `${data}/service` };
   }
 
-  /** The provider's state; undefined if it was never written. */
   async read(): Promise<Json | undefined> {
     const bytes = await this.#reading(STATE, async (file) => file.read(0, await file.size()));
     try {
@@ -34,7 +30,6 @@ export class ServiceFiles {
     }
   }
 
-  /** Replaces the provider's state atomically. */
   write(value: Json): Promise<void> {
     const { disk, folder } = this.#options;
     return this.#turns.take(async () => {
@@ -45,16 +40,11 @@ export class ServiceFiles {
     });
   }
 
-  /** Appends to the audit log. If the disk fails, the server's log gets the entry: failover must go on. */
-  readonly audit = (fields: JsonObject): Promise<void> => {
-    const { runtime, logger } = this.#options;
-    const entry = { time: new Date(runtime.nowMs()).toISOString(), ...fields };
-    return this.#turns
-      .take(() => this.#append(AUDIT, entry))
-      .catch((error: unknown) => logger.error(`audit log: ${String(error)}: ${JSON.stringify(entry)}`));
-  };
+  appendAudit(entry: JsonObject): Promise<void> {
+    return this.#turns.take(() => this.#append(AUDIT, entry));
+  }
 
-  /** Audit entries that end before a byte offset, newest first, and the offset for the next page. */
+  /** A position is a byte offset. */
   async auditPage(before: number): Promise<JsonObject> {
     const page = await this.#reading(AUDIT, async (file) => {
       const end = Math.min(before, await file.size());

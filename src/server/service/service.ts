@@ -1,45 +1,59 @@
 /** The managed service around a default account: sign-in, the audit log and the resource provider. */
-import type { HostedAccount, Provider, TenantHost } from '../../api/provider/index.ts';
-import type { HttpHandler } from '../../runtime/index.ts';
-import { type GateOptions, withSignIn } from './management-gate.ts';
-import { ServiceFiles, type ServiceFilesOptions } from './service-files.ts';
+import type { Caller } from '../../api/protocol/index.ts';
+import type { Provider, ProviderOptions } from '../../api/provider/index.ts';
+import type { JsonObject } from '../../base/index.ts';
+import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
+import { type SignInOptions, withSignIn } from './management-gate.ts';
+import type { ServiceStore } from './service-store.ts';
 
 export interface ServiceOptions
-  extends ServiceFilesOptions,
-    Pick<GateOptions, 'access' | 'settings' | 'requireSignIn' | 'allowPublicKey' | 'publicUrl'> {
-  readonly defaultAccount: HostedAccount;
-  readonly tenants?: TenantHost | undefined;
+  extends SignInOptions,
+    Pick<ProviderOptions, 'runtime' | 'logger' | 'defaultAccount' | 'tenants' | 'demandRoom'> {
+  readonly store: ServiceStore;
+  readonly allowPublicKey: boolean;
+  /** Replaces the loading on demand, which the simulator could not schedule. */
+  readonly openProvider?: typeof Provider.open;
+  /** Throws to refuse a request to the resource provider. */
+  readonly admitProvider?: () => void;
 }
 
 export interface Service {
-  /** Serves the management listener. */
-  readonly handle: HttpHandler;
+  /** Serves the management listener. `caller` is one whom the transport has authenticated. */
+  readonly handle: (request: HttpRequest, caller?: Caller) => Promise<HttpResponse>;
   /** Stops the tenants. */
   close(): Promise<void>;
 }
 
+async function importProvider(options: ProviderOptions): Promise<Provider> {
+  return (await import('../../api/provider/index.ts')).Provider.open(options);
+}
+
 /** Loads the provider at its first request, or at once if it has stored state, which may list tenants. */
 export async function openService(options: ServiceOptions): Promise<Service> {
-  const files = new ServiceFiles(options);
+  const { runtime, logger, store } = options;
+  // If the store fails, the server's log gets the entry: a failover must go on.
+  const audit = (fields: JsonObject) => {
+    const entry = { time: new Date(runtime.nowMs()).toISOString(), ...fields };
+    return store
+      .appendAudit(entry)
+      .catch((error: unknown) => logger.error(`audit log: ${String(error)}: ${JSON.stringify(entry)}`));
+  };
+  const auditLog = { audit, auditPage: (before: number) => store.auditPage(before) };
   let provider: Promise<Provider> | undefined;
   const load = () => {
-    provider ??= import('../../api/provider/index.ts').then(({ Provider }) =>
-      Provider.open({
-        ...options,
-        document: files,
-        audit: files.audit,
-        auditPage: (before) => files.auditPage(before),
-      }),
-    );
+    provider ??= (options.openProvider ?? importProvider)({ ...options, ...auditLog, document: store });
     return provider;
   };
-  if ((await files.read()) !== undefined) await load();
+  if ((await store.read()) !== undefined) await load();
   return {
     handle: withSignIn({
       ...options,
-      files,
+      ...auditLog,
       manage: options.defaultAccount.manage,
-      provide: async (request, caller) => (await load()).handle(request, caller),
+      async provide(request, caller) {
+        options.admitProvider?.();
+        return (await load()).handle(request, caller);
+      },
     }),
     close: async () => (await provider)?.close(),
   };

@@ -7,7 +7,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { AccountAccess } from '../../region/index.ts';
 import type { HttpRequest } from '../../runtime/index.ts';
 
-const OWNER: readonly Right[] = ['read', 'readOnlyKeys', 'write', 'administer'];
+export const OWNER: readonly Right[] = ['read', 'readOnlyKeys', 'write', 'administer'];
 const OPERATOR: readonly Right[] = ['read', 'write'];
 
 /** By the values of a token's `roles` claim. */

@@ -44,11 +44,14 @@ export class SimulatedCluster {
   readonly running = new Map();
   readonly lines: string[] = [];
   readonly settings = { strict: false, cors: [], checkpointBytes: 8_000 };
+  readonly management = { requireSignIn: false };
   readonly fatal: unknown[] = [];
   /** Plants a bug in the home of a shard's log. */
   tamper = (home, _stream: string) => home;
   readonly #disks = new Map();
   readonly #account;
+  /** The account's name for the region of a letter. */
+  readonly #nameOf: (letter: string) => string;
   #lives = 0;
 
   constructor(
@@ -58,10 +61,17 @@ export class SimulatedCluster {
       shards = 1,
       nodes = NODES,
       features,
+      names = {},
       ...plan
-    }: Partial<AccountPlan> & { shards?: number; nodes?: string[]; features?: string[] } = {},
+    }: Partial<AccountPlan> & {
+      shards?: number;
+      nodes?: string[];
+      features?: string[];
+      names?: Record<string, string>;
+    } = {},
   ) {
     this.nodes = nodes;
+    this.#nameOf = (letter) => names[letter] ?? letter;
     this.random = new SeededRandom(seed);
     this.runtime = new SimulatedRuntime({ random: this.random.split('runtime'), trace: new Trace() });
     this.network = new SimulatedNetwork({ runtime: this.runtime, random: this.random.split('network') });
@@ -73,7 +83,7 @@ export class SimulatedCluster {
     this.#account = initialAccountState({
       id: 'tested',
       tokenSecret: 'secret',
-      regions: REGIONS,
+      regions: REGIONS.map(this.#nameOf),
       multipleWriteRegions: level !== 'Strong',
       consistency,
       ...plan,
@@ -158,7 +168,7 @@ export class SimulatedCluster {
     const node = await ClusterNode.open({
       shared: {
         runtime,
-        region: name[0],
+        region: this.#nameOf(name[0]),
         network: this.network.forRegion(runtime),
         disk: new SimulatedDisk({ random: this.random.split(`disk ${this.#lives}`) }).mount(runtime),
         logger: loggerOf((line) => this.note(`${name}: ${line}`)),
@@ -169,11 +179,12 @@ export class SimulatedCluster {
       clusterId: 'simulated',
       address,
       listenAddress: address,
-      endpoints: [{ name: name[0], endpoint: `http://${name[0]}/` }],
+      endpoints: [{ name: this.#nameOf(name[0]), endpoint: `http://${name[0]}/` }],
       apiPorts: {},
       data: name,
       log,
       seed,
+      management: this.management,
       directoryHome: homeIn(this.directory, 'directory', COORDINATOR_LEASE_MS),
       shardHome: (stream) => this.tamper(homeIn(engine, stream, 2_000), stream),
       openStore: async (path) => {
@@ -273,16 +284,24 @@ export class SimulatedCluster {
     return items;
   }
 
-  manage(name: string, method: string, target: string, body?: object) {
-    return this.#send(name, createNodeManagement, { method, target, headers: {}, body }, 60_000);
+  /** As admin.json, unless `more` names a `peer`. */
+  manage(name: string, method: string, target: string, body?: object, more = {}) {
+    return this.#send(name, createNodeManagement, { method, target, headers: {}, body, ...more }, 60_000);
   }
 
-  request(name: string, method: string, target: string, body?: object, more = {}) {
+  request(
+    name: string,
+    method: string,
+    target: string,
+    body?: object,
+    more = {},
+    { key = KEY, peer = undefined } = {},
+  ) {
     const date = new Date(this.running.get(name)?.machine.nowMs() ?? 0).toUTCString();
     const parts = target.split('/').slice(1);
     const type = parts.length % 2 === 1 ? parts.pop() : parts.at(-2);
     const text = `${method.toLowerCase()}\n${type}\n${parts.join('/')}\n${date.toLowerCase()}\n\n`;
-    const signature = createHmac('sha256', Buffer.from(KEY, 'base64')).update(text).digest('base64');
+    const signature = createHmac('sha256', Buffer.from(key, 'base64')).update(text).digest('base64');
     const authorization = encodeURIComponent(`type=master&ver=1.0&sig=${signature}`);
     const headers = {
       authorization,
@@ -294,7 +313,7 @@ export class SimulatedCluster {
     return this.#send(
       name,
       (node) => node.router.handle,
-      { method, target, headers, body },
+      { method, target, headers, body, peer },
       CLIENT_TIMEOUT_MS,
     );
   }

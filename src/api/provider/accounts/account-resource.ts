@@ -49,7 +49,8 @@ function distribution({ url }: Call, record: AccountRecord, hosted: HostedAccoun
   const { id, regions, consistency, multipleWriteRegions, automaticFailover } = hosted.directory.state;
   const { totalThroughputLimit } = hosted.directory.state;
   const endpoints = hosted.endpoints(url.hostname);
-  const urlOf = (address: string | undefined) => (address ? `${url.protocol}//${address}/` : null);
+  const urlOf = (address: string | undefined) =>
+    address ? `${endpoints.protocol ?? url.protocol}//${address}/` : null;
   const failoverPolicies = regions.map(({ name }, failoverPriority) => ({
     id: `${id}-${foldedRegionName(name)}`,
     locationName: name,

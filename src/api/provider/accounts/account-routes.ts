@@ -105,6 +105,7 @@ function readCreation(call: Call) {
     ...wanted.labels,
   };
   demandAllowed(name, accounts.fencesOf(account), regions);
+  for (const region of regions) options.demandRoom?.(region);
   if (text(object(body, 'properties'), 'createMode') === 'Restore')
     throw badRequest('The server keeps no backups of its own; use orrery backup and orrery restore.');
   const plan = { name, instanceId: options.runtime.uuid(), regions, multipleWriteRegions, consistency };
@@ -147,11 +148,9 @@ function readUpdate(call: Call): AccountRequest {
   const limited = totalThroughputLimit === undefined ? state : { ...state, totalThroughputLimit };
   demandWithinThroughputLimit(limited, (regions ?? state.regions).length);
   const writer = state.regions[0]?.name ?? '';
-  demandAllowed(
-    record.name,
-    accounts.fencesOf(record),
-    regions?.filter((name) => !findRegion(state, name)) ?? [],
-  );
+  const added = regions?.filter((name) => !findRegion(state, name)) ?? [];
+  demandAllowed(record.name, accounts.fencesOf(record), added);
+  for (const region of added) call.provider.options.demandRoom?.(region);
   if (regions !== undefined && !wanted.multipleWriteRegions && regions[0] !== writer) {
     if (!regions.includes(writer))
       throw badRequest(`Cannot remove the write region '${writer}'; fail over first.`);

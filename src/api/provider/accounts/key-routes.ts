@@ -43,7 +43,8 @@ function listKeys(kinds: readonly KeyKind[]): Route['run'] {
 
 function listConnectionStrings({ account, url }: Call): HttpResponse {
   const { hosted, record } = account();
-  const endpoint = `${url.protocol}//${hosted.endpoints(url.hostname).global}/`;
+  const { protocol = url.protocol, global } = hosted.endpoints(url.hostname);
+  const endpoint = `${protocol}//${global}/`;
   const connectionStrings = KEY_KINDS.flatMap((kind) => {
     const key = hosted.keys()[kind];
     const byApi = {

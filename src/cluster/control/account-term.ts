@@ -1,0 +1,133 @@
+import {
+  type AccountState,
+  type Command,
+  type Directory,
+  enableFeatures,
+  hasFeature,
+  openEmbeddedDirectory,
+  serveDirectory,
+} from '../../account/index.ts';
+import { accountResourceId } from '../../api/protocol/index.ts';
+import type { Logger, Settings } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Log } from '../../log/index.ts';
+import type { Documents } from '../../monitor/index.ts';
+import { AccountAccess } from '../../region/index.ts';
+import type { Network, NetworkListener, Runtime } from '../../runtime/index.ts';
+import { awaitPropagation, type ControlPlane, openControlPlane } from '../../server/index.ts';
+import { ClusterDeployment } from '../cluster-deployment.ts';
+import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
+import type { Member, Members } from '../members.ts';
+import type { NodeCalls, Peers } from '../peers.ts';
+import { regionAccess } from './region-access.ts';
+
+/** The flags of the management listener. Those of the coordinator count. */
+export interface ManagementFlags {
+  readonly requireSignIn: boolean;
+  readonly publicUrl?: string | undefined;
+}
+
+/** A node's part in an account, as far as the coordinator uses it. */
+export interface AccountSeat {
+  readonly runtime: Runtime;
+  readonly logger: Logger;
+  readonly network: Network;
+  readonly peers: Peers;
+  readonly members: Members;
+  readonly address: string;
+  readonly keys: { readonly primary: string };
+  readonly settings?: Settings | undefined;
+  readonly management: ManagementFlags;
+}
+
+/** A new coordinator has heard from every running node by then. */
+const DISCOVERY_MS = 5_000;
+const DEFINITION_TIMEOUT_MS = 1_000;
+
+/** One account during a coordinator's term: its directory, write leases, failovers and control plane. */
+export class AccountTerm {
+  readonly directory: Directory;
+  readonly access: AccountAccess;
+  readonly #seat: AccountSeat;
+  readonly #log: Log;
+  readonly #deployment: ClusterDeployment;
+  readonly #startedAtMs: number;
+  /** When each region last got the write lease. */
+  readonly #grants = new Map<string, number>();
+  #listener: NetworkListener | undefined;
+  #hasEnded = false;
+
+  /** `initial` is the account for an empty log. */
+  static async open(seat: AccountSeat, log: Log, initial: AccountState): Promise<AccountTerm> {
+    const admit = ({ kind }: Command): void => {
+      if (kind === 'beginMove' && !seat.members.allKnowMoves())
+        throw new DatabaseError('Conflict', 'Ranges can move only when every node has been upgraded.');
+    };
+    const directory = await openEmbeddedDirectory({ runtime: seat.runtime, log, initial, admit });
+    const term = new AccountTerm(seat, log, directory);
+    term.#listener = await seat.network.listen(`${seat.address}/${DIRECTORY_SERVICE}`, (channel) => {
+      serveDirectory(directory, channel, (before) => term.#awaitDefinitions(before));
+    });
+    term.#deployment.resume();
+    return term;
+  }
+
+  private constructor(seat: AccountSeat, log: Log, directory: Directory) {
+    this.#seat = seat;
+    this.#log = log;
+    this.directory = directory;
+    this.access = new AccountAccess({ ...seat, directory });
+    // The predecessor may have granted leases until now.
+    this.#startedAtMs = seat.runtime.monotonicMs();
+    const grantedAtMs = (region: string) => this.#grants.get(region) ?? this.#startedAtMs;
+    this.#deployment = new ClusterDeployment({ ...seat, directory, grantedAtMs });
+  }
+
+  heartbeat(caller: Member): ReturnType<NodeCalls['heartbeat']> {
+    const { runtime, members } = this.#seat;
+    this.#grants.set(caller.region, runtime.monotonicMs());
+    members.hear(caller);
+    // If the directory refuses, the next heartbeat tries again.
+    if (runtime.monotonicMs() - this.#startedAtMs > DISCOVERY_MS)
+      enableFeatures(this.directory, members.all()).catch(() => undefined);
+    return { revision: this.directory.state.revision, members: members.live() };
+  }
+
+  /** Call it at most once, and close the result before the log. */
+  openControlPlane(documents: Documents): Promise<ControlPlane> {
+    const { directory, access } = this;
+    const regions = regionAccess(this.#seat, directory);
+    return openControlPlane({
+      ...this.#seat,
+      ...regions,
+      access,
+      documents,
+      deployment: this.#deployment,
+      accountLog: this.#log,
+      allowFaults: false,
+      requireSignIn: this.#seat.management.requireSignIn,
+      endpoints: () => ({
+        ...regions.endpoints(),
+        ...(hasFeature(directory.state, 'controlPlane') && {
+          resourceId: accountResourceId(directory.state.id),
+        }),
+      }),
+      hasFailed: () => this.#hasEnded,
+      close: () => this.close(),
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#hasEnded = true;
+    this.#deployment.stop();
+    await this.directory.close();
+    await this.#listener?.close();
+  }
+
+  /** A client finds its new container in every region. Failovers and quorum changes must not wait so. */
+  async #awaitDefinitions(before: AccountState): Promise<void> {
+    const { next, containers, scripts } = this.directory.state;
+    if (before.next === next && before.containers === containers && before.scripts === scripts) return;
+    await awaitPropagation({ ...this.#seat, deployment: this.#deployment }, DEFINITION_TIMEOUT_MS);
+  }
+}

@@ -1,0 +1,70 @@
+/** The managed service of a cluster, which the coordinator runs during its term. */
+import { hasFeature } from '../../account/index.ts';
+import { dateOfBackupSignature, signBackupRequest } from '../../api/management/index.ts';
+import type { Caller } from '../../api/protocol/index.ts';
+import { Provider } from '../../api/provider/index.ts';
+import { sameSecret } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { HttpRequest } from '../../runtime/index.ts';
+import { OWNER, type Service } from '../../server/index.ts';
+import type { AccountSeat, AccountTerm } from './account-term.ts';
+import type { LoggedStore } from './logged-store.ts';
+
+const ADMIN: Caller = { name: 'admin.json', rights: OWNER };
+
+/** A listener names the client of every request. One without a client came over mutual TLS. */
+export function isFromAdmin({ peer }: HttpRequest): boolean {
+  return peer === undefined;
+}
+
+export async function openClusterService(
+  seat: AccountSeat,
+  account: AccountTerm,
+  store: LoggedStore,
+): Promise<Service> {
+  const plane = await account.openControlPlane(store.monitor);
+  const opening = plane.openService({
+    store,
+    publicUrl: seat.management.publicUrl,
+    allowPublicKey: false,
+    openProvider: Provider.open,
+    admitProvider() {
+      if (!hasFeature(account.directory.state, 'controlPlane'))
+        throw new DatabaseError(
+          'Conflict',
+          'The resource provider starts when every node has been upgraded.',
+        );
+    },
+    demandRoom(region) {
+      if (!seat.members.all().some((node) => node.region === region))
+        throw new DatabaseError(
+          'BadRequest',
+          `The cluster has no node in '${region}'; start its nodes first.`,
+        );
+    },
+  });
+  const service = await opening.catch(async (error: unknown) => {
+    await plane.close();
+    throw error;
+  });
+  return {
+    handle: (request) =>
+      isFromAdmin(request)
+        ? service.handle(withCurrentKey(request, seat, account), ADMIN)
+        : service.handle(request),
+    close: () => service.close().finally(() => plane.close()),
+  };
+}
+
+/** admin.json signs a backup with the root key, which regenerating the primary key has replaced. */
+function withCurrentKey(
+  request: HttpRequest,
+  { runtime, keys }: AccountSeat,
+  { access }: AccountTerm,
+): HttpRequest {
+  const given = String(request.headers.authorization);
+  if (!sameSecret(given, signBackupRequest(keys.primary, request.body, dateOfBackupSignature(given))))
+    return request;
+  const authorization = signBackupRequest(access.keys().primary, request.body, runtime.nowMs());
+  return { ...request, headers: { ...request.headers, authorization } };
+}

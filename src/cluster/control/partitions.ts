@@ -1,0 +1,20 @@
+/** What lies beside the account, which has partition 1, in the directory's log and in a node's own. */
+import type { Log, Lsn, PartitionNumber } from '../../log/index.ts';
+
+/** The bindings in the directory's log, and the known nodes in a node's. */
+export const VALUE_PARTITION = 2;
+export const DOCUMENTS_PARTITION = 3;
+export const NEW_AUDIT_PARTITION = 4;
+export const AUDIT_PAGES_PARTITION = 5;
+
+const READ_BYTES = 4 << 20;
+
+/** The entries from `fromLsn` or the head, whichever is later, to the tail. */
+export async function* entriesOf(
+  log: Log,
+  partition: PartitionNumber,
+  fromLsn: Lsn = 1,
+): AsyncIterable<readonly [Lsn, Buffer]> {
+  for (let lsn = Math.max(fromLsn, log.head(partition)); lsn <= log.tail(partition); )
+    for (const entry of await log.read(partition, lsn, READ_BYTES)) yield [lsn++, Buffer.from(entry)];
+}

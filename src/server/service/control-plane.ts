@@ -1,0 +1,48 @@
+/** Wires an account's monitor, backup route and management API, on one machine and in a cluster. */
+import {
+  type ConsoleBackend,
+  createManagementApi,
+  type ManagementOptions,
+} from '../../api/management/index.ts';
+import type { HostedAccount } from '../../api/provider/index.ts';
+import { serveBackup } from '../../backup/index.ts';
+import type { Log } from '../../log/index.ts';
+import { type MonitorOptions, openMonitor } from '../../monitor/index.ts';
+import { type AccountParts, consoleBackend, hostAccount } from './hosted-account.ts';
+import { openService, type Service, type ServiceOptions } from './service.ts';
+
+export interface ControlPlaneOptions
+  extends Omit<AccountParts, 'manage' | 'monitor'>,
+    Pick<MonitorOptions, 'documents' | 'logger' | 'settings'>,
+    Pick<ManagementOptions, 'allowFaults' | 'globalPort' | 'endpoints'> {
+  /** The log of the account directory. */
+  readonly accountLog: Log;
+  readonly requireSignIn: boolean;
+  readonly sql: ConsoleBackend['sql'];
+}
+
+export interface ControlPlane {
+  readonly hosted: HostedAccount;
+  /** Makes this the default account of a service. Close the service first. */
+  openService(options: Omit<ServiceOptions, keyof ControlPlaneOptions | 'defaultAccount'>): Promise<Service>;
+  /** Call it before the regions close. */
+  close(): Promise<void>;
+}
+
+export async function openControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
+  const { runtime, deployment, accountLog, access, requireSignIn } = options;
+  const monitor = await openMonitor(options);
+  const serve = serveBackup.bind(undefined, { runtime, deployment, accountLog });
+  const manage = createManagementApi({
+    ...options,
+    monitor,
+    backup: { runtime, access, requireSignIn, serve },
+    webConsole: consoleBackend(options.sql, access),
+  });
+  const hosted = hostAccount({ ...options, monitor, manage });
+  return {
+    hosted,
+    openService: (service) => openService({ ...options, ...service, defaultAccount: hosted }),
+    close: () => monitor.close(),
+  };
+}
