@@ -15,11 +15,12 @@ const KEY = randomBytes(48).toString('base64');
 const FLAGS = [
   `--data=${home}/data`,
   '--regions=West US,North Europe',
+  '--write=single',
   '--json',
   '--port=0',
   '--log-level=warn',
 ];
-const child = spawn(process.execPath, [ENTRY, 'cluster', 'up', ...FLAGS], {
+const child = spawn(process.execPath, [ENTRY, 'cluster', 'up', ...FLAGS, '--allow-faults'], {
   stdio: ['ignore', 'pipe', 'inherit'],
   env: { ...process.env, ORRERY_KEY: KEY },
 });
@@ -28,7 +29,7 @@ const run = promisify(execFile);
 const eventually = (work) => vi.waitFor(work, { timeout: 60_000, interval: 500 });
 const orrery = (...words: string[]) =>
   run(process.execPath, [ENTRY, ...words, `--cluster=${home}/data/credentials/admin.json`]);
-let up: { endpoint: string; management: string; certificate: string };
+let up: { endpoint: string; management: string; certificate: string; regions: { endpoint: string }[] };
 let key = KEY;
 
 async function az(command: string, ...more: string[]) {
@@ -77,6 +78,26 @@ afterAll(async () => {
   child.kill('SIGINT');
   await exited;
   rmSync(home, { recursive: true, force: true });
+});
+
+test('faults cut, kill and wipe a region', async () => {
+  const connectionPolicy = { enableEndpointDiscovery: false };
+  const [west, north] = up.regions.map(
+    ({ endpoint }) => new CosmosClient({ endpoint, key, connectionPolicy }),
+  );
+  const { database } = await west.databases.create({ id: 'faults' });
+  const { container } = await database.containers.create({ id: 'c', partitionKey: '/id' });
+  const statusInNorth = async () =>
+    (await north.database('faults').container('c').item('a', 'a').read()).statusCode;
+  await orrery('fault', 'add', 'isolate', '--region=North Europe');
+  await container.items.create({ id: 'a' });
+  expect(await statusInNorth()).toBe(404);
+  await orrery('fault', 'kill', 'North Europe');
+  expect((await fetch(`${up.regions[1].endpoint}dbs`)).status).toBe(503);
+  await orrery('fault', 'wipe', 'North Europe');
+  await orrery('fault', 'quiesce', '--timeout-ms=60000');
+  await eventually(async () => expect(await statusInNorth()).toBe(200));
+  for (const client of [west, north]) client.dispose();
 });
 
 test('az manages the default account, and its audit log and alerts survive the coordinator', async () => {

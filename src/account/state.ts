@@ -264,6 +264,8 @@ export interface AccountState {
   readonly burstCapacity?: boolean;
   /** The most RU/s of all offers in all regions together; -1 or undefined for no limit. */
   readonly totalThroughputLimit?: number;
+  /** In a cluster: the regions that were wiped, and serve no client until they have caught up. */
+  readonly wiped?: readonly string[];
   /** Origins no longer in use. Their writes remain in the logs of other regions. */
   readonly retiredOrigins: readonly Origin[];
   /** The next unused database, partition, offer, origin and script numbers. */

@@ -1,11 +1,5 @@
 import { type Directory, findRegion, shardDirectory, shardNumbers } from '../account/index.ts';
-import type {
-  BackupRequest,
-  Deployment,
-  Faults,
-  RegionMetrics,
-  RegionStatus,
-} from '../api/management/index.ts';
+import type { BackupRequest, Deployment, RegionMetrics, RegionStatus } from '../api/management/index.ts';
 import type { Logger } from '../base/index.ts';
 import {
   AutomaticFailover,
@@ -22,6 +16,7 @@ import { type AdmissionOptions, awaitAdmission } from '../region/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
 import { problemReporter, reasonOf } from './cluster-error.ts';
+import type { ClusterFaults } from './control/cluster-faults.ts';
 import { Loop } from './loop.ts';
 import type { Member, Members } from './members.ts';
 import type { Peers } from './peers.ts';
@@ -33,6 +28,7 @@ export interface ClusterDeploymentOptions {
   readonly directory: Directory;
   readonly members: Members;
   readonly peers: Peers;
+  readonly faults: ClusterFaults;
   /** The latest moment at which a node of the region may have been granted the write lease. */
   readonly grantedAtMs: (region: string) => number;
   /** Set for the deployment of one shard, whose `directory` is its view of the account in `whole`. */
@@ -40,7 +36,7 @@ export interface ClusterDeploymentOptions {
   readonly whole?: ClusterDeployment;
 }
 
-const FENCE_POLL_MS = 50;
+const POLL_MS = 50;
 const HANDOVER_POLL_MS = 1_000;
 
 /** The regions of a cluster, as the coordinator manages them during one term. */
@@ -48,11 +44,7 @@ export class ClusterDeployment implements Deployment {
   readonly directory: Directory;
   readonly changes: RegionChanges;
   readonly shards: readonly ClusterDeployment[];
-  readonly faults: Faults = { list: () => [], add: refuse, remove: refuse, clear: refuse };
-  readonly kill = refuse;
-  readonly start = refuse;
-  readonly wipe = refuse;
-  readonly collect = refuse;
+  readonly faults: ClusterFaults;
   readonly #options: ClusterDeploymentOptions;
   readonly #failover: AutomaticFailover;
   readonly #latest = new Map<string, RegionStatus | undefined>();
@@ -64,6 +56,7 @@ export class ClusterDeployment implements Deployment {
   constructor(options: ClusterDeploymentOptions) {
     this.#options = options;
     this.directory = options.directory;
+    this.faults = options.faults;
     this.shards = (this.directory.state.shards ?? []).map(
       (_, shard) =>
         new ClusterDeployment({
@@ -84,7 +77,7 @@ export class ClusterDeployment implements Deployment {
         fence: (region) => this.#fence(region),
         // Nodes follow the account: they open new logs for a new origin, and stop when their region is gone.
         clear: async () => undefined,
-        dismiss: async () => undefined,
+        dismiss: (region) => this.faults.forget(region),
       },
     });
     this.#failover = new AutomaticFailover({
@@ -132,6 +125,37 @@ export class ClusterDeployment implements Deployment {
     this.#failover.stop();
     void this.#handovers?.stop();
     for (const shard of this.shards) shard.stop();
+  }
+
+  kill(region: string): Promise<void> {
+    return this.faults.kill(region);
+  }
+
+  async start(region: string): Promise<void> {
+    const { runtime } = this.#options;
+    await this.faults.start(region);
+    let isWaiting = true;
+    const serve = async () => {
+      await this.#admit(region);
+      while (isWaiting && !(await this.status(region))?.isServing) await sleep(runtime, POLL_MS);
+    };
+    await waitAtMost(runtime, serve()).finally(() => {
+      isWaiting = false;
+    });
+  }
+
+  /** The region's nodes open new, empty logs for its new origin. */
+  async wipe(region: string): Promise<void> {
+    if (!this.faults.isKilled(region))
+      throw new DatabaseError('Conflict', `The region '${region}' is running; kill it before you wipe it.`);
+    await this.directory.execute({ kind: 'markWiped', region, isWiped: true });
+    await this.directory.execute({ kind: 'renewOrigin', region });
+  }
+
+  async collect(region: string): Promise<void> {
+    const outcomes = await this.#ask(region, 'collect', RELAY_TIMEOUT_MS);
+    if (!outcomes.every(Boolean))
+      throw new DatabaseError('Conflict', `The region '${region}' is not running.`);
   }
 
   async status(region: string): Promise<RegionStatus | undefined> {
@@ -189,11 +213,11 @@ export class ClusterDeployment implements Deployment {
     return this.#options.members.leaderOf(findRegion(this.directory.state, region)?.origin, shard);
   }
 
-  async #ask<N extends 'status' | 'metrics'>(region: string, name: N) {
+  async #ask<N extends 'status' | 'metrics' | 'collect'>(region: string, name: N, timeoutMs?: number) {
     const { peers, shard: only } = this.#options;
     const answers = (only === undefined ? shardNumbers(this.directory.state) : [only]).map((shard) => {
       const leader = this.#leaderOf(region, shard);
-      return leader && peers.call(leader.address, name, shard).catch(() => undefined);
+      return leader && peers.call(leader.address, name, shard, timeoutMs).catch(() => undefined);
     });
     return Promise.all(answers);
   }
@@ -223,15 +247,19 @@ export class ClusterDeployment implements Deployment {
     return whole?.regions[0] !== region || (await whole.#failover.lostWriter()) !== region;
   }
 
-  /** A cluster never wipes a region in place, so a region has caught up unless it is joining. */
+  /** A region has caught up unless it is joining, or was wiped. */
   async #admit(region: string): Promise<void> {
     const { whole } = this.#options;
     if (whole !== undefined && findRegion(whole.directory.state, region)?.phase !== undefined) return;
     const recordOf = (name: string) => findRegion(this.directory.state, name);
+    const isWiped = (name: string) => this.directory.state.wiped?.includes(name) === true;
+    const isBehind = (name: string) => recordOf(name)?.phase === 'joining' || isWiped(name);
+    // A wiped region catches up as a whole, once it is started.
+    if (isWiped(region) && (whole !== undefined || this.faults.isKilled(region))) return;
     const admission: AdmissionOptions = {
       ...this.#options,
       marks: {
-        get: async (name) => (recordOf(name)?.phase === 'joining' ? undefined : recordOf(name)?.origin),
+        get: async (name) => (isBehind(name) ? undefined : recordOf(name)?.origin),
         set: async () => undefined,
       },
       latest: (name) => {
@@ -241,7 +269,11 @@ export class ClusterDeployment implements Deployment {
       ask: (name) => this.status(name),
     };
     this.#latest.delete(region);
-    return awaitAdmission(admission, region, () => !this.#isStopped && recordOf(region)?.phase === 'joining');
+    const origin = recordOf(region)?.origin;
+    const isSame = () => !this.#isStopped && recordOf(region)?.origin === origin;
+    await awaitAdmission(admission, region, () => isSame() && isBehind(region));
+    if (isSame() && isWiped(region) && !this.faults.isKilled(region))
+      await this.directory.execute({ kind: 'markWiped', region, isWiped: false });
   }
 
   /** Waits until the region has logged the current account, or its write lease must have ended. */
@@ -252,11 +284,7 @@ export class ClusterDeployment implements Deployment {
     const deadlineMs = grantedAtMs(region) + WRITE_FENCE_MS;
     while (runtime.monotonicMs() < deadlineMs) {
       if (((await this.status(region))?.revision ?? -1) >= revision) return;
-      await sleep(runtime, FENCE_POLL_MS);
+      await sleep(runtime, POLL_MS);
     }
   }
-}
-
-function refuse(): Promise<never> {
-  return Promise.reject(new DatabaseError('Forbidden', 'A cluster has no fault interface.'));
 }

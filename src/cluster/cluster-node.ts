@@ -27,6 +27,7 @@ import { type LogHome, streamOf } from './log-home.ts';
 import { LoggedValue } from './logged-value.ts';
 import { Loop } from './loop.ts';
 import { type Member, Members } from './members.ts';
+import { NodeFaults } from './node-faults.ts';
 import { describeCluster } from './node-management.ts';
 import { NodeShards } from './node-shards.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
@@ -74,10 +75,13 @@ export class ClusterNode {
   readonly #listener: NetworkListener;
   readonly #coordinator: Coordinator;
   readonly #link: CoordinatorLink;
+  readonly #faults: NodeFaults;
   readonly #loop: Loop;
   readonly #placement: NodeShards;
   readonly #balancer: ShardBalancer;
   #access: AccountAccess | undefined;
+  /** Settles when the shards that were closed last have stopped. */
+  #closing: Promise<unknown> = Promise.resolve();
   #origin: Origin | undefined;
 
   /** Resolves once the node listens. It reaches the directory, its log and other nodes when it can. */
@@ -115,12 +119,22 @@ export class ClusterNode {
     const common = { runtime, logger, network, peers: this.peers, self: () => this.#self() };
     const members = new Members({ ...common, address, saved, onChange: () => this.#membersChanged() });
     this.members = members;
+    const isAllowed = options.management.allowFaults;
+    const faults = new NodeFaults({
+      runtime,
+      region,
+      members,
+      isAllowed,
+      onChange: () => this.#faultsChanged(),
+    });
+    this.#faults = faults;
     this.#balancer = new ShardBalancer({ runtime, region, address, members, shards: this.shards });
     this.#coordinator = new Coordinator({
       ...common,
       members,
       address,
       home,
+      faults,
       bindings: options.bindings,
       keys: options.shared.keys,
       settings: options.shared.settings,
@@ -130,12 +144,13 @@ export class ClusterNode {
       onFatal: options.onFatal,
     });
     const account = copy && new DirectoryReplica(log, copy);
-    this.#link = new CoordinatorLink({ ...common, members, log, account, coordinator: home.leader });
+    this.#link = new CoordinatorLink({ ...common, members, faults, log, account, coordinator: home.leader });
     this.#placement = new NodeShards({
       ...common,
       region,
       address,
       members,
+      faults,
       shards: this.shards,
       account: () => this.account,
     });
@@ -212,6 +227,15 @@ export class ClusterNode {
         const region = leased(shard)?.region;
         return region === undefined ? [] : collectedHorizons(region);
       },
+      collect: async (shard) => {
+        const region = leased(shard)?.region;
+        await region?.collect();
+        return region !== undefined;
+      },
+      applyFaults: async (plan) => {
+        this.#faults.apply(plan);
+        await this.#closing;
+      },
       hasRevision: (revision) =>
         [...this.shards.values()].every(({ term }) => !term || term.account.state.revision >= revision),
     };
@@ -232,6 +256,7 @@ export class ClusterNode {
       apiPorts,
       leads,
       knowsMoves: true,
+      ...(this.#options.management.allowFaults && { allowsFaults: true }),
       features: FEATURES,
       holdings: this.#balancer.holdings(),
     };
@@ -242,16 +267,24 @@ export class ClusterNode {
     this.#options.onRouteChange?.();
   }
 
+  #faultsChanged(): void {
+    if (this.#faults.isKilled) void this.#closeShards(new ClusterError('a fault has killed the region'));
+    for (const shard of this.shards.values()) shard.applyPause();
+    this.#loop.wake();
+  }
+
   /** Keeps the shards in step with the region's origin. */
   async #reconcile(): Promise<void> {
     const { shared } = this.#options;
     const { account } = this.#link;
     if (account === undefined) return;
+    await this.#closing;
     const origin = findRegion(account.state, shared.region)?.origin;
     if (origin !== this.#origin) await this.#closeShards();
     this.#origin = origin;
     if (origin === undefined)
       throw new ClusterError(`the account has no region '${shared.region}'; see orrery regions add`);
+    if (this.#faults.isKilled) return;
     for (const number of shardNumbers(account.state))
       if (!this.shards.has(number)) this.#openShard(number, origin, account);
     this.#balancer.rebalance();
@@ -274,6 +307,7 @@ export class ClusterNode {
       home: shardHome(stream),
       members: this.members,
       peers: this.peers,
+      faults: this.#faults,
       bind: async (identity) => {
         if (this.coordinator === undefined) throw new ClusterError('a new log needs the coordinator');
         await this.peers.call(this.coordinator, 'bind', { stream, identity });
@@ -282,9 +316,14 @@ export class ClusterNode {
     this.shards.set(number, shard);
   }
 
-  async #closeShards(): Promise<void> {
-    await Promise.all([...this.shards.values()].map((shard) => shard.close()));
-    this.shards.clear();
+  async #closeShards(failure?: unknown): Promise<void> {
+    const shards = [...this.shards];
+    const closing = Promise.allSettled([this.#closing, ...shards.map(([, shard]) => shard.close(failure))]);
+    // All at once: the balancer takes the size of the map for the number of shards.
+    this.#closing = closing.then(() => {
+      for (const [number, shard] of shards) if (this.shards.get(number) === shard) this.shards.delete(number);
+    });
+    await this.#closing;
   }
 
   #sharedOptions(): SharedRegionOptions {
@@ -301,7 +340,7 @@ export class ClusterNode {
     };
     return {
       ...this.#options.shared,
-      network: this.#network,
+      network: this.#faults.network(this.#network),
       unserved: this.unserved,
       slowLog: this.#slowLog,
       endpoints,

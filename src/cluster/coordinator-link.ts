@@ -5,6 +5,7 @@ import { type Network, NoResponseError, type Runtime } from '../runtime/index.ts
 import { ClusterError, problemReporter } from './cluster-error.ts';
 import { Loop } from './loop.ts';
 import type { Member, Members } from './members.ts';
+import type { NodeFaults } from './node-faults.ts';
 import type { Peers } from './peers.ts';
 import { WriteLease } from './write-lease.ts';
 
@@ -18,6 +19,7 @@ export interface CoordinatorLinkOptions {
   readonly network: Network;
   readonly peers: Peers;
   readonly members: Members;
+  readonly faults: NodeFaults;
   readonly self: () => Member;
   readonly coordinator: () => string | undefined;
   /** The node's own log, and the copy of the account in it, which a new node lacks. */
@@ -71,6 +73,7 @@ export class CoordinatorLink {
     this.#grantedRevision = answer.revision;
     this.lease.grant(answer.revision, askedAtMs);
     members.discover(answer.members);
+    this.#options.faults.apply(answer.faults);
     if (this.#connection === undefined) await this.#connect(address);
   }
 

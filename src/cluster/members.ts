@@ -30,6 +30,8 @@ export interface Member {
   readonly holdings?: Holdings | undefined;
   /** Absent from releases that would look for a moved partition in its first shard. */
   readonly knowsMoves?: true;
+  /** The node runs with `--allow-faults`. */
+  readonly allowsFaults?: true;
   /** The account features that the node's release can read. */
   readonly features?: readonly Feature[];
   readonly leads: readonly { readonly origin: Origin; readonly shard: number; readonly term: number }[];

@@ -3,6 +3,7 @@ import type { ShardCall, ShardOutcome, ShardTransport } from '../engine/index.ts
 import { NoResponseError } from '../runtime/index.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
 import type { Members } from './members.ts';
+import type { NodeFaults } from './node-faults.ts';
 import type { Peers } from './peers.ts';
 import type { Shard } from './shard.ts';
 
@@ -11,6 +12,7 @@ export interface NodeShardsOptions {
   readonly address: string;
   readonly members: Members;
   readonly peers: Peers;
+  readonly faults: NodeFaults;
   readonly shards: ReadonlyMap<number, Shard>;
   readonly account: () => AccountState | undefined;
 }
@@ -31,7 +33,7 @@ export class NodeShards implements ShardTransport {
   async send(region: string, call: ShardCall): Promise<ShardOutcome> {
     if (this.isLocal(region, call.shard)) return this.serve(call);
     const leader = this.#leaderOf(region, call.shard);
-    if (leader === undefined) return 'unreached';
+    if (leader === undefined || this.#options.faults.isCutFrom(region)) return 'unreached';
     return this.#options.peers
       .call(leader, 'operate', call, RELAY_TIMEOUT_MS)
       .catch((error) => (error instanceof NoResponseError ? 'unknown' : 'unreached'));

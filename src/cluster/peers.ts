@@ -14,6 +14,7 @@ import {
 } from '../runtime/index.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
 import type { Member } from './members.ts';
+import type { FaultPlan } from './node-faults.ts';
 import type { CollectedHorizon } from './standby.ts';
 
 /** What a node answers. Arguments and results are structured clones. */
@@ -28,6 +29,10 @@ export interface NodeCalls {
   slowOperations(): SlowOperation[];
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;
   horizons(shard: number): readonly CollectedHorizon[];
+  /** Garbage-collects a shard now. False if the node does not lead it. */
+  collect(shard: number): boolean;
+  /** Returns once the faults are in effect at the node. */
+  applyFaults(plan: FaultPlan): void;
   /** Whether the shards that the node leads have applied this revision of the account. */
   hasRevision(revision: number): boolean;
   /** A client's request, passed on `hops` times so far. */
@@ -36,8 +41,12 @@ export interface NodeCalls {
     readonly request: HttpRequest;
     readonly hops?: number;
   }): HttpResponse;
-  /** Coordinator only: renews the write lease, and lists the live nodes. */
-  heartbeat(caller: Member): { readonly revision: number; readonly members: readonly Member[] };
+  /** Coordinator only: renews the write lease, and lists the live nodes and the injected faults. */
+  heartbeat(caller: Member): {
+    readonly revision: number;
+    readonly members: readonly Member[];
+    readonly faults?: FaultPlan;
+  };
   /** Coordinator only: records which log holds a shard, and refuses any other. */
   bind(call: { readonly stream: string; readonly identity: string }): void;
   /** Coordinator only: a request to the management API. */

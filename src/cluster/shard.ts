@@ -15,6 +15,7 @@ import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
 import { type Leadership, type LogHome, lend, TermHistory } from './log-home.ts';
 import { Loop } from './loop.ts';
 import type { Members } from './members.ts';
+import type { NodeFaults } from './node-faults.ts';
 import type { Peers } from './peers.ts';
 import { Standby } from './standby.ts';
 import type { WriteLease } from './write-lease.ts';
@@ -53,6 +54,7 @@ export interface ShardOptions {
   readonly writeLease: WriteLease;
   readonly members: Members;
   readonly peers: Peers;
+  readonly faults: NodeFaults;
   readonly transport: ShardTransport;
   /** Registers a new log with the coordinator. */
   readonly bind: (identity: string) => Promise<void>;
@@ -133,8 +135,15 @@ export class Shard {
     this.#endTerm();
   }
 
-  async close(): Promise<void> {
-    this.resign();
+  /** Pauses or resumes the region, as the injected faults say. */
+  applyPause(): void {
+    if (this.#options.faults.isPaused) this.#term?.local.pause();
+    else this.#term?.local.resume();
+  }
+
+  /** With a `failure` it drops the region as a crash would, without a flush. */
+  async close(failure?: unknown): Promise<void> {
+    this.#endTerm(failure);
     await this.#loop.stop();
     this.#options.home.close?.();
     await this.#closeStandby();
@@ -258,12 +267,15 @@ export class Shard {
     assert(this.#term === undefined, 'a node leads a shard in one term at a time');
     assert(this.#standby === undefined, 'the standby has handed over its store before a term begins');
     const admitIfServing = () => {
-      if (!term.local.isServing && findRegion(term.account.state, shared.region)?.phase === undefined)
-        term.local.admit();
+      const { state } = term.account;
+      const isBehind =
+        findRegion(state, shared.region)?.phase !== undefined || state.wiped?.includes(shared.region);
+      if (!term.local.isServing && !isBehind) term.local.admit();
     };
     admitIfServing();
     term.account.onChange(admitIfServing);
     this.#term = term;
+    if (this.#options.faults.isPaused) term.local.pause();
     members.announce();
     shared.logger.info(`${this.#name}: this node leads in term ${term.leadership.term}`);
   }
@@ -288,6 +300,7 @@ export class Shard {
     };
     const shard: ShardRegion = new ShardRegion({
       ...shared,
+      runtime: this.#options.faults.runtime,
       // The shard reports the end of a term in one line.
       logger: {
         ...shared.logger,

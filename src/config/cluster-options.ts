@@ -44,6 +44,13 @@ const LOG_DURABILITY = {
   help: "Check PostgreSQL's synchronous replication, or trust a provider whose failover loses no commit.",
 } as const;
 
+const ALLOW_FAULTS = {
+  type: 'switch',
+  default: false,
+  see: 'cluster.md#faults',
+  help: 'Open the fault interface; every node needs it.',
+} as const;
+
 /** What `orrery cluster credentials` takes. */
 export const CREDENTIALS_OPTIONS = {
   region: {
@@ -75,6 +82,7 @@ export const UP_OPTIONS = {
   data: { ...OPTIONS.data, default: './.orrery-cluster' },
   ...shared('regions', 'port', 'key', 'logLevel'),
   nodes: { type: 'integer', placeholder: 'N', default: 2, min: 1, max: 16, help: 'Nodes in each region.' },
+  allowFaults: { ...ALLOW_FAULTS, help: 'Open the fault interface.' },
   ...ACCOUNT_OPTIONS,
   shards: {
     ...ACCOUNT_OPTIONS.shards,
@@ -110,6 +118,7 @@ export const NODE_OPTIONS = {
     ...ACCOUNT_OPTIONS.requireSignIn,
     help: 'Management asks loopback callers to sign in too; as at orrery cluster init unless given.',
   },
+  allowFaults: ALLOW_FAULTS,
   proxyProtocol: text(
     'RANGES',
     'IPv4 addresses or CIDR ranges of load balancers that send the PROXY protocol.',

@@ -18,28 +18,37 @@ export interface ClockError {
   readonly ppm: number;
 }
 
+export type ListedFault = ReturnType<Faults['list']>[number];
+
+const ID_PREFIX = 'fault-';
+
 /** A region paused twice stays paused until both are undone. */
 export class FaultRegistry implements Faults {
-  readonly #effects: FaultEffects;
+  readonly #effects: FaultEffects | undefined;
   readonly #faults = new Map<string, Fault>();
   #lastId = 0;
 
-  constructor(effects: FaultEffects) {
+  /** Without `effects` it only keeps the list. `active` is another registry's list, already in effect. */
+  constructor(effects?: FaultEffects, active: readonly ListedFault[] = []) {
     this.#effects = effects;
+    for (const { id, fault } of active) {
+      this.#faults.set(id, fault);
+      this.#lastId = Math.max(this.#lastId, Number(id.slice(ID_PREFIX.length)));
+    }
   }
 
-  list(): { readonly id: string; readonly fault: Fault }[] {
+  list(): ListedFault[] {
     return [...this.#faults].map(([id, fault]) => ({ id, fault }));
   }
 
   async add(fault: Fault): Promise<string> {
     this.#lastId += 1;
-    const id = `fault-${this.#lastId}`;
+    const id = ID_PREFIX + this.#lastId;
     // First, because a platform may refuse it.
-    if (fault.kind === 'pause') this.#effects.pause(fault.region);
+    if (fault.kind === 'pause') this.#effects?.pause(fault.region);
     this.#faults.set(id, fault);
-    if (isClockFault(fault)) await this.#effects.setClock(fault.region, this.clockErrorOf(fault.region));
-    else if (fault.kind !== 'pause') await this.#effects.addLinkFault(fault, id);
+    if (isClockFault(fault)) await this.#effects?.setClock(fault.region, this.clockErrorOf(fault.region));
+    else if (fault.kind !== 'pause') await this.#effects?.addLinkFault(fault, id);
     return id;
   }
 
@@ -47,9 +56,9 @@ export class FaultRegistry implements Faults {
     const fault = this.#faults.get(id);
     if (fault === undefined) return false;
     this.#faults.delete(id);
-    if (isClockFault(fault)) await this.#effects.setClock(fault.region, this.clockErrorOf(fault.region));
-    else if (fault.kind !== 'pause') await this.#effects.removeLinkFault(id);
-    else if (!this.isPaused(fault.region)) this.#effects.resume(fault.region);
+    if (isClockFault(fault)) await this.#effects?.setClock(fault.region, this.clockErrorOf(fault.region));
+    else if (fault.kind !== 'pause') await this.#effects?.removeLinkFault(id);
+    else if (!this.isPaused(fault.region)) this.#effects?.resume(fault.region);
     return true;
   }
 

@@ -10,6 +10,7 @@ export {
 } from './api-listeners.ts';
 export { AutomaticFailover } from './automatic-failover.ts';
 export { endpointsFor, urlHost } from './endpoints.ts';
+export { FaultRegistry, type ListedFault } from './fault-registry.ts';
 export { latencyOf } from './latency.ts';
 export { BODY_BYTES_MAX } from './limits.ts';
 export { LocalDeployment, type RegionListening } from './local-deployment.ts';

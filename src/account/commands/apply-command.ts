@@ -41,7 +41,7 @@ import { allot, checkMatch, type Decision, find, nameTaken, stamp, step } from '
 import { reportFailover } from './failover-reports.ts';
 import { beginMerge, reportMerge } from './merges.ts';
 import { decidePolicy } from './policies.ts';
-import { decideRegions, renewAllOrigins, renewOrigin } from './region-commands.ts';
+import { decideRegions, markWiped, renewAllOrigins, renewOrigin } from './region-commands.ts';
 import { removalOf, renameContainer } from './rename-container.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
 import { checkThroughputLimit } from './throughput-limit.ts';
@@ -111,6 +111,8 @@ function decideAny(view: AccountView, command: Command): Decision {
 
     case 'reportFailover':
       return reportFailover(view.state, command.report);
+    case 'markWiped':
+      return markWiped(view.state, command);
     case 'renewOrigin':
       return renewOrigin(view.state, command.region);
     case 'renewAllOrigins':

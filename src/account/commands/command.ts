@@ -107,6 +107,8 @@ export type Command =
       readonly timeMs: number;
     }
   | { readonly kind: 'deleteScript'; readonly rid: string; readonly ifMatch?: string | undefined }
+  /** Adds a region to `AccountState.wiped`, or removes it. */
+  | { readonly kind: 'markWiped'; readonly region: string; readonly isWiped: boolean }
   | {
       /** Assigns a new origin to a region that lost its storage, and increments the membership epoch. */
       readonly kind: 'renewOrigin';
@@ -277,6 +279,7 @@ export interface CommandResults {
   readonly changeThroughputLimit: undefined;
   readonly beginWriteModeChange: undefined;
   readonly changeWriteMode: undefined;
+  readonly markWiped: undefined;
   readonly renewOrigin: RegionRecord;
   readonly renewAllOrigins: undefined;
   readonly changeQuorum: AccountState['quorum'];

@@ -297,6 +297,14 @@ export function renewOrigin(state: AccountState, name: string): Decision<RegionR
   return decision(state, fields, result);
 }
 
+export function markWiped(
+  state: AccountState,
+  mark: { region: string; isWiped: boolean },
+): Decision<undefined> {
+  const others = (state.wiped ?? []).filter((name) => name !== mark.region);
+  return decision(state, { wiped: mark.isWiped ? [...others, mark.region] : others }, undefined);
+}
+
 /**
  * Storage lives that may have begun after the copy was made, which knows nothing of them. Clients can name
  * their writes, so they count as ended. Each makes session tokens a little longer for ever.

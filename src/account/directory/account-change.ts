@@ -43,6 +43,7 @@ export interface AccountChange {
       | 'fencing'
       | 'security'
       | 'geoFences'
+      | 'wiped'
       | 'multipleWriteRegions'
       | 'shards'
       | 'move'

@@ -143,7 +143,7 @@ async function route(options: ManagementOptions, request: HttpRequest): Promise<
   if (found.isFault && !options.allowFaults) {
     throw new DatabaseError(
       'Forbidden',
-      'The fault interface is closed; start the server with --allow-faults.',
+      'The fault interface is closed; start the server, or each node of a cluster, with --allow-faults.',
     );
   }
   return found.run(options, request, decoded(found.pattern.exec(path)?.[1] ?? ''));

@@ -18,12 +18,15 @@ import { awaitPropagation, type ControlPlane, openControlPlane } from '../../ser
 import { ClusterDeployment } from '../cluster-deployment.ts';
 import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
 import type { Member, Members } from '../members.ts';
+import type { NodeFaults } from '../node-faults.ts';
 import type { NodeCalls, Peers } from '../peers.ts';
+import { ClusterFaults } from './cluster-faults.ts';
 import { regionAccess } from './region-access.ts';
 
 /** The flags of the management listener. Those of the coordinator count. */
 export interface ManagementFlags {
   readonly requireSignIn: boolean;
+  readonly allowFaults: boolean;
   readonly publicUrl?: string | undefined;
 }
 
@@ -34,6 +37,7 @@ export interface AccountSeat {
   readonly network: Network;
   readonly peers: Peers;
   readonly members: Members;
+  readonly faults: NodeFaults;
   readonly address: string;
   readonly keys: { readonly primary: string };
   readonly settings?: Settings | undefined;
@@ -80,7 +84,8 @@ export class AccountTerm {
     // The predecessor may have granted leases until now.
     this.#startedAtMs = seat.runtime.monotonicMs();
     const grantedAtMs = (region: string) => this.#grants.get(region) ?? this.#startedAtMs;
-    this.#deployment = new ClusterDeployment({ ...seat, directory, grantedAtMs });
+    const faults = new ClusterFaults(seat, seat.faults.plan);
+    this.#deployment = new ClusterDeployment({ ...seat, faults, directory, grantedAtMs });
   }
 
   heartbeat(caller: Member): ReturnType<NodeCalls['heartbeat']> {
@@ -90,7 +95,11 @@ export class AccountTerm {
     // If the directory refuses, the next heartbeat tries again.
     if (runtime.monotonicMs() - this.#startedAtMs > DISCOVERY_MS)
       enableFeatures(this.directory, members.all()).catch(() => undefined);
-    return { revision: this.directory.state.revision, members: members.live() };
+    return {
+      revision: this.directory.state.revision,
+      members: members.live(),
+      faults: this.#deployment.faults.plan,
+    };
   }
 
   /** Call it at most once, and close the result before the log. */
@@ -99,13 +108,12 @@ export class AccountTerm {
     const regions = regionAccess(this.#seat, directory);
     return openControlPlane({
       ...this.#seat,
+      ...this.#seat.management,
       ...regions,
       access,
       documents,
       deployment: this.#deployment,
       accountLog: this.#log,
-      allowFaults: false,
-      requireSignIn: this.#seat.management.requireSignIn,
       endpoints: () => ({
         ...regions.endpoints(),
         ...(hasFeature(directory.state, 'controlPlane') && {

@@ -55,6 +55,7 @@ export class LocalNodes {
       ...[...launcher, process.execPath, entry, 'node', '--json', `--advertise=${address}`],
       `--cluster=${credentialsPath('credentials', region)}`,
       `--data=nodes/${name}`,
+      ...(workspace.options.flags.values.allowFaults ? ['--allow-faults'] : []),
       ...Object.entries(ports).map(([api, port]) => `--${api === 'sql' ? '' : `${api}-`}port=${port}`),
     ];
     // Not a flag: every user can read arguments, and the URL has the password.

@@ -161,6 +161,7 @@ async function nodeOptions(context: NodeContext, apis: ApiListeners): Promise<Cl
     management: {
       requireSignIn:
         cluster.key !== WELL_KNOWN_KEY && (values.requireSignIn ?? cluster.requireSignIn ?? false),
+      allowFaults: values.allowFaults,
       publicUrl: start.publicUrl,
     },
     seed: (copy) => (values.restoreDirectory ? copy : cluster.account),

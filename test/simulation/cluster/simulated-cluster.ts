@@ -44,7 +44,7 @@ export class SimulatedCluster {
   readonly running = new Map();
   readonly lines: string[] = [];
   readonly settings = { strict: false, cors: [], checkpointBytes: 8_000 };
-  readonly management = { requireSignIn: false };
+  readonly management = { requireSignIn: false, allowFaults: false };
   readonly fatal: unknown[] = [];
   /** Plants a bug in the home of a shard's log. */
   tamper = (home, _stream: string) => home;
@@ -184,7 +184,7 @@ export class SimulatedCluster {
       data: name,
       log,
       seed,
-      management: this.management,
+      management: { ...this.management },
       directoryHome: homeIn(this.directory, 'directory', COORDINATOR_LEASE_MS),
       shardHome: (stream) => this.tamper(homeIn(engine, stream, 2_000), stream),
       openStore: async (path) => {

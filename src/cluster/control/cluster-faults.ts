@@ -1,0 +1,91 @@
+import type { Fault, Faults } from '../../api/management/index.ts';
+import { FaultRegistry, type ListedFault } from '../../deployment/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import type { Members } from '../members.ts';
+import type { FaultPlan } from '../node-faults.ts';
+import type { Peers } from '../peers.ts';
+
+export interface ClusterFaultsOptions {
+  readonly runtime: Runtime;
+  readonly members: Members;
+  readonly peers: Peers;
+}
+
+/** The coordinator's list of faults. Live nodes get each change at once, the others with a heartbeat. */
+export class ClusterFaults implements Faults {
+  readonly #options: ClusterFaultsOptions;
+  readonly #registry: FaultRegistry;
+  readonly #killed: Set<string>;
+  #plan: FaultPlan;
+
+  /** `inherited` is the last plan that this node got from the previous coordinator. */
+  constructor(options: ClusterFaultsOptions, inherited: FaultPlan) {
+    this.#options = options;
+    this.#registry = new FaultRegistry(undefined, inherited.faults);
+    this.#killed = new Set(inherited.killed);
+    this.#plan = { ...inherited, author: options.runtime.uuid(), version: 0 };
+  }
+
+  get plan(): FaultPlan {
+    return this.#plan;
+  }
+
+  list(): ListedFault[] {
+    return this.#registry.list();
+  }
+
+  async add(fault: Fault): Promise<string> {
+    this.#demandAllowed();
+    return this.#publish(await this.#registry.add(fault));
+  }
+
+  async remove(id: string): Promise<boolean> {
+    return this.#publish(await this.#registry.remove(id));
+  }
+
+  async clear(): Promise<void> {
+    return this.#publish(await this.#registry.clear());
+  }
+
+  /** The region has left the account. */
+  async forget(region: string): Promise<void> {
+    if (this.#plan.faults.length + this.#killed.size === 0) return;
+    this.#killed.delete(region);
+    return this.#publish(await this.#registry.forget(region));
+  }
+
+  isKilled(region: string): boolean {
+    return this.#killed.has(region);
+  }
+
+  /** Resolves once the region's live nodes have closed its shards. */
+  async kill(region: string): Promise<void> {
+    this.#demandAllowed();
+    if (this.isKilled(region)) throw new DatabaseError('Conflict', `The region '${region}' is not running.`);
+    this.#killed.add(region);
+    return this.#publish(undefined);
+  }
+
+  async start(region: string): Promise<void> {
+    if (!this.#killed.delete(region))
+      throw new DatabaseError('Conflict', `The region '${region}' was not killed by a fault.`);
+    return this.#publish(undefined);
+  }
+
+  #demandAllowed(): void {
+    const closed = this.#options.members.live().find(({ allowsFaults }) => !allowsFaults);
+    if (closed !== undefined)
+      throw new DatabaseError('Conflict', `The node ${closed.address} runs without --allow-faults.`);
+  }
+
+  async #publish<T>(result: T): Promise<T> {
+    const { members, peers } = this.#options;
+    const { author, version } = this.#plan;
+    this.#plan = { author, version: version + 1, faults: this.list(), killed: [...this.#killed] };
+    await Promise.allSettled(
+      members.live().map(({ address }) => peers.call(address, 'applyFaults', this.#plan)),
+    );
+    return result;
+  }
+}

@@ -1,0 +1,100 @@
+import { FaultRegistry, type ListedFault } from '../deployment/index.ts';
+import { LinkConditions } from '../replication/index.ts';
+import {
+  type AdjustableClocks,
+  createAdjustableClocks,
+  type Network,
+  type Runtime,
+} from '../runtime/index.ts';
+import type { Members } from './members.ts';
+
+/** All injected faults of an account. */
+export interface FaultPlan {
+  /** Differs between the terms of coordinators; `version` rises within one. */
+  readonly author: string;
+  readonly version: number;
+  readonly faults: readonly ListedFault[];
+  readonly killed: readonly string[];
+}
+
+export const NO_FAULTS: FaultPlan = { author: '', version: 0, faults: [], killed: [] };
+/** A channel that can have faults begins with its region's name, which a plain service would misread. */
+const FAULTY_SUFFIX = '/faulty';
+
+export interface NodeFaultsOptions {
+  readonly runtime: Runtime;
+  readonly region: string;
+  readonly members: Members;
+  /** Without `--allow-faults` the node ignores every plan. */
+  readonly isAllowed: boolean;
+  readonly onChange: () => void;
+}
+
+/** Applies the coordinator's plan to this node's region. The leases of logs and writes keep true clocks. */
+export class NodeFaults {
+  readonly #options: NodeFaultsOptions;
+  readonly #links: LinkConditions;
+  readonly #clocks: AdjustableClocks;
+  #plan = NO_FAULTS;
+  #isPaused = false;
+
+  constructor(options: NodeFaultsOptions) {
+    this.#options = options;
+    this.#links = new LinkConditions(options);
+    this.#clocks = createAdjustableClocks(options.runtime);
+  }
+
+  get plan(): FaultPlan {
+    return this.#plan;
+  }
+
+  get isKilled(): boolean {
+    return this.#plan.killed.includes(this.#options.region);
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  /** The runtime for the region's shards. */
+  get runtime(): Runtime {
+    return this.#options.isAllowed ? this.#clocks.runtime : this.#options.runtime;
+  }
+
+  isCutFrom(other: string): boolean {
+    const { region, isAllowed } = this.#options;
+    return isAllowed && (this.#links.isCut(region, other) || this.#links.isCut(other, region));
+  }
+
+  readonly apply = (plan = NO_FAULTS): void => {
+    const { region, isAllowed, onChange } = this.#options;
+    if (!isAllowed || (plan.author === this.#plan.author && plan.version <= this.#plan.version)) return;
+    this.#plan = plan;
+    const registry = new FaultRegistry(undefined, plan.faults);
+    const links = registry.listLinkFaults();
+    for (const { id, fault } of links) this.#links.add(fault, id);
+    for (const { id } of this.#links.list()) if (!links.some((one) => one.id === id)) this.#links.remove(id);
+    this.#clocks.adjust(registry.clockErrorOf(region));
+    this.#isPaused = registry.isPaused(region);
+    onChange();
+  };
+
+  /** The network between regions. Nodes with and without `--allow-faults` reach each other without faults. */
+  network(plain: Network): Network {
+    const { region, members, isAllowed } = this.#options;
+    if (!isAllowed) return plain;
+    const nodeAt = (address: string) => members.all().find((node) => address.startsWith(`${node.address}/`));
+    const faulty = this.#links.network(region, plain, (address) => nodeAt(address)?.region ?? region);
+    return {
+      connect: (address) =>
+        nodeAt(address)?.allowsFaults ? faulty.connect(address + FAULTY_SUFFIX) : plain.connect(address),
+      async listen(address, accept) {
+        const listeners = [
+          await plain.listen(address, accept),
+          await faulty.listen(address + FAULTY_SUFFIX, accept),
+        ];
+        return { address, close: async () => void (await Promise.all(listeners.map((one) => one.close()))) };
+      },
+    };
+  }
+}
