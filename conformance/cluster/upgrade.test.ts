@@ -124,4 +124,21 @@ test('a rolling upgrade under load loses no write, and ends with retries that ap
   expect(
     lines.filter((line) => /"level":"error"|format|damaged|AssertionError|TypeError/.test(line)),
   ).toEqual([]);
+
+  // The older release refuses the upgraded disk, and with an empty one the cluster refuses it.
+  const program = local.workspace.programs.get(last);
+  const logged = (text: string) =>
+    until(() => readFileSync(`${cluster.path}/logs/${last}.log`, 'utf8').includes(text));
+  await program.stop();
+  const { argv } = program.options;
+  argv[argv.indexOf(ENTRY)] = `${process.env.CLUSTER_RELEASE}/dist/cli/main.js`;
+  program.start();
+  await logged('unknown format 2');
+  await program.stop();
+  rmSync(`${cluster.path}/nodes/${last}`, { recursive: true });
+  program.start();
+  await logged("release is too old for the cluster's data");
+  await local.nodes.checkHealth();
+  expect(local.nodes.all.find(({ name }) => name === last).health).toBe('alive');
+  await items.writeEverywhere(REGIONS);
 });

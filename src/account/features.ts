@@ -17,10 +17,19 @@ export const FEATURES: readonly Feature[] = [
   'jointCommits',
   'sortedIndexes',
   'controlPlane',
+  'releaseGate',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {
   return features?.includes(feature) === true;
+}
+
+/** The account's features that a node lacks; by default, that this release lacks. */
+export function lackedFeatures(
+  { features = [] }: Pick<AccountState, 'features'>,
+  node: Pick<AccountState, 'features'> = { features: FEATURES },
+): Feature[] {
+  return features.filter((feature) => !hasFeature(node, feature));
 }
 
 /** Enables the features that the account lacks and that all `nodes` have. */

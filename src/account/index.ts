@@ -27,7 +27,7 @@ export {
 export { DirectoryReplica, logAccount, loggedAccount } from './directory/directory-replica.ts';
 export { type EmbeddedDirectoryOptions, openEmbeddedDirectory } from './directory/embedded-directory.ts';
 export { type ConnectOptions, connectDirectory, serveDirectory } from './directory/remote-directory.ts';
-export { enableFeatures, FEATURES, hasFeature } from './features.ts';
+export { enableFeatures, FEATURES, hasFeature, lackedFeatures } from './features.ts';
 export { type AccountPlan, initialAccountState } from './initial-state.ts';
 export { isProbeContainer, PROBE_DATABASE_RID, PROBE_PATH, userContainers } from './probe-container.ts';
 export {

@@ -303,6 +303,7 @@ export type Feature =
   | 'attemptFences'
   | 'jointCommits'
   | 'controlPlane'
+  | 'releaseGate'
   | 'logLimit'
   | 'sortedIndexes'
   | 'exactPatches'

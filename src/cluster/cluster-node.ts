@@ -7,7 +7,7 @@ import {
   FEATURES,
   findRegion,
   isGone,
-  loggedAccount,
+  lackedFeatures,
   type RegionEndpoint,
   shardNumbers,
 } from '../account/index.ts';
@@ -31,6 +31,7 @@ import { NodeFaults } from './node-faults.ts';
 import { describeCluster } from './node-management.ts';
 import { NodeShards } from './node-shards.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
+import { demandFeatures, readableAccount } from './release-gate.ts';
 import { ServiceNetwork } from './service-network.ts';
 import { Shard, type ShardOptions, type SharedRegionOptions } from './shard.ts';
 import { ShardBalancer } from './shard-balancer.ts';
@@ -87,7 +88,7 @@ export class ClusterNode {
   /** Resolves once the node listens. It reaches the directory, its log and other nodes when it can. */
   static async open(options: ClusterNodeOptions): Promise<ClusterNode> {
     const { shared, clusterId, log, address } = options;
-    const copy = await loggedAccount(log);
+    const copy = await readableAccount(log);
     const saved = await LoggedValue.open<readonly Member[]>(log, []);
     const network = new ServiceNetwork({ ...shared, clusterId });
     const listener = await network.open(options.listenAddress);
@@ -117,7 +118,14 @@ export class ClusterNode {
     this.#listener = parts.listener;
     this.peers = new Peers(runtime, network);
     const common = { runtime, logger, network, peers: this.peers, self: () => this.#self() };
-    const members = new Members({ ...common, address, saved, onChange: () => this.#membersChanged() });
+    const admits = (member: Member) => lackedFeatures(this.account ?? {}, member).length === 0;
+    const members = new Members({
+      ...common,
+      address,
+      saved,
+      admits,
+      onChange: () => this.#membersChanged(),
+    });
     this.members = members;
     const isAllowed = options.management.allowFaults;
     const faults = new NodeFaults({
@@ -144,7 +152,15 @@ export class ClusterNode {
       onFatal: options.onFatal,
     });
     const account = copy && new DirectoryReplica(log, copy);
-    this.#link = new CoordinatorLink({ ...common, members, faults, log, account, coordinator: home.leader });
+    this.#link = new CoordinatorLink({
+      ...common,
+      members,
+      faults,
+      log,
+      account,
+      onFatal: options.onFatal,
+      coordinator: home.leader,
+    });
     this.#placement = new NodeShards({
       ...common,
       region,
@@ -217,6 +233,7 @@ export class ClusterNode {
       operate: this.#placement.serve,
       gossip: (caller) => {
         this.members.hear(caller);
+        demandFeatures(this.account, caller);
         return this.#self();
       },
       status: (shard) => leased(shard)?.status(),

@@ -7,6 +7,7 @@ import { Loop } from './loop.ts';
 import type { Member, Members } from './members.ts';
 import type { NodeFaults } from './node-faults.ts';
 import type { Peers } from './peers.ts';
+import { isTooOld } from './release-gate.ts';
 import { WriteLease } from './write-lease.ts';
 
 export const DIRECTORY_SERVICE = 'directory';
@@ -20,6 +21,8 @@ export interface CoordinatorLinkOptions {
   readonly peers: Peers;
   readonly members: Members;
   readonly faults: NodeFaults;
+  /** The cluster has refused this node's release. */
+  readonly onFatal: (reason: unknown) => void;
   readonly self: () => Member;
   readonly coordinator: () => string | undefined;
   /** The node's own log, and the copy of the account in it, which a new node lacks. */
@@ -41,7 +44,13 @@ export class CoordinatorLink {
     this.#options = options;
     this.#account = options.account;
     this.lease = new WriteLease(runtime);
-    this.#loop = new Loop(runtime, HEARTBEAT_MS, () => this.#beat(), problemReporter(logger, 'coordinator'));
+    const report = problemReporter(logger, 'coordinator');
+    this.#loop = new Loop(
+      runtime,
+      HEARTBEAT_MS,
+      () => this.#beat(),
+      (error) => (isTooOld(error) ? options.onFatal(error) : report(error)),
+    );
   }
 
   /** Undefined until a new node has reached the coordinator. */

@@ -1,4 +1,4 @@
-import { type AccountState, loggedAccount } from '../account/index.ts';
+import type { AccountState } from '../account/index.ts';
 import { AssertionError, assert } from '../base/index.ts';
 import type { Documents } from '../monitor/index.ts';
 import type { Service } from '../server/index.ts';
@@ -10,6 +10,7 @@ import { type Leadership, type LogHome, TermHistory } from './log-home.ts';
 import { LoggedValue } from './logged-value.ts';
 import { Loop } from './loop.ts';
 import type { NodeHandlers } from './peers.ts';
+import { isTooOld, readableAccount } from './release-gate.ts';
 
 /** Long enough for commits across continents, short enough for an election within the write lease. */
 export const COORDINATOR_LEASE_MS = 3_000;
@@ -26,7 +27,7 @@ export interface CoordinatorOptions extends AccountSeat {
   readonly home: LogHome;
   /** The account for an empty directory. Without it this node refuses to lead one. */
   readonly seed: AccountState | undefined;
-  /** An invariant is broken: the process must end. */
+  /** An invariant is broken, or the release is too old: the process must end. */
   readonly onFatal: (reason: unknown) => void;
 }
 
@@ -52,7 +53,8 @@ export class Coordinator {
       options.runtime,
       POLL_MS,
       () => this.#campaign(),
-      (error) => (error instanceof AssertionError ? options.onFatal(error) : report(error)),
+      (error) =>
+        error instanceof AssertionError || isTooOld(error) ? options.onFatal(error) : report(error),
     );
   }
 
@@ -94,7 +96,7 @@ export class Coordinator {
     const { log } = leadership;
     assert(this.#term === undefined, 'a node coordinates in one term at a time');
     this.#terms.begin(leadership);
-    const initial = (await loggedAccount(log)) ?? seed;
+    const initial = (await readableAccount(log)) ?? seed;
     if (initial === undefined) throw new ClusterError('it holds no account; see --restore-directory');
     const bindings = await LoggedValue.open<Bindings>(log, this.#options.bindings ?? {});
     const account = await AccountTerm.open(this.#options, log, initial);

@@ -45,6 +45,8 @@ export interface MembersOptions {
   readonly self: () => Member;
   /** The nodes known at the last run, so that a restart needs no coordinator. */
   readonly saved: LoggedValue<readonly Member[]>;
+  /** False for a node whose release is too old for the account. */
+  readonly admits: (member: Member) => boolean;
   readonly onChange: () => void;
 }
 
@@ -106,8 +108,12 @@ export class Members {
     return leader;
   }
 
-  /** Takes a node's own word. */
+  /** Takes a node's own word. One that is too old is forgotten, so that no request goes to it. */
   hear(member: Member): void {
+    if (!this.#options.admits(member)) {
+      this.#forget(member.address);
+      return;
+    }
     const contact = this.#contact(member);
     if (contact === undefined) return;
     const isNews = !contact.isLive || JSON.stringify(contact.member) !== JSON.stringify(member);
@@ -118,11 +124,9 @@ export class Members {
   /** Takes the coordinator's list. A node that has long been silent is forgotten if its region has others. */
   discover(members: readonly Member[]): void {
     const nowMs = this.#options.runtime.monotonicMs();
-    for (const [address, { member, heardAtMs, loop }] of this.#contacts) {
+    for (const [address, { member, heardAtMs }] of this.#contacts) {
       if (nowMs - heardAtMs < FORGET_MS || !members.some(({ region }) => region === member.region)) continue;
-      void loop.stop();
-      this.#contacts.delete(address);
-      this.#changed();
+      this.#forget(address);
     }
     for (const member of members) this.#contact(member);
   }
@@ -158,6 +162,11 @@ export class Members {
     const contact: Contact = { member, isLive: false, heardAtMs: runtime.monotonicMs(), loop };
     this.#contacts.set(address, contact);
     return contact;
+  }
+
+  #forget(address: string): void {
+    void this.#contacts.get(address)?.loop.stop();
+    if (this.#contacts.delete(address)) this.#changed();
   }
 
   #changed(): void {

@@ -1,4 +1,4 @@
-import { type Directory, DirectoryReplica, findRegion, logAccount, loggedAccount } from '../account/index.ts';
+import { type Directory, DirectoryReplica, findRegion, logAccount } from '../account/index.ts';
 import { AssertionError, assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import { ShardRegion } from '../deployment/index.ts';
@@ -17,6 +17,7 @@ import { Loop } from './loop.ts';
 import type { Members } from './members.ts';
 import type { NodeFaults } from './node-faults.ts';
 import type { Peers } from './peers.ts';
+import { readableAccount } from './release-gate.ts';
 import { Standby } from './standby.ts';
 import type { WriteLease } from './write-lease.ts';
 
@@ -281,7 +282,7 @@ export class Shard {
   }
 
   async #openAccount({ log, identity }: Leadership): Promise<DirectoryReplica> {
-    let state = await loggedAccount(log);
+    let state = await readableAccount(log);
     if (state === undefined) {
       // A second log under the same origin would number its writes from 1 again.
       await this.#options.bind(identity);

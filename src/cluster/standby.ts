@@ -1,10 +1,4 @@
-import {
-  type AccountState,
-  DIRECTORY_PARTITION,
-  DirectoryReplica,
-  loggedAccount,
-  shardState,
-} from '../account/index.ts';
+import { type AccountState, DIRECTORY_PARTITION, DirectoryReplica, shardState } from '../account/index.ts';
 import type { Logger } from '../base/index.ts';
 import { HybridClock, type Origin, VersionVector } from '../causality/index.ts';
 import { openPartitions } from '../engine/index.ts';
@@ -23,6 +17,7 @@ import { CooperativeScheduler, type Runtime } from '../runtime/index.ts';
 import { type Store, StoreFailedError } from '../store/index.ts';
 import { problemReporter } from './cluster-error.ts';
 import { Loop } from './loop.ts';
+import { readableAccount } from './release-gate.ts';
 
 /** How far the leader had garbage-collected a partition when its log ended at `lsn`. */
 export interface CollectedHorizon {
@@ -121,7 +116,7 @@ export class Standby {
     const { runtime, origin, openStore } = this.#options;
     const log = this.#log;
     await this.#closeViews();
-    const logged = await loggedAccount(log);
+    const logged = await readableAccount(log);
     const account = logged && shardState(logged, this.#options.shard);
     if (account === undefined) return;
     this.#store ??= await openStore(this.#isStoreDamaged);

@@ -1,6 +1,7 @@
 import { assert, ByteReader, ByteWriter } from '../../base/index.ts';
 import { type Log, LogDamagedError, type Lsn } from '../../log/index.ts';
 import { NO_FENCING } from '../commands/fencing.ts';
+import { hasFeature } from '../features.ts';
 import type { AccountState, RegionRecord } from '../state.ts';
 import { wholeQuorum } from '../topology/quorum.ts';
 import { type AccountChange, withChanges } from './account-change.ts';
@@ -14,6 +15,11 @@ import { type AccountChange, withChanges } from './account-change.ts';
  *   snapshot part: index, count, body (a slice of the state's bytes)
  */
 const FORMAT = 1;
+/**
+ * The same layout, for the entries that give an account the feature `releaseGate`. Releases before it do not
+ * check an account's features, but refuse this format in whichever log they meet it.
+ */
+const GATED_FORMAT = 2;
 const KIND_CHANGE = 1;
 const KIND_SNAPSHOT_PART = 2;
 
@@ -25,7 +31,7 @@ const READ_BYTES = 4 * 1024 * 1024;
 export const DIRECTORY_PARTITION = 1;
 
 export function encodeChange(change: AccountChange): Buffer {
-  return frame(KIND_CHANGE, Buffer.from(JSON.stringify(change)));
+  return frame(change.fields ?? {}, KIND_CHANGE, Buffer.from(JSON.stringify(change)));
 }
 
 /** `partBytes`: the most that one entry may hold of the state. */
@@ -34,12 +40,18 @@ export function encodeSnapshot(state: AccountState, partBytes = PART_BYTES_MAX):
   const count = Math.ceil(body.length / partBytes);
   return Array.from({ length: count }, (_, index) => {
     const part = body.subarray(index * partBytes, (index + 1) * partBytes);
-    return frame(KIND_SNAPSHOT_PART, part, [index, count]);
+    return frame(state, KIND_SNAPSHOT_PART, part, [index, count]);
   });
 }
 
-function frame(kind: number, body: Uint8Array, numbers: readonly number[] = []): Buffer {
-  const writer = new ByteWriter(body.length + 16).u8(FORMAT).u8(kind);
+function frame(
+  fields: Pick<AccountState, 'features'>,
+  kind: number,
+  body: Uint8Array,
+  numbers: readonly number[] = [],
+): Buffer {
+  const format = hasFeature(fields, 'releaseGate') ? GATED_FORMAT : FORMAT;
+  const writer = new ByteWriter(body.length + 16).u8(format).u8(kind);
   for (const number of numbers) writer.uint(number);
   return writer.raw(body).finish();
 }
@@ -122,7 +134,10 @@ class Recovery {
     const reader = new ByteReader(entry);
     const format = reader.u8();
     const kind = reader.u8();
-    if (format !== FORMAT || (kind !== KIND_CHANGE && kind !== KIND_SNAPSHOT_PART)) {
+    if (
+      (format !== FORMAT && format !== GATED_FORMAT) ||
+      (kind !== KIND_CHANGE && kind !== KIND_SNAPSHOT_PART)
+    ) {
       throw new LogDamagedError(`directory entry has unknown format ${format} or kind ${kind}`);
     }
     if (kind === KIND_CHANGE) {

@@ -274,7 +274,7 @@ describe('its log', () => {
     ['no snapshot', [encodeChange({ revision: 1 })]],
     ['half a snapshot', encodeSnapshot(initial, 100).slice(0, -1)],
     ['a gap', [...encodeSnapshot(initial), change]],
-    ['a newer format', [...encodeSnapshot(initial), Buffer.from([2, 1, 0x7b, 0x7d])]],
+    ['a newer format', [...encodeSnapshot(initial), Buffer.from([3, 1, 0x7b, 0x7d])]],
   ])('with %s is damaged', async (_name, entries) => {
     const log = new TestLog();
     await log.append(DIRECTORY_PARTITION, 0, entries);

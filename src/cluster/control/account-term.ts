@@ -20,6 +20,7 @@ import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
 import type { Member, Members } from '../members.ts';
 import type { NodeFaults } from '../node-faults.ts';
 import type { NodeCalls, Peers } from '../peers.ts';
+import { demandFeatures } from '../release-gate.ts';
 import { ClusterFaults } from './cluster-faults.ts';
 import { regionAccess } from './region-access.ts';
 
@@ -90,6 +91,7 @@ export class AccountTerm {
 
   heartbeat(caller: Member): ReturnType<NodeCalls['heartbeat']> {
     const { runtime, members } = this.#seat;
+    demandFeatures(this.directory.state, caller);
     this.#grants.set(caller.region, runtime.monotonicMs());
     members.hear(caller);
     // If the directory refuses, the next heartbeat tries again.

@@ -24,7 +24,7 @@ import {
 import { createScriptPool } from '../../script/index.ts';
 import { loadOwnCertificate, withProbes } from '../../server/index.ts';
 import { destroyLevelStore } from '../../store/index.ts';
-import { ClusterError } from '../cluster-error.ts';
+import { ClusterError, reasonOf } from '../cluster-error.ts';
 import { ClusterNode, type ClusterNodeOptions } from '../cluster-node.ts';
 import { createNodeManagement } from '../node-management.ts';
 import { type Credentials, readCredentials } from './credentials.ts';
@@ -170,7 +170,8 @@ async function nodeOptions(context: NodeContext, apis: ApiListeners): Promise<Cl
     dropStore: destroyLevelStore,
     onRouteChange: apis.dropStale,
     onFatal(reason) {
-      logger.error(`stopping: ${reason instanceof Error ? reason.stack : reason}`);
+      const isBug = reason instanceof Error && !(reason instanceof ClusterError);
+      logger.error(`stopping: ${isBug ? reason.stack : reasonOf(reason)}`);
       process.exit(1);
     },
   };

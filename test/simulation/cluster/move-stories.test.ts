@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { openEmbeddedDirectory, shardOf } from '../../../src/account/index.ts';
+import { FEATURES, openEmbeddedDirectory, shardOf } from '../../../src/account/index.ts';
 import { BackupWriter, planRestore, restoreRegion, signBackupRequest } from '../../../src/backup/index.ts';
 import { createNodeManagement } from '../../../src/cluster/index.ts';
 import { createFileBlobStore, createMemoryLog } from '../../../src/log/index.ts';
@@ -400,7 +400,7 @@ test('increments apply once during moves, the feed has each version, and a new r
 
 test('no range moves while a node of a release without moves is known, even if it is down', () =>
   play('Session', async (cluster) => {
-    const old = { address: 'C3:1', region: 'C', endpoint: '', apiPorts: {}, leads: [] };
+    const old = { address: 'C3:1', region: 'C', endpoint: '', apiPorts: {}, leads: [], features: FEATURES };
     for (const { node } of cluster.running.values()) node.members.hear(old);
     for (const range of ['0', '2']) await order(cluster, 'split', { range });
     await cluster.sleep(13_000);
