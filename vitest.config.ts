@@ -47,6 +47,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/cluster/shard-stories.test.ts',
     'test/simulation/cluster/shard-succession.test.ts',
     'test/simulation/cluster/spread-reads.test.ts',
+    'test/simulation/cluster/tenants.test.ts',
     'test/simulation/hubs.test.ts',
     'test/simulation/levels.test.ts',
     'test/simulation/runner/shrinking.test.ts',

@@ -2,18 +2,19 @@
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { CosmosClient } from '@azure/cosmos';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ENTRY } from './real-cluster.ts';
 
-const home = mkdtempSync(`${tmpdir()}/orrery-service-`);
+const home = mkdtempSync(`${tmpdir()}/orrery-az-`);
+const data = mkdtempSync(`${tmpdir()}/orrery-service-`);
 const KEY = randomBytes(48).toString('base64');
 const FLAGS = [
-  `--data=${home}/data`,
+  `--data=${data}`,
   '--regions=West US,North Europe',
   '--write=single',
   '--json',
@@ -28,7 +29,7 @@ const exited = once(child, 'exit');
 const run = promisify(execFile);
 const eventually = (work) => vi.waitFor(work, { timeout: 60_000, interval: 500 });
 const orrery = (...words: string[]) =>
-  run(process.execPath, [ENTRY, ...words, `--cluster=${home}/data/credentials/admin.json`]);
+  run(process.execPath, [ENTRY, ...words, `--cluster=${data}/credentials/admin.json`]);
 let up: { endpoint: string; management: string; certificate: string; regions: { endpoint: string }[] };
 let key = KEY;
 
@@ -77,7 +78,7 @@ beforeAll(async () => {
 afterAll(async () => {
   child.kill('SIGINT');
   await exited;
-  rmSync(home, { recursive: true, force: true });
+  for (const folder of [home, data]) rmSync(folder, { recursive: true, force: true });
 });
 
 test('faults cut, kill and wipe a region', async () => {
@@ -98,6 +99,38 @@ test('faults cut, kill and wipe a region', async () => {
   await orrery('fault', 'quiesce', '--timeout-ms=60000');
   await eventually(async () => expect(await statusInNorth()).toBe(200));
   for (const client of [west, north]) client.dispose();
+});
+
+test('az creates and deletes a tenant, whose items outlive the coordinator', async () => {
+  const places = ['westus failoverPriority=0', 'northeurope failoverPriority=1'];
+  const { id } = await az(
+    `cosmosdb create -g orrery -n shop ${places.map((one) => `--locations regionName=${one}`).join(' ')}`,
+  );
+  const own = (await manage(`${id}/listKeys?api-version=2025-10-15`, 'POST')).primaryMasterKey;
+  // Without a balancer in front of them, the account's endpoints are those of single nodes.
+  const connect = async () => {
+    const { documentEndpoint } = (await manage(`${id}?api-version=2025-10-15`)).properties;
+    const client = new CosmosClient({ endpoint: documentEndpoint, key: own });
+    onTestFinished(() => client.dispose());
+    return client;
+  };
+  const { database } = await (await connect()).databases.create({ id: 'd' });
+  await (await database.containers.create({ id: 'c', partitionKey: '/id' })).container.items.create({
+    id: 'a',
+  });
+  await killCoordinator();
+  await eventually(async () => {
+    const container = (await connect()).database('d').container('c');
+    await container.items.upsert({ id: 'b' });
+    expect((await container.item('a', 'a').read()).statusCode).toBe(200);
+  });
+  const folders = () =>
+    readdirSync(`${data}/nodes`)
+      .flatMap((node) => readdirSync(`${data}/nodes/${node}`))
+      .filter((name) => name.startsWith('tenant-'));
+  expect(folders()).not.toEqual([]);
+  await az('cosmosdb delete -g orrery -n shop --yes');
+  await eventually(() => expect(folders()).toEqual([]));
 });
 
 test('az manages the default account, and its audit log and alerts survive the coordinator', async () => {

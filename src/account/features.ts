@@ -18,6 +18,7 @@ export const FEATURES: readonly Feature[] = [
   'sortedIndexes',
   'controlPlane',
   'releaseGate',
+  'tenants',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

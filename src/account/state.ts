@@ -304,6 +304,7 @@ export type Feature =
   | 'jointCommits'
   | 'controlPlane'
   | 'releaseGate'
+  | 'tenants'
   | 'logLimit'
   | 'sortedIndexes'
   | 'exactPatches'

@@ -1,368 +1,68 @@
 /** One process of a cluster. All I/O is injected, so the simulator runs exactly this. */
 
-import {
-  type AccountState,
-  type Directory,
-  DirectoryReplica,
-  FEATURES,
-  findRegion,
-  isGone,
-  lackedFeatures,
-  type RegionEndpoint,
-  shardNumbers,
-} from '../account/index.ts';
-import type { Origin } from '../causality/index.ts';
-import type { ApiPorts } from '../deployment/index.ts';
-import { UnservedRequests } from '../engine/index.ts';
-import type { Log } from '../log/index.ts';
-import { Files, SlowLog } from '../monitor/index.ts';
-import { AccountAccess, type ApiAddressOf } from '../region/index.ts';
+import type { AccountState } from '../account/index.ts';
+import { Files } from '../monitor/index.ts';
 import type { NetworkListener } from '../runtime/index.ts';
-import { ClientRouter } from './client-router.ts';
-import { ClusterError, problemReporter } from './cluster-error.ts';
-import type { ManagementFlags } from './control/account-term.ts';
+import { AccountNode, type AccountNodeOptions } from './account-node.ts';
 import { type Bindings, Coordinator } from './coordinator.ts';
-import { CoordinatorLink } from './coordinator-link.ts';
-import { type LogHome, streamOf } from './log-home.ts';
-import { LoggedValue } from './logged-value.ts';
-import { Loop } from './loop.ts';
-import { type Member, Members } from './members.ts';
-import { NodeFaults } from './node-faults.ts';
-import { describeCluster } from './node-management.ts';
-import { NodeShards } from './node-shards.ts';
-import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
-import { demandFeatures, readableAccount } from './release-gate.ts';
+import type { LogHome } from './log-home.ts';
 import { ServiceNetwork } from './service-network.ts';
-import { Shard, type ShardOptions, type SharedRegionOptions } from './shard.ts';
-import { ShardBalancer } from './shard-balancer.ts';
-import { collectedHorizons } from './standby.ts';
-import { TUNNEL_SERVICE } from './tunnel.ts';
+import { type OpenTenantFront, TenantNodes } from './tenants/tenant-nodes.ts';
 
-export interface ClusterNodeOptions extends Pick<ShardOptions, 'openStore' | 'dropStore' | 'onFatal'> {
-  /** Its `network` is the transport between nodes. */
-  readonly shared: Omit<SharedRegionOptions, 'endpoints' | 'regionsInProcess'>;
+/** `shared.network` is the transport between nodes. The options of an account are the default account's. */
+export interface ClusterNodeOptions
+  extends Omit<AccountNodeOptions, 'coordinator' | 'onRoster' | 'streamPrefix'> {
   readonly clusterId: string;
-  /** Where the node listens for other nodes, and the `host:port` at which they reach it. */
+  /** Where the node listens for other nodes. */
   readonly listenAddress: string;
-  readonly address: string;
-  /** The regions' endpoints in the node's credentials file. */
-  readonly endpoints: readonly RegionEndpoint[];
-  readonly apiPorts: ApiPorts;
-  /** The node's folder, and its own log, with copies of the account and of the list of nodes. */
-  readonly data: string;
-  readonly log: Log;
   readonly directoryHome: LogHome;
-  readonly shardHome: (stream: string) => LogHome;
-  /** The account for an empty directory, given the node's copy. */
+  /** An account for an empty directory, given the node's copy. */
   readonly seed: (copy: AccountState | undefined) => AccountState | undefined;
   readonly bindings?: Bindings | undefined;
-  readonly management: ManagementFlags;
-  /** A leader has changed. */
-  readonly onRouteChange?: () => void;
+  readonly openTenantFront: OpenTenantFront;
 }
 
-const RECONCILE_MS = 250;
-
+/** The accounts of a node share its port, its own log and its candidacy for coordinator. */
 export class ClusterNode {
-  readonly peers: Peers;
-  readonly members: Members;
-  readonly router: ClientRouter;
-  readonly unserved = new UnservedRequests();
-  /** Empty while the account does not have the node's region. */
-  readonly shards = new Map<number, Shard>();
-  readonly #options: ClusterNodeOptions;
-  readonly #slowLog: SlowLog;
-  readonly #network: ServiceNetwork;
-  readonly #listener: NetworkListener;
+  /** The node's part in the default account. */
+  readonly main: AccountNode;
+  readonly tenants: TenantNodes;
   readonly #coordinator: Coordinator;
-  readonly #link: CoordinatorLink;
-  readonly #faults: NodeFaults;
-  readonly #loop: Loop;
-  readonly #placement: NodeShards;
-  readonly #balancer: ShardBalancer;
-  #access: AccountAccess | undefined;
-  /** Settles when the shards that were closed last have stopped. */
-  #closing: Promise<unknown> = Promise.resolve();
-  #origin: Origin | undefined;
+  readonly #listener: NetworkListener;
 
   /** Resolves once the node listens. It reaches the directory, its log and other nodes when it can. */
   static async open(options: ClusterNodeOptions): Promise<ClusterNode> {
-    const { shared, clusterId, log, address } = options;
-    const copy = await readableAccount(log);
-    const saved = await LoggedValue.open<readonly Member[]>(log, []);
-    const network = new ServiceNetwork({ ...shared, clusterId });
+    const { clusterId, log, directoryHome: home, seed, bindings, onFatal } = options;
+    const network = new ServiceNetwork({ ...options.shared, clusterId });
+    const common = { ...options, shared: { ...options.shared, network }, coordinator: home.leader };
     const listener = await network.open(options.listenAddress);
-    const node = new ClusterNode(options, { network, listener, copy, saved });
-    const handlers = node.#handlers();
-    await network.listen(`${address}/${CALLS_SERVICE}`, (channel) => serveCalls(channel, handlers));
-    await network.listen(`${address}/${TUNNEL_SERVICE}`, node.router.serveConnection);
-    void log.failed.then(options.onFatal);
-    return node;
+    const tenants = await TenantNodes.open(common);
+    const main = await AccountNode.open({ ...common, onRoster: tenants.noteRoster });
+    const localMonitor = new Files({ ...options.shared, folder: `${options.data}/monitor` });
+    const coordinator = new Coordinator({ main, tenants, home, seed, bindings, localMonitor, onFatal });
+    await main.listen(coordinator.handlersOf());
+    tenants.start(main, (instanceId) => coordinator.handlersOf(instanceId));
+    void log.failed.then(onFatal);
+    return new ClusterNode(main, tenants, coordinator, listener);
   }
 
   private constructor(
-    options: ClusterNodeOptions,
-    parts: {
-      network: ServiceNetwork;
-      listener: NetworkListener;
-      copy: AccountState | undefined;
-      saved: LoggedValue<readonly Member[]>;
-    },
+    main: AccountNode,
+    tenants: TenantNodes,
+    coordinator: Coordinator,
+    listener: NetworkListener,
   ) {
-    const { address, log, directoryHome: home } = options;
-    const { runtime, logger, region } = options.shared;
-    const { network, copy, saved } = parts;
-    this.#options = options;
-    this.#slowLog = new SlowLog(runtime, options.shared.settings);
-    this.#network = network;
-    this.#listener = parts.listener;
-    this.peers = new Peers(runtime, network);
-    const common = { runtime, logger, network, peers: this.peers, self: () => this.#self() };
-    const admits = (member: Member) => lackedFeatures(this.account ?? {}, member).length === 0;
-    const members = new Members({
-      ...common,
-      address,
-      saved,
-      admits,
-      onChange: () => this.#membersChanged(),
-    });
-    this.members = members;
-    const isAllowed = options.management.allowFaults;
-    const faults = new NodeFaults({
-      runtime,
-      region,
-      members,
-      isAllowed,
-      onChange: () => this.#faultsChanged(),
-    });
-    this.#faults = faults;
-    this.#balancer = new ShardBalancer({ runtime, region, address, members, shards: this.shards });
-    this.#coordinator = new Coordinator({
-      ...common,
-      members,
-      address,
-      home,
-      faults,
-      bindings: options.bindings,
-      keys: options.shared.keys,
-      settings: options.shared.settings,
-      management: options.management,
-      localMonitor: new Files({ ...options.shared, folder: `${options.data}/monitor` }),
-      seed: options.seed(copy),
-      onFatal: options.onFatal,
-    });
-    const account = copy && new DirectoryReplica(log, copy);
-    this.#link = new CoordinatorLink({
-      ...common,
-      members,
-      faults,
-      log,
-      account,
-      onFatal: options.onFatal,
-      coordinator: home.leader,
-    });
-    this.#placement = new NodeShards({
-      ...common,
-      region,
-      address,
-      members,
-      faults,
-      shards: this.shards,
-      account: () => this.account,
-    });
-    this.router = new ClientRouter({
-      ...common,
-      region,
-      apiPorts: options.apiPorts,
-      unserved: this.unserved,
-      shard: () => this.#placement.front(),
-      leader: () => this.#placement.firstLeader(),
-      isGone: () => this.account !== undefined && isGone(this.account, region),
-    });
-    this.#loop = new Loop(runtime, RECONCILE_MS, () => this.#reconcile(), problemReporter(logger, 'node'));
-  }
-
-  /** The node's copy; undefined until a new node has reached the coordinator. */
-  get directory(): Directory | undefined {
-    return this.#link.account;
-  }
-
-  get account(): AccountState | undefined {
-    return this.directory?.state;
-  }
-
-  get management(): ManagementFlags {
-    return this.#options.management;
-  }
-
-  /** The keys and access settings in the node's copy of the account. */
-  get access(): AccountAccess | undefined {
-    const { directory } = this;
-    this.#access ??= directory && new AccountAccess({ ...this.#options.shared, directory });
-    return this.#access;
-  }
-
-  /** The coordinator's address, as far as it is known. */
-  get coordinator(): string | undefined {
-    return this.#options.directoryHome.leader();
-  }
-
-  /** Whether the node serves clients, itself or through a leader. */
-  get isReady(): boolean {
-    const record = this.account && findRegion(this.account, this.#options.shared.region);
-    return record !== undefined && record.phase === undefined && this.router.apis() !== undefined;
+    this.main = main;
+    this.tenants = tenants;
+    this.#coordinator = coordinator;
+    this.#listener = listener;
   }
 
   /** Hands its roles to other nodes and stops. */
   async close(): Promise<void> {
-    await this.#loop.stop();
-    await Promise.all([this.#closeShards(), this.#coordinator.close(), this.#link.close()]);
-    this.members.stop();
-    this.peers.close();
+    await Promise.all([this.main.stop(), this.tenants.stop(), this.#coordinator.close()]);
+    this.main.disconnect();
+    await this.tenants.disconnect();
     await this.#listener.close();
-  }
-
-  #handlers(): NodeHandlers {
-    const leased = (shard: number) => this.shards.get(shard)?.leased;
-    return {
-      ...this.#coordinator.handlers,
-      manage: (request) =>
-        request.target === '/cluster' ? describeCluster(this) : this.#coordinator.handlers.manage(request),
-      backup: ({ shard, request }) => leased(shard)?.region?.storage?.backup(request),
-      request: this.router.serveRequest,
-      operate: this.#placement.serve,
-      gossip: (caller) => {
-        this.members.hear(caller);
-        demandFeatures(this.account, caller);
-        return this.#self();
-      },
-      status: (shard) => leased(shard)?.status(),
-      metrics: (shard) => leased(shard)?.metrics(),
-      takeUnserved: () => this.unserved.take(),
-      slowOperations: () => this.#slowLog.list(),
-      horizons: (shard) => {
-        const region = leased(shard)?.region;
-        return region === undefined ? [] : collectedHorizons(region);
-      },
-      collect: async (shard) => {
-        const region = leased(shard)?.region;
-        await region?.collect();
-        return region !== undefined;
-      },
-      applyFaults: async (plan) => {
-        this.#faults.apply(plan);
-        await this.#closing;
-      },
-      hasRevision: (revision) =>
-        [...this.shards.values()].every(({ term }) => !term || term.account.state.revision >= revision),
-    };
-  }
-
-  #self(): Member {
-    const { address, apiPorts, endpoints } = this.#options;
-    const { region } = this.#options.shared;
-    const origin = this.#origin ?? 0;
-    const leads = [...this.shards].flatMap(([shard, { term }]) =>
-      term === undefined ? [] : [{ origin, shard, term: term.leadership.term }],
-    );
-    const endpoint = endpoints.find(({ name }) => name === region)?.endpoint ?? '';
-    return {
-      address,
-      region,
-      endpoint,
-      apiPorts,
-      leads,
-      knowsMoves: true,
-      ...(this.#options.management.allowFaults && { allowsFaults: true }),
-      features: FEATURES,
-      holdings: this.#balancer.holdings(),
-    };
-  }
-
-  #membersChanged(): void {
-    for (const { term } of this.shards.values()) term?.local.region?.membersChanged();
-    this.#options.onRouteChange?.();
-  }
-
-  #faultsChanged(): void {
-    if (this.#faults.isKilled) void this.#closeShards(new ClusterError('a fault has killed the region'));
-    for (const shard of this.shards.values()) shard.applyPause();
-    this.#loop.wake();
-  }
-
-  /** Keeps the shards in step with the region's origin. */
-  async #reconcile(): Promise<void> {
-    const { shared } = this.#options;
-    const { account } = this.#link;
-    if (account === undefined) return;
-    await this.#closing;
-    const origin = findRegion(account.state, shared.region)?.origin;
-    if (origin !== this.#origin) await this.#closeShards();
-    this.#origin = origin;
-    if (origin === undefined)
-      throw new ClusterError(`the account has no region '${shared.region}'; see orrery regions add`);
-    if (this.#faults.isKilled) return;
-    for (const number of shardNumbers(account.state))
-      if (!this.shards.has(number)) this.#openShard(number, origin, account);
-    this.#balancer.rebalance();
-  }
-
-  #openShard(number: number, origin: Origin, account: Directory): void {
-    const { data, shardHome } = this.#options;
-    const stream = streamOf(origin, number);
-    const shard = new Shard({
-      ...this.#options,
-      shared: this.#sharedOptions(),
-      number,
-      origin,
-      account,
-      writeLease: this.#link.lease,
-      transport: this.#placement,
-      policy: this.#balancer,
-      data,
-      root: `${data}/${stream}`,
-      home: shardHome(stream),
-      members: this.members,
-      peers: this.peers,
-      faults: this.#faults,
-      bind: async (identity) => {
-        if (this.coordinator === undefined) throw new ClusterError('a new log needs the coordinator');
-        await this.peers.call(this.coordinator, 'bind', { stream, identity });
-      },
-    });
-    this.shards.set(number, shard);
-  }
-
-  async #closeShards(failure?: unknown): Promise<void> {
-    const shards = [...this.shards];
-    const closing = Promise.allSettled([this.#closing, ...shards.map(([, shard]) => shard.close(failure))]);
-    // All at once: the balancer takes the size of the map for the number of shards.
-    this.#closing = closing.then(() => {
-      for (const [number, shard] of shards) if (this.shards.get(number) === shard) this.shards.delete(number);
-    });
-    await this.#closing;
-  }
-
-  #sharedOptions(): SharedRegionOptions {
-    const memberOf = (name: string) =>
-      [...this.members.live(), ...this.members.all()].find(({ region }) => region === name);
-    const endpoints = () =>
-      (this.account?.regions ?? []).flatMap(({ name }) => {
-        const known = memberOf(name) ?? this.#options.endpoints.find((one) => one.name === name);
-        return known === undefined ? [] : [{ name, endpoint: known.endpoint }];
-      });
-    const apiAddressOf: ApiAddressOf = (api, region) => {
-      const member = memberOf(region);
-      return member && { host: new URL(member.endpoint).hostname, port: member.apiPorts[api] };
-    };
-    return {
-      ...this.#options.shared,
-      network: this.#faults.network(this.#network),
-      unserved: this.unserved,
-      slowLog: this.#slowLog,
-      endpoints,
-      apiAddressOf,
-      regionsInProcess: () => 1,
-    };
   }
 }

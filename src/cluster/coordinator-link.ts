@@ -23,6 +23,8 @@ export interface CoordinatorLinkOptions {
   readonly faults: NodeFaults;
   /** The cluster has refused this node's release. */
   readonly onFatal: (reason: unknown) => void;
+  /** Gets the version of the coordinator's list of tenants with each heartbeat. */
+  readonly onRoster?: (version: number, coordinator: string) => void;
   readonly self: () => Member;
   readonly coordinator: () => string | undefined;
   /** The node's own log, and the copy of the account in it, which a new node lacks. */
@@ -83,6 +85,7 @@ export class CoordinatorLink {
     this.lease.grant(answer.revision, askedAtMs);
     members.discover(answer.members);
     this.#options.faults.apply(answer.faults);
+    this.#options.onRoster?.(answer.roster ?? 0, address);
     if (this.#connection === undefined) await this.#connect(address);
   }
 

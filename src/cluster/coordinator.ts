@@ -2,8 +2,9 @@ import type { AccountState } from '../account/index.ts';
 import { AssertionError, assert } from '../base/index.ts';
 import type { Documents } from '../monitor/index.ts';
 import type { Service } from '../server/index.ts';
+import type { AccountNode } from './account-node.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
-import { type AccountSeat, AccountTerm } from './control/account-term.ts';
+import { AccountTerm } from './control/account-term.ts';
 import { openClusterService } from './control/cluster-service.ts';
 import { openLoggedStore } from './control/logged-store.ts';
 import { type Leadership, type LogHome, TermHistory } from './log-home.ts';
@@ -11,6 +12,8 @@ import { LoggedValue } from './logged-value.ts';
 import { Loop } from './loop.ts';
 import type { NodeHandlers } from './peers.ts';
 import { isTooOld, readableAccount } from './release-gate.ts';
+import type { TenantNodes } from './tenants/tenant-nodes.ts';
+import { TenantTerms } from './tenants/tenant-terms.ts';
 
 /** Long enough for commits across continents, short enough for an election within the write lease. */
 export const COORDINATOR_LEASE_MS = 3_000;
@@ -19,14 +22,19 @@ const POLL_MS = 500;
 /** The identity of each shard's log, by stream. */
 export type Bindings = Readonly<Record<string, string>>;
 
-export interface CoordinatorOptions extends AccountSeat {
+export type CoordinatorHandlers = Pick<NodeHandlers, 'heartbeat' | 'bind' | 'manage' | 'roster'>;
+
+export interface CoordinatorOptions {
+  /** The node's parts in the default account and in the tenants. */
+  readonly main: AccountNode;
+  readonly tenants: TenantNodes;
   /** See openLoggedStore. */
   readonly localMonitor: Documents;
   /** Those of imported logs, for a directory that has none yet. */
   readonly bindings: Bindings | undefined;
   readonly home: LogHome;
-  /** The account for an empty directory. Without it this node refuses to lead one. */
-  readonly seed: AccountState | undefined;
+  /** An account for an empty directory, given the node's copy. Without one the node refuses to lead it. */
+  readonly seed: (copy: AccountState | undefined) => AccountState | undefined;
   /** An invariant is broken, or the release is too old: the process must end. */
   readonly onFatal: (reason: unknown) => void;
 }
@@ -34,12 +42,13 @@ export interface CoordinatorOptions extends AccountSeat {
 interface Term {
   readonly leadership: Leadership;
   readonly account: AccountTerm;
+  readonly tenants: TenantTerms;
   readonly bindings: LoggedValue<Bindings>;
   /** Write leases and failovers do not wait until it has loaded. */
   readonly service: Promise<Service>;
 }
 
-/** Every node is a candidate. The one that leads the directory's log runs the account and its failovers. */
+/** Every node is a candidate. The leader of the directory's log runs the accounts and their failovers. */
 export class Coordinator {
   readonly #options: CoordinatorOptions;
   readonly #loop: Loop;
@@ -48,9 +57,9 @@ export class Coordinator {
 
   constructor(options: CoordinatorOptions) {
     this.#options = options;
-    const report = problemReporter(options.logger, 'directory');
+    const report = problemReporter(options.main.seat.logger, 'directory');
     this.#loop = new Loop(
-      options.runtime,
+      options.main.seat.runtime,
       POLL_MS,
       () => this.#campaign(),
       (error) =>
@@ -58,18 +67,33 @@ export class Coordinator {
     );
   }
 
-  readonly handlers: Pick<NodeHandlers, 'heartbeat' | 'bind' | 'manage'> = {
-    heartbeat: (caller) => this.#leasedTerm().account.heartbeat(caller),
-    bind: ({ stream, identity }) =>
-      this.#leasedTerm().bindings.update((bindings) => {
-        if ((bindings[stream] ?? identity) === identity) return { ...bindings, [stream]: identity };
-        throw new ClusterError(
-          'the region already has a log elsewhere; give all of its nodes the same --log, ' +
-            'or remove the region by force and add it again if its log is lost',
-        );
-      }),
-    manage: async (request) => (await this.#leasedTerm().service).handle(request),
-  };
+  /** What the coordinator answers for the default account, or for the tenant with this instance id. */
+  handlersOf(tenant?: string): CoordinatorHandlers {
+    const accountTerm = async () => {
+      const term = this.#leasedTerm();
+      return tenant === undefined ? term.account : term.tenants.termOf(tenant);
+    };
+    return {
+      heartbeat: async (caller) => {
+        const account = await accountTerm();
+        // A grant needs the lease now, and a tenant's term may have taken long to open.
+        const { tenants } = this.#leasedTerm();
+        return { ...account.heartbeat(caller), roster: tenants.roster.version };
+      },
+      bind: async ({ stream, identity }) => {
+        await accountTerm();
+        await this.#leasedTerm().bindings.update((bindings) => {
+          if ((bindings[stream] ?? identity) === identity) return { ...bindings, [stream]: identity };
+          throw new ClusterError(
+            'the region already has a log elsewhere; give all of its nodes the same --log, ' +
+              'or remove the region by force and add it again if its log is lost',
+          );
+        });
+      },
+      manage: async (request) => (await this.#leasedTerm().service).handle(request),
+      roster: () => this.#leasedTerm().tenants.roster,
+    };
+  }
 
   async close(): Promise<void> {
     await Promise.all([this.#loop.stop(), this.#term?.account.directory.close()]);
@@ -78,7 +102,7 @@ export class Coordinator {
 
   #leasedTerm(): Term {
     if (this.#term?.leadership.holdsLease()) return this.#term;
-    throw new ClusterError(`${this.#options.address} is not the coordinator now`);
+    throw new ClusterError(`${this.#options.main.seat.address} is not the coordinator now`);
   }
 
   async #campaign(): Promise<void> {
@@ -92,24 +116,32 @@ export class Coordinator {
   }
 
   async #lead(leadership: Leadership): Promise<void> {
-    const { logger, seed, localMonitor } = this.#options;
+    const { main, tenants: nodes, seed, localMonitor } = this.#options;
+    const { runtime, logger, members } = main.seat;
     const { log } = leadership;
     assert(this.#term === undefined, 'a node coordinates in one term at a time');
     this.#terms.begin(leadership);
-    const initial = (await readableAccount(log)) ?? seed;
+    const initial = (await readableAccount(log)) ?? seed(main.account);
     if (initial === undefined) throw new ClusterError('it holds no account; see --restore-directory');
     const bindings = await LoggedValue.open<Bindings>(log, this.#options.bindings ?? {});
-    const account = await AccountTerm.open(this.#options, log, initial);
+    const account = await AccountTerm.open(main.seat, log, initial);
+    const state = () => account.directory.state;
+    const tenants = await TenantTerms.open({ runtime, log, nodes, bindings, members, state, seed }).catch(
+      async (error) => {
+        await account.close();
+        throw error;
+      },
+    );
     const service = openLoggedStore(log, localMonitor).then((store) =>
-      openClusterService(this.#options, account, store),
+      openClusterService(main.seat, account, store, tenants.host(store.documents)),
     );
     service.catch((error: unknown) => logger.warn(`management is down in this term: ${reasonOf(error)}`));
-    this.#term = { leadership, account, bindings, service };
+    this.#term = { leadership, account, tenants, bindings, service };
     logger.info(`this node is the coordinator in term ${leadership.term}`);
     if (this.#loop.isStopped) await account.directory.close();
     const reason = await account.directory.closed;
     this.#term = undefined;
-    await account.close();
+    await Promise.all([account.close(), tenants.close()]);
     await service.then((opened) => opened.close()).catch(() => undefined);
     throw reason;
   }

@@ -1,21 +1,27 @@
 import { SerialQueue } from '../base/index.ts';
-import type { Log } from '../log/index.ts';
-import { VALUE_PARTITION as PARTITION } from './control/partitions.ts';
+import type { Log, PartitionNumber } from '../log/index.ts';
+import { VALUE_PARTITION } from './control/partitions.ts';
 
 /** A small JSON value kept beside an account in its log. */
 export class LoggedValue<T> {
   readonly #log: Log;
+  readonly #partition: PartitionNumber;
   readonly #updates = new SerialQueue();
   #value: T;
 
-  private constructor(log: Log, value: T) {
+  private constructor(log: Log, partition: PartitionNumber, value: T) {
+    this.#partition = partition;
     this.#log = log;
     this.#value = value;
   }
 
-  static async open<T>(log: Log, initial: T): Promise<LoggedValue<T>> {
-    const [entry] = await log.read(PARTITION, Math.max(1, log.tail(PARTITION)), 1);
-    return new LoggedValue(log, entry === undefined ? initial : JSON.parse(Buffer.from(entry).toString()));
+  static async open<T>(log: Log, initial: T, partition = VALUE_PARTITION): Promise<LoggedValue<T>> {
+    const [entry] = await log.read(partition, Math.max(1, log.tail(partition)), 1);
+    return new LoggedValue(
+      log,
+      partition,
+      entry === undefined ? initial : JSON.parse(Buffer.from(entry).toString()),
+    );
   }
 
   /** The last durable value. */
@@ -29,10 +35,10 @@ export class LoggedValue<T> {
       const next = change(this.#value);
       const text = JSON.stringify(next);
       if (text === JSON.stringify(this.#value)) return;
-      const tail = this.#log.tail(PARTITION);
-      await this.#log.append(PARTITION, tail, [Buffer.from(text)]);
+      const tail = this.#log.tail(this.#partition);
+      await this.#log.append(this.#partition, tail, [Buffer.from(text)]);
       this.#value = next;
-      await this.#log.trim(PARTITION, tail);
+      await this.#log.trim(this.#partition, tail);
     });
   }
 }

@@ -8,9 +8,9 @@ import {
   NoResponseError,
 } from '../runtime/index.ts';
 import { refuseUnlessReader } from '../server/index.ts';
+import type { AccountNode } from './account-node.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
-import type { ClusterNode } from './cluster-node.ts';
 import { isFromAdmin } from './control/cluster-service.ts';
 
 const NO_SIGN_IN = jsonResponse(503, {
@@ -19,7 +19,7 @@ const NO_SIGN_IN = jsonResponse(503, {
 });
 
 /** A node's management listener. `/healthz` and `/cluster` are answered here, the rest by the coordinator. */
-export function createNodeManagement(node: ClusterNode): HttpHandler {
+export function createNodeManagement(node: AccountNode): HttpHandler {
   return async (request) => {
     const { coordinator = null, peers } = node;
     const path = request.method === 'GET' ? request.target.split('?')[0] : undefined;
@@ -44,7 +44,7 @@ export function createNodeManagement(node: ClusterNode): HttpHandler {
 
 /** Judges by the node's own copy of the account, so it needs no coordinator. */
 async function refuseStranger(
-  { access, management }: ClusterNode,
+  { access, management }: AccountNode,
   request: HttpRequest,
 ): Promise<HttpResponse | undefined> {
   if (isFromAdmin(request) || (!management.requireSignIn && isDirectFromLoopback(request))) return undefined;
@@ -52,7 +52,7 @@ async function refuseStranger(
 }
 
 /** `GET /cluster`: the nodes as this one knows them, and the serving regions by priority. */
-export function describeCluster({ coordinator, account, members }: ClusterNode): HttpResponse {
+export function describeCluster({ coordinator, account, members }: AccountNode): HttpResponse {
   const regions = account === undefined ? [] : servingRegions(account).map(({ name }) => name);
   return jsonResponse(200, {
     coordinator: coordinator ?? null,

@@ -16,6 +16,7 @@ import { ClusterError, reasonOf } from './cluster-error.ts';
 import type { Member } from './members.ts';
 import type { FaultPlan } from './node-faults.ts';
 import type { CollectedHorizon } from './standby.ts';
+import type { Roster } from './tenants/roster.ts';
 
 /** What a node answers. Arguments and results are structured clones. */
 export interface NodeCalls {
@@ -33,6 +34,8 @@ export interface NodeCalls {
   collect(shard: number): boolean;
   /** Returns once the faults are in effect at the node. */
   applyFaults(plan: FaultPlan): void;
+  /** Whether the node serves the account's clients. */
+  isReady(): boolean;
   /** Whether the shards that the node leads have applied this revision of the account. */
   hasRevision(revision: number): boolean;
   /** A client's request, passed on `hops` times so far. */
@@ -46,7 +49,11 @@ export interface NodeCalls {
     readonly revision: number;
     readonly members: readonly Member[];
     readonly faults?: FaultPlan;
+    /** The version of the list of tenants. */
+    readonly roster?: number;
   };
+  /** Coordinator only: the list of tenants. */
+  roster(): Roster;
   /** Coordinator only: records which log holds a shard, and refuses any other. */
   bind(call: { readonly stream: string; readonly identity: string }): void;
   /** Coordinator only: a request to the management API. */

@@ -10,5 +10,6 @@ export { refuseUnlessReader } from './service/management-gate.ts';
 export type { Service } from './service/service.ts';
 export type { ServiceStore } from './service/service-store.ts';
 export { OWNER } from './service/sign-in.ts';
+export { tenantKey, tenantLogger, tenantPorts } from './service/tenants.ts';
 export { type ServerConsole, startServer } from './start-server.ts';
 export { ACCOUNT_ID, checkNewRegions, checkSameAccount, newAccount } from './stored-account.ts';

@@ -53,6 +53,8 @@ export interface TenantPlan {
 }
 
 export interface TenantHost {
+  /** The tenants that exist, for a provider whose own state was lost. */
+  plans?(): readonly TenantPlan[];
   /** Creates the account if `isNew`. Otherwise it rejects if the account's data is gone. */
   open(plan: TenantPlan, isNew: boolean): Promise<HostedAccount>;
   /** Deletes the data of a closed account. */

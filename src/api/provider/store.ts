@@ -101,14 +101,23 @@ export class ProviderStore {
   }
 }
 
-function initialState({ defaultAccount }: ProviderOptions): ProviderState {
+function initialState({ defaultAccount, tenants }: ProviderOptions): ProviderState {
   const { id: name, foundingRegions, geoFences = [] } = defaultAccount.directory.state;
   const [location = ''] = foundingRegions;
+  const common = { group: DEFAULT_GROUP, kind: 'GlobalDocumentDB' };
   return {
     format: FORMAT,
     groups: [{ name: DEFAULT_GROUP, location, tags: {} }],
     accounts: [
-      { name, group: DEFAULT_GROUP, location, kind: 'GlobalDocumentDB', tags: {}, capabilities: [] },
+      { ...common, name, location, tags: {}, capabilities: [] },
+      ...(tenants?.plans?.() ?? []).map((plan) => ({
+        ...common,
+        name: plan.name,
+        location: plan.regions[0] ?? '',
+        plan,
+        tags: {},
+        capabilities: [],
+      })),
     ],
     // A restored account brings its policies along, and becomes a member of the default group.
     policies: geoFences.flatMap(({ assignment }) => (assignment ? [inDefaultGroup(assignment)] : [])),

@@ -13,7 +13,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Log } from '../../log/index.ts';
 import type { Documents } from '../../monitor/index.ts';
 import { AccountAccess } from '../../region/index.ts';
-import type { Network, NetworkListener, Runtime } from '../../runtime/index.ts';
+import { type Network, type NetworkListener, type Runtime, sleep } from '../../runtime/index.ts';
 import { awaitPropagation, type ControlPlane, openControlPlane } from '../../server/index.ts';
 import { ClusterDeployment } from '../cluster-deployment.ts';
 import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
@@ -43,10 +43,12 @@ export interface AccountSeat {
   readonly keys: { readonly primary: string };
   readonly settings?: Settings | undefined;
   readonly management: ManagementFlags;
+  readonly isTenant: boolean;
 }
 
 /** A new coordinator has heard from every running node by then. */
 const DISCOVERY_MS = 5_000;
+const SERVING_POLL_MS = 100;
 const DEFINITION_TIMEOUT_MS = 1_000;
 
 /** One account during a coordinator's term: its directory, write leases, failovers and control plane. */
@@ -74,6 +76,7 @@ export class AccountTerm {
       serveDirectory(directory, channel, (before) => term.#awaitDefinitions(before));
     });
     term.#deployment.resume();
+    void directory.closed.then(() => term.close());
     return term;
   }
 
@@ -87,6 +90,25 @@ export class AccountTerm {
     const grantedAtMs = (region: string) => this.#grants.get(region) ?? this.#startedAtMs;
     const faults = new ClusterFaults(seat, seat.faults.plan);
     this.#deployment = new ClusterDeployment({ ...seat, faults, directory, grantedAtMs });
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
+
+  /** Resolves when the nodes take the account's clients and every region serves, or when the time is up. */
+  async awaitServing(nodes: readonly Member[], timeoutMs: number): Promise<void> {
+    const { runtime, peers } = this.#seat;
+    const deadlineMs = runtime.monotonicMs() + timeoutMs;
+    const until = async (holds: () => Promise<boolean | undefined>) => {
+      while (!(await holds().catch(() => false)) && !this.#hasEnded && runtime.monotonicMs() < deadlineMs)
+        await sleep(runtime, SERVING_POLL_MS);
+    };
+    for (const region of this.#deployment.regions) {
+      await until(async () => (await this.#deployment.status(region))?.isServing);
+      for (const { address } of nodes.filter((node) => node.region === region))
+        await until(() => peers.call(address, 'isReady', undefined));
+    }
   }
 
   heartbeat(caller: Member): ReturnType<NodeCalls['heartbeat']> {
@@ -118,11 +140,12 @@ export class AccountTerm {
       accountLog: this.#log,
       endpoints: () => ({
         ...regions.endpoints(),
-        ...(hasFeature(directory.state, 'controlPlane') && {
-          resourceId: accountResourceId(directory.state.id),
-        }),
+        ...(!this.#seat.isTenant &&
+          hasFeature(directory.state, 'controlPlane') && {
+            resourceId: accountResourceId(directory.state.id),
+          }),
       }),
-      hasFailed: () => this.#hasEnded,
+      hasFailed: () => this.hasEnded,
       close: () => this.close(),
     });
   }

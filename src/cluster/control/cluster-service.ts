@@ -2,13 +2,12 @@
 import { hasFeature } from '../../account/index.ts';
 import { dateOfBackupSignature, signBackupRequest } from '../../api/management/index.ts';
 import type { Caller } from '../../api/protocol/index.ts';
-import { Provider } from '../../api/provider/index.ts';
+import { Provider, type TenantHost } from '../../api/provider/index.ts';
 import { sameSecret } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpRequest } from '../../runtime/index.ts';
-import { OWNER, type Service } from '../../server/index.ts';
+import { OWNER, type Service, type ServiceStore } from '../../server/index.ts';
 import type { AccountSeat, AccountTerm } from './account-term.ts';
-import type { LoggedStore } from './logged-store.ts';
 
 const ADMIN: Caller = { name: 'admin.json', rights: OWNER };
 
@@ -20,11 +19,13 @@ export function isFromAdmin({ peer }: HttpRequest): boolean {
 export async function openClusterService(
   seat: AccountSeat,
   account: AccountTerm,
-  store: LoggedStore,
+  store: ServiceStore,
+  tenants: TenantHost,
 ): Promise<Service> {
   const plane = await account.openControlPlane(store.monitor);
   const opening = plane.openService({
     store,
+    tenants,
     publicUrl: seat.management.publicUrl,
     allowPublicKey: false,
     openProvider: Provider.open,

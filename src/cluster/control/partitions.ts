@@ -6,6 +6,9 @@ export const VALUE_PARTITION = 2;
 export const DOCUMENTS_PARTITION = 3;
 export const NEW_AUDIT_PARTITION = 4;
 export const AUDIT_PAGES_PARTITION = 5;
+export const ROSTER_PARTITION = 6;
+/** From here on each tenant has two partitions, which stand for 1 and 2. */
+export const TENANT_PARTITIONS = 16;
 
 const READ_BYTES = 4 << 20;
 

@@ -1,15 +1,8 @@
 /** The composition root of `orrery node`. */
 import { X509Certificate } from 'node:crypto';
-import { createHttpRefusal, directMode } from '../../api/sql/index.ts';
 import type { Logger } from '../../base/index.ts';
 import { type ClusterFlags, type NODE_OPTIONS, WELL_KNOWN_KEY } from '../../config/index.ts';
-import {
-  type ApiListeners,
-  BODY_BYTES_MAX,
-  createLogger,
-  listenApis,
-  urlHost,
-} from '../../deployment/index.ts';
+import { BODY_BYTES_MAX, createLogger, urlHost } from '../../deployment/index.ts';
 import { openFileLog } from '../../log/index.ts';
 import { DiskReserve, openRegionStore } from '../../region/index.ts';
 import {
@@ -22,11 +15,17 @@ import {
   unproxied,
 } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
-import { loadOwnCertificate, withProbes } from '../../server/index.ts';
+import { loadOwnCertificate } from '../../server/index.ts';
 import { destroyLevelStore } from '../../store/index.ts';
 import { ClusterError, reasonOf } from '../cluster-error.ts';
 import { ClusterNode, type ClusterNodeOptions } from '../cluster-node.ts';
 import { createNodeManagement } from '../node-management.ts';
+import {
+  type ClientListeners,
+  type ClientListenOptions,
+  listenForClients,
+  tenantFronts,
+} from './client-listeners.ts';
 import { type Credentials, readCredentials } from './credentials.ts';
 import { directoryHome, type HomeContext, logHomes } from './homes.ts';
 
@@ -56,7 +55,7 @@ const EXPIRY_WARNING_DAYS = 30;
 /** Resolves once the node listens. After a rejection the process must exit. */
 export async function startNode(flags: NodeFlags, writeLog: (line: string) => void): Promise<RunningNode> {
   const context = await readContext(flags, writeLog);
-  const { runtime, disk, cluster, host, region, owner: address } = context;
+  const { runtime, disk, cluster, region, owner: address } = context;
   const { port, managementPort = port && port + MANAGEMENT_OFFSET } = flags.values;
   const { files } = flags.start.tls;
   const own = files && (await loadOwnCertificate(disk, files));
@@ -65,53 +64,51 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   const reserved = [port, managementPort, portOf(address)];
   const { httpFastPath: fastPath, cors: origins } = flags.start.settings;
   const { proxies } = flags;
-  const apis = await listenApis(
-    { host, tls, fastPath, origins, proxies, ports: flags.start.apis, reserved },
-    () => opened?.router.apis(),
-    (kind) => opened?.unserved.count(kind),
-  );
+  const trusted = own?.trusted ?? cluster.tls.ca;
+  const listening = {
+    ...context,
+    port,
+    apis: flags.start.apis,
+    tls,
+    trusted,
+    fastPath,
+    origins,
+    proxies,
+    reserved,
+  };
+  const clients = await listenForClients(listening, () => opened?.main);
   const reserve = new DiskReserve(disk, context.data);
   await reserve.spend('start');
-  const options = await nodeOptions(context, apis);
+  const options = await nodeOptions(context, listening, clients);
   const stopReserve = reserve.keep(runtime);
   const node = await ClusterNode.open(options);
   opened = node;
-  const probes = { trusted: own?.trusted ?? cluster.tls.ca, isReady: () => node.isReady };
-  const handler = withProbes((request) => node.router.handle(unproxied(request)), probes);
-  const http = { tls, fastPath, bodyBytesMax: BODY_BYTES_MAX };
-  const sql = await listenHttp({
-    ...http,
-    host,
-    port,
-    proxies,
-    handler,
-    refuse: createHttpRefusal(runtime),
-    secondProtocol: directMode(runtime, context.logger),
-  });
-  const manage = createNodeManagement(node);
+  const manage = createNodeManagement(node.main);
   const { managementHost } = flags.values;
   const management = await listenHttp({
-    ...http,
+    tls,
+    fastPath,
+    bodyBytesMax: BODY_BYTES_MAX,
     host: managementHost ?? LOOPBACK,
     port: managementPort,
     proxies: managementHost === undefined ? undefined : proxies,
     handler: (request) => manage(unproxied(request)),
   });
   const awaitReady = async () => {
-    while (!node.isReady) await sleep(runtime, READY_POLL_MS);
-    const endpoint = `http://${hostOf(address)}:${sql.port}/`;
+    while (!node.main.isReady) await sleep(runtime, READY_POLL_MS);
+    const endpoint = `http://${hostOf(address)}:${clients.port}/`;
     return {
       endpoint,
       management: `http://${urlHost(managementHost ?? LOOPBACK)}:${management.port}/`,
       region,
       address,
-      apiPorts: apis.ports,
+      apiPorts: clients.apiPorts,
     };
   };
   return {
     ready: awaitReady(),
     async close() {
-      await Promise.all([sql.close(), apis.close(), management.close(), stopReserve()]);
+      await Promise.all([clients.close(), management.close(), stopReserve()]);
       await node.close();
       await options.log.close();
     },
@@ -133,7 +130,11 @@ async function readContext(flags: NodeFlags, writeLog: (line: string) => void): 
   return { runtime, disk: createNodeDisk(), cluster, flags, logger, region, host, owner, data };
 }
 
-async function nodeOptions(context: NodeContext, apis: ApiListeners): Promise<ClusterNodeOptions> {
+async function nodeOptions(
+  context: NodeContext,
+  listening: ClientListenOptions,
+  clients: ClientListeners,
+): Promise<ClusterNodeOptions> {
   const { runtime, disk, cluster, logger, region, host, owner: address, data } = context;
   const { values, start } = context.flags;
   return {
@@ -152,7 +153,7 @@ async function nodeOptions(context: NodeContext, apis: ApiListeners): Promise<Cl
     endpoints: cluster.endpoints,
     address,
     listenAddress: `${host}:${portOf(address)}`,
-    apiPorts: apis.ports,
+    apiPorts: clients.apiPorts,
     data,
     log: await openFileLog({ runtime, disk, directory: await ownFolder(context) }),
     directoryHome: await directoryHome(context),
@@ -168,7 +169,11 @@ async function nodeOptions(context: NodeContext, apis: ApiListeners): Promise<Cl
     openStore: (store) =>
       openRegionStore({ disk, logger, region, paths: { store }, regionsInProcess: () => 1 }),
     dropStore: destroyLevelStore,
-    onRouteChange: apis.dropStale,
+    onRouteChange: clients.onRouteChange,
+    openTenantFront: tenantFronts(
+      listening,
+      cluster.endpoints.find(({ name }) => name === region)?.endpoint ?? `http://${address}`,
+    ),
     onFatal(reason) {
       const isBug = reason instanceof Error && !(reason instanceof ClusterError);
       logger.error(`stopping: ${isBug ? reason.stack : reasonOf(reason)}`);

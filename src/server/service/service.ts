@@ -44,7 +44,7 @@ export async function openService(options: ServiceOptions): Promise<Service> {
     provider ??= (options.openProvider ?? importProvider)({ ...options, ...auditLog, document: store });
     return provider;
   };
-  if ((await store.read()) !== undefined) await load();
+  if ((await store.read()) !== undefined || options.tenants?.plans?.().length) await load();
   return {
     handle: withSignIn({
       ...options,

@@ -49,10 +49,26 @@ export function tenantLogger(logger: Logger, account: string): Logger {
   );
 }
 
+/** The tenant's root key. `access` is the default account's. */
+export function tenantKey(access: AccountAccess, { instanceId }: TenantPlan): string {
+  return access.secret(`tenant ${instanceId}`);
+}
+
+/** The ports that a tenant asks for, given those of the default account. */
+export function tenantPorts(
+  { slot }: TenantPlan,
+  { port, apis }: Pick<StartOptions, 'port' | 'apis'>,
+): Pick<StartOptions, 'port' | 'apis'> {
+  const portAt = (offset: number) =>
+    port === 0 ? 0 : port + PORTS_OFFSET + PORTS_PER_TENANT * slot + offset;
+  return {
+    port: portAt(0),
+    apis: apis.map(({ api }, at) => ({ api, port: portAt(API_PORTS_OFFSET + at), isRequired: false })),
+  };
+}
+
 function optionsOf(plan: TenantPlan, { options, access }: TenantHostOptions): StartOptions {
   const { level, stalenessOperations, stalenessSeconds } = plan.consistency;
-  const portAt = (offset: number) =>
-    options.port === 0 ? 0 : options.port + PORTS_OFFSET + PORTS_PER_TENANT * plan.slot + offset;
   return {
     ...options,
     given: [],
@@ -64,13 +80,8 @@ function optionsOf(plan: TenantPlan, { options, access }: TenantHostOptions): St
     automaticFailover: false,
     isolation: 'none',
     workers: 1,
-    port: portAt(0),
-    apis: options.apis.map(({ api }, at) => ({
-      api,
-      port: portAt(API_PORTS_OFFSET + at),
-      isRequired: false,
-    })),
-    key: access.secret(`tenant ${plan.instanceId}`),
+    ...tenantPorts(plan, options),
+    key: tenantKey(access, plan),
     settings: { ...options.settings, issuer: access.issuer },
   };
 }

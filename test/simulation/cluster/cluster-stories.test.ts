@@ -48,7 +48,7 @@ story('a standby collects the tombstones that its leader has collected', {}, asy
 
 story('a node that stops hands over without waiting for its lease', {}, async (cluster) => {
   const leader = cluster.leader('A');
-  await cluster.running.get(leader).node.close();
+  await cluster.running.get(leader).host.close();
   expect(await cluster.until(() => writes(cluster, otherOf(leader)))).toBeLessThan(1_000);
 });
 

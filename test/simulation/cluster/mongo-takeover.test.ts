@@ -51,8 +51,9 @@ test('an older account gets new formats only when every node can read them', asy
   const { open } = ClusterNode;
   vi.spyOn(ClusterNode, 'open').mockImplementation(async (options) => {
     const node = await open(options);
-    const all = node.members.all.bind(node.members);
-    node.members.all = () => all().map((one) => (one.address === oldNode ? { ...one, features: [] } : one));
+    const all = node.main.members.all.bind(node.main.members);
+    node.main.members.all = () =>
+      all().map((one) => (one.address === oldNode ? { ...one, features: [] } : one));
     return node;
   });
   const features = () => cluster.running.get('A1').node.account.features;

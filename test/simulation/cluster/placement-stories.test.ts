@@ -49,7 +49,7 @@ test('a region grows from two nodes to five and shrinks, without a failed write'
     await Promise.all([cluster.start('A4'), cluster.start('A5')]);
     await writeUntil(() => cluster.isSettled());
     expect(loads(cluster)).toEqual({ led: '1,1,1,1,2', stored: '2,2,2,3,3' });
-    const leaving = cluster.running.get('A2').node.close();
+    const leaving = cluster.running.get('A2').host.close();
     cluster.running.delete('A2');
     await writeUntil(() => cluster.isSettled());
     await leaving;

@@ -165,7 +165,8 @@ export class SimulatedCluster {
     const address = `${name}:1`;
     const homeIn = (server: SimulatedEngine, stream: string, leaseMs: number) =>
       remoteHome({ runtime, engine: server.connect(runtime, stream), owner: address, leaseMs });
-    const node = await ClusterNode.open({
+    const tenants = new Map();
+    const host = await ClusterNode.open({
       shared: {
         runtime,
         region: this.#nameOf(name[0]),
@@ -184,6 +185,11 @@ export class SimulatedCluster {
       data: name,
       log,
       seed,
+      async openTenantFront(plan, node) {
+        tenants.set(plan.name, node);
+        const close = async () => void tenants.delete(plan.name);
+        return { endpoint: `http://${name[0]}:${plan.slot + 1}/`, apiPorts: {}, onRouteChange() {}, close };
+      },
       management: { ...this.management },
       directoryHome: homeIn(this.directory, 'directory', COORDINATOR_LEASE_MS),
       shardHome: (stream) => this.tamper(homeIn(engine, stream, 2_000), stream),
@@ -194,7 +200,7 @@ export class SimulatedCluster {
       dropStore: async (path) => void stores.delete(path),
       onFatal: (reason) => this.fatal.push(reason),
     });
-    this.running.set(name, { node, machine: runtime, log, stores });
+    this.running.set(name, { host, node: host.main, tenants, machine: runtime, log, stores });
   }
 
   crash(name: string, { losesDisk = false } = {}): void {
@@ -295,7 +301,7 @@ export class SimulatedCluster {
     target: string,
     body?: object,
     more = {},
-    { key = KEY, peer = undefined } = {},
+    { key = KEY, peer = undefined, tenant = undefined } = {},
   ) {
     const date = new Date(this.running.get(name)?.machine.nowMs() ?? 0).toUTCString();
     const parts = target.split('/').slice(1);
@@ -312,7 +318,7 @@ export class SimulatedCluster {
     };
     return this.#send(
       name,
-      (node) => node.router.handle,
+      (node) => (tenant === undefined ? node : this.running.get(name).tenants.get(tenant)()).router.handle,
       { method, target, headers, body, peer },
       CLIENT_TIMEOUT_MS,
     );

@@ -1,0 +1,373 @@
+/** A node's part in one account: its copy of the account, its shards, and the routing of its clients. */
+
+import {
+  type AccountState,
+  type Directory,
+  DirectoryReplica,
+  FEATURES,
+  findRegion,
+  isGone,
+  lackedFeatures,
+  type RegionEndpoint,
+  shardNumbers,
+} from '../account/index.ts';
+import type { Origin } from '../causality/index.ts';
+import type { ApiPorts } from '../deployment/index.ts';
+import { UnservedRequests } from '../engine/index.ts';
+import type { Log } from '../log/index.ts';
+import { SlowLog } from '../monitor/index.ts';
+import { AccountAccess, type ApiAddressOf } from '../region/index.ts';
+import type { Network, NetworkListener } from '../runtime/index.ts';
+import { ClientRouter } from './client-router.ts';
+import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
+import type { AccountSeat, ManagementFlags } from './control/account-term.ts';
+import type { CoordinatorHandlers } from './coordinator.ts';
+import { CoordinatorLink, type CoordinatorLinkOptions } from './coordinator-link.ts';
+import { type LogHome, streamOf } from './log-home.ts';
+import { LoggedValue } from './logged-value.ts';
+import { Loop } from './loop.ts';
+import { type Member, Members } from './members.ts';
+import { NodeFaults } from './node-faults.ts';
+import { describeCluster } from './node-management.ts';
+import { NodeShards } from './node-shards.ts';
+import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
+import { demandFeatures, readableAccount } from './release-gate.ts';
+import { Shard, type ShardOptions, type SharedRegionOptions } from './shard.ts';
+import { ShardBalancer } from './shard-balancer.ts';
+import { collectedHorizons } from './standby.ts';
+import { TUNNEL_SERVICE } from './tunnel.ts';
+
+export interface AccountNodeOptions
+  extends Pick<ShardOptions, 'openStore' | 'dropStore' | 'onFatal'>,
+    Pick<CoordinatorLinkOptions, 'coordinator' | 'onRoster'> {
+  /** Its `network` carries this account's services between nodes. */
+  readonly shared: Omit<SharedRegionOptions, 'endpoints' | 'regionsInProcess'>;
+  /** The `host:port` at which other nodes reach this one. */
+  readonly address: string;
+  /** Set for a tenant: it begins the names of the account's streams, and a failure spares the process. */
+  readonly streamPrefix?: string;
+  /** The regions' endpoints in the node's credentials file. */
+  readonly endpoints: readonly RegionEndpoint[];
+  readonly apiPorts: ApiPorts;
+  /** The node's folder, and its own log, with copies of the account and of the list of nodes. */
+  readonly data: string;
+  readonly log: Log;
+  readonly shardHome: (stream: string) => LogHome;
+  readonly management: ManagementFlags;
+  /** A leader has changed. */
+  readonly onRouteChange?: () => void;
+}
+
+const RECONCILE_MS = 250;
+/** After a tenant's failure on this node, its standbys get this long to take over. */
+const RETRY_MS = 10_000;
+
+/** Each account has channels of its own, so one that hangs or floods them fails no call of another. */
+export class AccountNode {
+  readonly peers: Peers;
+  readonly members: Members;
+  readonly router: ClientRouter;
+  readonly unserved = new UnservedRequests();
+  /** Empty while the account does not have the node's region. */
+  readonly shards = new Map<number, Shard>();
+  readonly seat: AccountSeat;
+  readonly #options: AccountNodeOptions;
+  readonly #slowLog: SlowLog;
+  readonly #network: Network;
+  readonly #listeners: NetworkListener[] = [];
+  readonly #link: CoordinatorLink;
+  readonly #faults: NodeFaults;
+  readonly #loop: Loop;
+  readonly #placement: NodeShards;
+  readonly #balancer: ShardBalancer;
+  #access: AccountAccess | undefined;
+  /** Settles when the shards that were closed last have stopped. */
+  #closing: Promise<unknown> = Promise.resolve();
+  #origin: Origin | undefined;
+  #retryAtMs = Number.NEGATIVE_INFINITY;
+
+  /** It reaches the coordinator, its logs and other nodes when it can, and answers them after `listen`. */
+  static async open(options: AccountNodeOptions): Promise<AccountNode> {
+    const { log } = options;
+    return new AccountNode(
+      options,
+      await readableAccount(log),
+      await LoggedValue.open<readonly Member[]>(log, []),
+    );
+  }
+
+  private constructor(
+    options: AccountNodeOptions,
+    copy: AccountState | undefined,
+    saved: LoggedValue<readonly Member[]>,
+  ) {
+    const { address, management } = options;
+    const { runtime, logger, region, network, keys, settings } = options.shared;
+    this.#options = options;
+    this.#slowLog = new SlowLog(runtime, settings);
+    this.#network = network;
+    this.peers = new Peers(runtime, network);
+    const common = { runtime, logger, network, peers: this.peers, self: () => this.#self() };
+    const admits = (member: Member) => lackedFeatures(this.account ?? {}, member).length === 0;
+    const members = new Members({
+      ...common,
+      address,
+      saved,
+      admits,
+      onChange: () => this.#membersChanged(),
+    });
+    this.members = members;
+    const isAllowed = management.allowFaults;
+    const faults = new NodeFaults({
+      runtime,
+      region,
+      members,
+      isAllowed,
+      onChange: () => this.#faultsChanged(),
+    });
+    this.#faults = faults;
+    this.#balancer = new ShardBalancer({ runtime, region, address, members, shards: this.shards });
+    const isTenant = options.streamPrefix !== undefined;
+    this.seat = { ...common, members, address, faults, keys, settings, management, isTenant };
+    const account = copy && new DirectoryReplica(options.log, copy);
+    this.#link = new CoordinatorLink({ ...options, ...common, members, faults, account });
+    this.#placement = new NodeShards({
+      ...common,
+      region,
+      address,
+      members,
+      faults,
+      shards: this.shards,
+      account: () => this.account,
+    });
+    this.router = new ClientRouter({
+      ...common,
+      region,
+      apiPorts: options.apiPorts,
+      unserved: this.unserved,
+      shard: () => this.#placement.front(),
+      leader: () => this.#placement.firstLeader(),
+      isGone: () => this.account !== undefined && isGone(this.account, region),
+    });
+    this.#loop = new Loop(runtime, RECONCILE_MS, () => this.#reconcile(), problemReporter(logger, 'node'));
+  }
+
+  /** The node's copy; undefined until a new node has reached the coordinator. */
+  get directory(): Directory | undefined {
+    return this.#link.account;
+  }
+
+  get account(): AccountState | undefined {
+    return this.directory?.state;
+  }
+
+  get management(): ManagementFlags {
+    return this.#options.management;
+  }
+
+  /** The keys and access settings in the node's copy of the account. */
+  get access(): AccountAccess | undefined {
+    const { directory } = this;
+    this.#access ??= directory && new AccountAccess({ ...this.#options.shared, directory });
+    return this.#access;
+  }
+
+  /** The coordinator's address, as far as it is known. */
+  get coordinator(): string | undefined {
+    return this.#options.coordinator();
+  }
+
+  /** Whether the node serves clients, itself or through a leader. */
+  get isReady(): boolean {
+    const record = this.account && findRegion(this.account, this.#options.shared.region);
+    return record !== undefined && record.phase === undefined && this.router.apis() !== undefined;
+  }
+
+  /** Answers the calls of other nodes, and the connections that they pass on. */
+  async listen(coordinating: CoordinatorHandlers): Promise<void> {
+    const { address } = this.#options;
+    const handlers = this.#handlers(coordinating);
+    this.#listeners.push(
+      await this.#network.listen(`${address}/${CALLS_SERVICE}`, (channel) => serveCalls(channel, handlers)),
+      await this.#network.listen(`${address}/${TUNNEL_SERVICE}`, this.router.serveConnection),
+    );
+  }
+
+  /** Hands its shards to other nodes, with a flush unless there is a `failure`. It still answers calls. */
+  async stop(failure?: unknown): Promise<void> {
+    await this.#loop.stop();
+    await Promise.all([this.#closeShards(failure), this.#link.close()]);
+  }
+
+  /** Ends its own calls. Call it after `stop`. */
+  disconnect(): void {
+    this.members.stop();
+    this.peers.close();
+  }
+
+  /** Drops the channels of other nodes, for an account that ends before the process does. */
+  async unlisten(): Promise<void> {
+    await Promise.all(this.#listeners.map((listener) => listener.close()));
+  }
+
+  #handlers(coordinating: CoordinatorHandlers): NodeHandlers {
+    const leased = (shard: number) => this.shards.get(shard)?.leased;
+    return {
+      ...coordinating,
+      manage: (request) =>
+        request.target === '/cluster' ? describeCluster(this) : coordinating.manage(request),
+      backup: ({ shard, request }) => leased(shard)?.region?.storage?.backup(request),
+      request: this.router.serveRequest,
+      operate: this.#placement.serve,
+      gossip: (caller) => {
+        this.members.hear(caller);
+        demandFeatures(this.account, caller);
+        return this.#self();
+      },
+      status: (shard) => leased(shard)?.status(),
+      metrics: (shard) => leased(shard)?.metrics(),
+      takeUnserved: () => this.unserved.take(),
+      slowOperations: () => this.#slowLog.list(),
+      horizons: (shard) => {
+        const region = leased(shard)?.region;
+        return region === undefined ? [] : collectedHorizons(region);
+      },
+      collect: async (shard) => {
+        const region = leased(shard)?.region;
+        await region?.collect();
+        return region !== undefined;
+      },
+      applyFaults: async (plan) => {
+        this.#faults.apply(plan);
+        await this.#closing;
+      },
+      isReady: () => this.isReady,
+      hasRevision: (revision) =>
+        [...this.shards.values()].every(({ term }) => !term || term.account.state.revision >= revision),
+    };
+  }
+
+  #self(): Member {
+    const { address, apiPorts, endpoints } = this.#options;
+    const { region } = this.#options.shared;
+    const origin = this.#origin ?? 0;
+    const leads = [...this.shards].flatMap(([shard, { term }]) =>
+      term === undefined ? [] : [{ origin, shard, term: term.leadership.term }],
+    );
+    const endpoint = endpoints.find(({ name }) => name === region)?.endpoint ?? '';
+    return {
+      address,
+      region,
+      endpoint,
+      apiPorts,
+      leads,
+      knowsMoves: true,
+      ...(this.#options.management.allowFaults && { allowsFaults: true }),
+      features: FEATURES,
+      holdings: this.#balancer.holdings(),
+    };
+  }
+
+  #membersChanged(): void {
+    for (const { term } of this.shards.values()) term?.local.region?.membersChanged();
+    this.#options.onRouteChange?.();
+  }
+
+  #faultsChanged(): void {
+    if (this.#faults.isKilled) void this.#closeShards(new ClusterError('a fault has killed the region'));
+    for (const shard of this.shards.values()) shard.applyPause();
+    this.#loop.wake();
+  }
+
+  /** Ends the process for the default account. A tenant's shards stop here for a while, as in a crash. */
+  readonly #fail = (reason: unknown): void => {
+    const { runtime, logger } = this.#options.shared;
+    if (!this.seat.isTenant) {
+      this.#options.onFatal(reason);
+      return;
+    }
+    logger.error(
+      `its shards on this node stop: ${reason instanceof Error ? reason.stack : reasonOf(reason)}`,
+    );
+    this.#retryAtMs = runtime.monotonicMs() + RETRY_MS;
+    void this.#closeShards(reason);
+  };
+
+  /** Keeps the shards in step with the region's origin. */
+  async #reconcile(): Promise<void> {
+    const { shared } = this.#options;
+    const { account } = this.#link;
+    if (account === undefined) return;
+    await this.#closing;
+    const origin = findRegion(account.state, shared.region)?.origin;
+    if (origin !== this.#origin) await this.#closeShards();
+    this.#origin = origin;
+    if (origin === undefined && this.seat.isTenant) return;
+    if (origin === undefined)
+      throw new ClusterError(`the account has no region '${shared.region}'; see orrery regions add`);
+    if (this.#faults.isKilled || shared.runtime.monotonicMs() < this.#retryAtMs) return;
+    for (const number of shardNumbers(account.state))
+      if (!this.shards.has(number)) this.#openShard(number, origin, account);
+    this.#balancer.rebalance();
+  }
+
+  #openShard(number: number, origin: Origin, account: Directory): void {
+    const { data, shardHome, streamPrefix = '' } = this.#options;
+    const stream = streamPrefix + streamOf(origin, number);
+    const shard = new Shard({
+      ...this.#options,
+      shared: this.#sharedOptions(),
+      number,
+      origin,
+      account,
+      writeLease: this.#link.lease,
+      transport: this.#placement,
+      policy: this.#balancer,
+      data,
+      root: `${data}/${stream}`,
+      home: shardHome(stream),
+      members: this.members,
+      peers: this.peers,
+      faults: this.#faults,
+      onFatal: this.#fail,
+      bind: async (identity) => {
+        if (this.coordinator === undefined) throw new ClusterError('a new log needs the coordinator');
+        await this.peers.call(this.coordinator, 'bind', { stream, identity });
+      },
+    });
+    this.shards.set(number, shard);
+  }
+
+  async #closeShards(failure?: unknown): Promise<void> {
+    const shards = [...this.shards];
+    const closing = Promise.allSettled([this.#closing, ...shards.map(([, shard]) => shard.close(failure))]);
+    // All at once: the balancer takes the size of the map for the number of shards.
+    this.#closing = closing.then(() => {
+      for (const [number, shard] of shards) if (this.shards.get(number) === shard) this.shards.delete(number);
+    });
+    await this.#closing;
+  }
+
+  #sharedOptions(): SharedRegionOptions {
+    const memberOf = (name: string) =>
+      [...this.members.live(), ...this.members.all()].find(({ region }) => region === name);
+    const endpoints = () =>
+      (this.account?.regions ?? []).flatMap(({ name }) => {
+        const known = memberOf(name) ?? this.#options.endpoints.find((one) => one.name === name);
+        return known === undefined ? [] : [{ name, endpoint: known.endpoint }];
+      });
+    const apiAddressOf: ApiAddressOf = (api, region) => {
+      const member = memberOf(region);
+      return member && { host: new URL(member.endpoint).hostname, port: member.apiPorts[api] };
+    };
+    return {
+      ...this.#options.shared,
+      network: this.#faults.network(this.#network),
+      unserved: this.unserved,
+      slowLog: this.#slowLog,
+      endpoints,
+      apiAddressOf,
+      regionsInProcess: () => 1,
+    };
+  }
+}

@@ -1,0 +1,173 @@
+import {
+  type AccountState,
+  applyCommand,
+  hasFeature,
+  initialAccountState,
+  logAccount,
+  shardNumbers,
+} from '../../account/index.ts';
+import type { HostedAccount, TenantHost, TenantPlan } from '../../api/provider/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Log } from '../../log/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import { ClusterError } from '../cluster-error.ts';
+import { AccountTerm } from '../control/account-term.ts';
+import type { LoggedDocuments } from '../control/logged-documents.ts';
+import type { Bindings } from '../coordinator.ts';
+import type { LoggedValue } from '../logged-value.ts';
+import type { Members } from '../members.ts';
+import { readableAccount } from '../release-gate.ts';
+import { dropPartitions, firstPartitionOf, openRoster, prefixOf, type Roster, tenantLog } from './roster.ts';
+import type { TenantNodes } from './tenant-nodes.ts';
+
+export interface TenantTermsOptions {
+  readonly runtime: Runtime;
+  /** The directory's log, of which each tenant has a partition. */
+  readonly log: Log;
+  readonly nodes: TenantNodes;
+  readonly bindings: LoggedValue<Bindings>;
+  /** Both of the default account. */
+  readonly members: Members;
+  readonly state: () => AccountState;
+  /** A tenant's account for an empty directory, given the node's copy. */
+  readonly seed: (copy: AccountState | undefined) => AccountState | undefined;
+}
+
+/** A new account's creation ends when its regions serve, or after this time. */
+const FIRST_START_MS = 30_000;
+
+/** The tenants during a coordinator's term. They share its lease, so one election serves all accounts. */
+export class TenantTerms {
+  readonly #options: TenantTermsOptions;
+  readonly #roster: LoggedValue<Roster>;
+  /** By instance id. */
+  readonly #terms = new Map<string, Promise<AccountTerm>>();
+  #isClosed = false;
+  #endWaits: (nothing: undefined) => void = () => undefined;
+  /** Resolves at `close`. A new node's tenants cannot start until it has heard a coordinator. */
+  readonly #closed = new Promise<undefined>((resolve) => {
+    this.#endWaits = resolve;
+  });
+
+  /** Does not wait for the tenants. Their write leases and failovers do not wait for the provider. */
+  static async open(options: TenantTermsOptions): Promise<TenantTerms> {
+    const { log, nodes } = options;
+    const roster = await openRoster(log);
+    // The directory was restored from this node.
+    if (roster.value.version === 0) await roster.update(() => nodes.roster);
+    await nodes.adopt(roster.value);
+    const terms = new TenantTerms(options, roster);
+    // The provider reports a tenant that stays down.
+    for (const plan of roster.value.plans) terms.#begin(plan).catch(() => undefined);
+    return terms;
+  }
+
+  private constructor(options: TenantTermsOptions, roster: LoggedValue<Roster>) {
+    this.#options = options;
+    this.#roster = roster;
+  }
+
+  get roster(): Roster {
+    return this.#roster.value;
+  }
+
+  /** @throws ClusterError */
+  async termOf(instanceId: string): Promise<AccountTerm> {
+    const term = await this.#terms.get(instanceId);
+    if (term === undefined || term.hasEnded) throw new ClusterError('it does not run this account now');
+    return term;
+  }
+
+  /** The tenants as the resource provider sees them. */
+  host(documents: LoggedDocuments): TenantHost {
+    const folderOf = ({ instanceId }: TenantPlan) => documents.folder(`${prefixOf(instanceId)}monitor`);
+    return {
+      plans: () => this.roster.plans,
+      open: async (plan, isNew): Promise<HostedAccount> => {
+        if (isNew) await this.#create(plan);
+        const term = await this.termOf(plan.instanceId).catch(() => this.#begin(plan));
+        if (isNew) await term.awaitServing(this.#options.members.live(), FIRST_START_MS);
+        const plane = await term.openControlPlane(folderOf(plan));
+        return { ...plane.hosted, close: () => term.close().finally(() => plane.close()) };
+      },
+      destroy: async (plan) => {
+        await this.#delete(plan.instanceId);
+        const folder = folderOf(plan);
+        for (const name of await folder.list()) await folder.remove(name);
+      },
+    };
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#endWaits(undefined);
+    await Promise.allSettled([...this.#terms.values()].map(async (term) => (await term).close()));
+  }
+
+  #begin(plan: TenantPlan): Promise<AccountTerm> {
+    const { nodes, seed } = this.#options;
+    const open = async () => {
+      const log = tenantLog(this.#options.log, plan.instanceId);
+      const node = await Promise.race([nodes.nodeOf(plan), this.#closed]);
+      const initial = (await readableAccount(log)) ?? (node?.account && seed(node.account));
+      if (node === undefined || this.#isClosed) throw new ClusterError('the term has ended');
+      if (initial?.id !== plan.name)
+        throw new ClusterError('the directory lacks it; see --restore-directory');
+      return AccountTerm.open(node.seat, log, initial);
+    };
+    const opening = open();
+    this.#terms.set(plan.instanceId, opening);
+    return opening;
+  }
+
+  async #create(plan: TenantPlan): Promise<void> {
+    const { runtime, log, state } = this.#options;
+    if (!hasFeature(state(), 'tenants'))
+      throw new DatabaseError(
+        'Conflict',
+        'A cluster hosts further accounts when every node has been upgraded.',
+      );
+    const { plans, deleted } = this.roster;
+    const taken = [...plans.map(({ instanceId }) => instanceId), ...deleted].map(firstPartitionOf);
+    if (taken.includes(firstPartitionOf(plan.instanceId)))
+      throw new DatabaseError('Conflict', "The account's id collides with another's; create it again.");
+    const fresh = initialAccountState({ ...plan, id: plan.name, tokenSecret: runtime.uuid() });
+    const account = { ...fresh, features: state().features ?? [] };
+    const count = shardNumbers(state()).length;
+    // The roster first, so that an interrupted creation is found and deleted.
+    await this.#change((roster) => ({ ...roster, plans: [...roster.plans, plan] }));
+    await logAccount(
+      tenantLog(log, plan.instanceId),
+      count === 1 ? account : applyCommand(account, { kind: 'addShards', count }).state,
+    );
+  }
+
+  /** Can be repeated. The nodes erase the tenant's items when they learn of it. */
+  async #delete(id: string): Promise<void> {
+    const { log, bindings } = this.#options;
+    const { plans, deleted } = this.roster;
+    if (!deleted.includes(id) && !plans.some(({ instanceId }) => instanceId === id)) return;
+    await this.#terms.get(id)?.then(
+      (term) => term.close(),
+      () => undefined,
+    );
+    this.#terms.delete(id);
+    await this.#change((roster) => ({
+      ...roster,
+      plans: roster.plans.filter(({ instanceId }) => instanceId !== id),
+      deleted: [...new Set([...roster.deleted, id])],
+    }));
+    await dropPartitions(tenantLog(log, id));
+    await bindings.update((all) =>
+      Object.fromEntries(Object.entries(all).filter(([stream]) => !stream.startsWith(prefixOf(id)))),
+    );
+  }
+
+  async #change(edit: (roster: Roster) => Roster): Promise<void> {
+    const { runtime, nodes } = this.#options;
+    const next = (version: number) =>
+      Math.max(version + 1, nodes.roster.version + 1, Math.floor(runtime.nowMs()));
+    await this.#roster.update((roster) => ({ ...edit(roster), version: next(roster.version) }));
+    await nodes.adopt(this.roster);
+  }
+}
