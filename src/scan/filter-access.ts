@@ -150,7 +150,16 @@ function wordsAccess(filter: Extract<Filter, { kind: 'words' }>, { indexes, sear
       const exact = termScan(path, equalRange(word), true);
       return filter.ignoresDiacritics ? union([exact, ...accentedScans(path, word)]) : exact;
     });
-  return filter.match === 'any' ? union(scans) : intersection(scans);
+  const found = filter.match === 'any' ? union(scans) : intersection(scans);
+  if (filter.also === undefined) return found;
+  return union([
+    found,
+    ...filter.also.terms.map((term) => termScan(path, equalRange(term), true)),
+    ...filter.also.prefixes.flatMap((prefix) => [
+      termScan(path, prefixRange(prefix), false),
+      ...(filter.ignoresDiacritics ? accentedScans(path, prefix) : []),
+    ]),
+  ]);
 }
 
 /** The terms that follow `word` up to a character beyond ASCII. */

@@ -181,6 +181,7 @@ export class Operation extends Fields {
       collation: parseCollation(statement.document('collation') ?? collection?.collation),
       textFields: collection?.textIndex?.weights,
       textLanguage: collection?.textIndex?.spec.get('default_language'),
+      textOverride: collection?.textIndex?.spec.get('language_override'),
     };
     const variables = this.document('let');
     return variables === undefined ? context : { ...context, variables: evaluateLet(variables, context) };

@@ -8,7 +8,7 @@ import {
 } from '../../../resource/index.ts';
 import { isIndex, itemPath, show, unsupported } from '../bson/index.ts';
 import { encodeSchema, type Schema } from './collection.ts';
-import { fieldPaths } from './field-paths.ts';
+import { fieldPaths, languagePaths } from './field-paths.ts';
 import { cannotCreateIndex, ID_INDEX, type Index } from './index-definition.ts';
 import { lowerPartialFilter } from './partial-filter.ts';
 import { collationOf, isSorted, sortedDefinitionOf } from './sorted-definition.ts';
@@ -55,9 +55,11 @@ export function containerBodyOf(id: string, schema: Schema, sorts: boolean): Jso
   const texts = pathsOf(
     indexes.flatMap(({ weights }) => (weights?.has('$**') ? [] : [...(weights?.keys() ?? [])])),
   );
+  const override = String(indexes.find(({ weights }) => weights)?.spec.get('language_override'));
   const places = pathsOf(indexes.flatMap(({ geoFields }) => geoFields));
   // These find the values that the full-text and spatial indexes skip; see search-lowering.ts.
   const fallbacks = [
+    ...texts.flatMap((paths) => languagePaths(paths, override)),
     ...texts.flatMap(({ inArrays }) => inArrays),
     ...places.map(({ direct }) => [...direct, 'type']),
   ];

@@ -34,3 +34,8 @@ export function fieldPaths(field: string): FieldPaths | undefined {
     prefixes: direct.map((_, at) => direct.slice(0, at + 1)),
   };
 }
+
+/** Where a document can name the language of a text that is in no array: beside it, or beside an ancestor. */
+export function languagePaths({ direct }: FieldPaths, override: string): string[][] {
+  return direct.map((_, at) => [...direct.slice(0, at), ...itemPath([override])]);
+}

@@ -11,7 +11,6 @@ import {
   parseCollation,
   show,
   toNumber,
-  unsupported,
   type Value,
 } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
@@ -110,10 +109,10 @@ function normalizeText(options: Fields, pattern: Doc, spec: Doc): Map<string, nu
   for (const field of given?.body.keys() ?? []) weights.set(field, given?.count(field) ?? 1);
   const language = options.string('default_language') ?? 'english';
   if (!isTextLanguage(language)) throw cannotCreateIndex(`default_language is not valid: ${show(language)}`);
-  if ((options.string('language_override') ?? 'language') !== 'language')
-    throw unsupported('language_override');
+  const override = options.string('language_override') ?? 'language';
+  if (/^$|^\$|\./.test(override)) throw cannotCreateIndex('language_override is not valid');
   spec.set('key', key).set('weights', new Map([...weights].sort()));
-  spec.set('default_language', language).set('language_override', 'language').set('textIndexVersion', 3);
+  spec.set('default_language', language).set('language_override', override).set('textIndexVersion', 3);
   return weights;
 }
 

@@ -6,7 +6,16 @@ import type { Services } from '../operation.ts';
 import type { Collection } from './collection.ts';
 import { sortedViewsOf } from './sorted-definition.ts';
 
+/** Without postings for the documents' own languages, every text search scans. */
+function lacksLanguages({ textIndex, record }: Collection): boolean {
+  const { indexingPolicy } = record.definition;
+  if (textIndex?.spec.get('language_override') !== 'language' || !indexingPolicy.fullTextIndexes?.length)
+    return false;
+  return !indexingPolicy.includedPaths.some(({ path }) => path === '/language/?');
+}
+
 function isOutdated(collection: Collection): boolean {
+  if (lacksLanguages(collection)) return true;
   return [...sortedViewsOf(collection).values()].some(
     (view) => !view.isStored || view.collationName === undefined,
   );

@@ -11,7 +11,7 @@ import { forgetUses } from '../query/index-usage.ts';
 import { wholeCollection } from '../query/query.ts';
 import { sourceOf } from '../session/cursors.ts';
 import { asFailedBuild } from '../write/duplicate-key.ts';
-import { checkStoredGeometries } from '../write/geo-indexes.ts';
+import { checkStoredSearchKeys } from '../write/search-indexes.ts';
 
 const BUILD_POLL_MS = 10;
 /** A longer build continues in the background; queries scan until it ends. */
@@ -61,7 +61,7 @@ async function createIndexes(operation: Operation): Promise<Doc> {
   const added = (operation.documents('indexes') ?? operation.missing('indexes')).map(parseIndex);
   if (added.length === 0) throw new MongoError('BadValue', 'Must specify at least one index to create');
   const before = catalog.find(namespace);
-  if (before !== undefined) await checkStoredGeometries(operation, before, added);
+  if (before !== undefined) await checkStoredSearchKeys(operation, before, added);
   await catalog.ensure(namespace, {
     ...DEFAULT_SCHEMA,
     indexes: added.reduce(withIndex, DEFAULT_SCHEMA.indexes),

@@ -28,6 +28,8 @@ export interface Context {
   readonly textFields?: ReadonlyMap<string, number> | undefined;
   /** The `default_language` of the text index. */
   readonly textLanguage?: Value | undefined;
+  /** The `language_override` of the text index. */
+  readonly textOverride?: Value | undefined;
 }
 
 export type Expression = (root: Doc) => MaybeValue;

@@ -1,18 +1,44 @@
 import { type Doc, fail, isDoc, type MaybeValue, type Value } from '../bson/index.ts';
 import { type Context, needBoolean, needString, optionsOf, TEXT_SCORES } from '../expression/index.ts';
 import type { ValueTest } from './path-walk.ts';
-import { folded, termsIn } from './text-terms.ts';
+import { folded, isTextLanguage, termsIn } from './text-terms.ts';
 
-function* weightedTexts(
+type Weights = ReadonlyMap<string, number>;
+
+/** A string that the index covers, or a document on the way to one. */
+interface Part {
+  readonly value: string | Doc;
+  readonly weight: number;
+  /** From the `override` field of the nearest enclosing document that names a known language. */
+  readonly language: string | undefined;
+}
+
+function* partsOf(
   value: MaybeValue,
-  path: string,
-  weights: ReadonlyMap<string, number>,
-): Generator<[string, number]> {
+  weights: Weights,
+  override: string,
+  path = '',
+  inherited?: string,
+): Generator<Part> {
   const weight = weights.get(path) ?? weights.get('$**');
-  if (typeof value === 'string' && weight !== undefined) yield [value, weight];
-  if (Array.isArray(value)) for (const element of value) yield* weightedTexts(element, path, weights);
-  if (isDoc(value))
-    for (const [name, field] of value) yield* weightedTexts(field, path ? `${path}.${name}` : name, weights);
+  if (typeof value === 'string' && weight !== undefined) yield { value, weight, language: inherited };
+  if (Array.isArray(value))
+    for (const element of value) yield* partsOf(element, weights, override, path, inherited);
+  if (!isDoc(value)) return;
+  const prefix = path && `${path}.`;
+  if (weight === undefined && ![...weights.keys()].some((field) => field.startsWith(prefix))) return;
+  const own = value.get(override);
+  const language = typeof own === 'string' && isTextLanguage(own) ? own : inherited;
+  yield { value, weight: 0, language };
+  for (const [name, field] of value)
+    if (name !== override || !weights.has('$**'))
+      yield* partsOf(field, weights, override, prefix + name, language);
+}
+
+/** The values of the `override` fields that a text index reads in a document. */
+export function* ownLanguagesOf(root: Doc, weights: Weights, override: string): Generator<MaybeValue> {
+  for (const { value } of partsOf(root, weights, override))
+    if (isDoc(value) && value.has(override)) yield value.get(override);
 }
 
 /** MongoDB's score: each repeat of a term counts half as much, and short fields count more. */
@@ -26,10 +52,11 @@ function scoreOf(text: string, terms: string[], wanted: ReadonlySet<string>): nu
 }
 
 /** Compiles `$text`. The score of a matching document is noted for `$meta`. */
-export function textTest(operand: Value, { textFields, textLanguage }: Context): ValueTest {
+export function textTest(operand: Value, context: Context): ValueTest {
+  const { textFields, textLanguage = 'en', textOverride = 'language' } = context;
   const {
     $search,
-    $language = textLanguage ?? 'en',
+    $language = textLanguage,
     $caseSensitive = false,
     $diacriticSensitive = false,
   } = optionsOf(operand, '$text', '$search $language? $caseSensitive? $diacriticSensitive?');
@@ -50,9 +77,10 @@ export function textTest(operand: Value, { textFields, textLanguage }: Context):
   return (root) => {
     const texts: string[] = [];
     let score = 0;
-    for (const [original, weight] of weightedTexts(root, '', textFields)) {
+    for (const { value: original, weight, language } of partsOf(root, textFields, String(textOverride))) {
+      if (typeof original !== 'string') continue;
       const text = folded(original, sensitivity);
-      const terms = termsOf(original);
+      const terms = termsIn(language ?? textLanguage, sensitivity)(original);
       if (terms.some((term) => banned.has(term))) return false;
       score += weight * scoreOf(text, terms, wanted);
       texts.push(text);

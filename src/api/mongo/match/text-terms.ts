@@ -1,7 +1,6 @@
 /** From a text to the terms that `$text` compares, as MongoDB's text index of version 3 makes them. */
 import { stemmer as danish } from '@orama/stemmers/danish';
 import { stemmer as dutch } from '@orama/stemmers/dutch';
-import { stemmer as english } from '@orama/stemmers/english';
 import { stemmer as finnish } from '@orama/stemmers/finnish';
 import { stemmer as french } from '@orama/stemmers/french';
 import { stemmer as german } from '@orama/stemmers/german';
@@ -16,6 +15,7 @@ import { stemmer as swedish } from '@orama/stemmers/swedish';
 import { stemmer as turkish } from '@orama/stemmers/turkish';
 import { analyzerFor, stopWordsOf } from '../../../index/index.ts';
 import { fail, type MaybeValue, show } from '../bson/index.ts';
+import { porterStemsOf, stemEnglish } from './english-stemmer.ts';
 import { STOP_WORDS } from './text-stop-words.ts';
 
 type Code = keyof typeof STOP_WORDS;
@@ -23,7 +23,7 @@ type Code = keyof typeof STOP_WORDS;
 const LANGUAGES: Readonly<Record<Code, readonly [name: string, stem: (word: string) => string]>> = {
   da: ['danish', danish],
   nl: ['dutch', dutch],
-  en: ['english', english],
+  en: ['english', stemEnglish],
   fi: ['finnish', finnish],
   fr: ['french', french],
   de: ['german', german],
@@ -120,6 +120,15 @@ export function folded(text: string, { keepsCase, keepsMarks }: Sensitivity): st
 
 const INSENSITIVE: Sensitivity = { keepsCase: false, keepsMarks: false };
 let unindexedStems: ReadonlySet<string> | undefined;
+
+/** The terms of the engine's English index under which the words of a search and their other forms can be. */
+export function indexedFormsOf(search: string): { prefixes: string[]; terms: string[] } {
+  const forms = termsIn('en', INSENSITIVE)(search).map(porterStemsOf);
+  return {
+    prefixes: [...new Set(forms.map(({ prefix }) => prefix))],
+    terms: [...new Set(forms.flatMap(({ terms }) => terms))],
+  };
+}
 
 /**
  * Whether the engine's English index finds every document that has a word of a search. It has more stop words

@@ -2,9 +2,9 @@
 import { isJsonObject, type Json } from '../../../base/index.ts';
 import type { Filter } from '../../../resource/index.ts';
 import { isDoc, isNumeric, jsonOf, toNumber } from '../bson/index.ts';
-import { type FieldPaths, fieldPaths } from '../catalog/field-paths.ts';
+import { type FieldPaths, fieldPaths, languagePaths } from '../catalog/field-paths.ts';
 import type { Index } from '../catalog/index-definition.ts';
-import { isIndexedText } from '../match/index.ts';
+import { indexedFormsOf, isIndexedText } from '../match/index.ts';
 import { anyOf, type Operator } from './lowering.ts';
 
 const EARTH_METERS = 6_378_100;
@@ -22,19 +22,33 @@ export interface Circle {
   readonly meters: number;
 }
 
-/** The full-text index is English. It skips arrays, so every document with one is a candidate. */
+const isEnglish = (language: unknown): boolean => language === 'english' || language === 'en';
+
+function otherLanguages(path: readonly string[]): Filter[] {
+  const code = { value: 'en', isInclusive: false };
+  const name = { value: 'english', isInclusive: false };
+  return [
+    { kind: 'range', path, to: code },
+    { kind: 'range', path, from: code, to: name },
+    { kind: 'range', path, from: name },
+  ];
+}
+
+/** The full-text index is English and skips arrays: a document with either difference is a candidate. */
 export function lowerText({ weights, spec }: Index, operators: readonly Operator[]): Filter | undefined {
   const options = new Map(operators);
   const search = options.get('$search');
-  const language = options.get('$language') ?? spec.get('default_language');
-  if (typeof search !== 'string' || (language !== 'english' && language !== 'en')) return undefined;
+  const languages = [options.get('$language') ?? 'en', spec.get('default_language')];
+  if (typeof search !== 'string' || !languages.every(isEnglish)) return undefined;
   if (!isIndexedText(search)) return undefined;
   const text = search.normalize('NFD').replace(/\p{M}/gu, '');
+  const also = indexedFormsOf(search);
   const terms: Filter[] = [];
   for (const field of weights?.keys() ?? []) {
     const paths = field === '$**' ? undefined : fieldPaths(field);
     if (paths === undefined) return undefined;
-    terms.push({ kind: 'words', path: paths.direct, text, match: 'any', ignoresDiacritics: true });
+    terms.push({ kind: 'words', path: paths.direct, text, match: 'any', ignoresDiacritics: true, also });
+    terms.push(...languagePaths(paths, String(spec.get('language_override'))).flatMap(otherLanguages));
     for (const path of paths.inArrays) terms.push({ kind: 'defined', path });
   }
   return anyOf(terms);

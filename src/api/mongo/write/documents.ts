@@ -20,9 +20,9 @@ import { compileFilter, explainMismatch, type Matcher } from '../match/index.ts'
 import type { Operation } from '../operation.ts';
 import { checkDocumentSize } from './document-size.ts';
 import { asDuplicateKey, duplicateKey } from './duplicate-key.ts';
-import { checkGeometries } from './geo-indexes.ts';
 import { withParents } from './merge-edits.ts';
 import { type RetryableStatement, recordAttempt } from './retry.ts';
+import { checkSearchKeys } from './search-indexes.ts';
 
 export interface NewVersion {
   readonly document: Doc;
@@ -117,7 +117,7 @@ export function putOf(
   validate(operation, collection, document, before);
   checkParallelArrays(collection, document);
   if (collection.timeSeries !== undefined) timeOf(collection.timeSeries, document);
-  checkGeometries(operation, collection, document, before);
+  checkSearchKeys(operation, collection, document, before);
   if (collection.shardKey !== undefined && collection.shardValueOf(document) === undefined)
     throw new MongoError(
       'ShardKeyNotFound',

@@ -124,3 +124,47 @@ test('a failed validation says which rule failed', async () => {
     errInfo: { failingDocumentId: 1, details: { schemaRulesNotSatisfied: [{ missingProperties: ['a'] }] } },
   });
 });
+
+const search = (name, $search, more = {}) => ids(name, { $text: { $search, ...more } });
+const forms = 'new news connect connection quick quickly generous general dying die skies sky'.split(' ');
+await index('forms', { t: 'text' });
+await insert('forms', 't', forms);
+
+test.each([
+  ['news', ['news']],
+  ['new', ['new']],
+  ['connected', ['connect', 'connection']],
+  ['quick', ['quick', 'quickly']],
+  ['generously', ['generous']],
+  ['died', ['dying', 'die']],
+  ['sky', ['skies', 'sky']],
+])('$text stems %s as Snowball does, through the index', async ($search, expected) => {
+  expect((await search('forms', $search)).map((id) => forms[id])).toEqual(expected);
+  // "new" is a stop word of the engine's index.
+  if ($search.startsWith('new')) return;
+  const explain = { find: 'forms', filter: { $text: { $search } } };
+  const { executionStats } = await run({ explain, verbosity: 'executionStats' });
+  expect(executionStats.totalDocsExamined).toBeLessThanOrEqual(4);
+});
+
+test.each(['language', 'idioma'])('$text reads a text in the language that %s names', async (field) => {
+  await index(field, { t: 'text', 'part.t': 'text' }, { language_override: field });
+  const documents = [
+    { _id: 0, t: 'gatos the' },
+    { _id: 1, t: 'gatos', [field]: 'spanish' },
+    { _id: 2, part: { t: 'gatos' }, [field]: 'es' },
+    { _id: 3, part: { t: 'gatos the', [field]: 'none' }, [field]: 'es' },
+    { _id: 4, t: 'maanden', [field]: 'dutch', other: { [field]: 'unread' } },
+  ];
+  await run({ insert: field, documents });
+  expect(await search(field, 'gato')).toEqual([0]);
+  expect(await search(field, 'gat')).toEqual([1, 2]);
+  expect(await search(field, 'gata', { $language: 'es' })).toEqual([1, 2]);
+  expect(await search(field, 'the', { $language: 'none' })).toEqual([3]);
+  expect(await search(field, 'maand')).toEqual([4]);
+  for (const [value, code] of [
+    ['klingon', 17262],
+    [7, 17261],
+  ])
+    await expect(run({ insert: field, documents: [{ [field]: value }] })).rejects.toMatchObject({ code });
+});

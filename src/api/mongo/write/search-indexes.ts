@@ -1,0 +1,51 @@
+/** Geospatial and text indexes refuse documents whose geometry or language they cannot hold. */
+import { type Doc, doc } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
+import type { Index } from '../catalog/index-definition.ts';
+import { checkGeoKeys, compileFilter } from '../match/index.ts';
+import type { Operation } from '../operation.ts';
+import { Query } from '../query/query.ts';
+import { checkTextLanguages } from './text-languages.ts';
+
+const checksDocuments = ({ geoFields, weights }: Index): boolean =>
+  geoFields.length > 0 || weights !== undefined;
+
+function checkKeys(index: Index, document: Doc, before?: Doc): void {
+  if (index.geoFields.length > 0) checkGeoKeys(index.key, document, before);
+  checkTextLanguages(index, document, before);
+}
+
+export function checkSearchKeys(
+  operation: Operation,
+  collection: Collection,
+  document: Doc,
+  before?: Doc,
+): void {
+  for (const index of collection.indexes) {
+    if (!checksDocuments(index)) continue;
+    const { partialFilter } = index;
+    const matcher = partialFilter && compileFilter(partialFilter, operation.contextFor(collection));
+    if (matcher?.test(document) === false) continue;
+    checkKeys(index, document, before && matcher?.test(before) !== false ? before : undefined);
+  }
+}
+
+/** Checks the documents of a collection before it gets new indexes. */
+export async function checkStoredSearchKeys(
+  operation: Operation,
+  collection: Collection,
+  added: readonly Index[],
+): Promise<void> {
+  for (const index of added) {
+    const { partialFilter = doc() } = index;
+    if (!checksDocuments(index) || collection.indexes.some(({ name }) => name === index.name)) continue;
+    const query = new Query(operation, collection, {
+      filter: partialFilter,
+      context: operation.contextFor(collection),
+    });
+    for await (const batch of query.batches()) {
+      for (const document of batch) checkKeys(index, document);
+      operation.noteProgress();
+    }
+  }
+}
