@@ -18,6 +18,8 @@ const GATED_OPTIONS = ['viewOn', 'capped', 'timeseries', 'clusteredIndex'];
 
 /** The account's MongoDB collections and views. Containers of other APIs are invisible. */
 export class Catalog {
+  /** Called before this region drops a collection, while its changes can still be read. */
+  readonly beforeDrop = new Set<(collection: Collection) => Promise<void>>();
   readonly #engine: Engine;
   readonly #runtime: Runtime;
   #account: AccountState | undefined;
@@ -161,6 +163,7 @@ export class Catalog {
           this.#runtime.nowMs(),
         ),
       }));
+      if (dropped !== undefined) await this.#announceDrop(dropped);
       if (await succeeds(resources.renameContainer(record.rid, id, deleted), 'Conflict', 'NotFound')) return;
       if (this.findAny(to) === undefined && resources.listContainers(database).some((one) => one.id === id))
         throw new MongoError('NamespaceExists', `${nameOf(to)} is a container of another API`);
@@ -178,8 +181,14 @@ export class Catalog {
     return target;
   }
 
-  async drop({ path }: Collection): Promise<void> {
-    await succeeds(this.#engine.resources.deleteContainer(path), 'NotFound', 'OwnerNotFound');
+  async drop(collection: Collection): Promise<void> {
+    await this.#announceDrop(collection);
+    await succeeds(this.#engine.resources.deleteContainer(collection.path), 'NotFound', 'OwnerNotFound');
+  }
+
+  async #announceDrop(collection: Collection): Promise<void> {
+    if (collection.view === undefined)
+      await Promise.all([...this.beforeDrop].map((call) => call(collection)));
   }
 
   /** Keeps a database that has containers of another API. */

@@ -148,7 +148,24 @@ class ChangeStream implements CursorSource {
           (position.etags.has(feed.rid) && (name ?? feed.name) !== feed.name);
     if ([...this.#feeds.values()].some(isForeign))
       throw new MongoError('InvalidResumeToken', 'The resume token belongs to another namespace');
+    operation.services.catalog.beforeDrop.add(this.#saveRest);
   }
+
+  async close(): Promise<void> {
+    this.#operation.services.catalog.beforeDrop.delete(this.#saveRest);
+  }
+
+  readonly #saveRest = async (collection: Collection): Promise<void> => {
+    const { rid } = collection.record;
+    const { database = collection.path.database, name } = this.#options;
+    const isNew = !this.#feeds.has(rid) && (name === undefined || this.#feeds.size === 0);
+    if (isNew && database === collection.path.database && (name ?? collection.name) === collection.name) {
+      const feed = new CollectionFeed(rid, this.#position);
+      feed.follow(collection, this.#round + 1, this.#operation.services.runtime.nowMs());
+      this.#feeds.set(rid, feed);
+    }
+    await this.#feeds.get(rid)?.saveRest(this.#operation);
+  };
 
   resumeToken(): Doc {
     return encodeToken(this.#position);
@@ -242,6 +259,11 @@ class ChangeStream implements CursorSource {
         : [];
     const { change } = pending;
     if (change.type === 'drop') {
+      if (feed.hasLostWrites)
+        throw new MongoError(
+          'ChangeStreamHistoryLost',
+          `The collection ${name} was dropped before the stream could read its last changes`,
+        );
       this.#feeds.delete(feed.rid);
       const isReplaced = collectionsOf(this.#operation, this.#options).some((one) =>
         historyOf(one).some(({ droppedRid }) => droppedRid === feed.rid),
@@ -261,6 +283,7 @@ class ChangeStream implements CursorSource {
     const { name, shown } = this.#options;
     const position = this.#position;
     this.#isInvalidated = name !== undefined;
+    if (this.#isInvalidated) void this.close();
     if (this.#isInvalidated && change.type === 'rename') {
       // With `startAfter`, the stream goes on with whatever has the name next.
       for (const byRid of [position.etags, position.defined, position.delivered]) byRid.clear();

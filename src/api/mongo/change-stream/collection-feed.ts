@@ -11,6 +11,20 @@ import type { StreamPosition } from './resume-token.ts';
 
 /** A write's clock may be behind the clock that dated the collection. */
 const CLOCK_SKEW_MS = 60_000;
+/** Of the changes that a stream saves when their collection is dropped. */
+const REST_BYTES_MAX = 16 << 20;
+
+/** The last changes of a collection, from the start of the page that the stream was in. */
+interface Rest {
+  readonly rows: ChangeRow[];
+  /** The last change that the stream had read when the saving began. */
+  readonly lastRead: string | undefined;
+  readonly isWhole: boolean;
+  readonly timeMs: number;
+}
+
+const identityOf = ({ current, metadata: { id, timeMs } }: ChangeRow): string =>
+  JSON.stringify([current.id ?? id, current._etag, timeMs]);
 
 /** `round`: the first round of reads that began after the stream knew of the change. */
 export type Pending = { readonly timeMs: number; readonly round: number } & (
@@ -29,6 +43,8 @@ export class CollectionFeed {
   /** The last known definition; undefined if the collection was dropped before the stream resumed. */
   collection: Collection | undefined;
   isDropped = false;
+  /** Whether changes before the drop could not be saved. */
+  hasLostWrites = false;
   /** The last round in which a read found nothing. */
   emptyRound = 0;
   readonly #position: StreamPosition;
@@ -36,6 +52,8 @@ export class CollectionFeed {
   #definitions: (Pending & { readonly kind: 'definition' })[] = [];
   /** Follows the last of `#writes`. */
   #etag = '';
+  #lastRead: string | undefined;
+  #rest: Rest | undefined;
 
   constructor(rid: string, position: StreamPosition) {
     this.rid = rid;
@@ -65,7 +83,8 @@ export class CollectionFeed {
       ({ kind: 'definition', change, timeMs: change.timeMs, round }) as const;
     if (collection === undefined) {
       this.isDropped = true;
-      this.#definitions.push(pendingOf({ type: 'drop', timeMs: nowMs, description: doc() }));
+      const timeMs = this.#takeRest(round) ?? nowMs;
+      this.#definitions.push(pendingOf({ type: 'drop', timeMs, description: doc() }));
       return;
     }
     this.collection = collection;
@@ -93,15 +112,16 @@ export class CollectionFeed {
   }
 
   async read(operation: Operation, round: number, waitMs: number): Promise<void> {
-    const page = await this.#page(operation, waitMs);
+    const page = await this.#page(operation, this.#position.etags.get(this.rid), waitMs);
     if (page === undefined) return;
     operation.charge += page.charge;
     const resumedDigest = this.#position.delivered.get(this.rid);
     const hash = createHash('sha1');
     for (const text of page.rows) {
       const row = JSON.parse(text.toString()) as ChangeRow;
-      const { id, timeMs } = row.metadata;
-      hash.update(JSON.stringify([row.current.id ?? id, row.current._etag, timeMs]));
+      const { timeMs } = row.metadata;
+      this.#lastRead = identityOf(row);
+      hash.update(this.#lastRead);
       const digest = hash.copy().digest('base64url');
       if (digest === resumedDigest) this.#writes = [];
       else this.#writes.push({ kind: 'write', row, digest, timeMs, round: round + 1 });
@@ -118,6 +138,48 @@ export class CollectionFeed {
     if (resumedDigest === undefined && this.#definitions[0]?.change.type !== 'create') this.#endPage();
   }
 
+  /** Reads ahead to the end, because the collection is about to be dropped. A `read` may be under way. */
+  async saveRest(operation: Operation): Promise<void> {
+    const lastRead = this.#lastRead;
+    const startedMs = operation.services.runtime.nowMs();
+    const rows: ChangeRow[] = [];
+    let etag = this.#position.etags.get(this.rid);
+    let isWhole = false;
+    try {
+      for (let bytes = 0; !isWhole && bytes <= REST_BYTES_MAX; ) {
+        const page = await this.#page(operation, etag, 0);
+        if (page === undefined) return;
+        for (const text of page.rows) {
+          rows.push(JSON.parse(text.toString()) as ChangeRow);
+          bytes += text.length;
+        }
+        etag = page.etag;
+        // Under constant writes no page is empty.
+        isWhole = page.rows.length === 0 || (rows.at(-1)?.metadata.timeMs ?? 0) > startedMs;
+      }
+    } catch (error) {
+      // The drop goes on, and the stream reports the loss.
+      if (!(error instanceof DatabaseError || error instanceof MongoError)) throw error;
+    }
+    this.#rest = { rows, lastRead, isWhole, timeMs: operation.services.runtime.nowMs() };
+  }
+
+  /** Queues the saved changes that `read` has not. Returns the time of the drop, if it is known. */
+  #takeRest(round: number): number | undefined {
+    if (this.#rest === undefined) return undefined;
+    const { rows, lastRead, isWhole, timeMs } = this.#rest;
+    this.#rest = undefined;
+    const at = rows.findLastIndex((row) => identityOf(row) === this.#lastRead);
+    // The stream has read beyond what was saved.
+    if (at < 0 && lastRead !== this.#lastRead) return undefined;
+    for (const row of rows.slice(at + 1)) {
+      const digest = createHash('sha1').update(identityOf(row)).digest('base64url');
+      this.#writes.push({ kind: 'write', row, digest, timeMs: row.metadata.timeMs, round });
+    }
+    this.hasLostWrites = !isWhole;
+    return timeMs;
+  }
+
   #endPage(): void {
     this.#position.etags.set(this.rid, this.#etag);
     this.#position.delivered.delete(this.rid);
@@ -126,11 +188,11 @@ export class CollectionFeed {
   /** Undefined if the collection was dropped or renamed meanwhile. */
   async #page(
     { services: { engine, catalog } }: Operation,
+    etag: string | undefined,
     waitMs: number,
   ): Promise<ChangeResult | undefined> {
-    const { path, createdMs } = this.collection as Collection;
-    const { etags, range, sinceMs = 0 } = this.#position;
-    const etag = etags.get(this.rid);
+    const { path, createdMs } = catalog.byRid(this.rid) ?? (this.collection as Collection);
+    const { range, sinceMs = 0 } = this.#position;
     const ms = Math.max(sinceMs, createdMs - CLOCK_SKEW_MS);
     const start: ChangeStart = etag === undefined ? { kind: 'time', ms } : { kind: 'etag', etag };
     const request = {

@@ -133,3 +133,35 @@ test('a rename invalidates the streams of both names, and startAfter goes on', a
   expect((await (await watch('to', { startAfter: ofTarget[1]._id }))()).map(brief)).toEqual(['insert to 2']);
   await expect(watch('other', { resumeAfter: ofSource[0]._id })).rejects.toMatchObject({ code: 260 });
 });
+
+test('a stream reports the writes before a drop, and the drop before later writes', async () => {
+  await run({ create: 'a' });
+  const [ofDatabase, ofCollection] = [await watch(1), await watch('a')];
+  await run({ insert: 'a', documents: [{ _id: 0 }] });
+  expect((await ofCollection()).map(brief)).toEqual(['insert a 0']);
+  for (const _id of [1, 2]) {
+    await run({ insert: 'a', documents: [{ _id }] });
+    await run({ drop: 'a' });
+  }
+  await run({ insert: 'a', documents: [{ _id: 3 }] });
+  expect((await ofCollection()).map(brief)).toEqual(['insert a 1', 'drop a', 'invalidate']);
+  const events = await ofDatabase();
+  expect(events.map(brief).join()).toBe('insert a 0,insert a 1,drop a,insert a 2,drop a,insert a 3');
+  expect((await (await watch(1, { resumeAfter: events[3]._id }))()).map(brief)).toContain('insert a 3');
+});
+
+test('a stream reports the last writes to a collection that a rename replaces', async () => {
+  for (const name of ['from', 'to']) await run({ create: name });
+  const read = await watch('to');
+  await run({ insert: 'to', documents: [{ _id: 1 }] });
+  await rename('from', 'to', { dropTarget: true });
+  expect((await read()).map(brief)).toEqual(['insert to 1', 'rename from', 'invalidate']);
+});
+
+test('a stream that is too far behind a drop fails instead of skipping writes', async () => {
+  await run({ create: 'a' });
+  const read = await watch('a');
+  for (let _id = 0; _id < 24; _id++) await run({ insert: 'a', documents: [{ _id, s: 'x'.repeat(1 << 20) }] });
+  await run({ drop: 'a' });
+  await expect(read()).rejects.toMatchObject({ code: 286 });
+});
