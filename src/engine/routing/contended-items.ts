@@ -1,14 +1,26 @@
 import type { ResultHead } from '../engine.ts';
 import type { PartitionScope } from '../model-operations.ts';
-import type { OptimisticTransaction } from './optimistic-transaction.ts';
+import type { JointScope, LogicalPartition } from '../transaction-operations.ts';
+import type { OptimisticTransaction, StepOutcome } from './optimistic-transaction.ts';
 
 /** Resolves with undefined if it has to run again. */
 type Attempt = () => Promise<ResultHead | undefined>;
 
-/** Optimistic transactions on a contended item take turns: at once, all but one would fail in every round. */
+/** The same for an item in every transaction. The ids of a joint one begin with their part. */
+function nameOf(scope: PartitionScope | JointScope, id: string): string {
+  const name = ({ path, partitionKey }: LogicalPartition, own: string) =>
+    JSON.stringify([path.database, path.container, partitionKey, own]);
+  if (!('others' in scope)) return name(scope, id);
+  return name(scope.others[Number.parseInt(id, 10) - 1] ?? scope, id.slice(id.indexOf(' ') + 1));
+}
+
+/**
+ * Optimistic transactions on contended items take turns: at once, all but one would fail in every round.
+ * A transaction joins the queues of all its items in one step, so no two wait for each other.
+ */
 export class ContendedItems {
-  /** The last transaction in the queue of each contended item. */
-  readonly #queues = new Map<string, Promise<unknown>>();
+  /** For each contended item, the end of the last turn in its queue, and what that turn left if known. */
+  readonly #queues = new Map<string, Promise<StepOutcome | undefined>>();
 
   /** Repeats an attempt of `transaction` until it commits or throws. */
   async commit(
@@ -16,18 +28,40 @@ export class ContendedItems {
     transaction: OptimisticTransaction,
     attempt: Attempt,
   ): Promise<ResultHead> {
-    while (transaction.contendedId === undefined) {
+    for (;;) {
       const head = await attempt();
       if (head !== undefined) return head;
+      const queued = transaction.usedIds.filter((id) => this.#queues.has(nameOf(scope, id)));
+      const contended = [...queued, ...transaction.contendedIds];
+      if (contended.length > 0)
+        return this.#inTurn(scope, new Set([...contended, ...transaction.writtenIds]), transaction, attempt);
     }
-    const key = JSON.stringify([scope.path, scope.partitionKey, transaction.contendedId]);
+  }
+
+  #inTurn(
+    scope: PartitionScope,
+    ids: ReadonlySet<string>,
+    transaction: OptimisticTransaction,
+    attempt: Attempt,
+  ): Promise<ResultHead> {
+    const places = [...ids].map((id) => {
+      const name = nameOf(scope, id);
+      return { id, name, before: this.#queues.get(name) };
+    });
     const repeat = async (): Promise<ResultHead> => (await attempt()) ?? repeat();
-    const turn = Promise.resolve(this.#queues.get(key)).then(repeat, repeat);
-    this.#queues.set(key, turn);
-    try {
-      return await turn;
-    } finally {
-      if (this.#queues.get(key) === turn) this.#queues.delete(key);
+    const waits = places.map(async ({ id, before }) => {
+      const left = await before;
+      if (left !== undefined) transaction.assume(id, left);
+    });
+    const turn = Promise.all(waits).then(repeat);
+    for (const { id, name } of places) {
+      const end = turn.then(
+        () => transaction.left(id),
+        () => undefined,
+      );
+      this.#queues.set(name, end);
+      void end.then(() => this.#queues.get(name) === end && this.#queues.delete(name));
     }
+    return turn;
   }
 }

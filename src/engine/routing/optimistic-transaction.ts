@@ -25,7 +25,7 @@ export interface Attempt {
   readonly isAborted: boolean;
 }
 
-interface StepOutcome {
+export interface StepOutcome {
   readonly item?: Item | undefined;
   readonly error?: WireError;
 }
@@ -87,13 +87,32 @@ export async function replay(
 
 /** The caller's side. */
 export class OptimisticTransaction implements ItemTransaction {
-  /** An item that another writer changed between two attempts. */
-  contendedId: string | undefined;
+  /** The items that another writer changed between two attempts. */
+  readonly contendedIds = new Set<string>();
   /** What the shard has corrected, by the key of a step. */
   readonly #known = new Map<string, StepOutcome>();
   #steps: { readonly step: Step; readonly key: string; readonly item: Item | undefined }[] = [];
   readonly #visible = new Map<string, Item | undefined>();
   readonly #writeCounts = new Map<string, number>();
+
+  /** The items that the last attempt read or wrote. */
+  get usedIds(): string[] {
+    return [...this.#visible.keys()];
+  }
+
+  get writtenIds(): string[] {
+    return [...this.#writeCounts.keys()];
+  }
+
+  /** After the commit: the item as the transaction left it, if it used the item. */
+  left(id: string): StepOutcome | undefined {
+    return this.#visible.has(id) ? { item: this.#visible.get(id) } : undefined;
+  }
+
+  /** Gives the next attempt a better guess at an item. The shard checks it like any other assumption. */
+  assume(id: string, outcome: StepOutcome): void {
+    this.#known.set(`read ${id}`, outcome);
+  }
 
   /** Runs the callback once. Resolves with undefined if it has to run again. */
   async attempt(
@@ -118,7 +137,7 @@ export class OptimisticTransaction implements ItemTransaction {
       if (item !== undefined) Object.assign(item, written?.get(index));
       const correction = corrections.get(index);
       if (correction === undefined) continue;
-      if (this.#known.has(key)) this.contendedId ??= step.id;
+      if (this.#known.has(key)) this.contendedIds.add(step.id);
       this.#known.set(key, correction);
     }
     return head;
