@@ -1,11 +1,12 @@
 /** Commits writes: one engine transaction for each partition or, in a logged batch, for each shard. */
 import { hasFeature } from '../../../account/index.ts';
+import { assert } from '../../../base/index.ts';
 import { type ItemTransaction, shardFor } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { type CellTime, decodeRow, metadataOf } from '../../../resource/index.ts';
 import type { BatchType } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
-import { type Request, type Result, VOID } from '../request.ts';
+import { type Node, type Request, type Result, VOID } from '../request.ts';
 import type { Table } from '../schema/table.ts';
 import { Conditions, type Failure, type Guarded } from './conditions.ts';
 import { checkWriteLevel } from './consistency.ts';
@@ -13,6 +14,7 @@ import type { ItemKey, Slice } from './keys.ts';
 import { PartitionWriter } from './partition-writer.ts';
 import { parseItem } from './row.ts';
 import { idRangeOf, scanTable } from './row-reader.ts';
+import { SharedCommits, type SharedWrite } from './shared-commits.ts';
 
 /** What one statement does to one row or partition. */
 export interface Mutation extends Guarded {
@@ -24,6 +26,15 @@ export interface Mutation extends Guarded {
 
 type Group<T> = [T, ...T[]];
 
+/** What a logged batch writes in one shard. */
+interface BatchPart extends SharedWrite {
+  readonly request: Request;
+  readonly groups: readonly Group<Mutation>[];
+  readonly time: CellTime;
+}
+
+const SHARED_COMMITS = new WeakMap<Node, SharedCommits<BatchPart, boolean>>();
+const REFUSALS = [400, 404, 413];
 const CONCURRENT_PARTITIONS = 128;
 /** Clients fill the microseconds of a timestamp with a counter, so theirs can lag by this much. */
 const CLOCK_RESOLUTION = 1000;
@@ -85,7 +96,8 @@ export async function commitMutations(
               now - CLOCK_RESOLUTION,
             )
           : (request.options.timestamp ?? now);
-      write(writer, group, time);
+      apply(writer, group, time);
+      writer.flush();
     });
     if (conditions) result = await conditions.outcome(request, failure, batch !== undefined);
     if (!failure) await sweepAll(request, group);
@@ -97,9 +109,8 @@ export async function commitMutations(
   return result;
 }
 
-function write(writer: PartitionWriter, group: Group<Mutation>, time: CellTime): void {
+function apply(writer: PartitionWriter, group: Group<Mutation>, time: CellTime): void {
   for (const mutation of group) mutation.apply(writer, mutation.timestamp ?? time);
-  writer.flush();
 }
 
 /** Commits the partitions of each shard together. Returns those that are left to commit one by one. */
@@ -114,45 +125,66 @@ async function commitByShard(
     const scope = scopeOf(group);
     return String(shardFor(resources.containerOf(scope.path), scope));
   };
+  const { node } = request;
+  const commits = SHARED_COMMITS.get(node) ?? new SharedCommits(commitParts);
+  SHARED_COMMITS.set(node, commits);
   const left = await Promise.all(
-    groupBy(groups, shardOf).map(async (ofShard) =>
-      ofShard.length > 1 && (await commitJointly(request, ofShard, time)) ? [] : ofShard,
-    ),
+    groupBy(groups, shardOf).map(async (ofShard) => {
+      if (ofShard.length === 1) return ofShard;
+      const [first] = ofShard;
+      const { keyspace, name } = first[0].table;
+      // The parts of one commit have the same schema, and the same table to pay for them.
+      const lane = `${node.catalog.version} ${keyspace.name}.${name} ${shardOf(first)}`;
+      const partitions = ofShard.map(([mutation]) => partitionOf(mutation));
+      if (!(await commits.submit(lane, { request, groups: ofShard, time, partitions }))) return ofShard;
+      for (const group of ofShard) await sweepAll(request, group);
+      return [];
+    }),
   );
   return left.flat();
 }
 
-/** Returns false, having written nothing, if the rows do not fit one entry of the log. */
-async function commitJointly(
-  request: Request,
-  groups: Group<Group<Mutation>>,
-  time: CellTime,
-): Promise<boolean> {
-  const [first, ...others] = groups;
+/** Each outcome is false, with nothing written, if the part's rows do not fit one entry of the log. */
+function commitParts(parts: readonly BatchPart[]): Promise<boolean>[] {
+  const together = commitJointly(parts);
+  if (parts.length === 1) return [together];
+  // One part may be the cause of a refusal, which has no effect. Then each gets its own answer.
+  const isDone = together.catch((error) => {
+    if (error instanceof DatabaseError && !REFUSALS.includes(error.kind.status)) throw error;
+    return false;
+  });
+  return parts.map(async (part) => (await isDone) || commitJointly([part]));
+}
+
+async function commitJointly(parts: readonly BatchPart[]): Promise<boolean> {
+  const { request } = parts.at(-1) as BatchPart;
+  const writes = groupBy(
+    parts.flatMap(({ groups, time }) => groups.map((group) => ({ group, time }))),
+    ({ group }) => partitionOf(group[0]),
+  );
+  const [first, ...others] = writes.map(([{ group }]) => scopeOf(group));
+  assert(first !== undefined, 'a part of a batch has a partition');
   let areRowsValid = false;
-  const body = (parts: readonly ItemTransaction[]) => {
+  const body = (transactions: readonly ItemTransaction[]) => {
     areRowsValid = false;
-    for (const [index, group] of groups.entries())
-      write(
-        new PartitionWriter(group[0].table, parts[index] as ItemTransaction, request.nowSeconds),
-        group,
-        time,
-      );
+    for (const [index, ofPartition] of writes.entries()) {
+      const [{ table }] = ofPartition[0].group;
+      const writer = new PartitionWriter(table, transactions[index] as ItemTransaction, request.nowSeconds);
+      for (const { group, time } of ofPartition) apply(writer, group, time);
+      writer.flush();
+    }
     areRowsValid = true;
   };
   try {
-    const { charge } = await request.node.context.engine.items.transactMany(
-      { ...scopeOf(first), others: others.map(scopeOf) },
-      body,
-    );
-    request.charge += charge;
+    const { charge } = await request.node.context.engine.items.transactMany({ ...first, others }, body);
+    const count = writes.flat().length;
+    for (const part of parts) part.request.charge += charge * (part.groups.length / count);
+    return true;
   } catch (error) {
     if (areRowsValid && error instanceof DatabaseError && error.code === 'RequestEntityTooLarge')
       return false;
     throw error;
   }
-  for (const group of groups) await sweepAll(request, group);
-  return true;
 }
 
 async function sweepAll(request: Request, group: Group<Mutation>): Promise<void> {

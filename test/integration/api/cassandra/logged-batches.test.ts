@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows } from '../../../kit/cql-client.ts';
 
@@ -71,5 +71,52 @@ test('a logged batch beyond one entry of the log commits partition by partition'
   const keys = Array.from({ length: 12 }, (_, k) => k);
   await run(batchOf([`UPDATE orders SET b = '${'x'.repeat(1_500_000)}' WHERE k IN (${keys})`]));
   expect(await run('SELECT count(b) FROM orders')).toEqual([[12]]);
+  await regions.close();
+});
+
+/** Sends the batches at once. Tells how each ended, and how many transactions they took. */
+async function concurrently({ regions, endpoint }, batches) {
+  const transactions = vi.spyOn(endpoint('A').engine.items, 'transactMany');
+  const outcomes = await regions.until(
+    Promise.allSettled(batches.map((statements) => cqlRows(endpoint('A'), batchOf(statements)))),
+  );
+  return { statuses: outcomes.map(({ status }) => status), transactions: transactions.mock.calls.length };
+}
+
+test('logged batches that wait for the same rows commit together, each with its own timestamp', async () => {
+  const deployment = await open({ regions: ['A'] });
+  const { regions, run } = deployment;
+  await run('CREATE TABLE lists (k int PRIMARY KEY, n int, l list<int>)');
+  const batches = KEYS.map((n) =>
+    [n % 3, 3].map(
+      (k) => `UPDATE lists USING TIMESTAMP ${100 - n} SET n = ${n}, l = l + [${n}] WHERE k = ${k}`,
+    ),
+  );
+  const { statuses, transactions } = await concurrently(deployment, batches);
+  expect(statuses).toEqual(KEYS.map(() => 'fulfilled'));
+  expect(transactions).toBeLessThan(10);
+  expect(await run('SELECT k, n, collection_count(l) FROM lists WHERE k IN (0, 1, 2, 3)')).toEqual([
+    [0, 0, 24],
+    [1, 1, 23],
+    [2, 2, 23],
+    [3, 0, 70],
+  ]);
+  await regions.close();
+});
+
+test('a refused batch leaves nothing, and does not fail the batches that waited with it', async () => {
+  const deployment = await open({ regions: ['A'] });
+  const { regions, run } = deployment;
+  await run('CREATE TABLE lists (k int PRIMARY KEY, l list<int>)');
+  const batches = [1, 2, 3, 4, 5].map((n) => [
+    `UPDATE lists SET l = l + [${n}] WHERE k IN (0, ${n})`,
+    ...(n === 3 ? ['UPDATE lists SET l[7] = 0 WHERE k = 9'] : []),
+  ]);
+  const { statuses } = await concurrently(deployment, batches);
+  expect(statuses).toEqual(['fulfilled', 'fulfilled', 'rejected', 'fulfilled', 'fulfilled']);
+  expect(await run('SELECT k, collection_sum(l) FROM lists WHERE k IN (0, 2, 3)')).toEqual([
+    [0, 12],
+    [2, 2],
+  ]);
   await regions.close();
 });
