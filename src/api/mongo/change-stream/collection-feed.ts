@@ -2,10 +2,11 @@
 import { createHash } from 'node:crypto';
 import type { ChangeResult, ChangeStart } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { doc, MongoError } from '../bson/index.ts';
+import { type Doc, decodeDocument, doc, keyOf, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { creationOf, type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
 import type { Operation } from '../operation.ts';
+import { turnOf } from '../session/turns.ts';
 import type { ChangeRow } from './change-event.ts';
 import type { StreamPosition } from './resume-token.ts';
 
@@ -26,14 +27,22 @@ interface Rest {
 const identityOf = ({ current, metadata: { id, timeMs } }: ChangeRow): string =>
   JSON.stringify([current.id ?? id, current._etag, timeMs]);
 
+/** The place of a write in its transaction. */
+interface Step {
+  readonly transaction: string;
+  readonly turn: number;
+}
+
 /** `round`: the first round of reads that began after the stream knew of the change. */
 export type Pending = { readonly timeMs: number; readonly round: number } & (
-  | { readonly kind: 'write'; readonly row: ChangeRow; readonly digest: string }
+  | { readonly kind: 'write'; readonly row: ChangeRow; readonly digest: string; readonly step?: Step }
   | { readonly kind: 'definition'; readonly change: DefinitionChange }
 );
 
 /** Within a millisecond, writes are ordered by their hybrid time, and precede changes of a definition. */
 export function precedes(a: Pending, b: Pending): boolean {
+  if (a.kind === 'write' && b.kind === 'write' && a.step && a.step.transaction === b.step?.transaction)
+    return a.step.turn < b.step.turn;
   const timeOf = (one: Pending): number => (one.kind === 'write' ? (one.row.metadata.time ?? 0) : Infinity);
   return a.timeMs === b.timeMs ? timeOf(a) < timeOf(b) : a.timeMs < b.timeMs;
 }
@@ -54,6 +63,8 @@ export class CollectionFeed {
   #etag = '';
   #lastRead: string | undefined;
   #rest: Rest | undefined;
+  /** The transaction of the last write that was read, and how many of its writes were. */
+  #commit: { readonly name: string; readonly result: Doc; writes: number } | undefined;
 
   constructor(rid: string, position: StreamPosition) {
     this.rid = rid;
@@ -123,8 +134,9 @@ export class CollectionFeed {
       this.#lastRead = identityOf(row);
       hash.update(this.#lastRead);
       const digest = hash.copy().digest('base64url');
+      const step = this.#stepOf(row);
       if (digest === resumedDigest) this.#writes = [];
-      else this.#writes.push({ kind: 'write', row, digest, timeMs, round: round + 1 });
+      else this.#writes.push({ kind: 'write', row, digest, timeMs, round: round + 1, ...step });
       operation.matchedBytes += text.length;
     }
     this.#etag = page.etag;
@@ -174,10 +186,27 @@ export class CollectionFeed {
     if (at < 0 && lastRead !== this.#lastRead) return undefined;
     for (const row of rows.slice(at + 1)) {
       const digest = createHash('sha1').update(identityOf(row)).digest('base64url');
-      this.#writes.push({ kind: 'write', row, digest, timeMs: row.metadata.timeMs, round });
+      this.#writes.push({
+        kind: 'write',
+        row,
+        digest,
+        timeMs: row.metadata.timeMs,
+        round,
+        ...this.#stepOf(row),
+      });
     }
     this.hasLostWrites = !isWhole;
     return timeMs;
+  }
+
+  #stepOf({ metadata: { commit } }: ChangeRow): { readonly step?: Step } {
+    if (!commit?.result) return {};
+    const name = `${commit.sequence} ${commit.result}`;
+    if (this.#commit?.name !== name)
+      this.#commit = { name, result: decodeDocument(Buffer.from(commit.result, 'base64')), writes: 0 };
+    const { result } = this.#commit;
+    const transaction = `${commit.sequence} ${keyOf(result.get('lsid') ?? null)}`;
+    return { step: { transaction, turn: turnOf(result, this.#commit.writes++) } };
   }
 
   #endPage(): void {

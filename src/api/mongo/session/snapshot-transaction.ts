@@ -23,10 +23,12 @@ import {
   Transaction,
   writeConflict,
 } from './transaction.ts';
+import { Turns } from './turns.ts';
 
 export class SnapshotTransaction extends Transaction {
   readonly #snapshot: Snapshot;
   readonly #footprint = new Footprint();
+  readonly #turns = new Turns();
   #firstWrite: DocumentPlace | undefined;
   /** The monotonic time of the last write, at which its shard was open. */
   #preparedMs = 0;
@@ -57,8 +59,9 @@ export class SnapshotTransaction extends Transaction {
     requireOneCommit(operation, this.#firstWrite, place);
     // The text of a document can be several times its BSON, and a transaction must hold any document.
     this.reserve(change.kind === 'put' ? Math.min(change.body.length, BSON_BYTES_MAX) : key.id.length);
-    // Change streams take the session from the commit's retry record.
-    const result = encodeResult(doc({ lsid: operation.document('lsid') }), key.partitionKey);
+    // Change streams take the session and the order of the writes from the commit's retry record.
+    const turns = this.#turns.take(collection.record.rid);
+    const result = encodeResult(doc({ lsid: operation.document('lsid'), turns }), key.partitionKey);
     const staged = { ...change, result };
     try {
       await engine.items.stage({ ...collection.target(key), transaction: this.#snapshot.id }, staged);

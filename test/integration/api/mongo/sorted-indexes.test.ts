@@ -231,3 +231,20 @@ test('a partial unique index refuses parallel arrays only in the documents that 
   await insert({ a: [1], b: [1] });
   await expect(insert({ a: [1], b: [1], isOn: true })).rejects.toMatchObject({ code: 171 });
 });
+
+test('a text index of an earlier release scans for other languages, and is completed once', async () => {
+  const { regions, engine, insert, index, ids, examined, record } = await open();
+  await index({ t: 'text' });
+  await insert({ _id: 0, t: 'gatos', language: 'es' }, { _id: 1, t: 'dogs' }, { _id: 2, t: 'birds' });
+  const body = containerBodyOf('c', new Collection(PATH, record()), true);
+  const policy = body.indexingPolicy;
+  policy.includedPaths = policy.includedPaths.filter(({ path }) => path !== '/language/?');
+  await regions.until(engine.resources.replaceContainer(PATH, body, undefined, record().definition.model));
+  const query = { filter: { $text: { $search: 'gat' } } };
+  expect([await ids(query), await examined(query)]).toEqual([[0], 3]);
+  await regions.run(60_000);
+  expect([await ids(query), await examined(query)]).toEqual([[0], 1]);
+  const { etag } = record();
+  await regions.run(60_000);
+  expect(record().etag).toBe(etag);
+});

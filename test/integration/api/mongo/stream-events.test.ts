@@ -165,3 +165,22 @@ test('a stream that is too far behind a drop fails instead of skipping writes', 
   await run({ drop: 'a' });
   await expect(read()).rejects.toMatchObject({ code: 286 });
 });
+
+test('the events of a transaction have the order of its statements across collections', async () => {
+  for (const name of 'abc') await run({ create: name });
+  const read = await watch(1);
+  const names = [...'cbbacabbc'];
+  const lsid = { id: { $binary: { base64: Buffer.alloc(16, 7).toString('base64'), subType: '04' } } };
+  const session = { lsid, txnNumber: { $numberLong: '1' }, autocommit: false };
+  for (const [_id, name] of names.entries())
+    await run({
+      insert: name,
+      documents: [{ _id }],
+      ...session,
+      ...(_id === 0 && { startTransaction: true }),
+    });
+  await run({ commitTransaction: 1, ...session, $db: 'admin' });
+  const events = await read();
+  expect(events.map(brief)).toEqual(names.map((name, _id) => `insert ${name} ${_id}`));
+  await expectResumable(events);
+});
