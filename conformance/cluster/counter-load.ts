@@ -34,13 +34,32 @@ export class CounterLoad {
   hasFeatures = false;
   #serial = 0;
 
+  readonly #nodes;
+  readonly #clients: MongoClient[] = [];
+
   constructor(nodes) {
-    this.targets = nodes.map(({ region, host, ports }) => {
-      const auth = { username: 'orrery', password: WELL_KNOWN_KEY };
-      const mongo = new MongoClient(`mongodb://${host}:${ports.mongo}`, { auth, directConnection: true });
-      const container = clientAt(`http://${host}:${ports.sql}/`).database('d').container('counters');
-      return { region, mongo, db: mongo.db('m'), container };
+    this.#nodes = [...nodes];
+    this.targets = nodes.map((node) => {
+      const container = clientAt(`http://${node.host}:${node.ports.sql}/`)
+        .database('d')
+        .container('counters');
+      return { region: node.region, container, ...this.#connect(node) };
     });
+  }
+
+  /**
+   * Gives later requests new MongoDB clients. f91c152 sends no topology version, and without one the driver's
+   * monitor can wait for ever on a connection that the release has closed.
+   */
+  reconnect(): void {
+    for (const [at, target] of this.targets.entries()) Object.assign(target, this.#connect(this.#nodes[at]));
+  }
+
+  #connect({ host, ports }) {
+    const auth = { username: 'orrery', password: WELL_KNOWN_KEY };
+    const mongo = new MongoClient(`mongodb://${host}:${ports.mongo}`, { auth, directConnection: true });
+    this.#clients.push(mongo);
+    return { mongo, db: mongo.db('m') };
   }
 
   async setUp(): Promise<void> {
@@ -93,7 +112,7 @@ export class CounterLoad {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.targets.map(({ mongo }) => mongo.close()));
+    await Promise.all(this.#clients.map((mongo) => mongo.close()));
   }
 
   async #step({ region, mongo, db, container }: Target): Promise<void> {
