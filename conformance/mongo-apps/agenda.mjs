@@ -24,7 +24,8 @@ for (const text of expected.slice(0, 15)) await agenda.now('note', { text });
 await agenda.schedule(new Date(Date.now() + 1000), 'note', { text: 'delayed' });
 await agenda.schedule('in 1 hour', 'note', { text: 'cancelled' });
 assert.equal(await agenda.cancel({ name: 'note', data: { text: 'cancelled' } }), 1);
-for (const _ of [1, 2]) await agenda.create('note', { text: 'unique' }).unique({ 'data.text': 'unique' }).save();
+for (const _ of [1, 2])
+  await agenda.create('note', { text: 'unique' }).unique({ 'data.text': 'unique' }).save();
 await agenda.now('fail');
 for (const worker of workers) await worker.every('1 second', 'tick');
 await Promise.all(workers.map((worker) => worker.start()));

@@ -27,7 +27,11 @@ const Book = new EntitySchema({
   },
   indexes: [{ properties: ['author', 'year'] }],
 });
-const orm = await MikroORM.init({ clientUrl: process.argv[2], dbName: 'library', entities: [Author, Book, Tag] });
+const orm = await MikroORM.init({
+  clientUrl: process.argv[2],
+  dbName: 'library',
+  entities: [Author, Book, Tag],
+});
 const fresh = () => orm.em.fork();
 await orm.schema.createSchema();
 
@@ -35,13 +39,25 @@ await fresh().transactional((em) => {
   const tags = ['odd', 'even'].map((name) => em.create(Tag, { name }));
   const authors = ['ann', 'bob'].map((email) => em.create(Author, { email, balance: 50 }));
   for (let n = 0; n < 30; n++)
-    em.create(Book, { title: `book ${n}`, year: 2000 + n, author: authors[n % 2], tags: [tags[1 - (n % 2)]] });
+    em.create(Book, {
+      title: `book ${n}`,
+      year: 2000 + n,
+      author: authors[n % 2],
+      tags: [tags[1 - (n % 2)]],
+    });
 });
 const ann = await fresh().findOneOrFail(Author, { email: 'ann' }, { populate: ['books.tags'] });
-assert.deepEqual(ann.books.map((book) => book.tags[0].name), Array(15).fill('even'));
+assert.deepEqual(
+  ann.books.map((book) => book.tags[0].name),
+  Array(15).fill('even'),
+);
 
 const recent = { author: ann.id, year: { $gte: 2010 } };
-const [page, total] = await fresh().findAndCount(Book, recent, { orderBy: { year: -1 }, offset: 1, limit: 2 });
+const [page, total] = await fresh().findAndCount(Book, recent, {
+  orderBy: { year: -1 },
+  offset: 1,
+  limit: 2,
+});
 assert.deepEqual([page.map(({ year }) => year), total], [[2026, 2024], 10]);
 const paging = { first: 4, orderBy: { year: 'asc' } };
 const { endCursor } = await fresh().findByCursor(Book, {}, paging);
@@ -57,14 +73,26 @@ const publish = (title, finish) =>
     await finish(em);
   });
 await publish('kept', () => undefined);
-await assert.rejects(publish('lost', () => assert.fail('rolled back')), /rolled back/);
+await assert.rejects(
+  publish('lost', () => assert.fail('rolled back')),
+  /rolled back/,
+);
 const duplicate = (em) => em.insert(Author, { email: 'ann', balance: 0 });
 await assert.rejects(publish('duplicate', duplicate), UniqueConstraintViolationException);
 const authors = await fresh().find(Author, {}, { orderBy: { email: 'asc' } });
-assert.deepEqual(authors.map(({ balance }) => balance), [40, 60]);
-assert.deepEqual((await fresh().find(Book, { year: 2030 })).map(({ title }) => title), ['kept']);
+assert.deepEqual(
+  authors.map(({ balance }) => balance),
+  [40, 60],
+);
+assert.deepEqual(
+  (await fresh().find(Book, { year: 2030 })).map(({ title }) => title),
+  ['kept'],
+);
 
-await fresh().upsertMany(Author, ['bob', 'cat'].map((email) => ({ email, balance: 1 })));
+await fresh().upsertMany(
+  Author,
+  ['bob', 'cat'].map((email) => ({ email, balance: 1 })),
+);
 assert.equal(await fresh().nativeDelete(Book, { title: /^book 1/ }), 11);
 const [{ sum }] = await fresh().aggregate(Author, [{ $group: { _id: null, sum: { $sum: '$balance' } } }]);
 assert.equal(sum, 42);

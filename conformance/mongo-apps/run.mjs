@@ -20,7 +20,10 @@ function commandOf(name) {
   return ['dotnet', join(artifacts, 'bin/Jobs/debug/Jobs.dll')];
 }
 
-const { values, positionals } = parseArgs({ options: { mongod: { type: 'boolean' } }, allowPositionals: true });
+const { values, positionals } = parseArgs({
+  options: { mongod: { type: 'boolean' } },
+  allowPositionals: true,
+});
 const names = positionals.length > 0 ? positionals : APPLICATIONS;
 if (!names.every((name) => APPLICATIONS.includes(name))) quit(`Applications: ${APPLICATIONS.join(', ')}`);
 const install = [pathOf('../../scripts/install.js'), pathOf('.')];

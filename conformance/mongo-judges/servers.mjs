@@ -53,8 +53,18 @@ export async function startMongod(...flags) {
   await once(probe.close(), 'close');
   return start(
     'mongod',
-    (folder) => ['--dbpath', folder, '--port', `${port}`, '--bind_ip', '127.0.0.1', '--nounixsocket', ...flags],
-    (line) => line.includes('Waiting for connections') && `mongodb://127.0.0.1:${port}/?directConnection=true`,
+    (folder) => [
+      '--dbpath',
+      folder,
+      '--port',
+      `${port}`,
+      '--bind_ip',
+      '127.0.0.1',
+      '--nounixsocket',
+      ...flags,
+    ],
+    (line) =>
+      line.includes('Waiting for connections') && `mongodb://127.0.0.1:${port}/?directConnection=true`,
   );
 }
 
