@@ -1,7 +1,7 @@
 import type { CollationTable } from '../../../resource/index.ts';
 import { deriveTable } from './collation-table.ts';
 import { fail, unsupported } from './mongo-error.ts';
-import { isDoc, type MaybeValue, type Value, wholeNumber } from './values.ts';
+import { type Doc, doc, isDoc, type MaybeValue, type Value, wholeNumber } from './values.ts';
 
 /** Distinct strings that one command may group or deduplicate under a collation. */
 const DISTINCT_MAX = 100_000;
@@ -15,6 +15,9 @@ const VARIANTS = new Map([
   ['dictionary', 'dict'],
   ['gb2312han', 'gb2312'],
 ]);
+
+/** The only locale that compares accents backwards. */
+const CANADIAN_FRENCH = /^fr[_-]CA$/;
 
 interface Locale {
   /** Equal for two collations exactly if their locale and options are. */
@@ -38,6 +41,11 @@ export class Collation {
     this.compare = locale.compare;
     this.name = locale.name;
     this.#locale = locale;
+  }
+
+  /** With the locale's defaults filled in. */
+  get options(): Intl.CollatorOptions {
+    return this.#locale.options;
   }
 
   /** This order as an index stores it. */
@@ -90,7 +98,8 @@ export function parseCollation(spec: MaybeValue): Collation | undefined {
   if (locale === 'simple') return undefined;
   const strength = wholeNumber(spec.get('strength')) ?? 3;
   const ignorePunctuation = spec.get('alternate') === 'shifted';
-  if (spec.get('backwards') === true && !/^fr[_-]CA$/.test(locale)) throw unsupported('collation.backwards');
+  if (spec.get('backwards') === true && !CANADIAN_FRENCH.test(locale))
+    throw unsupported('collation.backwards');
   if (ignorePunctuation && (strength > 3 || spec.get('maxVariable') === 'space'))
     throw unsupported("collation.alternate 'shifted' with maxVariable 'space' or a strength above 3");
   const levels = spec.get('caseLevel') === true ? (['case'] as const) : (['base', 'accent'] as const);
@@ -107,6 +116,28 @@ export function parseCollation(spec: MaybeValue): Collation | undefined {
   const known = locales.get(given) ?? localeOf(locale, options);
   locales.set(given, known);
   return new Collation(known);
+}
+
+/** MongoDB's releases name this version of ICU, and refuse to restore a collation with another. */
+const LISTED_VERSION = '57.1';
+
+/** A `collation` option with all its fields, as MongoDB lists it; undefined for the order of bytes. */
+export function expandCollation(spec: MaybeValue): Doc | undefined {
+  const options = parseCollation(spec)?.options;
+  if (options === undefined || !isDoc(spec)) return undefined;
+  const locale = String(spec.get('locale'));
+  return doc({
+    locale,
+    caseLevel: spec.get('caseLevel') ?? false,
+    caseFirst: options.caseFirst === 'false' ? 'off' : options.caseFirst,
+    strength: wholeNumber(spec.get('strength')) ?? 3,
+    numericOrdering: spec.get('numericOrdering') ?? false,
+    alternate: options.ignorePunctuation ? 'shifted' : 'non-ignorable',
+    maxVariable: spec.get('maxVariable') ?? 'punct',
+    normalization: spec.get('normalization') ?? false,
+    backwards: spec.get('backwards') ?? CANADIAN_FRENCH.test(locale),
+    version: LISTED_VERSION,
+  });
 }
 
 function localeOf(locale: string, given: Intl.CollatorOptions): Locale {

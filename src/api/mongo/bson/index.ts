@@ -1,5 +1,5 @@
 /** BSON values: their order, their encodings and their form as items. */
-export { Collation, parseCollation } from './collation.ts';
+export { Collation, expandCollation, parseCollation } from './collation.ts';
 export { compareStrings, compareValues, isIdentical, keyOf, rankOf } from './compare.ts';
 export { compareNumbers, Decimal128, type Rounding } from './decimal128.ts';
 export { DEPTH_MAX, type DecodeBudget, decodeDocument } from './decode.ts';

@@ -159,14 +159,17 @@ function isProjected(projection: MaybeValue, field: string): boolean {
   return own ? isTruthy(own[1]) : flags.some(([path, flag]) => path !== '_id' && !isTruthy(flag));
 }
 
+const agree = (a: Doc, b: Doc, options: readonly string[]): boolean =>
+  options.every((option) => keyOf(a.get(option) ?? null) === keyOf(b.get(option) ?? null));
+
+export const isSameIndex = (a: Doc, b: Doc): boolean => agree(a, b, [...IDENTITY, ...SETTINGS]);
+
 /** The indexes with one more; the same array if it already has that index. */
 export function withIndex(indexes: readonly Index[], added: Index): readonly Index[] {
   if (keyOf(added.key) === keyOf(ID_INDEX.key)) return indexes;
-  const agrees = ({ spec }: Index, options: string[]) =>
-    options.every((option) => keyOf(spec.get(option) ?? null) === keyOf(added.spec.get(option) ?? null));
   for (const index of indexes) {
-    const isSame = agrees(index, IDENTITY);
-    if (isSame && agrees(index, SETTINGS)) return indexes;
+    const isSame = agree(index.spec, added.spec, IDENTITY);
+    if (isSame && agree(index.spec, added.spec, SETTINGS)) return indexes;
     if (isSame || (index.weights && added.weights))
       throw new MongoError(
         'IndexOptionsConflict',

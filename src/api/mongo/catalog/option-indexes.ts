@@ -1,8 +1,8 @@
 /** The indexes that a collection's options bring or rule out. */
-import { type Doc, doc, isDoc, MongoError } from '../bson/index.ts';
+import { type Doc, doc, expandCollation, isDoc, type MaybeValue, MongoError } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 import type { Collection, Schema } from './collection.ts';
-import { cannotCreateIndex, ID_INDEX, type Index, parseIndex } from './index-definition.ts';
+import { cannotCreateIndex, ID_INDEX, type Index, isSameIndex, parseIndex } from './index-definition.ts';
 import { type TimeSeries, timeSeriesOf } from './time-series.ts';
 
 /** Serves time ranges and expiry, as buckets do in MongoDB. Its key leaves `{time: 1}` to the user. */
@@ -37,12 +37,37 @@ export function completeSchema(schema: Schema): Schema {
   return { ...schema, indexes: [...indexes, ascending(TIME_INDEX, [series.timeField, '_id'])] };
 }
 
+/** Options of a collection or an index, with the collation that applies in full. */
+export function withFullCollation(options: Doc, inherited?: MaybeValue): Doc {
+  const full = expandCollation(options.get('collation') ?? inherited);
+  const shown = new Map(options);
+  if (full !== undefined) return shown.set('collation', full);
+  // Without its `simple`, an index that is created from the listing would inherit the collection's collation.
+  if (expandCollation(inherited) === undefined) shown.delete('collation');
+  return shown;
+}
+
+/** A text or `2d` index has no collation to inherit. */
+export function listedSpec({ spec, key, weights }: Index, options: Doc): Doc {
+  const inherits = weights === undefined && ![...key.values()].includes('2d');
+  return withFullCollation(spec, inherits ? options.get('collation') : undefined);
+}
+
+/** Whether one of the indexes is `wanted`, however their collations are spelled. */
+export function hasIndex(indexes: readonly Index[], wanted: Index, options: Doc): boolean {
+  return indexes.some(
+    (index) =>
+      index.name === wanted.name && isSameIndex(listedSpec(index, options), listedSpec(wanted, options)),
+  );
+}
+
 /** The specifications that `listIndexes` shows. */
 export function listedIndexes({ indexes, options, timeSeries }: Collection): Doc[] {
   const clustered = options.get('clusteredIndex');
-  return indexes.flatMap(({ name, spec }) => {
+  return indexes.flatMap((index) => {
+    const { name } = index;
     if (timeSeries !== undefined && (name === TIME_INDEX || name === ID_INDEX.name)) return [];
-    if (name !== ID_INDEX.name || !isDoc(clustered)) return spec;
+    if (name !== ID_INDEX.name || !isDoc(clustered)) return listedSpec(index, options);
     const marks = doc({ expireAfterSeconds: options.get('expireAfterSeconds'), clustered: true });
     return new Map([...clustered, ...marks]);
   });

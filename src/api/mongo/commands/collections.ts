@@ -8,7 +8,7 @@ import {
   createdOptions,
 } from '../catalog/collection-options.ts';
 import { ID_INDEX } from '../catalog/index-definition.ts';
-import { initialIndexes } from '../catalog/option-indexes.ts';
+import { initialIndexes, listedSpec, withFullCollation } from '../catalog/option-indexes.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { runPipeline } from '../pipeline/index.ts';
@@ -36,7 +36,7 @@ function withViewChecked(operation: Operation, options: Doc): Doc {
 }
 
 function keyOfOptions(options: Doc): string {
-  return keyOf(new Map([...options].sort(([a], [b]) => (a < b ? -1 : 1))));
+  return keyOf(new Map([...withFullCollation(options)].sort(([a], [b]) => (a < b ? -1 : 1))));
 }
 
 async function create(operation: Operation): Promise<Doc> {
@@ -82,10 +82,11 @@ function listed(operation: Operation, entries: Doc[]): Doc[] {
   return matching.map((entry) => doc({ name: entry.get('name'), type: entry.get('type') }));
 }
 
-function entryOf({ name, options, uuid, view, timeSeries }: Collection): Doc {
+function entryOf({ name, options: stored, uuid, view, timeSeries }: Collection): Doc {
+  const options = withFullCollation(stored);
   if (view !== undefined) return doc({ name, type: 'view', options, info: { readOnly: true } });
   if (timeSeries !== undefined) return doc({ name, type: 'timeseries', options, info: { readOnly: false } });
-  const idIndex = options.has('clusteredIndex') ? undefined : ID_INDEX.spec;
+  const idIndex = options.has('clusteredIndex') ? undefined : listedSpec(ID_INDEX, options);
   return doc({ name, type: 'collection', options, info: { readOnly: false, uuid }, idIndex });
 }
 

@@ -4,7 +4,7 @@ import { sleep } from '../../../runtime/index.ts';
 import { type Doc, doc, MongoError, show, type Value } from '../bson/index.ts';
 import { DEFAULT_SCHEMA, type Namespace } from '../catalog/collection.ts';
 import { findIndex, ID_INDEX, type Index, parseIndex, withIndex } from '../catalog/index-definition.ts';
-import { listedIndexes } from '../catalog/option-indexes.ts';
+import { hasIndex, listedIndexes } from '../catalog/option-indexes.ts';
 import type { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { forgetUses } from '../query/index-usage.ts';
@@ -26,7 +26,12 @@ export async function buildIndexes(
 ): Promise<void> {
   const { catalog, engine, runtime } = operation.services;
   try {
-    await catalog.alter(path, ({ indexes }) => ({ indexes: added.reduce(withIndex, base ?? indexes) }));
+    await catalog.alter(path, ({ indexes, options }) => ({
+      indexes: added.reduce(
+        (all, one) => (hasIndex(all, one, options) ? all : withIndex(all, one)),
+        base ?? indexes,
+      ),
+    }));
   } catch (error) {
     const collection = catalog.findAny(path);
     throw collection ? await asFailedBuild(error, wholeCollection(operation, collection), added) : error;

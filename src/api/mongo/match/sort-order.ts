@@ -71,6 +71,8 @@ export function compileSort(spec: Doc, context: Context): SortOrder {
   });
   const readers = [...spec].map(([path, direction]): ((root: Doc) => Descent) => {
     const parts = fieldPath(path);
+    // MongoDB takes a lone `_id` for a value that is no array, although a pipeline can make it one.
+    if (path === '_id' && spec.size === 1 && !isDoc(direction)) return (root) => descend(root.get(path), []);
     const score = isDoc(direction) && compileExpression(direction, context);
     return (root) => (score ? descend(score(root), []) : descend(root, parts));
   });

@@ -9,7 +9,7 @@ type Weights = ReadonlyMap<string, number>;
 interface Part {
   readonly value: string | Doc;
   readonly weight: number;
-  /** From the `override` field of the nearest enclosing document that names a known language. */
+  /** From the `override` field of the nearest enclosing document that has one; undefined if it is unknown. */
   readonly language: string | undefined;
 }
 
@@ -27,8 +27,8 @@ function* partsOf(
   if (!isDoc(value)) return;
   const prefix = path && `${path}.`;
   if (weight === undefined && ![...weights.keys()].some((field) => field.startsWith(prefix))) return;
-  const own = value.get(override);
-  const language = typeof own === 'string' && isTextLanguage(own) ? own : inherited;
+  const own = value.has(override) ? value.get(override) : inherited;
+  const language = typeof own === 'string' && isTextLanguage(own) ? own : undefined;
   yield { value, weight: 0, language };
   for (const [name, field] of value)
     if (name !== override || !weights.has('$**'))

@@ -42,8 +42,8 @@ const DELIMITERS =
   '\\p{Dash}\\p{Pattern_Syntax}\\p{Quotation_Mark}' +
   '\\p{Terminal_Punctuation}\\p{Sentence_Terminal}\\p{White_Space}';
 const WORD = new RegExp(`[^${DELIMITERS}]+`, 'gu');
-/** In English an apostrophe belongs to its word. */
-const ENGLISH_WORD = new RegExp(`[^${DELIMITERS}]+(?:['’][^${DELIMITERS}]+)*`, 'gu');
+/** In English a plain apostrophe belongs to its word. */
+const ENGLISH_WORD = new RegExp(`[^${DELIMITERS}]+(?:'[^${DELIMITERS}]+)*`, 'gu');
 /** No language has longer words, and a stemmer's time grows faster than their length. */
 const STEMMED_LENGTH_MAX = 128;
 const STEMS_MAX = 50_000;
@@ -68,8 +68,7 @@ class Language {
   /** A stem keeps the case of its word if the search does. */
   termsOf(text: string, { keepsCase, keepsMarks }: Sensitivity): string[] {
     const isEnglish = this.#code === 'en';
-    return (text.match(isEnglish ? ENGLISH_WORD : WORD) ?? []).flatMap((given) => {
-      const word = isEnglish ? given.replaceAll('’', "'") : given;
+    return (text.match(isEnglish ? ENGLISH_WORD : WORD) ?? []).flatMap((word) => {
       const lower = this.#code === 'tr' ? word.toLocaleLowerCase('tr') : word.toLowerCase();
       if (this.#stopWords.has(lower)) return [];
       // The English stemmer takes a letter with a mark for a consonant.
@@ -119,14 +118,20 @@ export function folded(text: string, { keepsCase, keepsMarks }: Sensitivity): st
 }
 
 const INSENSITIVE: Sensitivity = { keepsCase: false, keepsMarks: false };
+/** The engine's index does not split words at `’`. These find the part after it in `O’Brien` or `l’amour`. */
+const ELISIONS = ['', "o'", "d'", "l'"];
+/** What follows the `’` of a contraction. */
+const CLITICS = 's t d m re ve ll';
 let unindexedStems: ReadonlySet<string> | undefined;
 
 /** The terms of the engine's English index under which the words of a search and their other forms can be. */
 export function indexedFormsOf(search: string): { prefixes: string[]; terms: string[] } {
   const forms = termsIn('en', INSENSITIVE)(search).map(porterStemsOf);
+  const elided = (words: string[]): string[] =>
+    [...new Set(words)].flatMap((word) => ELISIONS.map((elision) => elision + word));
   return {
-    prefixes: [...new Set(forms.map(({ prefix }) => prefix))],
-    terms: [...new Set(forms.flatMap(({ terms }) => terms))],
+    prefixes: elided(forms.map(({ prefix }) => prefix)),
+    terms: elided(forms.flatMap(({ terms }) => terms)),
   };
 }
 
@@ -136,7 +141,9 @@ export function indexedFormsOf(search: string): { prefixes: string[]; terms: str
  */
 export function isIndexedText(search: string): boolean {
   const termsOf = termsIn('en', INSENSITIVE);
-  unindexedStems ??= new Set(termsOf([...stopWordsOf('en')].join(' ')));
+  unindexedStems ??= new Set(
+    [...stopWordsOf('en'), CLITICS].flatMap((word) => termsOf(`${word} ${word.replaceAll("'", ' ')}`)),
+  );
   return (withoutMarks(search).match(ENGLISH_WORD) ?? []).every((word) => {
     const [term] = termsOf(word);
     if (term === undefined) return true;

@@ -1,14 +1,18 @@
 /** A view is an empty container whose options name a source and a pipeline. */
-import { type Doc, doc, firstName, isDoc, keyOf, type MaybeValue, MongoError } from '../bson/index.ts';
+import {
+  type Doc,
+  expandCollation,
+  firstName,
+  isDoc,
+  keyOf,
+  type MaybeValue,
+  MongoError,
+} from '../bson/index.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import type { Collection, ViewDefinition } from '../catalog/collection.ts';
 import { type Namespace, nameOf } from '../catalog/namespace.ts';
 
 const DEPTH_MAX = 20;
-const COLLATION_DEFAULTS = doc({
-  ...{ locale: 'simple', caseLevel: false, caseFirst: 'off', strength: 3, numericOrdering: false },
-  ...{ alternate: 'non-ignorable', maxVariable: 'punct', normalization: false, backwards: false },
-});
 
 /** A view as one pipeline over a collection. */
 export interface ResolvedView {
@@ -19,9 +23,7 @@ export interface ResolvedView {
 }
 
 export function isSameCollation(...specs: [Doc | undefined, Doc | undefined]): boolean {
-  const [a, b] = specs.map((spec) =>
-    keyOf([...COLLATION_DEFAULTS].map(([name, usual]) => spec?.get(name) ?? usual)),
-  );
+  const [a, b] = specs.map((spec) => keyOf(expandCollation(spec) ?? null));
   return a === b;
 }
 

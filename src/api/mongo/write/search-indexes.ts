@@ -1,4 +1,4 @@
-/** Geospatial and text indexes refuse documents whose geometry or language they cannot hold. */
+/** A geospatial index refuses an invalid geometry, and under `--strict` a text index an unknown language. */
 import { type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Index } from '../catalog/index-definition.ts';
@@ -7,12 +7,12 @@ import type { Operation } from '../operation.ts';
 import { Query } from '../query/query.ts';
 import { checkTextLanguages } from './text-languages.ts';
 
-const checksDocuments = ({ geoFields, weights }: Index): boolean =>
-  geoFields.length > 0 || weights !== undefined;
+const checksDocuments = ({ services }: Operation, { geoFields, weights }: Index): boolean =>
+  geoFields.length > 0 || (services.strict && weights !== undefined);
 
-function checkKeys(index: Index, document: Doc, before?: Doc): void {
+function checkKeys({ services }: Operation, index: Index, document: Doc, before?: Doc): void {
   if (index.geoFields.length > 0) checkGeoKeys(index.key, document, before);
-  checkTextLanguages(index, document, before);
+  if (services.strict) checkTextLanguages(index, document, before);
 }
 
 export function checkSearchKeys(
@@ -22,11 +22,11 @@ export function checkSearchKeys(
   before?: Doc,
 ): void {
   for (const index of collection.indexes) {
-    if (!checksDocuments(index)) continue;
+    if (!checksDocuments(operation, index)) continue;
     const { partialFilter } = index;
     const matcher = partialFilter && compileFilter(partialFilter, operation.contextFor(collection));
     if (matcher?.test(document) === false) continue;
-    checkKeys(index, document, before && matcher?.test(before) !== false ? before : undefined);
+    checkKeys(operation, index, document, before && matcher?.test(before) !== false ? before : undefined);
   }
 }
 
@@ -38,13 +38,14 @@ export async function checkStoredSearchKeys(
 ): Promise<void> {
   for (const index of added) {
     const { partialFilter = doc() } = index;
-    if (!checksDocuments(index) || collection.indexes.some(({ name }) => name === index.name)) continue;
+    if (!checksDocuments(operation, index) || collection.indexes.some(({ name }) => name === index.name))
+      continue;
     const query = new Query(operation, collection, {
       filter: partialFilter,
       context: operation.contextFor(collection),
     });
     for await (const batch of query.batches()) {
-      for (const document of batch) checkKeys(index, document);
+      for (const document of batch) checkKeys(operation, index, document);
       operation.noteProgress();
     }
   }

@@ -1,9 +1,9 @@
-/** A text index refuses a document that names a language which the index does not know. */
+/** Under `--strict`, a text index refuses a document that names a language which the index does not know. */
 import { type Doc, fail, type MaybeValue, show } from '../bson/index.ts';
 import type { Index } from '../catalog/index-definition.ts';
 import { isTextLanguage, ownLanguagesOf } from '../match/index.ts';
 
-/** A document of an earlier release may keep the value that it has. */
+/** A stored document may keep the value that it has. */
 export function checkTextLanguages({ weights, spec }: Index, document: Doc, before?: Doc): void {
   if (weights === undefined) return;
   const unknownIn = (root: Doc): MaybeValue[] =>

@@ -4,7 +4,8 @@ import { connectMongo } from '../../../kit/mongo-client.ts';
 
 // The expected values are answers of MongoDB 7.0.
 vi.setConfig({ testTimeout: 120_000 });
-const { regions, endpoint } = await openApiDeployment('mongo');
+const options = { settings: { strict: false } };
+const { regions, endpoint } = await openApiDeployment('mongo', options);
 const client = await regions.until(connectMongo(endpoint('A')));
 const run = (command) => regions.until(client.run(command));
 const ids = async (name, filter) =>
@@ -162,9 +163,71 @@ test.each(['language', 'idioma'])('$text reads a text in the language that %s na
   expect(await search(field, 'gata', { $language: 'es' })).toEqual([1, 2]);
   expect(await search(field, 'the', { $language: 'none' })).toEqual([3]);
   expect(await search(field, 'maand')).toEqual([4]);
-  for (const [value, code] of [
-    ['klingon', 17262],
-    [7, 17261],
-  ])
-    await expect(run({ insert: field, documents: [{ [field]: value }] })).rejects.toMatchObject({ code });
+});
+
+test('an unknown language is the default of the index, and only --strict refuses it', async () => {
+  const documents = ['klingon', 7].map((language, _id) => ({ _id, t: 'connected', language }));
+  await run({ insert: 'unknown', documents: [documents[0]] });
+  await index('unknown', { t: 'text' });
+  await run({ insert: 'unknown', documents: [documents[1]] });
+  expect(await search('unknown', 'connection')).toEqual([0, 1]);
+  await regions.run(2000);
+  // A region reads the settings when it gets its first client.
+  options.settings = { strict: true };
+  const strict = await regions.until(connectMongo(endpoint('B')));
+  for (const [at, code] of [17262, 17261].entries()) {
+    const insertion = strict.run({ insert: 'unknown', documents: [{ ...documents[at], _id: 2 }] });
+    await expect(regions.until(insertion)).rejects.toMatchObject({ code });
+  }
+});
+
+test('$text splits words at a typographic apostrophe, and not at a plain one', async () => {
+  await index('quotes', { t: 'text' });
+  await insert('quotes', 't', ['don’t stop', 'Ann’s book', "Ann's book", 'o’clock', "o'clock"]);
+  const expected = { don: [0], t: [0], ann: [1, 2], s: [1], clock: [3], "o'clock": [4], 'o’clock': [3] };
+  for (const [word, found] of Object.entries({ ...expected, 'don’t': [0], "don't": [] }))
+    expect((await search('quotes', word)).sort(), word).toEqual(found);
+});
+
+test('a sort by _id alone compares arrays whole', async () => {
+  await insert('grouped', 'k', [[1, 9], 5, 's', [7], [], null, true]);
+  const sorted = async ($sort) => {
+    const pipeline = [{ $group: { _id: '$k' } }, { $sort }];
+    return (await run({ aggregate: 'grouped', pipeline, cursor: {} })).cursor.firstBatch.map(
+      ({ _id }) => _id,
+    );
+  };
+  expect(await sorted({ _id: 1 })).toEqual([null, 5, 's', [], [1, 9], [7], true]);
+  expect(await sorted({ _id: -1 })).toEqual([true, [7], [1, 9], [], 's', 5, null]);
+  expect(await sorted({ n: 1, _id: 1 })).toEqual([[], null, [1, 9], 5, [7], 's', true]);
+});
+
+test('collations are listed in full, and the listed definitions can be created again', async () => {
+  const collation = {
+    ...{ locale: 'en', caseLevel: false, caseFirst: 'off', strength: 2, numericOrdering: false },
+    ...{ alternate: 'non-ignorable', maxVariable: 'punct', normalization: false, backwards: false },
+    version: '57.1',
+  };
+  const indexesOf = async (name) => (await run({ listIndexes: name })).cursor.firstBatch;
+  await run({ create: 'collated', collation: { locale: 'en', strength: 2 } });
+  await index('collated', { a: 1 });
+  for (const locale of ['da', 'fr_CA', 'simple'])
+    await index('collated', { b: 1 }, { name: locale, collation: { locale } });
+  const [entry] = (await run({ listCollections: 1, filter: { name: 'collated' } })).cursor.firstBatch;
+  expect([entry.options, entry.idIndex.collation]).toEqual([{ collation }, collation]);
+  const indexes = await indexesOf('collated');
+  expect(indexes.map((one) => one.collation)).toEqual([
+    collation,
+    collation,
+    { ...collation, locale: 'da', strength: 3, caseFirst: 'upper' },
+    { ...collation, locale: 'fr_CA', strength: 3, backwards: true },
+    { locale: 'simple' },
+  ]);
+  for (const name of ['collated', 'copy']) {
+    await run({ create: name, ...entry.options });
+    await run({ createIndexes: name, indexes });
+    await index(name, { a: 1 });
+    expect(await indexesOf(name)).toEqual(indexes);
+  }
+  await expect(index('copy', { a: 1 }, { collation: { locale: 'fr' } })).rejects.toMatchObject({ code: 86 });
 });
