@@ -194,7 +194,10 @@ export interface ChangeRequest extends FeedScope {
   /** `latest`: the newest version of each item. `all`: every version and every deletion. */
   readonly mode: 'latest' | 'all';
   readonly start: ChangeStart;
-  /** In mode `all`: rows get `previous`, and `isPatch`, `timeMs` and `time`; `start` may be a time. */
+  /**
+   * In mode `all`: rows get `previous`, and `isPatch`, `assigned`, `timeMs` and `time`; `start` may be a
+   * time.
+   */
   readonly withDetails?: boolean;
   /** Long polling: how long to wait for a change if there is none. Ends before the request's deadline. */
   readonly waitMs?: number;

@@ -23,6 +23,8 @@ export function versionRow(handle: ContainerHandle, version: ItemVersion, withDe
     if (previous?.body !== undefined) metadata.partitionKey = keyOf(handle, previous.body);
   }
   if (withDetails) Object.assign(metadata, { isPatch: version.isPatch === true, timeMs: unixMs(time), time });
+  if (withDetails && version.assigned !== undefined)
+    metadata.assigned = version.assigned.map((path) => [...path]);
   if (withDetails && version.commit !== undefined) {
     const { sequence, result } = version.commit;
     metadata.commit = { sequence, result: Buffer.from(result).toString('base64') };

@@ -34,6 +34,11 @@ export interface ItemVersion {
   readonly isExpired: boolean;
   /** Set for a partial update. */
   readonly isPatch?: true;
+  /**
+   * With `withPrevious`, for a partial update: the paths of its edits, or none if it was written whole.
+   * Undefined if its transaction wrote the item more than once.
+   */
+  readonly assigned?: readonly (readonly string[])[] | undefined;
   /** With `withPrevious`, for a write of a joint commit: its retry record. */
   readonly commit?: Entry['retry'];
   /**
@@ -138,7 +143,9 @@ class AllVersions implements ChangeScan {
       if (operation.kind !== 'settle') {
         const isNew = replaced !== undefined && replaced[place] === undefined;
         const doubt = shown === undefined ? doubtIn(itemKey, operation, this.#request.seen) : undefined;
-        this.#tell({ ...toldOf(operation, isNew), key: itemKey, lsn, replaced: replaced?.[place], doubt });
+        const told = toldOf(operation, isNew);
+        const edits = this.#request.withPrevious && told.isPatch && editsIn(operation);
+        this.#tell({ ...told, ...edits, key: itemKey, lsn, replaced: replaced?.[place], doubt });
       }
       if (shown === undefined || isAhead(shown, this.#request.seen) || isMadeBy(shown, operation)) continue;
       // What the item shows is due to others.
@@ -176,6 +183,7 @@ class AllVersions implements ChangeScan {
       this.told.push({
         ...{ kind, key, lsn, time, body, commit, isExpired: false, ...(isPatch && { isPatch }) },
         replaced: earlier === undefined ? first.get(key)?.replaced : undefined,
+        ...(isPatch && isLast && earlier === undefined && { assigned: last.get(key)?.assigned }),
         previous: earlier?.body && { lsn, body: earlier.body },
         doubt: isLast ? last.get(key)?.doubt : undefined,
       });
@@ -280,6 +288,11 @@ function toldOf(
     isExpired: false,
     ...((operation.patch || operation.isUpdate) && { isPatch: true }),
   };
+}
+
+function editsIn(operation: ItemOperation): Pick<Told, 'assigned'> {
+  const edits = operation.kind === 'put' ? operation.patch?.edits : undefined;
+  return { assigned: edits?.map(({ path }) => path) ?? [] };
 }
 
 function endOf(version: Omit<ItemVersion, 'previous'>): ItemVersion {

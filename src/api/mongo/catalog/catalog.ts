@@ -8,6 +8,7 @@ import { isEngineError } from '../error-reply.ts';
 import { Collection, DEFAULT_SCHEMA, type Namespace, nameOf, type Schema } from './collection.ts';
 import { containerBodyOf, containerModelOf, type ModelOptions } from './container-definition.ts';
 import { changeOfRename, changesBetween, changesOfCreation, extended } from './definition-history.ts';
+import { type Drop, DroppedCollections } from './dropped-collections.ts';
 import { checkNewName, collectionNameOf, containerIdOf } from './namespace.ts';
 import { completeSchema } from './option-indexes.ts';
 import { requireKnownLanguages } from './text-language-gate.ts';
@@ -19,7 +20,8 @@ const GATED_OPTIONS = ['viewOn', 'capped', 'timeseries', 'clusteredIndex'];
 /** The account's MongoDB collections and views. Containers of other APIs are invisible. */
 export class Catalog {
   /** Called before this region drops a collection, while its changes can still be read. */
-  readonly beforeDrop = new Set<(collection: Collection) => Promise<void>>();
+  readonly beforeDrop = new Set<(drop: Drop) => Promise<void>>();
+  readonly dropped: DroppedCollections;
   readonly #engine: Engine;
   readonly #runtime: Runtime;
   #account: AccountState | undefined;
@@ -29,6 +31,7 @@ export class Catalog {
   constructor(engine: Engine, runtime: Runtime) {
     this.#runtime = runtime;
     this.#engine = engine;
+    this.dropped = new DroppedCollections(engine);
   }
 
   /** Refuses a view, so that only the callers of `findAny` have to know of views. */
@@ -163,7 +166,7 @@ export class Catalog {
           this.#runtime.nowMs(),
         ),
       }));
-      if (dropped !== undefined) await this.#announceDrop(dropped);
+      for (const one of [dropped, replaced]) if (one !== undefined) await this.#announceDrop(one);
       if (await succeeds(resources.renameContainer(record.rid, id, deleted), 'Conflict', 'NotFound')) return;
       if (this.findAny(to) === undefined && resources.listContainers(database).some((one) => one.id === id))
         throw new MongoError('NamespaceExists', `${nameOf(to)} is a container of another API`);
@@ -187,8 +190,9 @@ export class Catalog {
   }
 
   async #announceDrop(collection: Collection): Promise<void> {
-    if (collection.view === undefined)
-      await Promise.all([...this.beforeDrop].map((call) => call(collection)));
+    if (collection.view !== undefined) return;
+    const drop = await this.dropped.note(collection, this.#runtime.nowMs());
+    await Promise.all([...this.beforeDrop].map((call) => call(drop)));
   }
 
   /** Keeps a database that has containers of another API. */

@@ -5,7 +5,7 @@ import type { Collection, Schema } from './collection.ts';
 import { ID_INDEX, type Index } from './index-definition.ts';
 
 /** As long as a change stream can resume. */
-const RETENTION_MS = 60 * 60_000;
+export const RETENTION_MS = 60 * 60_000;
 const CHANGES_MAX = 128;
 /** The options of an index that `collMod` changes. */
 const INDEX_SETTINGS = ['hidden', 'expireAfterSeconds', 'unique'];

@@ -13,6 +13,8 @@ export interface ChangeRow {
     readonly operationType: 'create' | 'replace' | 'delete';
     readonly id?: string;
     readonly isPatch: boolean;
+    /** Of a patch, if known: the paths that it set. None for an update that was written whole. */
+    readonly assigned?: readonly (readonly string[])[];
     readonly timeMs: number;
     /** The write's hybrid time, which older nodes leave out. */
     readonly time?: number;
@@ -73,8 +75,9 @@ export function changeEvent(
 ): Doc {
   const before = previous && fromItem(previous);
   const after = metadata.operationType === 'delete' ? undefined : fromItem(current);
+  const kind = { isPipeline: metadata.assigned?.length === 0, assigned: metadata.assigned ?? [] };
   const update =
-    metadata.isPatch && before && after ? describeUpdate(before, after, images.isExpanded) : undefined;
+    metadata.isPatch && before && after ? describeUpdate(before, after, kind, images.isExpanded) : undefined;
   const type = metadata.operationType === 'create' ? 'insert' : update ? 'update' : metadata.operationType;
   const subject = after ?? before ?? fromItem({ id: metadata.id ?? '' });
   const shardKey =

@@ -3,6 +3,7 @@ import { sleep } from '../../../runtime/index.ts';
 import { type Doc, firstName, keyOf, MongoError, Timestamp } from '../bson/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';
 import { type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
+import type { Drop } from '../catalog/dropped-collections.ts';
 import { collectionNameOf } from '../catalog/namespace.ts';
 import { Fields } from '../fields.ts';
 import type { Operation } from '../operation.ts';
@@ -108,7 +109,7 @@ async function startPosition(
   const time = options.value('startAtOperationTime');
   if (time instanceof Timestamp) return { ...emptyPosition(), sinceMs: unixMsOf(time) };
   if (time !== undefined) options.wrongType('startAtOperationTime', 'timestamp');
-  const position = emptyPosition();
+  const position = { ...emptyPosition(), droppedMs: Math.floor(operation.services.runtime.nowMs()) };
   for (const collection of collections) {
     const { path, record } = collection;
     // A write that lands during this read is concurrent with opening the stream.
@@ -139,6 +140,10 @@ class ChangeStream implements CursorSource {
     this.#position = position;
     for (const rid of [...position.etags.keys(), ...position.defined.keys(), ...position.delivered.keys()])
       this.#feeds.set(rid, new CollectionFeed(rid, position));
+    // These were created and dropped after the position.
+    const { droppedMs, sinceMs } = position;
+    const knownMs = sinceMs === undefined ? (droppedMs ?? Infinity) : Math.max(droppedMs ?? 0, sinceMs - 1);
+    for (const { collection } of operation.services.catalog.dropped.after(knownMs)) this.#admit(collection);
     this.#follow();
     const { database, name } = options;
     const isForeign = (feed: CollectionFeed): boolean =>
@@ -155,7 +160,13 @@ class ChangeStream implements CursorSource {
     this.#operation.services.catalog.beforeDrop.delete(this.#saveRest);
   }
 
-  readonly #saveRest = async (collection: Collection): Promise<void> => {
+  readonly #saveRest = async (drop: Drop): Promise<void> => {
+    this.#admit(drop.collection);
+    await this.#feeds.get(drop.collection.record.rid)?.saveRest(this.#operation, drop);
+  };
+
+  /** Adds the feed of a collection that is going or gone, if the stream watches it and has not met it. */
+  #admit(collection: Collection): void {
     const { rid } = collection.record;
     const { database = collection.path.database, name } = this.#options;
     const isNew = !this.#feeds.has(rid) && (name === undefined || this.#feeds.size === 0);
@@ -164,8 +175,7 @@ class ChangeStream implements CursorSource {
       feed.follow(collection, this.#round + 1, this.#operation.services.runtime.nowMs());
       this.#feeds.set(rid, feed);
     }
-    await this.#feeds.get(rid)?.saveRest(this.#operation);
-  };
+  }
 
   resumeToken(): Doc {
     return encodeToken(this.#position);
@@ -222,7 +232,7 @@ class ChangeStream implements CursorSource {
         if (!this.#feeds.has(record.rid))
           this.#feeds.set(record.rid, new CollectionFeed(record.rid, this.#position));
     for (const feed of this.#feeds.values())
-      feed.follow(catalog.byRid(feed.rid), this.#round + 1, runtime.nowMs());
+      feed.follow(catalog.byRid(feed.rid), this.#round + 1, runtime.nowMs(), catalog.dropped.get(feed.rid));
   }
 
   /**
@@ -241,6 +251,14 @@ class ChangeStream implements CursorSource {
       if (first === undefined) break;
       const { round } = first.pending;
       if (feeds.some(({ needsRead, emptyRound }) => needsRead && emptyRound < round)) break;
+      // The lost writes may precede any change that is still pending in another feed.
+      const lost = feeds.find(({ hasLostWrites, next }) => hasLostWrites && next?.kind !== 'write');
+      if (lost !== undefined && events.length > 0) break;
+      if (lost !== undefined)
+        throw new MongoError(
+          'ChangeStreamHistoryLost',
+          `The collection ${lost.name ?? lost.rid} was dropped, and its last changes may be unread`,
+        );
       events.push(...this.#deliver(first.feed, first.pending));
     }
     return events;
@@ -259,11 +277,6 @@ class ChangeStream implements CursorSource {
         : [];
     const { change } = pending;
     if (change.type === 'drop') {
-      if (feed.hasLostWrites)
-        throw new MongoError(
-          'ChangeStreamHistoryLost',
-          `The collection ${name} was dropped before the stream could read its last changes`,
-        );
       this.#feeds.delete(feed.rid);
       const isReplaced = collectionsOf(this.#operation, this.#options).some((one) =>
         historyOf(one).some(({ droppedRid }) => droppedRid === feed.rid),

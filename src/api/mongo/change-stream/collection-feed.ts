@@ -5,6 +5,7 @@ import { DatabaseError } from '../../../errors/index.ts';
 import { type Doc, decodeDocument, doc, keyOf, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { creationOf, type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
+import type { Drop } from '../catalog/dropped-collections.ts';
 import type { Operation } from '../operation.ts';
 import { turnOf } from '../session/turns.ts';
 import type { ChangeRow } from './change-event.ts';
@@ -14,13 +15,16 @@ import type { StreamPosition } from './resume-token.ts';
 const CLOCK_SKEW_MS = 60_000;
 /** Of the changes that a stream saves when their collection is dropped. */
 const REST_BYTES_MAX = 16 << 20;
+/** The position before a collection's first write. */
+const FIRST_ETAG = '"0"';
 
 /** The last changes of a collection, from the start of the page that the stream was in. */
 interface Rest {
   readonly rows: ChangeRow[];
   /** The last change that the stream had read when the saving began. */
   readonly lastRead: string | undefined;
-  readonly isWhole: boolean;
+  /** Follows the last change of the collection; undefined if the rows stop short of it. */
+  readonly endEtag: string | undefined;
   readonly timeMs: number;
 }
 
@@ -52,7 +56,7 @@ export class CollectionFeed {
   /** The last known definition; undefined if the collection was dropped before the stream resumed. */
   collection: Collection | undefined;
   isDropped = false;
-  /** Whether changes before the drop could not be saved. */
+  /** Whether the collection is gone, and may have had writes that the stream has not read. */
   hasLostWrites = false;
   /** The last round in which a read found nothing. */
   emptyRound = 0;
@@ -87,14 +91,20 @@ export class CollectionFeed {
     return type !== 'create' && (type === 'drop' || precedes(write, definition)) ? write : definition;
   }
 
-  /** Takes note of the present definition, or with undefined that the collection is gone. */
-  follow(collection: Collection | undefined, round: number, nowMs: number): void {
+  /**
+   * Takes note of the present definition, or with undefined that the collection is gone.
+   * `drop` is known only in the region that dropped it.
+   */
+  follow(collection: Collection | undefined, round: number, nowMs: number, drop?: Drop): void {
     if (this.isDropped || (collection !== undefined && collection === this.collection)) return;
     const pendingOf = (change: DefinitionChange) =>
       ({ kind: 'definition', change, timeMs: change.timeMs, round }) as const;
     if (collection === undefined) {
+      if (drop !== undefined) this.follow(drop.collection, round, nowMs);
       this.isDropped = true;
-      const timeMs = this.#takeRest(round) ?? nowMs;
+      const timeMs = this.#rest?.timeMs ?? drop?.timeMs ?? nowMs;
+      const etag = this.#writes.length > 0 ? this.#etag : this.#position.etags.get(this.rid);
+      this.hasLostWrites = !this.#takeRest(round) && drop?.ends.has(etag ?? FIRST_ETAG) !== true;
       this.#definitions.push(pendingOf({ type: 'drop', timeMs, description: doc() }));
       return;
     }
@@ -119,7 +129,9 @@ export class CollectionFeed {
     const { type, timeMs } = pending.change;
     this.#definitions.shift();
     defined.set(this.rid, type === 'create' ? 0 : timeMs);
-    if (type === 'drop') for (const byRid of [etags, defined, delivered]) byRid.delete(this.rid);
+    if (type !== 'drop') return;
+    for (const byRid of [etags, defined, delivered]) byRid.delete(this.rid);
+    this.#position.droppedMs = Math.max(this.#position.droppedMs ?? 0, Math.floor(timeMs));
   }
 
   async read(operation: Operation, round: number, waitMs: number): Promise<void> {
@@ -151,7 +163,7 @@ export class CollectionFeed {
   }
 
   /** Reads ahead to the end, because the collection is about to be dropped. A `read` may be under way. */
-  async saveRest(operation: Operation): Promise<void> {
+  async saveRest(operation: Operation, { ends }: Drop): Promise<void> {
     const lastRead = this.#lastRead;
     const startedMs = operation.services.runtime.nowMs();
     const rows: ChangeRow[] = [];
@@ -165,6 +177,7 @@ export class CollectionFeed {
           rows.push(JSON.parse(text.toString()) as ChangeRow);
           bytes += text.length;
         }
+        if (page.rows.length === 0 && etag !== undefined) ends.add(etag);
         etag = page.etag;
         // Under constant writes no page is empty.
         isWhole = page.rows.length === 0 || (rows.at(-1)?.metadata.timeMs ?? 0) > startedMs;
@@ -173,17 +186,19 @@ export class CollectionFeed {
       // The drop goes on, and the stream reports the loss.
       if (!(error instanceof DatabaseError || error instanceof MongoError)) throw error;
     }
-    this.#rest = { rows, lastRead, isWhole, timeMs: operation.services.runtime.nowMs() };
+    const endEtag = isWhole ? etag : undefined;
+    if (endEtag !== undefined) ends.add(endEtag);
+    this.#rest = { rows, lastRead, endEtag, timeMs: operation.services.runtime.nowMs() };
   }
 
-  /** Queues the saved changes that `read` has not. Returns the time of the drop, if it is known. */
-  #takeRest(round: number): number | undefined {
-    if (this.#rest === undefined) return undefined;
-    const { rows, lastRead, isWhole, timeMs } = this.#rest;
+  /** Queues the saved changes that `read` has not. Returns whether the stream now has all changes. */
+  #takeRest(round: number): boolean {
+    if (this.#rest === undefined) return false;
+    const { rows, lastRead, endEtag } = this.#rest;
     this.#rest = undefined;
     const at = rows.findLastIndex((row) => identityOf(row) === this.#lastRead);
     // The stream has read beyond what was saved.
-    if (at < 0 && lastRead !== this.#lastRead) return undefined;
+    if (at < 0 && lastRead !== this.#lastRead) return endEtag !== undefined;
     for (const row of rows.slice(at + 1)) {
       const digest = createHash('sha1').update(identityOf(row)).digest('base64url');
       this.#writes.push({
@@ -195,8 +210,8 @@ export class CollectionFeed {
         ...this.#stepOf(row),
       });
     }
-    this.hasLostWrites = !isWhole;
-    return timeMs;
+    this.#etag = endEtag ?? this.#etag;
+    return endEtag !== undefined;
   }
 
   #stepOf({ metadata: { commit } }: ChangeRow): { readonly step?: Step } {

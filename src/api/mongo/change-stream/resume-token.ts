@@ -10,6 +10,8 @@ export interface StreamPosition {
   readonly defined: Map<string, number>;
   /** Skips earlier changes of collections without an etag. */
   sinceMs?: number | undefined;
+  /** The stream has reported the drops up to this time, or began after them. Older tokens lack it. */
+  droppedMs?: number | undefined;
   /** Confines the stream to one physical partition. */
   readonly range?: EpkRange | undefined;
   /**
@@ -25,12 +27,13 @@ export const emptyPosition = (): StreamPosition => ({
   delivered: new Map(),
 });
 
-export function encodeToken({ etags, defined, sinceMs, range, delivered }: StreamPosition): Doc {
+export function encodeToken({ etags, defined, sinceMs, droppedMs, range, delivered }: StreamPosition): Doc {
   // Older releases read one digest, under these two names.
   const [[rid, digest] = [], ...digests] = delivered;
   const more = {
     digests: digests.length > 0 ? new Map(digests) : undefined,
     defined: defined.size > 0 ? defined : undefined,
+    droppedMs,
   };
   return doc({
     _data: encodeDocument(doc({ etags, sinceMs, ...range, rid, digest, ...more })).toString('base64url'),
@@ -48,6 +51,7 @@ export function decodeToken(token: Fields): StreamPosition {
     return {
       etags: new Map([...etags].map(([container, etag]) => [container, String(etag)])),
       sinceMs: fields.count('sinceMs'),
+      droppedMs: fields.count('droppedMs'),
       range: max === undefined ? undefined : { min, max },
       defined: new Map([...(fields.document('defined') ?? [])].map(([key, ms]) => [key, toNumber(ms)])),
       delivered: rid === undefined ? digests : digests.set(rid, digest),

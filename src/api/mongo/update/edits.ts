@@ -5,10 +5,8 @@ import {
   annotationOf,
   bsonSize,
   type Doc,
-  doc,
   isDoc,
   isIdentical,
-  isIndex,
   itemPath,
   jsonOf,
   type MaybeValue,
@@ -85,22 +83,4 @@ export function isReportedAsUpdate(before: Doc, after: Doc): boolean {
     DELTA_BYTES,
   );
   return differences.length > 0 && bytes < bsonSize(after, bytes);
-}
-
-/** The `updateDescription` of a change event. A changed array is reported whole. */
-export function describeUpdate(before: Doc, after: Doc, isExpanded = false): Doc {
-  const [updatedFields, ambiguous] = [doc(), doc()];
-  const removedFields: string[] = [];
-  for (const { parts, value } of differencesOf(before, after)) {
-    const path = parts.join('.');
-    if (value === undefined) removedFields.push(path);
-    else updatedFields.set(path, value);
-    if (parts.some((part, at) => part.includes('.') || (at > 0 && isIndex(part)))) ambiguous.set(path, parts);
-  }
-  return doc({
-    updatedFields,
-    removedFields,
-    truncatedArrays: [],
-    disambiguatedPaths: isExpanded ? ambiguous : undefined,
-  });
 }

@@ -1,3 +1,3 @@
 /** Updates of documents, and the edits by which regions merge them. */
-export { describeUpdate } from './edits.ts';
+export { describeUpdate } from './description.ts';
 export { compileUpdate, type Updater } from './updater.ts';

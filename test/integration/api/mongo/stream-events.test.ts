@@ -16,16 +16,16 @@ afterEach(async () => {
 afterAll(() => regions.close());
 
 /** Opens a stream. The function that it returns reads until nothing more comes. */
-async function watch(name: string | 1, options = {}) {
+async function watch(name: string | 1, options = {}, client = reader) {
   const { cursor } = await regions.until(
-    reader.run({ aggregate: name, pipeline: [{ $changeStream: options }], cursor: {} }),
+    client.run({ aggregate: name, pipeline: [{ $changeStream: options }], cursor: {} }),
   );
   const getMore = { $numberLong: `${cursor.id.$numberLong ?? cursor.id}` };
   const collection = name === 1 ? '$cmd.aggregate' : name;
   return async (maxTimeMS = 50) => {
     const events = [...cursor.firstBatch];
     for (let { id } = cursor; id !== 0; ) {
-      const more = (await regions.until(reader.run({ getMore, collection, maxTimeMS }))).cursor;
+      const more = (await regions.until(client.run({ getMore, collection, maxTimeMS }))).cursor;
       events.push(...more.nextBatch);
       id = more.nextBatch.length === 0 ? 0 : more.id;
     }
@@ -33,6 +33,7 @@ async function watch(name: string | 1, options = {}) {
   };
 }
 
+let sessions = 100;
 const brief = ({ operationType, ns, documentKey }) =>
   [operationType, ns?.coll, documentKey?._id].join(' ').trim();
 
@@ -147,7 +148,11 @@ test('a stream reports the writes before a drop, and the drop before later write
   expect((await ofCollection()).map(brief)).toEqual(['insert a 1', 'drop a', 'invalidate']);
   const events = await ofDatabase();
   expect(events.map(brief).join()).toBe('insert a 0,insert a 1,drop a,insert a 2,drop a,insert a 3');
-  expect((await (await watch(1, { resumeAfter: events[3]._id }))()).map(brief)).toContain('insert a 3');
+  const resume = async (at) => (await (await watch(1, { resumeAfter: events[at]._id }))()).map(brief);
+  expect(await resume(3)).toEqual(['drop a', 'insert a 3']);
+  expect(await resume(4)).toEqual(['insert a 3']);
+  // The second of these tokens is from before the collection was created again.
+  for (const at of [0, 2]) await expect(resume(at)).rejects.toMatchObject({ code: 286 });
 });
 
 test('a stream reports the last writes to a collection that a rename replaces', async () => {
@@ -183,4 +188,96 @@ test('the events of a transaction have the order of its statements across collec
   const events = await read();
   expect(events.map(brief)).toEqual(names.map((name, _id) => `insert ${name} ${_id}`));
   await expectResumable(events);
+});
+
+test.each([
+  ['drop', () => run({ drop: 'a' })],
+  ['rename', () => rename('b', 'a', { dropTarget: true })],
+  ['$out', () => run({ aggregate: 'b', pipeline: [{ $out: 'a' }], cursor: {} })],
+])('after a %s, a stream that resumes or is in another region fails instead of skipping', async (_, end) => {
+  for (const name of 'ab') await run({ create: name });
+  await regions.run(2000);
+  const remote = await regions.until(connectMongo(endpoint('B')));
+  const local = await watch('a');
+  await run({ insert: 'a', documents: [{ _id: 0 }] });
+  const [{ _id: resumeAfter }] = await local();
+  const streams = [await watch('a', {}, remote), await watch(1, {}, remote)];
+  await run({ insert: 'a', documents: [{ _id: 1 }] });
+  await end();
+  await regions.run(2000);
+  for (const read of [...streams, async () => (await watch('a', { resumeAfter }))()])
+    await expect(read()).rejects.toMatchObject({ code: 286 });
+});
+
+test('a stream goes on after a rename into another database', async () => {
+  await run({ create: 'a' });
+  const read = await watch(1);
+  await run({ insert: 'a', documents: [{ _id: 0 }] });
+  await run({ renameCollection: 'mongo.a', to: 'other.a', $db: 'admin' });
+  await run({ insert: 'b', documents: [{ _id: 1 }] });
+  const inserts = (await read()).filter(({ operationType }) => operationType === 'insert');
+  expect(inserts.map(brief)).toEqual(['insert a 0', 'insert b 1']);
+});
+
+test('a database stream has the inserts that a failed $out has committed', async () => {
+  await run({ insert: 'a', documents: [{ _id: 0, s: 'x'.repeat(1 << 20) }, { _id: 1 }] });
+  const read = await watch(1);
+  const pipeline = [{ $sort: { _id: 1 } }, { $set: { _id: 7 } }, { $out: 'b' }];
+  await expect(run({ aggregate: 'a', pipeline, cursor: {} })).rejects.toMatchObject({ code: 11000 });
+  expect((await read()).map(({ operationType }) => operationType)).toEqual(['insert', 'drop']);
+});
+
+// The expected values are answers of MongoDB 7.0.
+test.each([
+  [{ $push: { a: { $each: [4, 5] } } }, { 'a.3': 4, 'a.4': 5 }],
+  [{ $push: { e: 4 } }, { e: [4] }],
+  [{ $push: { a: { $each: [4], $position: 0 } } }, { a: [4, 1, 2, 3] }],
+  [{ $pop: { a: 1 } }, { a: [1, 2] }],
+  [{ $set: { 'a.1': 9 } }, { 'a.1': 9 }],
+  [{ $set: { 'a.5': 9 } }, { 'a.5': 9 }],
+  [{ $set: { 'o.1.x': 9 } }, { 'o.1.x': 9 }],
+  [{ $unset: { 'o.1.x': 1 } }, {}, { removedFields: ['o.1.x'] }],
+  [{ $inc: { 'a.$[]': 1 } }, { a: [2, 3, 4] }],
+  [{ $set: { s: { x: 1, y: 3 } } }, { s: { x: 1, y: 3 } }],
+  [{ $set: { 's.y': 3 } }, { 's.y': 3 }],
+  [{ $set: { 'n.y.z': 3 } }, { n: { y: { z: 3 } } }],
+  [[{ $set: { a: [1, 2] } }], {}, { truncatedArrays: [{ field: 'a', newSize: 2 }] }],
+  [[{ $set: { a: [1, 2, 3, 4] } }], { 'a.3': 4 }],
+  [[{ $set: { 's.y': 3 } }], { s: { x: 1, y: 3 } }],
+  [[{ $set: { e: [1] } }], { e: [1] }],
+])('the updateDescription of %j, alone and in a transaction', async (u, updatedFields, more = {}) => {
+  const fields = {
+    a: [1, 2, 3],
+    e: [],
+    o: [{ x: 1 }, { x: 2, y: 1 }],
+    s: { x: 1, y: 2 },
+    p: 'x'.repeat(300),
+  };
+  await run({ insert: 'c', documents: [0, 1, 2].map((_id) => ({ _id, ...fields })) });
+  const read = await watch('c');
+  await run({ update: 'c', updates: [{ q: { _id: 0 }, u }] });
+  const lsid = {
+    id: { $binary: { base64: Buffer.alloc(16, ++sessions).toString('base64'), subType: '04' } },
+  };
+  const session = { lsid, txnNumber: { $numberLong: '1' }, autocommit: false };
+  const updates = [2, 1].map((_id) => ({ q: { _id }, u }));
+  await run({ update: 'c', updates, ...session, startTransaction: true });
+  await run({ commitTransaction: 1, ...session, $db: 'admin' });
+  const expected = { updatedFields, removedFields: [], truncatedArrays: [], ...more };
+  expect((await read()).map((event) => event.updateDescription)).toEqual(Array(3).fill(expected));
+});
+
+test('with one write region, a closed stream that had read every write resumes to the drop', async () => {
+  const single = await openApiDeployment('mongo', { multipleWriteRegions: false });
+  const client = await single.regions.until(connectMongo(single.endpoint('A')));
+  const send = (command) => single.regions.until(client.run(command));
+  const open = async ($changeStream) =>
+    (await send({ aggregate: 'a', pipeline: [{ $changeStream }], cursor: {} })).cursor;
+  await send({ insert: 'a', documents: [{ _id: 0 }] });
+  const { id, postBatchResumeToken } = await open({});
+  await send({ killCursors: 'a', cursors: [{ $numberLong: `${id.$numberLong ?? id}` }] });
+  await send({ drop: 'a' });
+  const { firstBatch } = await open({ resumeAfter: postBatchResumeToken });
+  await single.regions.close();
+  expect(firstBatch.map(brief)).toEqual(['drop a', 'invalidate']);
 });
