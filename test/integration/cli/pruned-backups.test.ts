@@ -34,22 +34,32 @@ async function start() {
     const headers = { authorization: signBackupRequest(WELL_KNOWN_KEY, body, Date.now()) };
     return (await server.ask('POST /backup', { body, headers })).body;
   }
-  const open = (path, wrap = (blobs) => blobs) =>
-    BackupWriter.open({ blobs: wrap(createFileBlobStore(disk, path)), ask, onProgress: ignore }, 'a');
+  const pathOf = new Map();
+  async function open(path, wrap = (blobs) => blobs) {
+    const blobs = wrap(createFileBlobStore(disk, path));
+    const writer = await BackupWriter.open({ blobs, ask, onProgress: ignore }, 'a');
+    pathOf.set(writer, path);
+    return writer;
+  }
+  const hasCheckpoint = (path, lsn) =>
+    readdirSync(path).some((name) => name.endsWith('.checkpoint') && Number(name.split('-')[1]) >= lsn);
   /** Writes 500 KB over one item, which then is small, waits for its checkpoint, and copies both. */
   async function overwrite(writer) {
     for (let count = 0; count < 25; count++) await items.put(server.client, 'hot', 'x'.repeat(20_000));
     const lsn = items.count;
     await eventually(async () => {
       await items.put(server.client, 'hot', 'x'.repeat(500));
-      const names = readdirSync(`${server.dataPath}/regions/A/checkpoints`);
-      expect(names.some((name) => name.endsWith('.checkpoint') && Number(name.split('-')[1]) >= lsn)).toBe(
-        true,
-      );
+      expect(hasCheckpoint(`${server.dataPath}/regions/A/checkpoints`, lsn)).toBe(true);
     });
-    await items.put(server.client, `after ${lsn}`, '');
-    await pause(5);
-    return { atMs: (await writer.pass()).untilMs, values: new Map(items.values) };
+    let atMs: number;
+    // The server lists a checkpoint only once its file's name is synced.
+    await eventually(async () => {
+      await items.put(server.client, `after ${lsn}`, '');
+      await pause(5);
+      atMs = (await writer.pass()).untilMs;
+      expect(hasCheckpoint(pathOf.get(writer), lsn)).toBe(true);
+    });
+    return { atMs, values: new Map(items.values) };
   }
   return { ...server, open, overwrite };
 }
