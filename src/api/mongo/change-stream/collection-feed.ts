@@ -15,6 +15,8 @@ import type { StreamPosition } from './resume-token.ts';
 const CLOCK_SKEW_MS = 60_000;
 /** Of the changes that a stream saves when their collection is dropped. */
 const REST_BYTES_MAX = 16 << 20;
+/** A stream that found no change this shortly before a drop elsewhere counts as having read all. */
+const CAUGHT_UP_MS = 1000;
 /** The position before a collection's first write. */
 const FIRST_ETAG = '"0"';
 
@@ -67,6 +69,8 @@ export class CollectionFeed {
   #etag = '';
   #lastRead: string | undefined;
   #rest: Rest | undefined;
+  /** When a read last ended without a change. */
+  #caughtUpMs = -Infinity;
   /** The transaction of the last write that was read, and how many of its writes were. */
   #commit: { readonly name: string; readonly result: Doc; writes: number } | undefined;
 
@@ -104,7 +108,8 @@ export class CollectionFeed {
       this.isDropped = true;
       const timeMs = this.#rest?.timeMs ?? drop?.timeMs ?? nowMs;
       const etag = this.#writes.length > 0 ? this.#etag : this.#position.etags.get(this.rid);
-      this.hasLostWrites = !this.#takeRest(round) && drop?.ends.has(etag ?? FIRST_ETAG) !== true;
+      const isAtEnd = drop?.ends.has(etag ?? FIRST_ETAG) ?? nowMs - this.#caughtUpMs <= CAUGHT_UP_MS;
+      this.hasLostWrites = !this.#takeRest(round) && !isAtEnd;
       this.#definitions.push(pendingOf({ type: 'drop', timeMs, description: doc() }));
       return;
     }
@@ -136,6 +141,9 @@ export class CollectionFeed {
 
   async read(operation: Operation, round: number, waitMs: number): Promise<void> {
     const page = await this.#page(operation, this.#position.etags.get(this.rid), waitMs);
+    // A drop ends a read that waits for changes.
+    if (page === undefined ? waitMs > 0 : page.rows.length === 0)
+      this.#caughtUpMs = operation.services.runtime.nowMs();
     if (page === undefined) return;
     operation.charge += page.charge;
     const resumedDigest = this.#position.delivered.get(this.rid);

@@ -194,19 +194,40 @@ test.each([
   ['drop', () => run({ drop: 'a' })],
   ['rename', () => rename('b', 'a', { dropTarget: true })],
   ['$out', () => run({ aggregate: 'b', pipeline: [{ $out: 'a' }], cursor: {} })],
-])('after a %s, a stream that resumes or is in another region fails instead of skipping', async (_, end) => {
+])(
+  'after a %s, a stream that resumes or lags in another region fails instead of skipping',
+  async (_, end) => {
+    for (const name of 'ab') await run({ create: name });
+    await regions.run(2000);
+    const remote = await regions.until(connectMongo(endpoint('B')));
+    const local = await watch('a');
+    await run({ insert: 'a', documents: [{ _id: 0 }] });
+    const [{ _id: resumeAfter }] = await local();
+    const streams = [await watch('a', {}, remote), await watch(1, {}, remote)];
+    await run({ insert: 'a', documents: [{ _id: 1 }] });
+    await end();
+    await regions.run(2000);
+    for (const read of [...streams, async () => (await watch('a', { resumeAfter }))()])
+      await expect(read()).rejects.toMatchObject({ code: 286 });
+  },
+);
+
+test.each([
+  ['a', ['drop a', 'invalidate']],
+  [1, ['drop a', 'insert b 1']],
+])('in another region, a stream on %s that keeps reading gets the drop', async (name, expected) => {
   for (const name of 'ab') await run({ create: name });
   await regions.run(2000);
-  const remote = await regions.until(connectMongo(endpoint('B')));
-  const local = await watch('a');
+  const read = await watch(name, {}, await regions.until(connectMongo(endpoint('B'))));
   await run({ insert: 'a', documents: [{ _id: 0 }] });
-  const [{ _id: resumeAfter }] = await local();
-  const streams = [await watch('a', {}, remote), await watch(1, {}, remote)];
-  await run({ insert: 'a', documents: [{ _id: 1 }] });
-  await end();
   await regions.run(2000);
-  for (const read of [...streams, async () => (await watch('a', { resumeAfter }))()])
-    await expect(read()).rejects.toMatchObject({ code: 286 });
+  expect((await read()).map(brief)).toEqual(['insert a 0']);
+  await run({ drop: 'a' });
+  const events = await read();
+  await run({ insert: 'b', documents: [{ _id: 1 }] });
+  await regions.run(2000);
+  if (name === 1) events.push(...(await read()));
+  expect(events.map(brief)).toEqual(expected);
 });
 
 test('a stream goes on after a rename into another database', async () => {
