@@ -46,6 +46,7 @@ export class CheckpointCatalog {
   readonly blobs: BlobStore;
   /** Seeds are installed one at a time, because the children of a split share their parent's. */
   readonly installations = new SerialQueue();
+  readonly #publications = new SerialQueue();
   readonly #onDamage: (damage: BlobDamagedError) => void;
   readonly #byPartition = new Map<PartitionNumber, Checkpoint[]>();
 
@@ -92,11 +93,19 @@ export class CheckpointCatalog {
   }
 
   /** Turns a synced blob of another stage into a checkpoint. */
-  async publish(name: string): Promise<void> {
+  publish(name: string): Promise<void> {
     const published = renamedCheckpoint(name, { stage: 'checkpoint' });
-    await this.blobs.rename(name, published);
-    this.#forget(name);
-    await this.#add(published);
+    return this.#publications.take(async () => {
+      await this.blobs.rename(name, published);
+      this.#forget(name);
+      await this.#add(published);
+    });
+  }
+
+  /** Deletes the checkpoints and seeds of a partition that has ended, also one that is being published. */
+  async removeAll(partition: PartitionNumber): Promise<void> {
+    await this.#publications.take(async () => undefined);
+    for (const checkpoint of this.#byPartition.get(partition) ?? []) await this.remove(checkpoint);
   }
 
   async remove({ name }: Checkpoint): Promise<void> {

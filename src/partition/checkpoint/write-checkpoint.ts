@@ -54,6 +54,7 @@ export async function writeCheckpoint(request: CheckpointRequest): Promise<void>
     const name = checkpointName({ partition: number, lsn: position.lsn, id, stage: 'writing' });
     try {
       await writeCheckpointFile(catalog.blobs, name, manifest, recordsOf(request, snapshot));
+      partition.demandOpen();
       await catalog.publish(name);
     } catch (error) {
       await catalog.blobs.remove(name);

@@ -246,7 +246,6 @@ export class Trimmer {
     if (!this.#backups.allows(number, log.tail(number), revision)) return;
     this.deleted.delete(number);
     await log.drop(number);
-    for (const checkpoint of [...catalog.of(number), ...catalog.of(number, 'seed')])
-      await catalog.remove(checkpoint);
+    await catalog.removeAll(number);
   }
 }

@@ -13,6 +13,8 @@ const BOUND_BYTES = 4 * (QUOTA_BYTES + WRITERS * 2_200);
 let deployment: RegionDeployment;
 /** By region: the most that its log has taken. As in shared segments, only compaction frees space. */
 let peakBytes: Record<string, number>;
+/** The checkpoint files of the region that started last. */
+let files;
 
 function measured(log, region, compacting) {
   const sizes = [];
@@ -40,6 +42,7 @@ async function open({ slow = 'A', checkpointMs = 0, compactMs = 0, storage = {},
     ...options,
     interpose: ({ log, directory }, region, machine) => {
       const blobs = createFileBlobStore(new SimulatedDisk({ random: () => 0.5 }).mount(machine), 'blobs');
+      files = blobs;
       const take = (ms) => sleep(machine, region === slow ? ms : 0);
       const rename = (from, to) => take(checkpointMs).then(() => blobs.rename(from, to));
       return {
@@ -130,4 +133,16 @@ test('a pass that hangs refuses writes, except on a full disk, where it may be w
   expect(peakBytes.A).toBeLessThan(BOUND_BYTES / 4);
   space.isFull = true;
   await flood(QUOTA_BYTES);
+});
+
+test('a checkpoint that is finished while its container is deleted goes with it', async () => {
+  await open({ checkpointMs: 3_000 });
+  await deployment.until(deployment.write('A', 'a', VALUE));
+  const list = () => deployment.until(files.list());
+  while (!(await list()).some((name) => name.endsWith('.writing'))) await deployment.run(100);
+  await deployment.run(500);
+  const { resources, account } = deployment.region('A').engine;
+  await deployment.until(resources.deleteDatabase(Object.values(account.databases)[0].id));
+  await deployment.run(20_000);
+  expect((await list()).filter((name) => /checkpoint|writing/.test(name))).toEqual([]);
 });
