@@ -2,6 +2,7 @@ import {
   type AccountPlan,
   type ContainerRecord,
   type Directory,
+  familyOf,
   findRegion,
   initialAccountState,
   openEmbeddedDirectory,
@@ -106,7 +107,7 @@ function restorer(
     const region = await openRegion({ ...options, ...place, runner, onFailed });
     storage.count('backups restored');
     const parts = { region, storage, cells, tokens, members: {}, container: present };
-    const fences = Object.values(options.directory.state.fencing.fences).flat();
+    const fences = fencesOf(options.directory, present());
     return { region: new ProductRegion({ ...parts, unmount: async () => runner.close() }), before, fences };
   };
 }
@@ -126,7 +127,7 @@ export async function makeProductDeployment(
     get regions() {
       return directory.state.regions.map((region) => region.name);
     },
-    ...phasesIn(directory),
+    ...phasesIn(directory, present),
     isQuorumAlone: (name) => roster.isQuorumAlone(name),
     successions: roster.successions,
     changes: (power) => roster.changes(power),
@@ -191,13 +192,19 @@ export async function makeProductDeployment(
   };
 }
 
+/** The bank's containers have fences of their own, over the same keys and origins. */
+function fencesOf({ state }: Pick<Directory, 'state'>, { partitions }: ContainerRecord) {
+  return [...new Set(partitions.map(familyOf))].flatMap((family) => state.fencing.fences[family] ?? []);
+}
+
 function phasesIn(
   directory: Directory,
+  present: () => ContainerRecord,
 ): Pick<DeploymentUnderTest, 'isOffline' | 'serves' | 'fences' | 'onChange'> {
   return {
     isOffline: (name) => findRegion(directory.state, name)?.phase === 'offline',
     serves: (name) => findRegion(directory.state, name)?.phase === undefined,
-    fences: () => Object.values(directory.state.fencing.fences).flat(),
+    fences: () => fencesOf(directory, present()),
     onChange: (listener) => void directory.onChange(listener),
   };
 }
