@@ -37,9 +37,9 @@ async function readMongoSetting(scope: Scope): Promise<Setting> {
     seconds: index?.expireAfterSeconds as number | undefined,
     async write(expireAfterSeconds) {
       const name = index?.name ?? '_ts_1';
-      if (expireAfterSeconds === undefined)
-        return index && run({ dropIndexes: scope.container, index: name });
-      if (index) return run({ collMod: scope.container, index: { name, expireAfterSeconds } });
+      // Azure, and so `--strict`, has no `collMod`.
+      if (index) await run({ dropIndexes: scope.container, index: name });
+      if (expireAfterSeconds === undefined) return undefined;
       return run({
         createIndexes: scope.container,
         indexes: [{ key: { _ts: 1 }, name, expireAfterSeconds }],

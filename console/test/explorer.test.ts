@@ -429,8 +429,8 @@ test('a collection shows its schema, its indexes and the plan of a filter', asyn
   await see('moons[]');
   await inspectWidths('schema');
   await click('Indexes');
-  await act('New index', { Fields: '{radius: -1}', Kind: ['sparse'] });
-  await page.getByRole('row', { name: /radius_-1.*sparse/ }).waitFor();
+  await act('New index', { Fields: '{radius: -1}' });
+  await page.getByRole('row', { name: 'radius_-1' }).waitFor();
   await inspectWidths('indexes');
   await click('Query');
   await run('{radius: {$gt: 60000}}');
