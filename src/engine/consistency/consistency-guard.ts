@@ -67,7 +67,7 @@ export class ConsistencyGuard {
     if (!isStronger(level, 'Session')) return ask();
     // Check the lease before reading: it covers only the state at that time. As in Azure, BoundedStaleness
     // on a Strong account promises no bound of its own.
-    const needsLease = gate.kind === 'bounded' || level === 'Strong';
+    const needsLease = (gate.kind === 'bounded' || level === 'Strong') && !readsOpenSnapshot(call);
     // Whoever forwarded the request charges for the answer, and may have done so for its session token only.
     const factor = this.#options.forwarder === undefined ? 1 : QUORUM_READ_FACTOR;
     const rollback = this.#options.rolledBack?.();
@@ -100,6 +100,9 @@ export class ConsistencyGuard {
   async #askOthers<A extends ItemResult | FeedResult>(call: ForwardedCall): Promise<A> {
     const { runtime, forwarder, directory, region } = this.#options;
     const others = servingRegions(directory.state).filter(({ name }) => name !== region);
+    // A snapshot stays in the region that opens it. Two regions would open two different ones.
+    if (call.kind === 'beginTransaction')
+      throw new DatabaseError('ServiceUnavailable', `The region '${region}' holds no read lease.`);
     if (forwarder !== undefined) {
       const asks = others.map(
         ({ name }) =>
@@ -259,3 +262,8 @@ const UNANSWERED: readonly ErrorCode[] = [
   'RequestTimeout',
   'ReadSessionNotAvailable',
 ];
+
+/** The lease applies to opening a transaction's snapshot, which does not change afterwards. */
+function readsOpenSnapshot({ kind, request }: ForwardedCall): boolean {
+  return kind !== 'beginTransaction' && 'transaction' in request && request.transaction !== undefined;
+}

@@ -340,6 +340,19 @@ describe('BoundedStaleness', () => {
     expect(await deployment.until(deployment.read('C', 'x'))).toBe(1);
     expect(deployment.region('C').status().partitions[0]?.lease.held).toBe(false);
   });
+
+  test('a snapshot is read only in its own region, which needs a lease to open it', async () => {
+    await open({ consistency: bounded(100_000, 4) });
+    await deployment.run(2_000);
+    const items = deployment.items('C');
+    const begin = (transaction) => items.beginTransaction({ path: PATH, transaction, lifetimeMs: 60_000 });
+    await deployment.until(begin('first'));
+    deployment.cut('A', 'C');
+    await deployment.until(deployment.write('A', 'x', 1));
+    await deployment.run(6_000);
+    expect((await deployment.until(items.scan({ path: PATH, transaction: 'first' }))).rows).toEqual([]);
+    expect(await deployment.refusal(begin('second'))).toBe('ServiceUnavailable');
+  });
 });
 
 test('an operation that cannot end is answered in time all the same', async () => {
