@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { createFileBlobStore } from '../../../src/log/index.ts';
+import { type BlobStore, createFileBlobStore } from '../../../src/log/index.ts';
 import { sleep } from '../../../src/runtime/index.ts';
 import { RegionDeployment } from '../../kit/region-deployment.ts';
 import { wrapped } from '../../kit/wrapped.ts';
@@ -14,7 +14,7 @@ let deployment: RegionDeployment;
 /** By region: the most that its log has taken. As in shared segments, only compaction frees space. */
 let peakBytes: Record<string, number>;
 /** The checkpoint files of the region that started last. */
-let files;
+let files: BlobStore;
 
 function measured(log, region, compacting) {
   const sizes = [];
