@@ -52,12 +52,13 @@ async function start() {
       expect(hasCheckpoint(`${server.dataPath}/regions/A/checkpoints`, lsn)).toBe(true);
     });
     let atMs: number;
-    // The server lists a checkpoint only once its file's name is synced.
+    // A pass can miss a checkpoint that the server is just publishing or replacing.
     await eventually(async () => {
       await items.put(server.client, `after ${lsn}`, '');
       await pause(5);
       atMs = (await writer.pass()).untilMs;
-      expect(hasCheckpoint(pathOf.get(writer), lsn)).toBe(true);
+      const { partitions } = await planRestore(createFileBlobStore(disk, pathOf.get(writer)), atMs, ignore);
+      expect(partitions.some(({ checkpoint }) => checkpoint?.position.lsn >= lsn)).toBe(true);
     });
     return { atMs, values: new Map(items.values) };
   }
