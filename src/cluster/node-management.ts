@@ -25,7 +25,7 @@ export function createNodeManagement(node: AccountNode): HttpHandler {
     const path = request.method === 'GET' ? request.target.split('?')[0] : undefined;
     if (path === '/healthz') return jsonResponse(200, { status: 'ok' });
     if (path === '/cluster') return (await refuseStranger(node, request)) ?? describeCluster(node);
-    // A coordinator of an older release would serve anybody.
+    // A coordinator of an older release would serve callers who have not signed in.
     const mayBeOpen = node.account === undefined || !hasFeature(node.account, 'controlPlane');
     const needsSignIn =
       !isFromAdmin(request) && (node.management.requireSignIn || !isLoopback(`${request.peer}`));

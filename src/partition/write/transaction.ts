@@ -152,7 +152,7 @@ export class Transaction {
       return undefined;
     }
     const isCreation = touched.shown === undefined;
-    // Whoever rewrites a large item, such as a merge of upserts, needs an entry that holds it.
+    // A write that rewrites a large item, such as a merge of upserts, needs an entry that holds it.
     if ((touched.initial?.body.length ?? 0) > ENTRY_BYTES_MAX / 4) this.entryBytesMax = LARGE_ENTRY_BYTES_MAX;
     const created = isCreation ? this.#host.takeNumber() : touched.created;
     const put = this.#render(touched, created, intent);

@@ -33,7 +33,7 @@ export class SpillFolder {
     this.#path = path;
   }
 
-  /** Deletes the files that an earlier run has left. */
+  /** Deletes the files that the previous process left behind. */
   clear(): Promise<void> {
     return this.#disk.removeTree(this.#path);
   }
