@@ -73,7 +73,7 @@ export interface PartitionReader
   lookup(key: ItemKey): HeldItem | undefined;
   /** What readers see of an item that `lookup` gave. */
   shown(item: HeldItem | undefined): StoredPut | undefined;
-  /** The key of the visible item with this number, if any. Not for hot paths. */
+  /** The key of the visible item with this number, or with it in its `_self`. Not for hot paths. */
   keyOf(number: Incarnation): ItemKey | undefined;
   /** Resolves once everything up to `lsn` is durable; undefined if it already is. */
   settled(lsn: Lsn): Promise<void> | undefined;

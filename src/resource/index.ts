@@ -61,6 +61,7 @@ export {
   checkTtl,
   etagWithin,
   ITEM_BYTES_MAX,
+  inheritedRid,
   itemTtl,
   LARGE_ITEM_BYTES_MAX,
   ownTtl,

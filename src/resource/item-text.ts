@@ -1,5 +1,13 @@
 import { isUtf8 } from 'node:buffer';
-import { ByteSlabs, behindSpace, doubleOf, type JsonObject, spells, valueIn } from '../base/index.ts';
+import {
+  asBuffer,
+  ByteSlabs,
+  behindSpace,
+  doubleOf,
+  type JsonObject,
+  spells,
+  valueIn,
+} from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { checkJson, invalidContent } from './json-check.ts';
 import { defineMember } from './path-edit.ts';
@@ -198,6 +206,30 @@ export function withSystemProperties(text: Buffer, { rid, self, etag, ts }: Syst
 export function withVersionOf(complete: Buffer, other: Buffer): Buffer {
   const at = (item: Buffer) => item.lastIndexOf('"_etag":');
   return Buffer.concat([complete.subarray(0, at(complete)), other.subarray(at(other))]);
+}
+
+const RID_MEMBER = Buffer.from('"_rid":"');
+const RID_CHARS = 24;
+/** From the start of an item's rid to the start of its `_self`, and on to the rid at the end of that link. */
+const SELF_OFFSET = RID_CHARS + '","_self":"'.length;
+const LINKED_RID_OFFSET = SELF_OFFSET + 'dbs/AAAAAA==/colls/AAAAAAAAAAA=/docs/'.length;
+/** Longer than everything that `withSystemProperties` writes. */
+const SYSTEM_TAIL_BYTES = 256;
+
+/**
+ * The rid in the `_self` of a complete item, if it is not the item's own: a replace that changes the id
+ * creates an item with a new rid, which keeps the link of the old one.
+ */
+export function inheritedRid(complete: Uint8Array): string | undefined {
+  const tail = asBuffer(complete).subarray(-SYSTEM_TAIL_BYTES);
+  const member = tail.lastIndexOf(RID_MEMBER);
+  if (member < 0) return undefined;
+  const own = member + RID_MEMBER.length;
+  const linked = own + LINKED_RID_OFFSET;
+  let isOwn = true;
+  for (let place = 0; isOwn && place < RID_CHARS; place++) isOwn = tail[own + place] === tail[linked + place];
+  if (isOwn || tail.toString('latin1', linked - 6, linked) !== '/docs/') return undefined;
+  return tail.toString('latin1', linked, linked + RID_CHARS);
 }
 
 /** Longer than what `withSystemProperties` writes from the etag on. */

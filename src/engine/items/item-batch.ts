@@ -6,7 +6,13 @@ import type { Directory } from '../../account/index.ts';
 import { asBuffer, assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX } from '../../log/index.ts';
-import { etagOf, itemKey, type Transaction, type TransactionOutcome } from '../../partition/index.ts';
+import {
+  etagOf,
+  itemKey,
+  type StoredPut,
+  type Transaction,
+  type TransactionOutcome,
+} from '../../partition/index.ts';
 import {
   effectivePartitionKey,
   type PartitionKey,
@@ -34,6 +40,7 @@ import {
   type Decide,
   decideCreate,
   decideDelete,
+  decideRenamed,
   decideReplace,
   decideUpsert,
   idOf,
@@ -52,15 +59,22 @@ interface BatchOptions {
   readonly items: ItemOperations;
 }
 
+interface Write {
+  readonly kind: 'write';
+  readonly id: string;
+  readonly decide: Decide;
+}
+
 /** An operation that was looked at as far as that goes without the partition. */
 type Prepared =
   | { readonly kind: 'read'; readonly id: string; readonly ifNoneMatch: string | undefined }
+  | Write
+  /** A replace that changes the id: it deletes the old item, and writes one with this `id`. */
   | {
-      readonly kind: 'write';
+      readonly kind: 'rename';
       readonly id: string;
-      readonly decide: Decide;
-      /** For a replace that changes the id: the delete of the old item. */
-      readonly renames?: { readonly id: string; readonly decide: Decide };
+      readonly removal: Write;
+      readonly creation: (old: StoredPut) => Decide;
     }
   | { readonly kind: 'faulty'; readonly error: DatabaseError };
 
@@ -205,7 +219,7 @@ function asCommitted(
 }
 
 function writes(operations: readonly Prepared[], id: string): boolean {
-  return operations.some((each) => each.kind === 'write' && each.id === id);
+  return operations.some((each) => (each.kind === 'write' || each.kind === 'rename') && each.id === id);
 }
 
 function prepare(scope: Scope, operation: BatchOperation): Prepared {
@@ -243,13 +257,11 @@ function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOper
       const item = readOwn(handle, partitionKey, body);
       if (idOf(item.members) === id)
         return { kind: 'write', id, decide: decideReplace(handle, item, operation) };
-      const create = decideCreate(handle, item, operation);
-      const decide: Decide = (visible) => ({ ...create(visible), status: 200 });
       return {
-        kind: 'write',
+        kind: 'rename',
         id: idOf(item.members),
-        decide,
-        renames: { id, decide: decideDelete(operation) },
+        removal: { kind: 'write', id, decide: decideDelete(operation) },
+        creation: (old) => decideRenamed(handle, item, operation, old),
       };
     }
     case 'patch': {
@@ -276,10 +288,12 @@ function perform(attempt: Attempt, operation: Prepared, before: readonly Prepare
     const charge = isUnchanged ? LOOKUP_CHARGE : readCharge(body.length);
     return room.forRead({ status, charge, etag, body: isUnchanged ? undefined : body });
   }
-  if (operation.renames !== undefined) {
-    const oldKey = itemKey(transaction.epk, operation.renames.id);
-    transaction.write(oldKey, operation.renames.decide(transaction.get(oldKey)).intent);
-    allEdits.add(operation.renames.id, undefined);
+  if (operation.kind === 'rename') {
+    const old = requireVisible(transaction.get(itemKey(transaction.epk, operation.removal.id)));
+    perform(attempt, operation.removal, before);
+    const create = operation.creation(old);
+    const decide: Decide = (taken) => ({ ...create(taken), status: 200 });
+    return perform(attempt, { kind: 'write', id: operation.id, decide }, before);
   }
   const oldBytes = visible?.body.length ?? 0;
   const { status, intent } = decideOne(operation, visible, before);
@@ -294,7 +308,7 @@ function perform(attempt: Attempt, operation: Prepared, before: readonly Prepare
 }
 
 function decideOne(
-  { id, decide }: Extract<Prepared, { kind: 'write' }>,
+  { id, decide }: Write,
   visible: Parameters<Decide>[0],
   before: readonly Prepared[],
 ): ReturnType<Decide> {

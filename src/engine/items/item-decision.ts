@@ -21,6 +21,7 @@ import {
   childSelfLink,
   documentRid,
   formatEtag,
+  inheritedRid,
   itemTtl,
   matchPartitionKey,
   ownTtl,
@@ -45,11 +46,28 @@ export type Decide = (visible: StoredPut | undefined) => ItemDecision;
 
 export function decideCreate(handle: ContainerHandle, item: ReadItem, choice: IndexingChoice): Decide {
   return (visible) => {
-    if (visible !== undefined) {
-      throw new DatabaseError('Conflict', 'Entity with the specified id already exists in the system.');
-    }
+    requireAbsent(visible);
     return { status: 201, intent: putIntent(handle, item, choice) };
   };
+}
+
+/** The second half of a replace that changes the id: the new item takes over the `_self` of `old`. */
+export function decideRenamed(
+  handle: ContainerHandle,
+  item: ReadItem,
+  choice: IndexingChoice,
+  old: StoredPut,
+): Decide {
+  const linkedRid = inheritedRid(old.body) ?? String(JSON.parse(asBuffer(old.body).toString())._rid);
+  return (visible) => {
+    requireAbsent(visible);
+    return { status: 201, intent: putIntent(handle, item, choice, linkedRid) };
+  };
+}
+
+function requireAbsent(visible: StoredPut | undefined): void {
+  if (visible === undefined) return;
+  throw new DatabaseError('Conflict', 'Entity with the specified id already exists in the system.');
 }
 
 export function decideUpsert(
@@ -59,7 +77,7 @@ export function decideUpsert(
 ): Decide {
   return (visible) => {
     if (visible !== undefined) checkMatch(visible, conditions);
-    const intent = putIntent(handle, item, conditions);
+    const intent = putIntent(handle, item, conditions, visible && inheritedRid(visible.body));
     return { status: visible === undefined ? 201 : 200, intent };
   };
 }
@@ -70,8 +88,9 @@ export function decideReplace(
   conditions: Preconditions & IndexingChoice,
 ): Decide {
   return (visible) => {
-    checkMatch(requireVisible(visible), conditions);
-    return { status: 200, intent: putIntent(handle, item, conditions) };
+    const current = requireVisible(visible);
+    checkMatch(current, conditions);
+    return { status: 200, intent: putIntent(handle, item, conditions, inheritedRid(current.body)) };
   };
 }
 
@@ -98,7 +117,8 @@ export function decidePatch(
     const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted, handle.idBytesMax);
     // Increments of several regions may have added up to what is no time to live: not this patch's fault.
     const ttlOf = edits.some(({ path }) => path[0] === 'ttl') ? itemTtl : ownTtl;
-    return { status: 200, intent: { ...putIntent(handle, read, conditions, ttlOf), edits } };
+    const whole = putIntent(handle, read, conditions, inheritedRid(current.body), ttlOf);
+    return { status: 200, intent: { ...whole, edits } };
   };
 }
 
@@ -141,11 +161,12 @@ export function requireVisible(visible: StoredPut | undefined): StoredPut {
   return visible;
 }
 
-/** The write of a whole item, under the container's policies. */
+/** The write of a whole item, under the container's policies. `linkedRid`: see `inheritedRid`. */
 export function putIntent(
   handle: ContainerHandle,
   item: ReadItem,
   choice: IndexingChoice,
+  linkedRid?: string,
   ttlOf = itemTtl,
 ): PutIntent {
   const { members, text } = item;
@@ -162,7 +183,7 @@ export function putIntent(
     render: (stamp: Stamp) => {
       const itemRid = documentRid(rid, stamp.incarnation, stamp.partition);
       const ts = Math.floor(unixMs(stamp.time) / 1000);
-      const self = childSelfLink('document', handle.selfLink, itemRid);
+      const self = childSelfLink('document', handle.selfLink, linkedRid ?? itemRid);
       return withSystemProperties(text, { rid: itemRid, self, etag: formatEtag(stamp), ts });
     },
   };

@@ -10,7 +10,13 @@ import {
   type Transaction,
   type WriteStep,
 } from '../../partition/index.ts';
-import { CELLS_PRIORITY, checkTtl, LARGE_ITEM_BYTES_MAX, ownTtl } from '../../resource/index.ts';
+import {
+  CELLS_PRIORITY,
+  checkTtl,
+  inheritedRid,
+  LARGE_ITEM_BYTES_MAX,
+  ownTtl,
+} from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { ItemResult } from '../engine.ts';
 import { putIntent, readReplacement, writeCharge } from '../items/item-decision.ts';
@@ -91,7 +97,7 @@ export class ModelTransaction implements ItemTransaction {
     if (status === 304) return itemOf(old);
     const put = this.#inner.write(
       key,
-      change.kind === 'put' ? this.#intentOf(id, change) : { kind: 'delete' },
+      change.kind === 'put' ? this.#intentOf(id, change, old && inheritedRid(old.body)) : { kind: 'delete' },
     );
     this.#charges.set(id, writeCharge(status, old?.body.length ?? 0, put?.body.length ?? 0));
     this.#onStep?.({ itemKey: key, kind: stepKindOf(change, status), body: put?.body ?? NO_RESULT });
@@ -109,7 +115,11 @@ export class ModelTransaction implements ItemTransaction {
     return itemOf(put);
   }
 
-  #intentOf(id: string, { body, edits, ttl, isUnindexed, isUpdate }: PutChange): PutIntent {
+  #intentOf(
+    id: string,
+    { body, edits, ttl, isUnindexed, isUpdate }: PutChange,
+    linkedRid: string | undefined,
+  ): PutIntent {
     const item = readReplacement(
       this.#handle,
       body,
@@ -117,7 +127,7 @@ export class ModelTransaction implements ItemTransaction {
       this.#itemBytesMax,
     );
     // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
-    const intent = putIntent(this.#handle, item, {}, ownTtl);
+    const intent = putIntent(this.#handle, item, {}, linkedRid, ownTtl);
     if (this.#handle.record.definition.model?.mergeRule === 'cells')
       return {
         kind: 'put',

@@ -28,6 +28,7 @@ import {
 import {
   type EffectivePartitionKey,
   type EpkRange,
+  inheritedRid,
   matchPartitionKey,
   type PartitionKey,
   parsePatch,
@@ -44,6 +45,7 @@ import {
   decideCreate,
   decideDelete,
   decidePatch,
+  decideRenamed,
   decideReplace,
   decideUpsert,
   type ItemDecision,
@@ -266,7 +268,7 @@ export class ScriptTransaction {
     if (named === key) return this.#apply(key, decideReplace(handle, item, terms)(this.get(key)));
     const old = this.get(key);
     const removal = decideDelete(terms)(old);
-    const creation = decideCreate(handle, item, terms)(this.get(named));
+    const creation = decideRenamed(handle, item, terms, requireVisible(old))(this.get(named));
     // The old item goes first, because it may hold a unique key of the new one.
     this.#apply(key, removal);
     try {
@@ -324,6 +326,8 @@ export class ScriptTransaction {
     const resource = jsonOf(put);
     this.#seen.set(key, put);
     this.#created.set(String(resource._rid), key);
+    const linkedRid = inheritedRid(put.body);
+    if (linkedRid !== undefined) this.#created.set(linkedRid, key);
     return resource;
   }
 

@@ -13,9 +13,10 @@ import {
 } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { decodeDocument, type Position, settledNumber } from '../codec/record.ts';
-import { documentKey } from '../codec/store-key.ts';
+import { documentKey, linkKey } from '../codec/store-key.ts';
 import { UnsettledItems } from '../gc/unsettled-items.ts';
 import type { PartitionOptions } from '../partition-options.ts';
+import { inheritedNumber } from '../read/inherited-links.ts';
 import { itemOf, stateRecord } from '../read/item-loader.ts';
 import { duplicatesOf } from '../unique/duplicate-upserts.ts';
 import { applyChange } from '../write/rollback.ts';
@@ -104,6 +105,16 @@ export class PartitionItems {
     this.#options.store.get(documentKey(this.#options.number, number));
 
   keyOf(number: Incarnation): ItemKey | undefined {
+    const own = this.#keyOfOwn(number);
+    if (own !== undefined && this.lookup(own)?.visible?.incarnation === number) return own;
+    const inherits = (item: HeldItem | undefined) => inheritedNumber(item?.visible) === number;
+    const { store, number: partition } = this.#options;
+    const stored = store.get(linkKey(partition, number))?.toString();
+    if (stored !== undefined && inherits(this.lookup(stored))) return stored;
+    return this.dirty.keysWhere((dirty) => inherits(dirty.view()))[0];
+  }
+
+  #keyOfOwn(number: Incarnation): ItemKey | undefined {
     const [unstored] = this.dirty.keysWhere((dirty) => dirty.number === number);
     if (unstored !== undefined) return unstored;
     const document = this.#readDocument(number);

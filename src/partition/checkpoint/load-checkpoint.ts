@@ -99,6 +99,8 @@ class Reindexer {
       case 'q':
         // The record without a text says which unique keys the claims are for.
         return this.#holds(keyText(key) || undefined);
+      case 'a':
+        return this.#holds(value.toString());
       case 'k':
         return this.#holds(keyText(key));
       case 'z':

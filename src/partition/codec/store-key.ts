@@ -10,6 +10,7 @@ import type { Lsn, PartitionNumber } from '../../log/index.ts';
  *   h                           how far the views have forgotten: see horizon.ts
  *   o                           what all regions were last heard to have: see there as well
  *   d <number>                  the visible item: its key, the write that it is, its JSON text
+ *   a <number>                  the key of a renamed item, by the number in its link: see inherited-links.ts
  *   k <item key>                the item's number, or its merge state without the visible body
  *   u <item key>                what is left over of the item, for collection: see leftovers.ts
  *   q <value>                   who claims a unique value: see unique-index.ts
@@ -23,7 +24,7 @@ import type { Lsn, PartitionNumber } from '../../log/index.ts';
  *
  * Numbers and LSNs are 8 bytes, runs and places 4, all big-endian, so that keys sort as they count.
  */
-export type KeyKind = 'm' | 'c' | 'h' | 'o' | 'd' | 'e' | 'k' | 'u' | 'q' | 'r' | 's' | 'f' | 'x' | 'z';
+export type KeyKind = 'a' | 'm' | 'c' | 'h' | 'o' | 'd' | 'e' | 'k' | 'u' | 'q' | 'r' | 's' | 'f' | 'x' | 'z';
 
 /**
  * 3: packed postings; 4: patches, time to live; 5: unique keys, other pending edits; 6: what deletes end;
@@ -69,6 +70,10 @@ export function checkpointKey(partition: PartitionNumber, lsn: Lsn): Buffer {
 
 export function documentKey(partition: PartitionNumber, number: number): Buffer {
   return numberKey(partition, 'd', number);
+}
+
+export function linkKey(partition: PartitionNumber, number: number): Buffer {
+  return numberKey(partition, 'a', number);
 }
 
 function numberKey(partition: PartitionNumber, kind: KeyKind, value: number): Buffer {

@@ -18,6 +18,7 @@ import { convertSome, indexersByNumber, needsConversion } from '../indexing/inde
 import { encodeManifest, type IndexRules, type IndexRun } from '../indexing/index-runs.ts';
 import type { FlushablePartition, PartitionReader } from '../partition-interfaces.ts';
 import type { DirtyKind } from '../partition-options.ts';
+import { LinkChanges } from '../read/inherited-links.ts';
 import type { RetryChanges } from '../write/retry-table.ts';
 import { type ClaimChanges, writeClaims } from '../write/unique-index.ts';
 import { RUN_POSTINGS, writeRun, writeViews } from './view-writes.ts';
@@ -337,10 +338,11 @@ export class Flusher {
     const indexerOf = indexersByNumber(rules, indexer);
     const expiry = partition.expiry.isIndexed ? partition.expiry.basis : undefined;
     const postings = this.#postings;
+    const links = new LinkChanges();
     let [itemsBefore, postingsBefore] = [0, 0];
     for (let place = 0; place < changes.length; place++) {
       const change = changes[place] as DirtyItem;
-      const indexing = { indexerOf, recent: this.#recentTerms, expiry, postings };
+      const indexing = { indexerOf, recent: this.#recentTerms, expiry, postings, links };
       writeViews(number, { before: change.stored, after: change.view() }, indexing, batch);
       if (postings.size >= RUN_POSTINGS) {
         added.push(await this.#writeRun(partition, postings, batch, turn));
@@ -358,6 +360,7 @@ export class Flusher {
     for (const { lsn, vector } of partition.positions.after(partition.flushed.lsn)) {
       batch.set(checkpointKey(number, lsn), encodeVector(vector));
     }
+    links.write(number, batch);
     if (claims !== undefined) writeClaims(number, claims, batch);
     if (retries !== undefined) await partition.retries.write(retries, position.time, batch);
     if (horizon !== undefined) batch.set(horizonKey(number), encodeHorizon(horizon));

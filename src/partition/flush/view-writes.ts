@@ -20,6 +20,7 @@ import { blockKey, documentKey, fencesKey, stateKey, unsettledKey } from '../cod
 import { encodeDocument } from '../codec/stored-document.ts';
 import { encodeLeftovers, leftoversOf } from '../gc/leftovers.ts';
 import { ALL_TERM, type IndexRun, keyTerm, newRun, unindexedTerm } from '../indexing/index-runs.ts';
+import type { LinkChanges } from '../read/inherited-links.ts';
 import { type ExpiryBasis, writeExpiry } from '../ttl/expiry.ts';
 
 /** Postings of a run, when a batch has more: sorting them must not hold up the event loop. */
@@ -44,6 +45,7 @@ export interface Indexing {
   readonly expiry: ExpiryBasis | undefined;
   /** Where postings go. */
   readonly postings: PostingGatherer;
+  readonly links: LinkChanges;
 }
 
 /** Appends the store writes that bring the views of one item from `before` to `after`. */
@@ -60,7 +62,8 @@ export function writeViews(
   // Also when it shows the same as before: buildExpiryIndex leaves every dirty item to the flusher.
   if (indexing.expiry !== undefined) writeExpiry(partition, old, now, batch, indexing.expiry);
   if (old === now) return;
-  const { postings } = indexing;
+  const { postings, links } = indexing;
+  links.note(after.key, old, now);
   const moved = old !== undefined && now !== undefined && old.incarnation !== now.incarnation;
   const changesSides = moved || isIndexed(old) !== isIndexed(now);
   if (old !== undefined && (now === undefined || moved)) {
