@@ -34,6 +34,9 @@ bootstrap:
         # Up to three for each shard's leader and standby, and one for each node while a shard has no leader.
         max_connections: 500
         max_wal_size: 8GB
+        # Patroni drops the slot of a member that is away for longer than ttl. The member then catches up only
+        # if the primary has written less than this since. Every member needs the disk space.
+        wal_keep_size: 16GB
         wal_retrieve_retry_interval: 500ms
         # Trimming deletes rows, and vacuum makes their space reusable.
         autovacuum_naptime: 15s

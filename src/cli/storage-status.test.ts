@@ -7,3 +7,10 @@ test('the status names the ranges that refuse writes', () => {
     'B  checkpoints 0.0 MB',
   ]);
 });
+
+test("the status counts PostgreSQL's standbys, and repeats its warnings", () => {
+  const logDatabase = { streamingStandbys: 1, warnings: ['a standby is missing'] };
+  expect(describeStorage([{ region: 'A', logDatabase }])).toEqual([
+    'A  checkpoints 0.0 MB  streaming standbys 1  WARNING: a standby is missing',
+  ]);
+});

@@ -12,6 +12,7 @@ interface StorageRow {
   readonly hasBackup?: boolean;
   readonly isDiskFull?: boolean;
   readonly seeding?: { readonly copiedBytes: number; readonly totalBytes: number };
+  readonly logDatabase?: { readonly streamingStandbys?: number; readonly warnings: readonly string[] };
 }
 
 const POLL_MS = 250;
@@ -46,6 +47,7 @@ export function describeStorage(rows: readonly StorageRow[]): string[] {
       hasBackup,
       isDiskFull,
       seeding,
+      logDatabase,
     } = row;
     const parts = [region.padEnd(width), `checkpoints ${megabytes(checkpointBytes)}`];
     if (isDiskFull) parts.push('DISK FULL: writes are refused');
@@ -57,6 +59,9 @@ export function describeStorage(rows: readonly StorageRow[]): string[] {
       if (names.length > 0) parts.push(`${text} ${names.join(', ')}`);
     }
     if (seeding !== undefined) parts.push(describeSeeding(seeding));
+    if (logDatabase?.streamingStandbys !== undefined)
+      parts.push(`streaming standbys ${logDatabase.streamingStandbys}`);
+    for (const warning of logDatabase?.warnings ?? []) parts.push(`WARNING: ${warning}`);
     return parts.join('  ');
   });
 }

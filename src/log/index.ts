@@ -27,6 +27,7 @@ export {
   type MemoryMedium,
   type UnsyncedFate,
 } from './memory-log.ts';
+export type { EngineHealth } from './remote/engine-health.ts';
 export { LogCandidate } from './remote/log-candidate.ts';
 export {
   type Batch,

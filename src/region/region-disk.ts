@@ -50,6 +50,7 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
     logKeepBytes: settings?.logKeepBytes,
     initialLogBytes: log.retention().usedBytes,
     space,
+    logHealth: options.logHealth,
   };
   return { log, storage };
 }

@@ -96,3 +96,12 @@ describe('the page', () => {
     expect(lines.some((line) => line.startsWith('orrery_round_trip_ms{'))).toBe(false);
   });
 });
+
+test("the figures of a region's PostgreSQL appear only where its nodes know them", () => {
+  const storage = { logDatabase: { streamingStandbys: 1, snapshotAge: 70, warnings: [] } };
+  const page = metricsText(['B', A.region], [A, { ...A, region: 'B', storage }]);
+  expect(page.match(/^orrery_postgres.*/gm)).toEqual([
+    'orrery_postgres_streaming_standbys{region="B"} 1',
+    'orrery_postgres_snapshot_age{region="B"} 70',
+  ]);
+});

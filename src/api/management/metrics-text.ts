@@ -197,6 +197,19 @@ function addLogs(page: Page, found: readonly RegionMetrics[]): void {
   });
   page.family('orrery_disk_full', 'gauge', 'Whether the region refuses writes for lack of space.');
   page.each(found, ({ region, storage }) => page.sample({ region }, storage?.isDiskFull ? 1 : 0));
+  addLogDatabases(page, found);
+}
+
+function addLogDatabases(page: Page, found: readonly RegionMetrics[]): void {
+  const add = (name: string, field: 'streamingStandbys' | 'snapshotAge', help: string) => {
+    page.family(name, 'gauge', help);
+    page.each(found, ({ region, storage }) => {
+      const value = storage?.logDatabase?.[field];
+      if (value !== undefined) page.sample({ region }, value);
+    });
+  };
+  add('orrery_postgres_streaming_standbys', 'streamingStandbys', "Standbys that follow the log's primary.");
+  add('orrery_postgres_snapshot_age', 'snapshotAge', "Transactions since the primary's oldest snapshot.");
 }
 
 function addMemory(page: Page, found: readonly RegionMetrics[]): void {

@@ -16,6 +16,14 @@ export interface LogHolder {
   readonly name: string;
 }
 
+export interface LogDatabaseStatus {
+  /** Absent with `--log-durability managed`. */
+  readonly streamingStandbys?: number;
+  /** The transactions that have begun since the oldest snapshot was taken. */
+  readonly snapshotAge?: number;
+  readonly warnings: readonly string[];
+}
+
 export interface StorageStatus {
   readonly checkpointBytes: number;
   /** The regions that lack entries which could otherwise be trimmed. */
@@ -29,6 +37,8 @@ export interface StorageStatus {
   readonly isDiskFull: boolean;
   /** Undefined unless the region is copying checkpoints from others. */
   readonly seeding: SeedingProgress | undefined;
+  /** Only in a cluster, while the node reaches the PostgreSQL that holds the region's log. */
+  readonly logDatabase?: LogDatabaseStatus | undefined;
 }
 
 /** What a backup asks. LSNs count a partition's own entries, without those of its ancestors. */

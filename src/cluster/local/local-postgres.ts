@@ -136,7 +136,7 @@ export class LocalPostgres {
       bootstrap: {
         dcs: {
           ...PATRONI_SETTINGS,
-          postgresql: { use_pg_rewind: true, parameters: { max_connections: 500 } },
+          postgresql: { use_pg_rewind: true, parameters: { max_connections: 500, wal_keep_size: '1GB' } },
         },
         initdb: [{ encoding: 'UTF8' }, 'data-checksums'],
       },

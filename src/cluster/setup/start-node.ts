@@ -27,6 +27,7 @@ import {
   tenantFronts,
 } from './client-listeners.ts';
 import { type Credentials, readCredentials } from './credentials.ts';
+import { type EngineWatch, watchEngine } from './engine-watch.ts';
 import { directoryHome, type HomeContext, logHomes } from './homes.ts';
 
 type NodeFlags = ClusterFlags<typeof NODE_OPTIONS>;
@@ -79,7 +80,14 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   const clients = await listenForClients(listening, () => opened?.main);
   const reserve = new DiskReserve(disk, context.data);
   await reserve.spend('start');
-  const options = await nodeOptions(context, listening, clients);
+  const logWatch = await watchEngine(context, `${flags.values.log}`, flags.values.logDurability, 'log');
+  const directoryWatch = await watchEngine(
+    context,
+    cluster.directory,
+    cluster.directoryDurability,
+    'directory',
+  );
+  const options = await nodeOptions(context, listening, clients, logWatch);
   const stopReserve = reserve.keep(runtime);
   const node = await ClusterNode.open(options);
   opened = node;
@@ -109,6 +117,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
     ready: awaitReady(),
     async close() {
       await Promise.all([clients.close(), management.close(), stopReserve()]);
+      for (const watch of [logWatch, directoryWatch]) watch?.close();
       await node.close();
       await options.log.close();
     },
@@ -134,6 +143,7 @@ async function nodeOptions(
   context: NodeContext,
   listening: ClientListenOptions,
   clients: ClientListeners,
+  logWatch: EngineWatch | undefined,
 ): Promise<ClusterNodeOptions> {
   const { runtime, disk, cluster, logger, region, host, owner: address, data } = context;
   const { values, start } = context.flags;
@@ -148,6 +158,7 @@ async function nodeOptions(
       keys: { primary: cluster.key },
       settings: { ...start.settings, rateLimit: values.rateLimit ?? true },
       operationTimeoutMs: start.operationTimeoutMs,
+      logHealth: logWatch?.latest,
     },
     clusterId: cluster.clusterId,
     endpoints: cluster.endpoints,

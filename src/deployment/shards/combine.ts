@@ -100,6 +100,8 @@ function addStorage(a: StorageStatus, b: StorageStatus): StorageStatus {
     hasBackup: a.hasBackup || b.hasBackup,
     isDiskFull: a.isDiskFull || b.isDiskFull,
     seeding: either(a.seeding, b.seeding, addFields),
+    // The shards of a region share one database.
+    logDatabase: a.logDatabase ?? b.logDatabase,
   };
 }
 

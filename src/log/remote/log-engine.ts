@@ -1,6 +1,7 @@
 /** The contract between a remote log and the replicated database that stores it. */
 import type { BlobStore } from '../blob-store.ts';
 import type { Lsn, PartitionNumber } from '../log.ts';
+import type { EngineHealth } from './engine-health.ts';
 
 /** The record that every claim and commit replaces by compare-and-swap. */
 export interface StreamHead {
@@ -45,16 +46,16 @@ export interface StreamSnapshot {
   readonly extents: readonly (Extent & { readonly lastLsn: Lsn })[];
 }
 
-/**
- * One stream in PostgreSQL or etcd. Every call ends within a timeout. Reads may show a write that has no
- * quorum yet; a successful `swap` proves that everything before it has one.
- */
 /** Each slice is written by a swap of its own; the reference then takes the place of the batch. */
 export interface SlicedBatch {
   readonly slices: readonly Batch[];
   readonly reference: Batch;
 }
 
+/**
+ * One stream in PostgreSQL or etcd. Every call ends within a timeout. Reads may show a write that has no
+ * quorum yet; a successful `swap` proves that everything before it has one.
+ */
 export interface LogEngine {
   /** For a batch with a large entry. `firstSeq` is that of the next swap. `read` joins the slices again. */
   slice?(batch: Batch, firstSeq: number): SlicedBatch;
@@ -72,6 +73,8 @@ export interface LogEngine {
   purge(): Promise<void>;
   /** The stream's checkpoints, writable while `claim` is the current one. */
   blobs?(claim: string): BlobStore;
+  /** Concerns the whole database, and does not create the stream. */
+  health?(): Promise<EngineHealth>;
   close(): void;
 }
 

@@ -1,5 +1,7 @@
+import { assert } from '../../base/index.ts';
 import type { BlobStore } from '../blob-store.ts';
 import type { Lsn, PartitionNumber } from '../log.ts';
+import { type EngineHealth, type PostgresFigures, postgresHealth } from './engine-health.ts';
 import {
   type Batch,
   type Group,
@@ -102,6 +104,13 @@ export class PostgresEngine implements LogEngine {
 
   blobs(claim: string): BlobStore {
     return createPostgresBlobs(this.#primary, () => this.#id, claim);
+  }
+
+  async health(): Promise<EngineHealth> {
+    // A read needs no standby, and the commit lane is the one that follows a failover.
+    const [figures] = await this.#primary.query<PostgresFigures>('commit', sql.HEALTH);
+    assert(figures !== undefined, 'a select without a table gives one row');
+    return postgresHealth(figures, this.#options.durability ?? 'majority', this.#hostCount);
   }
 
   close(): void {

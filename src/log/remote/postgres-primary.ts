@@ -1,5 +1,7 @@
 import pg from 'pg';
+import { assert } from '../../base/index.ts';
 import { LogEngineError } from './log-engine.ts';
+import { explain, refusesTransport, type Transport, transportsOf } from './postgres-transport.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 /** Commits have a connection of their own, so that reads and checkpoints never delay a heartbeat. */
@@ -29,34 +31,60 @@ export interface Statement {
   readonly text: string;
 }
 
-/** The connections to one server. After a failure it refuses all queries. */
+/**
+ * The connections to one server. After a failure in the commit lane it refuses all queries. A failure in the
+ * bulk lane concerns only its statement, so that a locked table of checkpoints ends no term.
+ */
 class Member {
   readonly #url: URL;
-  readonly #pools: Record<Lane, pg.Pool>;
   readonly #pending = new Set<(error: LogEngineError) => void>();
+  #pools: Record<Lane, pg.Pool> | undefined;
   failure: LogEngineError | undefined;
 
   constructor(url: URL) {
     this.#url = url;
-    this.#pools = { commit: this.#createPool('commit'), bulk: this.#createPool('bulk') };
   }
 
-  #createPool(lane: Lane): pg.Pool {
+  /** Resolves if the server is a primary. Otherwise `failure` says why not. */
+  async open(): Promise<this> {
+    try {
+      if ((await this.#probe(transportsOf(this.#url))).length > 0) this.fail('a standby');
+    } catch (error) {
+      this.fail(explain(error));
+    }
+    if (this.failure !== undefined) throw this.failure;
+    return this;
+  }
+
+  /** Keeps the first transport that the server accepts. Returns a row for a standby. */
+  async #probe([transport, ...others]: readonly Transport[]): Promise<unknown[]> {
+    this.#pools = {
+      commit: this.#createPool('commit', transport),
+      bulk: this.#createPool('bulk', transport),
+    };
+    try {
+      return await this.#run('commit', { text: 'SELECT 1 WHERE pg_is_in_recovery()' }, []);
+    } catch (error) {
+      if (others.length === 0 || this.failure !== undefined || !refusesTransport(error)) throw error;
+      this.#endPools();
+      return this.#probe(others);
+    }
+  }
+
+  #createPool(lane: Lane, transport: Transport | undefined): pg.Pool {
     const pool = new pg.Pool({
       ...LANES[lane],
-      connectionString: this.#url.href,
+      ...transport,
       connectionTimeoutMillis: lane === 'commit' ? CONNECT_TIMEOUT_MS : LANES.bulk.query_timeout,
       lock_timeout: LOCK_TIMEOUT_MS,
       options: SESSION_SETTINGS.map((setting) => `-c ${setting}`).join(' '),
       application_name: 'orrery',
     });
-    pool.on('error', (error) => this.fail(error.message));
-    pool.on('connect', (client) => {
-      // A cancelled wait for the standbys reports success, and only this warning says otherwise.
-      client.on('notice', (notice) => {
-        if (notice.routine === 'SyncRepWaitForLSN') this.fail(`${notice.message}`);
-      });
+    pool.on('error', (error) => {
+      if (lane === 'commit') this.fail(error.message);
     });
+    // The driver also rejects the statement that was running on the broken connection.
+    pool.on('connect', (client) => client.on('error', () => undefined));
     return pool;
   }
 
@@ -64,26 +92,61 @@ class Member {
     return new Promise((resolve, reject) => {
       if (this.failure !== undefined) throw this.failure;
       this.#pending.add(reject);
-      const bytes = values.reduce<number>(
-        (sum, value) => sum + (value instanceof Uint8Array ? value.length : 0),
-        0,
-      );
-      const query = { ...statement, values, query_timeout: LANES[lane].query_timeout + bytes / BYTES_PER_MS };
-      this.#pools[lane].query(query).then(
-        ({ rows }) => {
+      this.#run<Row>(lane, statement, values).then(
+        (rows) => {
           this.#pending.delete(reject);
           resolve(rows);
         },
-        (error) => this.fail(error.message || error.code),
+        (error) => {
+          if (lane === 'commit') this.fail(explain(error));
+          else reject(this.#errorOf(explain(error)));
+          this.#pending.delete(reject);
+        },
       );
     });
   }
 
+  /** Closes the connection of a statement that failed, because the server may still be running it. */
+  async #run<Row>(lane: Lane, statement: Statement, values: unknown[]): Promise<Row[]> {
+    assert(this.#pools !== undefined, 'a member is opened before its first statement');
+    const bytes = values.reduce<number>(
+      (sum, value) => sum + (value instanceof Uint8Array ? value.length : 0),
+      0,
+    );
+    const query = { ...statement, values, query_timeout: LANES[lane].query_timeout + bytes / BYTES_PER_MS };
+    const client = await this.#pools[lane].connect();
+    let unreplicated: LogEngineError | undefined;
+    // A cancelled wait for the standbys reports success, and only this warning says otherwise.
+    const onNotice = (notice: { routine?: string | undefined; message?: string | undefined }) => {
+      if (notice.routine === 'SyncRepWaitForLSN') unreplicated = new LogEngineError(notice.message);
+    };
+    client.on('notice', onNotice);
+    try {
+      const { rows } = await client.query(query);
+      if (unreplicated !== undefined) throw unreplicated;
+      client.off('notice', onNotice).release();
+      return rows;
+    } catch (error) {
+      // Before the pool gives its place to a statement that is waiting.
+      if (lane === 'commit') this.fail(explain(error));
+      client.release(true);
+      throw error;
+    }
+  }
+
   fail(reason: string): void {
     if (this.failure !== undefined) return;
-    this.failure = new LogEngineError(`PostgreSQL at ${this.#url.host}: ${reason}`);
+    this.failure = this.#errorOf(reason);
     for (const reject of this.#pending) reject(this.failure);
-    for (const pool of Object.values(this.#pools)) pool.end().catch(() => undefined);
+    this.#endPools();
+  }
+
+  #endPools(): void {
+    for (const pool of Object.values(this.#pools ?? {})) pool.end().catch(() => undefined);
+  }
+
+  #errorOf(reason: string): LogEngineError {
+    return new LogEngineError(`PostgreSQL at ${this.#url.host}: ${reason}`);
   }
 }
 
@@ -108,19 +171,15 @@ export class PostgresPrimary {
   }
 
   close(): void {
-    this.#member?.fail('the connection was closed');
+    const end = (member: Member | undefined) => member?.fail('the connection was closed');
+    end(this.#member);
+    this.#search?.then(end, () => undefined);
   }
 
   /** A deposed primary may answer first. It has no synchronous standby, so it can acknowledge nothing. */
   async #find(): Promise<Member> {
     const members = this.#urls.map((url) => new Member(url));
-    const probes = members.map(async (member) => {
-      const rows = await member.query('commit', { text: 'SELECT 1 WHERE pg_is_in_recovery()' });
-      if (rows.length === 0) return member;
-      member.fail('a standby');
-      throw member.failure;
-    });
-    const primary = await Promise.any(probes).catch(() => undefined);
+    const primary = await Promise.any(members.map((member) => member.open())).catch(() => undefined);
     for (const member of members) if (member !== primary) member.fail('not the primary');
     if (primary !== undefined) return primary;
     throw new LogEngineError(`no primary (${members.map(({ failure }) => failure?.message).join('; ')})`);

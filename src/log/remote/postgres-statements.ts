@@ -114,3 +114,20 @@ export const PURGE = {
         WHERE e.stream = $1 AND e.head > 1 LIMIT 500)) RETURNING 1)
     SELECT 1 FROM deleted LIMIT 1`,
 };
+
+/**
+ * A role without `pg_read_all_stats` sees no `state`, and so also counts a standby that is catching up.
+ * Other databases and vacuum hold back no pruning; a standby with `hot_standby_feedback` does.
+ */
+export const HEALTH = {
+  name: 'health',
+  text: `
+    SELECT (
+      SELECT count(*)::int FROM pg_stat_replication WHERE coalesce(state, 'streaming') = 'streaming'
+        AND pid NOT IN (SELECT pid FROM pg_stat_activity WHERE datid IS NOT NULL)
+    ) AS "streamingStandbys", greatest(0, (
+      SELECT max(age(backend_xmin)) FROM pg_stat_activity
+      WHERE coalesce(datname, current_database()) = current_database()
+        AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum)
+    ), (SELECT max(age(xmin)) FROM pg_replication_slots)) AS "snapshotAge"`,
+};

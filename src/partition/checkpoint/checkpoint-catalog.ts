@@ -49,6 +49,8 @@ export class CheckpointCatalog {
   readonly #publications = new SerialQueue();
   readonly #onDamage: (damage: BlobDamagedError) => void;
   readonly #byPartition = new Map<PartitionNumber, Checkpoint[]>();
+  /** Blobs that are of no use, and could not be deleted. */
+  readonly #leftovers = new Set<string>();
 
   constructor(blobs: BlobStore, onDamage: (damage: BlobDamagedError) => void) {
     this.blobs = blobs;
@@ -61,7 +63,8 @@ export class CheckpointCatalog {
     for (const name of names) {
       const stage = parseCheckpointName(name)?.stage;
       const isOrphan = stage === 'carry' && !names.includes(renamedCheckpoint(name, { stage: 'seed' }));
-      if (stage === 'writing' || isOrphan) await this.blobs.remove(name);
+      if (stage === 'writing') await this.abandon(name);
+      else if (isOrphan) await this.blobs.remove(name);
       else if (stage === 'checkpoint' || stage === 'seed') await this.#add(name);
     }
   }
@@ -109,7 +112,39 @@ export class CheckpointCatalog {
   }
 
   async remove({ name }: Checkpoint): Promise<void> {
-    if (this.#forget(name)) await this.blobs.remove(name);
+    if (!this.#forget(name)) return;
+    try {
+      await this.blobs.remove(name);
+    } catch (error) {
+      if (name.endsWith('.checkpoint')) this.#leftovers.add(name);
+      throw error;
+    }
+  }
+
+  /** Deletes a blob that the catalog does not list, or else leaves that to `sweep`. Never rejects. */
+  async abandon(name: string): Promise<void> {
+    try {
+      await this.blobs.remove(name);
+      this.#leftovers.delete(name);
+    } catch {
+      this.#leftovers.add(name);
+    }
+  }
+
+  get hasLeftovers(): boolean {
+    return this.#leftovers.size > 0;
+  }
+
+  /** Repeats the deletions that failed, until one fails again. */
+  sweep(): Promise<void> {
+    return this.#publications.take(async () => {
+      for (const name of this.#leftovers) {
+        // A seed can bring a checkpoint of the same name back.
+        if (this.find(name) === undefined) await this.abandon(name);
+        else this.#leftovers.delete(name);
+        if (this.#leftovers.has(name)) return;
+      }
+    });
   }
 
   /** Reports and deletes a checkpoint that could not be read; rethrows any other error. */

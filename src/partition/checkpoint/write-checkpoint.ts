@@ -13,7 +13,7 @@ import {
 } from '../codec/store-key.ts';
 import { decodeHorizon } from '../gc/horizon.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
-import { type CheckpointCatalog, checkpointName } from './checkpoint-catalog.ts';
+import { type CheckpointCatalog, checkpointName, renamedCheckpoint } from './checkpoint-catalog.ts';
 import { type StoreRecord, writeCheckpointFile } from './checkpoint-file.ts';
 
 export interface CheckpointRequest {
@@ -52,12 +52,16 @@ export async function writeCheckpoint(request: CheckpointRequest): Promise<void>
     };
     const id = runtime.uuid().replaceAll('-', '');
     const name = checkpointName({ partition: number, lsn: position.lsn, id, stage: 'writing' });
+    let isPublishing = false;
     try {
       await writeCheckpointFile(catalog.blobs, name, manifest, recordsOf(request, snapshot));
       partition.demandOpen();
+      isPublishing = true;
       await catalog.publish(name);
     } catch (error) {
-      await catalog.blobs.remove(name);
+      await catalog.abandon(name);
+      // A rename that failed may have happened.
+      if (isPublishing) await catalog.abandon(renamedCheckpoint(name, { stage: 'checkpoint' }));
       throw error;
     }
   } finally {

@@ -225,6 +225,7 @@ export class RegionStorage {
     this.#hasLostCheckpoint = false;
     // A long compaction must not hold up trimming. Closing the store waits for it.
     this.#jobs.reclaimer.tick().catch((error: unknown) => this.#jobFailed(error));
+    if (this.#catalog.hasLeftovers) await this.#catalog.sweep();
     await trimmer.tick();
     await checkpointer.tick(async (partition) => {
       const of = listed(context, partition);
@@ -352,6 +353,7 @@ export class RegionStorage {
   status(): StorageStatus {
     const { trimmer, seeder } = this.#jobs;
     const checkpoints = this.#catalog.partitions().flatMap((number) => this.#catalog.of(number));
+    const logDatabase = this.#storage.logHealth?.();
     return {
       checkpointBytes: checkpoints.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
       trimHeldBy: trimmer.holders.reported.flatMap(({ kind, name }) => (kind === 'region' ? name : [])),
@@ -360,6 +362,7 @@ export class RegionStorage {
       hasBackup: this.#hold.isActive,
       isDiskFull: this.#storage.space?.isFull ?? false,
       seeding: seeder.progress,
+      ...(logDatabase && { logDatabase }),
     };
   }
 

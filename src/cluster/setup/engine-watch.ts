@@ -1,0 +1,43 @@
+/** Tells the operator of problems in PostgreSQL or etcd before they stop a region. */
+import type { Logger } from '../../base/index.ts';
+import { type Durability, type EngineHealth, loadLogEngine } from '../../log/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import { Loop } from '../loop.ts';
+
+export interface EngineWatch {
+  /** Undefined while the engine does not answer. */
+  readonly latest: () => EngineHealth | undefined;
+  close(): void;
+}
+
+/** Nothing shows the directory's figures, and its problems grow over days. */
+const PAUSE_MS = { log: 5_000, directory: 60_000 };
+
+/** Logs each warning when it first appears. Undefined for a log on a node's own disk. */
+export async function watchEngine(
+  { runtime, logger }: { readonly runtime: Runtime; readonly logger: Logger },
+  url: string,
+  durability: Durability,
+  subject: keyof typeof PAUSE_MS,
+): Promise<EngineWatch | undefined> {
+  if (url === 'file' || url.startsWith('node:')) return undefined;
+  const engine = (await loadLogEngine(url))({ runtime, durability, stream: 'health' });
+  let latest: EngineHealth | undefined;
+  let logged: readonly string[] = [];
+  const check = async () => {
+    // The shards and the coordinator report an engine that they cannot reach.
+    latest = await engine.health?.().catch(() => undefined);
+    if (latest === undefined) return;
+    for (const warning of latest.warnings)
+      if (!logged.includes(warning)) logger.warn(`${subject}: ${warning}`);
+    logged = latest.warnings;
+  };
+  const loop = new Loop(runtime, PAUSE_MS[subject], check, () => undefined);
+  return {
+    latest: () => latest,
+    close() {
+      void loop.stop();
+      engine.close();
+    },
+  };
+}

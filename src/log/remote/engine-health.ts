@@ -1,0 +1,39 @@
+/** What an operator should know about a PostgreSQL or etcd that still takes writes. */
+import type { Durability } from './postgres-durability.ts';
+
+export interface EngineHealth {
+  /** PostgreSQL's standbys that receive the primary's WAL as it is written. */
+  readonly streamingStandbys?: number;
+  /** The transactions that have begun since PostgreSQL's oldest snapshot was taken. */
+  readonly snapshotAge?: number;
+  /** Each names a problem and its cure. The text stays the same while the problem does. */
+  readonly warnings: readonly string[];
+}
+
+export type PostgresFigures = Required<Omit<EngineHealth, 'warnings'>>;
+
+/** Each commit steps over the versions of its stream's row that a snapshot keeps. */
+const SNAPSHOT_AGE_MAX = 10_000;
+const STANDBYS_MIN = 2;
+
+export function postgresHealth(
+  figures: PostgresFigures,
+  durability: Durability,
+  hostCount: number,
+): EngineHealth {
+  const { streamingStandbys, snapshotAge } = figures;
+  const expected = Math.max(STANDBYS_MIN, hostCount - 1);
+  const warnings: string[] = [];
+  if (durability === 'majority' && streamingStandbys < expected)
+    warnings.push(
+      `PostgreSQL streams to ${streamingStandbys} of ${expected} standbys; ` +
+        'start the missing member, or run patronictl reinit if it runs and does not catch up',
+    );
+  if (snapshotAge > SNAPSHOT_AGE_MAX)
+    warnings.push(
+      `a snapshot in PostgreSQL is over ${SNAPSHOT_AGE_MAX} transactions old, and slows each commit; ` +
+        'end the session with the oldest backend_xmin in pg_stat_activity, and run pg_dump on a standby',
+    );
+  // A provider may replicate below PostgreSQL, where no standby shows.
+  return durability === 'majority' ? { ...figures, warnings } : { snapshotAge, warnings };
+}
