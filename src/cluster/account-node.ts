@@ -38,7 +38,7 @@ import { collectedHorizons } from './standby.ts';
 import { TUNNEL_SERVICE } from './tunnel.ts';
 
 export interface AccountNodeOptions
-  extends Pick<ShardOptions, 'openStore' | 'dropStore' | 'onFatal'>,
+  extends Pick<ShardOptions, 'openStore' | 'dropStore' | 'onFatal' | 'memory'>,
     Pick<CoordinatorLinkOptions, 'coordinator' | 'onRoster'> {
   /** Its `network` carries this account's services between nodes. */
   readonly shared: Omit<SharedRegionOptions, 'endpoints' | 'regionsInProcess'>;
@@ -309,6 +309,7 @@ export class AccountNode {
     for (const number of shardNumbers(account.state))
       if (!this.shards.has(number)) this.#openShard(number, origin, account);
     this.#balancer.rebalance();
+    this.#options.memory.hold(this, this.#balancer.heldCount());
   }
 
   #openShard(number: number, origin: Origin, account: Directory): void {
@@ -344,6 +345,7 @@ export class AccountNode {
     // All at once: the balancer takes the size of the map for the number of shards.
     this.#closing = closing.then(() => {
       for (const [number, shard] of shards) if (this.shards.get(number) === shard) this.shards.delete(number);
+      this.#options.memory.hold(this, this.#balancer.heldCount());
     });
     await this.#closing;
   }

@@ -6,12 +6,14 @@ import type { NetworkListener } from '../runtime/index.ts';
 import { AccountNode, type AccountNodeOptions } from './account-node.ts';
 import { type Bindings, Coordinator } from './coordinator.ts';
 import type { LogHome } from './log-home.ts';
+import { NodeMemory } from './node-memory.ts';
 import { ServiceNetwork } from './service-network.ts';
 import { type OpenTenantFront, TenantNodes } from './tenants/tenant-nodes.ts';
+import { WarmUp } from './warm-up.ts';
 
 /** `shared.network` is the transport between nodes. The options of an account are the default account's. */
 export interface ClusterNodeOptions
-  extends Omit<AccountNodeOptions, 'coordinator' | 'onRoster' | 'streamPrefix'> {
+  extends Omit<AccountNodeOptions, 'coordinator' | 'onRoster' | 'streamPrefix' | 'memory'> {
   readonly clusterId: string;
   /** Where the node listens for other nodes. */
   readonly listenAddress: string;
@@ -27,6 +29,7 @@ export class ClusterNode {
   /** The node's part in the default account. */
   readonly main: AccountNode;
   readonly tenants: TenantNodes;
+  readonly warmUp: WarmUp;
   readonly #coordinator: Coordinator;
   readonly #listener: NetworkListener;
 
@@ -34,7 +37,8 @@ export class ClusterNode {
   static async open(options: ClusterNodeOptions): Promise<ClusterNode> {
     const { clusterId, log, directoryHome: home, seed, bindings, onFatal } = options;
     const network = new ServiceNetwork({ ...options.shared, clusterId });
-    const common = { ...options, shared: { ...options.shared, network }, coordinator: home.leader };
+    const shared = { ...options.shared, network };
+    const common = { ...options, shared, coordinator: home.leader, memory: new NodeMemory() };
     const listener = await network.open(options.listenAddress);
     const tenants = await TenantNodes.open(common);
     const main = await AccountNode.open({ ...common, onRoster: tenants.noteRoster });
@@ -54,6 +58,7 @@ export class ClusterNode {
   ) {
     this.main = main;
     this.tenants = tenants;
+    this.warmUp = new WarmUp(main.seat.runtime, main, () => tenants.nodes);
     this.#coordinator = coordinator;
     this.#listener = listener;
   }

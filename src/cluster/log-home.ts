@@ -19,7 +19,7 @@ import type { Disk, Runtime } from '../runtime/index.ts';
 
 /** One term as the leader of a log. Closing the log ends it. */
 export interface Leadership {
-  readonly log: Log & Partial<Pick<FileLog, 'retention' | 'scrub'>>;
+  readonly log: Log & Partial<Pick<FileLog, 'retention' | 'scrub'> & Pick<StandbyLog, 'limitRecent'>>;
   readonly blobs: BlobStore | undefined;
   readonly term: number;
   /** Differs between two logs of the same name. */

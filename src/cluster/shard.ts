@@ -9,6 +9,7 @@ import {
   type LocalRegionOptions,
   type RegionAddresses,
   regionDamage,
+  type StoreMemory,
 } from '../region/index.ts';
 import type { Store } from '../store/index.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
@@ -16,6 +17,7 @@ import { type Leadership, type LogHome, lend, TermHistory } from './log-home.ts'
 import { Loop } from './loop.ts';
 import type { Members } from './members.ts';
 import type { NodeFaults } from './node-faults.ts';
+import type { NodeMemory } from './node-memory.ts';
 import type { Peers } from './peers.ts';
 import { readableAccount } from './release-gate.ts';
 import { Standby } from './standby.ts';
@@ -59,7 +61,8 @@ export interface ShardOptions {
   readonly transport: ShardTransport;
   /** Registers a new log with the coordinator. */
   readonly bind: (identity: string) => Promise<void>;
-  readonly openStore: (path: string) => Promise<Store>;
+  readonly memory: NodeMemory;
+  readonly openStore: (path: string, memory: StoreMemory) => Promise<Store>;
   /** Deletes a closed store, if it exists. */
   readonly dropStore: (path: string) => Promise<void>;
   readonly policy: ShardPolicy;
@@ -230,6 +233,7 @@ export class Shard {
       endTerm = resolve;
     });
     this.#endTerm = endTerm;
+    leadership.log.limitRecent?.(this.#options.memory.recentBytesMax);
     void leadership.log.failed.then((reason) => {
       // A failed log holds no lease, so #judge would not count this as the node's own fault.
       if (reason instanceof AssertionError) this.#options.onFatal(reason);
@@ -293,7 +297,7 @@ export class Shard {
   }
 
   #createRegion(leadership: Leadership, account: Directory, onFatal: (reason: unknown) => void): ShardRegion {
-    const { shared, number, address, root, members, writeLease, openStore } = this.#options;
+    const { shared, number, address, root, members, writeLease, openStore, memory } = this.#options;
     const paths = { root, log: `${root}/log`, store: `${root}/store`, data: this.#options.data };
     const mayWrite = () => {
       const { multipleWriteRegions, regions, revision } = shard.directory.state;
@@ -313,6 +317,7 @@ export class Shard {
       holdsLease: () => leadership.holdsLease(),
       directory: account,
       cacheShares: () => this.#options.policy.heldCount(),
+      dirtyBytesMax: memory.dirtyBytesMax,
       paths,
       onFatal,
       leases: {
@@ -325,7 +330,7 @@ export class Shard {
       media: {
         log: lend(leadership),
         blobs: leadership.blobs,
-        openStore: async () => this.#takeWarmStore() ?? openStore(paths.store),
+        openStore: async () => this.#takeWarmStore() ?? openStore(paths.store, memory.store),
       },
       listenAddresses: shardAddresses(address, number),
       addressesOf: (region) => {
@@ -343,16 +348,17 @@ export class Shard {
   }
 
   #createStandby(): Standby | undefined {
-    const { shared, number, origin, root, home, peers, openStore, dropStore } = this.#options;
+    const { shared, number, origin, root, home, peers, openStore, dropStore, memory } = this.#options;
     if (home.follow === undefined) return undefined;
     return new Standby({
       ...shared,
       shard: number,
       origin,
       follow: home.follow,
+      memory,
       async openStore(isDamaged) {
         if (isDamaged) await dropStore(`${root}/store`);
-        return openStore(`${root}/store`);
+        return openStore(`${root}/store`, memory.store);
       },
       leaderHorizons: async () => {
         const leader = home.leader();

@@ -17,6 +17,7 @@ import { CooperativeScheduler, type Runtime } from '../runtime/index.ts';
 import { type Store, StoreFailedError } from '../store/index.ts';
 import { problemReporter } from './cluster-error.ts';
 import { Loop } from './loop.ts';
+import type { NodeMemory } from './node-memory.ts';
 import { readableAccount } from './release-gate.ts';
 
 /** How far the leader had garbage-collected a partition when its log ended at `lsn`. */
@@ -34,6 +35,7 @@ export interface StandbyOptions {
   readonly origin: Origin;
   readonly shard: number;
   readonly follow: () => StandbyLog;
+  readonly memory: NodeMemory;
   /** `isDamaged`: delete it first. */
   readonly openStore: (isDamaged: boolean) => Promise<Store>;
   readonly leaderHorizons: () => Promise<readonly CollectedHorizon[]>;
@@ -51,7 +53,7 @@ interface Views {
 const FOLLOW_MS = 400;
 const WARM_STEP_MS = 3_000;
 const COLLECT_MS = 5_000;
-const MEMORY = { cacheBytesMax: 16 << 20, dirtyBytesMax: 32 << 20 };
+const DIRTY_BYTES_MAX = 32 << 20;
 
 /** Applies a shard's log to this node's store, so that a takeover replays only the last moments. */
 export class Standby {
@@ -72,6 +74,7 @@ export class Standby {
     const { runtime, logger, leaderHorizons } = options;
     this.#options = options;
     this.#log = options.follow();
+    this.#log.limitRecent(options.memory.recentBytesMax);
     this.#loop = new Loop(runtime, FOLLOW_MS, () => this.#step(), problemReporter(logger, 'standby'));
     const askLeader = async () => {
       if (this.#horizons.length === 0) this.#horizons = await leaderHorizons();
@@ -113,7 +116,7 @@ export class Standby {
 
   /** Opens the partitions as a restart would, which covers splits, new policies and rollbacks. */
   async #openViews(): Promise<void> {
-    const { runtime, origin, openStore } = this.#options;
+    const { runtime, origin, openStore, memory } = this.#options;
     const log = this.#log;
     await this.#closeViews();
     const logged = await readableAccount(log);
@@ -126,7 +129,8 @@ export class Standby {
     const checkpoints = blobs && new CheckpointCatalog(blobs, () => undefined);
     await checkpoints?.load();
     const host = new PartitionHost({
-      ...MEMORY,
+      cacheBytesMax: memory.standbyCacheBytes,
+      dirtyBytesMax: () => Math.min(DIRTY_BYTES_MAX, memory.dirtyBytesMax()),
       runtime,
       log,
       checkpoints,

@@ -24,6 +24,12 @@ export interface RegionMedia {
   openStore(): Promise<Store>;
 }
 
+/** What LevelDB may keep in memory for one store. */
+export interface StoreMemory {
+  readonly writeBufferBytes: number;
+  readonly cacheBytes?: number;
+}
+
 export interface RegionDisk {
   readonly log: FileLog;
   /** Stop `space` before closing the log, whose writes may be waiting for room. */
@@ -82,15 +88,17 @@ async function openOwnLog(
 export async function openRegionStore(
   options: Pick<LocalRegionOptions, 'disk' | 'logger' | 'region' | 'regionsInProcess' | 'media'> & {
     readonly paths: { readonly store: string };
+    /** Replaces the share that follows from `regionsInProcess`. */
+    readonly memory?: StoreMemory;
   },
 ): Promise<Store> {
   if (options.media !== undefined) return options.media.openStore();
   const { disk, paths, logger, region } = options;
   const share = Math.floor(WRITE_BUFFER_BYTES / options.regionsInProcess());
-  const writeBufferBytes = Math.max(WRITE_BUFFER_BYTES_MIN, share);
+  const { memory = { writeBufferBytes: Math.max(WRITE_BUFFER_BYTES_MIN, share) } } = options;
   const open = async () => {
     await disk.makeDirectory(paths.store, 'owner');
-    return openLevelStore({ directory: paths.store, formatVersion: STORE_FORMAT, writeBufferBytes });
+    return openLevelStore({ directory: paths.store, formatVersion: STORE_FORMAT, ...memory });
   };
   try {
     return await open();

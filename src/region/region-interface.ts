@@ -59,7 +59,7 @@ export interface RegionAddresses {
 
 export interface RegionMemory {
   readonly cacheBytesMax: number;
-  readonly dirtyBytesMax: number;
+  readonly dirtyBytesMax: number | (() => number);
   /** See PartitionHostOptions. */
   readonly batchItems?: number;
 }

@@ -3,13 +3,15 @@ import type { RegionMemory, RegionOptions } from './region-interface.ts';
 /** The default of `--cache-size`. */
 const CACHE_BYTES = 512 << 20;
 /** Over all regions of a process. */
-const DIRTY_BYTES = 96 << 20;
+export const DIRTY_BYTES = 96 << 20;
 
 export interface MemoryShares {
   /** How many regions share this process, and so its memory. */
   readonly regionsInProcess: () => number;
   /** How many regions and shards share the cache budget, if not `regionsInProcess`. */
   readonly cacheShares?: () => number;
+  /** The limit of unflushed items, if it is not an equal share among `regionsInProcess`. */
+  readonly dirtyBytesMax?: () => number;
 }
 
 /** The budgets of a region or shard that opens now. */
@@ -17,6 +19,6 @@ export function regionMemory(options: MemoryShares & Pick<RegionOptions, 'settin
   const { settings, regionsInProcess, cacheShares = regionsInProcess } = options;
   return {
     cacheBytesMax: (settings?.cacheBytes ?? CACHE_BYTES) / cacheShares(),
-    dirtyBytesMax: DIRTY_BYTES / regionsInProcess(),
+    dirtyBytesMax: options.dirtyBytesMax ?? DIRTY_BYTES / regionsInProcess(),
   };
 }

@@ -26,14 +26,15 @@ export interface ClientListeners {
   close(): Promise<void>;
 }
 
-/** Clients get 503 while `node` returns undefined. */
+/** Clients get 503 while `node` returns undefined. With `isWarm`, the SQL port also answers `GET /warm`. */
 export async function listenForClients(
   options: ClientListenOptions,
   node: () => AccountNode | undefined,
+  isWarm?: () => boolean,
 ): Promise<ClientListeners> {
   const { runtime, logger, host, port, tls, fastPath, proxies, trusted } = options;
   const starting = createRefusal(runtime, new DatabaseError('ServiceUnavailable', 'The node is starting.'));
-  const probes = { trusted, isReady: () => node()?.isReady === true };
+  const probes = { trusted, isWarm, isReady: () => node()?.isReady === true };
   const sql = await listenHttp({
     ...{ host, port, tls, fastPath, proxies },
     bodyBytesMax: BODY_BYTES_MAX,

@@ -77,7 +77,11 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
     proxies,
     reserved,
   };
-  const clients = await listenForClients(listening, () => opened?.main);
+  const clients = await listenForClients(
+    listening,
+    () => opened?.main,
+    () => opened?.warmUp.isOver() === true,
+  );
   const reserve = new DiskReserve(disk, context.data);
   await reserve.spend('start');
   const logWatch = await watchEngine(context, `${flags.values.log}`, flags.values.logDurability, 'log');
@@ -177,8 +181,8 @@ async function nodeOptions(
       publicUrl: start.publicUrl,
     },
     seed: (copy) => (values.restoreDirectory ? copy : cluster.account),
-    openStore: (store) =>
-      openRegionStore({ disk, logger, region, paths: { store }, regionsInProcess: () => 1 }),
+    openStore: (store, memory) =>
+      openRegionStore({ disk, logger, region, paths: { store }, memory, regionsInProcess: () => 1 }),
     dropStore: destroyLevelStore,
     onRouteChange: clients.onRouteChange,
     openTenantFront: tenantFronts(

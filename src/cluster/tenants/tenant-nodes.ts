@@ -53,6 +53,7 @@ export class TenantNodes {
   /** Both by instance id. No tenant waits for another's start or end. */
   readonly #running = new Map<string, Promise<Running>>();
   readonly #ending = new Map<string, Promise<void>>();
+  readonly #opened = new WeakMap<Promise<Running>, AccountNode>();
   #host: Host | undefined;
   #isStopped = false;
 
@@ -68,6 +69,14 @@ export class TenantNodes {
   /** The node's copy, with which it starts the tenants when no coordinator answers. */
   get roster(): Roster {
     return this.#roster.value;
+  }
+
+  /** The node's part in each tenant of the roster; undefined for one that is not open. */
+  get nodes(): (AccountNode | undefined)[] {
+    return this.roster.plans.map(({ instanceId }) => {
+      const opening = this.#running.get(instanceId);
+      return opening && this.#opened.get(opening);
+    });
   }
 
   start(main: AccountNode, handlersOf: Host['handlersOf']): void {
@@ -102,7 +111,9 @@ export class TenantNodes {
       this.#running.set(instanceId, opening);
       opening.catch(() => this.#running.delete(instanceId));
     }
-    return (await opening).node;
+    const { node } = await opening;
+    this.#opened.set(opening, node);
+    return node;
   }
 
   async stop(): Promise<void> {

@@ -1,17 +1,19 @@
 import type { Lsn, PartitionNumber } from '../log.ts';
 import type { Batch } from './log-engine.ts';
 
-const GENERATION_BYTES = 8 << 20;
+const BYTES_MAX = 16 << 20;
 const BATCH_OVERHEAD_BYTES = 256;
 
 /** The newest batches, in two generations, so that replication and change feeds rarely read the engine. */
 export class RecentBatches {
+  /** The limit of both generations together. */
+  bytesMax: () => number = () => BYTES_MAX;
   #older = new Map<PartitionNumber, Batch[]>();
   #newer = new Map<PartitionNumber, Batch[]>();
   #newerBytes = 0;
 
   add(batch: Batch): void {
-    if (this.#newerBytes > GENERATION_BYTES) {
+    if (this.#newerBytes > this.bytesMax() / 2) {
       this.#older = this.#newer;
       this.#newer = new Map();
       this.#newerBytes = 0;

@@ -15,6 +15,11 @@ export class StreamView {
     this.engine = engine;
   }
 
+  /** Sets how much memory the newest entries may take, in place of 16 MiB. */
+  limitRecent(bytesMax: () => number): void {
+    this.recent.bytesMax = bytesMax;
+  }
+
   tail(partition: PartitionNumber): Lsn {
     return this.table.get(partition)?.tail ?? 0;
   }

@@ -49,7 +49,7 @@ export interface FlusherOptions {
   readonly spareTime: SpareTime;
   readonly store: Store;
   /** Writes wait while more than this many bytes are not yet in the store. */
-  readonly dirtyBytesMax: number;
+  readonly dirtyBytesMax: number | (() => number);
   /** A batch is due when so many items wait. */
   readonly batchItems: number;
   readonly compactor: IndexCompactor;
@@ -178,7 +178,8 @@ export class Flusher {
   }
 
   #hasRoom(share = 1): boolean {
-    return this.dirtyBytes <= this.#options.dirtyBytesMax * share;
+    const { dirtyBytesMax } = this.#options;
+    return this.dirtyBytes <= (typeof dirtyBytesMax === 'number' ? dirtyBytesMax : dirtyBytesMax()) * share;
   }
 
   /**

@@ -38,7 +38,7 @@ export interface PartitionHostOptions
   /** Bytes of cached items and index blocks, over all partitions. */
   readonly cacheBytesMax: number;
   /** Writes wait while the store lags by more than this many bytes. */
-  readonly dirtyBytesMax: number;
+  readonly dirtyBytesMax: number | (() => number);
   /**
    * The store is fed when so many items wait for it, two seconds after the first, or sooner when many are
    * new. Default 1024.

@@ -14,15 +14,23 @@ export interface EmulatorFrontOptions {
 }
 
 const PROBE = /^\/(_explorer\/emulator\.pem|ready|alive)(?:\?|$)/;
+const WARM = /^\/warm(?:\?|$)/;
 const EXPLORER = /^\/_explorer(\/(index\.html)?)?(?:\?|$)/;
 const ACCOUNT = /^\/+(?:\?|$)/;
 
-type Probes = Pick<EmulatorFrontOptions, 'isReady' | 'trusted'>;
+type Probes = Pick<EmulatorFrontOptions, 'isReady' | 'trusted'> & {
+  /** Only a cluster's node has `GET /warm`. */
+  readonly isWarm?: (() => boolean) | undefined;
+};
 
 /** Adds only the health probes and the certificate. */
 export function withProbes(handle: HttpHandler, options: Probes): HttpHandler {
+  const { isWarm, trusted } = options;
   return (request) => {
-    const probe = request.method === 'GET' ? PROBE.exec(request.target)?.[1] : undefined;
+    if (request.method !== 'GET') return handle(request);
+    if (isWarm !== undefined && WARM.test(request.target))
+      return answerProbe('warm', { isReady: isWarm, trusted });
+    const probe = PROBE.exec(request.target)?.[1];
     return probe === undefined ? handle(request) : answerProbe(probe, options);
   };
 }

@@ -166,6 +166,7 @@ export class SimulatedCluster {
     const homeIn = (server: SimulatedEngine, stream: string, leaseMs: number) =>
       remoteHome({ runtime, engine: server.connect(runtime, stream), owner: address, leaseMs });
     const tenants = new Map();
+    const storeMemory = new Map();
     const host = await ClusterNode.open({
       shared: {
         runtime,
@@ -193,14 +194,15 @@ export class SimulatedCluster {
       management: { ...this.management },
       directoryHome: homeIn(this.directory, 'directory', COORDINATOR_LEASE_MS),
       shardHome: (stream) => this.tamper(homeIn(engine, stream, 2_000), stream),
-      openStore: async (path) => {
+      openStore: async (path, memory) => {
+        storeMemory.set(path, memory);
         if (!stores.has(path)) stores.set(path, new MemoryStoreState());
         return createMemoryStore({ state: stores.get(path), runtime });
       },
       dropStore: async (path) => void stores.delete(path),
       onFatal: (reason) => this.fatal.push(reason),
     });
-    this.running.set(name, { host, node: host.main, tenants, machine: runtime, log, stores });
+    this.running.set(name, { host, node: host.main, tenants, machine: runtime, log, stores, storeMemory });
   }
 
   crash(name: string, { losesDisk = false } = {}): void {

@@ -1,0 +1,47 @@
+import { DIRTY_BYTES, type StoreMemory } from '../region/index.ts';
+
+const MIB = 1 << 20;
+
+/** The budget of a node, and the most and the least that one shard gets of it. */
+const BUDGETS = {
+  dirty: { total: DIRTY_BYTES, max: DIRTY_BYTES, min: MIB },
+  /** LevelDB may hold two write buffers for each store. */
+  writeBuffer: { total: 96 * MIB, max: 48 * MIB, min: MIB },
+  blockCache: { total: 64 * MIB, max: 8 * MIB, min: MIB / 2 },
+  recentEntries: { total: 128 * MIB, max: 16 * MIB, min: MIB },
+  standbyCache: { total: 64 * MIB, max: 16 * MIB, min: MIB / 2 },
+};
+
+/** Divides a node's memory equally among the shards that it holds, in all of its accounts. */
+export class NodeMemory {
+  readonly #heldByAccount = new Map<object, number>();
+  #held = 0;
+
+  /** Records how many shards an account holds on this node. */
+  hold(account: object, shards: number): void {
+    this.#held += shards - (this.#heldByAccount.get(account) ?? 0);
+    if (shards > 0) this.#heldByAccount.set(account, shards);
+    else this.#heldByAccount.delete(account);
+  }
+
+  /** A shard's limit of unflushed items. It follows the number of shards while the shard is open. */
+  readonly dirtyBytesMax = (): number => this.#share('dirty');
+
+  /** The same for the newest entries of its log. */
+  readonly recentBytesMax = (): number => this.#share('recentEntries');
+
+  /** For a standby that opens now. */
+  get standbyCacheBytes(): number {
+    return this.#share('standbyCache');
+  }
+
+  /** For a store that opens now. LevelDB cannot resize either afterwards. */
+  get store(): StoreMemory {
+    return { writeBufferBytes: this.#share('writeBuffer'), cacheBytes: this.#share('blockCache') };
+  }
+
+  #share(use: keyof typeof BUDGETS): number {
+    const { total, max, min } = BUDGETS[use];
+    return Math.max(min, Math.min(max, Math.floor(total / Math.max(1, this.#held))));
+  }
+}
