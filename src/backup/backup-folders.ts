@@ -1,4 +1,4 @@
-/** Backups and restores between folders of this machine. */
+/** Backups into a folder or a bucket, and restores into a new data directory. */
 import {
   type AccountState,
   demandWithinFences,
@@ -8,14 +8,14 @@ import {
   openEmbeddedDirectory,
 } from '../account/index.ts';
 import type { BackupRequest } from '../api/management/index.ts';
-import { createFileBlobStore, openFileLog } from '../log/index.ts';
+import { type BlobStore, createFileBlobStore, openFileLog } from '../log/index.ts';
 import { checkpointFolder, DataDirectory, markCaughtUp } from '../region/index.ts';
 import { createNodeDisk, createNodeRuntime, type Disk, type Runtime, sleep } from '../runtime/index.ts';
-import { BackupError, CATALOG } from './backup-catalog.ts';
+import { BackupError } from './backup-catalog.ts';
+import { type BackupPlace, openForWriting, whileReading } from './backup-place.ts';
 import { type BackupSummary, BackupWriter } from './backup-writer.ts';
 import { withTtlDisabled } from './disable-ttl.ts';
 import { planRestore, type RestorePlan, restoreRegion } from './restore.ts';
-import { isBeingRestored, whileRestoring } from './restore-locks.ts';
 
 const PASS_EVERY_MS = 1000;
 const PROGRESS_EVERY_MS = 1000;
@@ -23,7 +23,6 @@ const PROGRESS_EVERY_MS = 1000;
 const ATTEMPTS_MAX = 3;
 /** A continuous backup is pruned this many times within the time that it keeps. */
 const PRUNES_PER_KEEP = 20;
-const LOCK = 'lock';
 
 export interface BackupProgress {
   readonly phase: string;
@@ -34,7 +33,7 @@ export interface BackupProgress {
 export interface FolderBackup {
   /** Sends one request to the server, signed with the date `nowMs`. */
   readonly ask: (request: BackupRequest, nowMs: number) => Promise<Buffer>;
-  readonly to: string;
+  readonly to: BackupPlace;
   /** How far back restores must reach; undefined keeps everything. */
   readonly keepMs?: number | undefined;
   /** Asked before each pass: false makes that pass the last. */
@@ -67,15 +66,14 @@ export async function backUpToFolder({
   onRetry,
 }: FolderBackup): Promise<void> {
   const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
-  const unlock = await lockBackupFolder(disk, to);
+  const backup = await openForWriting(runtime, disk, to);
   const report = throttled(onProgress);
   let writer: BackupWriter | undefined;
   try {
-    const blobs = createFileBlobStore(disk, to);
     const run = runtime.uuid();
     writer = await BackupWriter.open(
       {
-        blobs,
+        blobs: backup.blobs,
         ask: (request) => ask({ ...request, run }, runtime.nowMs()),
         onProgress: (doneBytes) => report({ phase: 'copying', doneBytes }),
       },
@@ -91,7 +89,7 @@ export async function backUpToFolder({
           // By the slower clock, so that one fast clock cannot prune too much.
           const horizonMs = Math.floor(Math.min(runtime.nowMs(), summary.untilMs)) - keepMs;
           const prunedBytes = await writer.prune(horizonMs);
-          if (!(await isBeingRestored(disk, to))) await writer.sweep();
+          if (!(await backup.isBeingRestored())) await writer.sweep();
           summary = { ...summary, fromMs: Math.max(summary.fromMs, horizonMs), prunedBytes };
         }
         onPass(summary);
@@ -104,28 +102,15 @@ export async function backUpToFolder({
     }
   } finally {
     await writer?.release();
-    await unlock();
+    await backup.close();
   }
-}
-
-async function lockBackupFolder(disk: Disk, path: string): Promise<() => Promise<void>> {
-  const names = await disk.list(path);
-  if (
-    !names.includes(CATALOG) &&
-    names.some((name) => ![LOCK, `${CATALOG}.new`, 'lost+found'].includes(name))
-  )
-    throw new BackupError(`${path} is not empty, and has no catalog of a backup`);
-  await disk.makeDirectory(path, 'owner');
-  const unlock = await disk.lock(`${path}/${LOCK}`);
-  if (unlock === undefined) throw new BackupError(`another backup is writing to ${path}`);
-  return unlock;
 }
 
 export interface FolderRestore {
   /** A geo-fence in place of those that the backup's regions violate. */
   readonly allowedRegions?: readonly string[] | undefined;
   readonly disableTtl?: boolean;
-  readonly from: string;
+  readonly from: BackupPlace;
   readonly data: string;
   /** Unix milliseconds; undefined for the end of the backup. */
   readonly atMs?: number | undefined;
@@ -135,24 +120,20 @@ export interface FolderRestore {
 /** Makes a new data directory. @throws BackupError, BlobDamagedError, DataDirectoryError */
 export async function restoreFromFolder(options: FolderRestore): Promise<RestorePlan> {
   const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
-  const { from } = options;
-  if (!(await disk.list(from)).includes(CATALOG))
-    throw new BackupError(`${from} holds no backup: the file ${CATALOG} is missing`);
-  return whileRestoring(disk, { folder: from, uuid: runtime.uuid() }, () =>
-    restoreLocked(runtime, disk, options),
-  );
+  return whileReading(runtime, disk, options.from, (backup) => restoreLocked(runtime, disk, backup, options));
 }
 
 async function restoreLocked(
   runtime: Runtime,
   disk: Disk,
-  { from, data, atMs, onProgress, allowedRegions, disableTtl }: FolderRestore,
+  backup: BlobStore,
+  { data, atMs, onProgress, allowedRegions, disableTtl }: FolderRestore,
 ): Promise<RestorePlan> {
   const report = throttled(onProgress);
   const during = (phase: string) => (doneBytes: number, totalBytes: number) =>
     report({ phase, doneBytes, totalBytes });
   await DataDirectory.demandVacant(disk, data);
-  const plan = await planRestore(createFileBlobStore(disk, from), atMs, during('verifying'));
+  const plan = await planRestore(backup, atMs, during('verifying'));
   const { geoFences, warnings } = restoredFences(plan.state, allowedRegions);
   const state = disableTtl ? await withTtlDisabled(plan.state, plan.atMs) : plan.state;
   await DataDirectory.restore(disk, data, async (directory) => {

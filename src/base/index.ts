@@ -42,6 +42,7 @@ export {
   stringifyWithLongs,
 } from './long-integers.ts';
 export { fmix32, type Hash128, hashText, murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
+export type { ObjectLocation } from './object-location.ts';
 export { sameSecret } from './same-secret.ts';
 export { SerialQueue } from './serial-queue.ts';
 export type { Settings } from './settings.ts';

@@ -1,12 +1,21 @@
 import {
   BackupError,
+  type BackupPlace,
   type BackupProgress,
   type BackupSummary,
   backUpToFolder,
   restoreFromFolder,
   signBackupRequest,
 } from '../backup/index.ts';
-import { BACKUP_OPTIONS, environment, managementUrl, RESTORE_OPTIONS, readFlags } from '../config/index.ts';
+import {
+  BACKUP_OPTIONS,
+  environment,
+  isObjectUrl,
+  managementUrl,
+  RESTORE_OPTIONS,
+  readFlags,
+  readObjectLocation,
+} from '../config/index.ts';
 import { fetchManagement, ManagementError } from './management-client.ts';
 import { megabytes } from './storage-status.ts';
 import { messageOf, printable, refuse, type Terminal } from './terminal.ts';
@@ -69,6 +78,14 @@ class Reporter {
 
 const unexpected = (word: string) => `unexpected argument '${word}'`;
 
+/** Adds what is wrong with an `s3://` URL or its variables to `problems`. */
+function placeOf(flag: string, text: string, problems: string[]): BackupPlace {
+  const place = isObjectUrl(text) ? readObjectLocation(flag, text, environment()) : text;
+  if (!Array.isArray(place)) return place;
+  problems.push(...place);
+  return text;
+}
+
 /** Runs `orrery backup`. An interrupted continuous backup makes one last pass. */
 export function backup(argv: readonly string[], terminal: Terminal): Promise<number> {
   const { values, positionals, problems } = readFlags(BACKUP_OPTIONS, argv, environment());
@@ -98,9 +115,10 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
     ...(to === '' ? ['backup needs --to DIR'] : []),
     ...(Number.isNaN(keepMs) ? [`--keep must be a duration like 90s, 30m, 12h or 7d, not '${keep}'`] : []),
   ];
+  const place = placeOf('--to', to, found);
   return reporter.run(found, () =>
     backUpToFolder({
-      to,
+      to: place,
       keepMs,
       ask: (request, nowMs) => askServer(managementUrl(values), key, JSON.stringify(request), nowMs),
       goesOn: () => goesOn,
@@ -130,11 +148,12 @@ export function restore(argv: readonly string[], terminal: Terminal): Promise<nu
   const atMs = at === undefined ? undefined : parseTime(at);
   if (Number.isNaN(atMs))
     found.push(`--at must be a time with a zone, like 2027-01-05T10:00:00Z, not '${at}'`);
+  const place = placeOf('--from', from, found);
   const reporter = new Reporter(terminal, values.json);
   return reporter.run(found, async () => {
     const allowedRegions = values.allowedRegions?.split(',');
     const plan = await restoreFromFolder({
-      from,
+      from: place,
       data,
       atMs,
       allowedRegions,

@@ -5,7 +5,7 @@ const FOLDER = { type: 'text', placeholder: 'DIR', default: undefined, variable:
 
 /** What `orrery backup` takes. */
 export const BACKUP_OPTIONS = {
-  to: { ...FOLDER, help: 'Folder of the backup: a new one, or an earlier backup of this account to extend.' },
+  to: { ...FOLDER, help: 'Folder or s3://BUCKET/PREFIX: a new one, or an earlier backup of this account.' },
   continuous: {
     type: 'switch',
     default: false,
@@ -23,7 +23,7 @@ export const BACKUP_OPTIONS = {
 
 /** What `orrery restore` takes. */
 export const RESTORE_OPTIONS = {
-  from: { ...FOLDER, help: 'Folder of the backup.' },
+  from: { ...FOLDER, help: 'Folder or s3://BUCKET/PREFIX of the backup.' },
   data: { ...FOLDER, help: 'The data directory to create; it must be new or empty.' },
   at: {
     ...FOLDER,

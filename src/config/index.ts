@@ -16,6 +16,7 @@ export { environment } from './environment.ts';
 export { type Environment, type Reading, readFlags, type Source } from './flags.ts';
 export { helpFor } from './help.ts';
 export { endpointUrl, managementUrl } from './management-url.ts';
+export { isObjectUrl, readObjectLocation } from './object-location.ts';
 export { flagOf, type Option, type OptionTable, type Values } from './option.ts';
 export { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, WELL_KNOWN_KEY } from './options.ts';
 export { type Latency, readOptions, type StartOptions, type StartOptionsResult } from './start-options.ts';

@@ -28,6 +28,10 @@ export {
   type UnsyncedFate,
 } from './memory-log.ts';
 export type { EngineHealth } from './remote/engine-health.ts';
+export { ObjectReader } from './objects/object-reader.ts';
+export { getRange, MissingObjectError, type ObjectStore, ObjectStoreError } from './objects/object-store.ts';
+export { openObjectStore } from './objects/open-store.ts';
+export { readPieces, UnsyncedBytes } from './objects/unsynced-bytes.ts';
 export { LogCandidate } from './remote/log-candidate.ts';
 export {
   type Batch,

@@ -10,6 +10,7 @@ export { GradualDeletion } from './disk/gradual-deletion.ts';
 export { createHardLink, createNodeDisk } from './disk/node-disk.ts';
 export { type SpillExtent, type SpillFile, SpillFolder } from './disk/spill-folder.ts';
 export { readWholeFile, replaceFile } from './disk/whole-files.ts';
+export { ByteClient, type ByteRequest, type ByteResponse, SilenceError } from './http/byte-client.ts';
 export type {
   HttpHandler,
   HttpListener,

@@ -1,0 +1,112 @@
+/** Where a backup is kept: in a folder of this machine, or below a prefix of a bucket. */
+import type { ObjectLocation } from '../base/index.ts';
+import { type BlobStore, createFileBlobStore, type ObjectStore, openObjectStore } from '../log/index.ts';
+import type { Cancel, Disk, Runtime } from '../runtime/index.ts';
+import { BackupError, CATALOG } from './backup-catalog.ts';
+import { BucketBlobs } from './bucket-blobs.ts';
+import { isBeingRestored, whileRestoring } from './restore-locks.ts';
+
+export type BackupPlace = string | ObjectLocation;
+
+/** A backup that this process alone writes to. */
+export interface WritableBackup {
+  readonly blobs: BlobStore;
+  /** While a restore reads the backup, pruning deletes nothing. */
+  isBeingRestored(): Promise<boolean>;
+  close(): Promise<void>;
+}
+
+const LOCK = 'lock';
+const RESTORES = 'restores/';
+const RENEW_MS = 60_000;
+/** S3 refuses a client whose clock is off by 15 minutes, so skew cannot end a live restore's mark. */
+const MARK_MS = 20 * 60_000;
+
+/** @throws BackupError, ObjectStoreError */
+export async function openForWriting(
+  runtime: Runtime,
+  disk: Disk,
+  place: BackupPlace,
+): Promise<WritableBackup> {
+  if (typeof place === 'string') return lockFolder(disk, place);
+  const store = await openObjectStore(runtime, place);
+  try {
+    return {
+      blobs: await BucketBlobs.write(runtime, store),
+      isBeingRestored: () => hasRestoreMark(runtime, store),
+      close: async () => store.close(),
+    };
+  } catch (error) {
+    store.close();
+    throw error;
+  }
+}
+
+async function lockFolder(disk: Disk, path: string): Promise<WritableBackup> {
+  const names = await disk.list(path);
+  if (
+    !names.includes(CATALOG) &&
+    names.some((name) => ![LOCK, `${CATALOG}.new`, 'lost+found'].includes(name))
+  )
+    throw new BackupError(`${path} is not empty, and has no catalog of a backup`);
+  await disk.makeDirectory(path, 'owner');
+  const close = await disk.lock(`${path}/${LOCK}`);
+  if (close === undefined) throw new BackupError(`another backup is writing to ${path}`);
+  return {
+    blobs: createFileBlobStore(disk, path),
+    isBeingRestored: () => isBeingRestored(disk, path),
+    close,
+  };
+}
+
+/** Runs `read`, and holds off pruning meanwhile if the place can be written. @throws BackupError */
+export async function whileReading<T>(
+  runtime: Runtime,
+  disk: Disk,
+  place: BackupPlace,
+  read: (blobs: BlobStore) => Promise<T>,
+): Promise<T> {
+  if (typeof place !== 'string') {
+    const store = await openObjectStore(runtime, place);
+    return readBucket(runtime, store, read).finally(() => store.close());
+  }
+  if (!(await disk.list(place)).includes(CATALOG))
+    throw new BackupError(`${place} holds no backup: the file ${CATALOG} is missing`);
+  return whileRestoring(disk, { folder: place, uuid: runtime.uuid() }, () =>
+    read(createFileBlobStore(disk, place)),
+  );
+}
+
+async function readBucket<T>(
+  runtime: Runtime,
+  store: ObjectStore,
+  read: (blobs: BlobStore) => Promise<T>,
+): Promise<T> {
+  // A prefix without a backup gets no mark.
+  await BucketBlobs.read(runtime, store);
+  const key = RESTORES + runtime.uuid();
+  let cancel: Cancel | undefined;
+  let marking: Promise<void> | undefined;
+  const mark = () => {
+    marking = store.put(key, Buffer.alloc(0)).catch(() => undefined);
+    cancel = runtime.after(RENEW_MS, mark);
+  };
+  mark();
+  try {
+    await marking;
+    return await read(await BucketBlobs.read(runtime, store));
+  } finally {
+    cancel?.();
+    await marking;
+    await store.remove(key).catch(() => undefined);
+  }
+}
+
+/** Removes the marks of restores that were killed. */
+async function hasRestoreMark(runtime: Runtime, store: ObjectStore): Promise<boolean> {
+  for await (const { key, modifiedMs } of store.list(RESTORES)) {
+    if (!(runtime.nowMs() - modifiedMs > MARK_MS)) return true;
+    await store.remove(key);
+  }
+  return false;
+}

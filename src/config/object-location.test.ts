@@ -1,0 +1,55 @@
+import { expect, test } from 'vitest';
+import { readObjectLocation } from './object-location.ts';
+
+const ENV = {
+  AWS_ENDPOINT_URL: 'http://127.0.0.1:1/',
+  AWS_REGION: 'us-east-1',
+  AWS_ACCESS_KEY_ID: 'id',
+  AWS_SECRET_ACCESS_KEY: 'hidden\n',
+};
+
+test.each([
+  ['s3://my.bucket', ''],
+  ['s3://my.bucket/', ''],
+  ['s3://my.bucket/a/b_c.d/', 'a/b_c.d'],
+])('%s has the prefix "%s"', (url, prefix) => {
+  expect(readObjectLocation('--to', url, ENV)).toEqual({
+    bucket: 'my.bucket',
+    prefix,
+    endpoint: 'http://127.0.0.1:1',
+    region: 'us-east-1',
+    accessKeyId: 'id',
+    secretAccessKey: 'hidden',
+  });
+});
+
+test.each([
+  's3://',
+  's3://id:hidden@bucket/a',
+  's3://bucket/a/../b',
+  's3://bucket//a',
+  's3://bucket/a?b',
+  'a',
+])('%s is refused, and not repeated', (url) => {
+  expect(readObjectLocation('--to', url, ENV)).toEqual([
+    '--to must be s3://BUCKET/PREFIX, where PREFIX has letters, digits and . _ - = /',
+  ]);
+});
+
+test('no variable has a default', () => {
+  expect(readObjectLocation('--objects', 's3://bucket', { AWS_PROFILE: 'a', AWS_REGION: '' })).toEqual([
+    `--objects s3://… needs ${Object.keys(ENV).join(', ')} in the environment`,
+  ]);
+});
+
+test.each([
+  ['AWS_ENDPOINT_URL', 'http://id:hidden@127.0.0.1:1'],
+  ['AWS_ENDPOINT_URL', '127.0.0.1:1'],
+  ['AWS_ENDPOINT_URL', 'http://127.0.0.1:1/hidden'],
+  ['AWS_REGION', 'hidden/1'],
+  ['AWS_ACCESS_KEY_ID', 'hidden\nid'],
+])('a malformed %s is named, and not repeated', (name, value) => {
+  const problems = readObjectLocation('--to', 's3://bucket', { ...ENV, [name]: value });
+  expect(problems).toEqual([expect.stringContaining(`${name} must be`)]);
+  expect(String(problems)).not.toContain('hidden');
+});

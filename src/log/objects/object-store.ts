@@ -1,0 +1,54 @@
+/** The contract with S3-compatible storage. */
+import { assert } from '../../base/index.ts';
+
+export interface StoredObject {
+  readonly bytes: Buffer;
+  readonly etag: string;
+}
+
+export interface ListedObject {
+  readonly key: string;
+  /** In Unix milliseconds, by the store's clock. */
+  readonly modifiedMs: number;
+}
+
+/**
+ * The objects below one prefix of a bucket; keys are relative to it. Every call ends within a timeout, and
+ * rejects with an ObjectStoreError. A write that was rejected may have happened, or may happen later.
+ */
+export interface ObjectStore {
+  /** As `s3://BUCKET/PREFIX`. */
+  readonly url: string;
+  put(key: string, bytes: Uint8Array): Promise<void>;
+  /** Writes if the object has `etag`, or without one is missing. Gives the new etag, or else undefined. */
+  replace(key: string, bytes: Uint8Array, etag: string | undefined): Promise<string | undefined>;
+  /** The object, or those of its bytes that lie in a range. Undefined if it is missing. */
+  get(key: string, range?: ByteRange): Promise<StoredObject | undefined>;
+  /** The objects whose keys begin with `prefix`. */
+  list(prefix: string): AsyncIterable<ListedObject>;
+  /** No error for a missing object. */
+  remove(key: string): Promise<void>;
+  close(): void;
+}
+
+export interface ByteRange {
+  readonly start: number;
+  /** Exclusive. */
+  readonly stop: number;
+}
+
+/** The store is unreachable, refuses a request, or lacks an object. The message holds no secret. */
+export class ObjectStoreError extends Error {
+  override name = 'ObjectStoreError';
+}
+
+/** The store has answered that an object is missing or shorter than it was written. */
+export class MissingObjectError extends ObjectStoreError {}
+
+/** All bytes of the range. @throws MissingObjectError */
+export async function getRange(store: ObjectStore, key: string, range: ByteRange): Promise<Buffer> {
+  assert(range.start < range.stop, 'a range of an object is not empty');
+  const found = await store.get(key, range);
+  if (found?.bytes.length === range.stop - range.start) return found.bytes;
+  throw new MissingObjectError(`${store.url}/${key} is ${found === undefined ? 'missing' : 'cut short'}`);
+}
