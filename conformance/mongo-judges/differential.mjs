@@ -1,11 +1,12 @@
 // Sends the same random filters, updates, pipelines, indexes, collations and transactions to Orrery and
-// mongod 7, and compares the answers.
+// mongod 7, and compares the answers and change events.
 import { parseArgs } from 'node:util';
 import { BSON } from 'mongodb';
 import { randomCommand, randomDocument, setSeed } from './random-commands.mjs';
 import { indexRound } from './random-indexes.mjs';
 import { canonical, run, startOrrery, startReplicaSet } from './servers.mjs';
 import { compareTransaction } from './transactions.mjs';
+import { eventRound } from './update-events.mjs';
 
 const DOCUMENTS = 12;
 const COMMANDS_PER_ROUND = 50;
@@ -88,6 +89,12 @@ const ask = (ours, theirs) =>
   Promise.all([theirs, ours].map((one, at) => run(clients[at].db('sorted'), one)));
 for (let round = 0; round < Number(options.rounds) / 2; round++) {
   for await (const { command, answers, documents } of indexRound(ask, COMMANDS_PER_ROUND)) {
+    totals.commands++;
+    if (report(command, answers, documents)) totals.different++;
+  }
+}
+for (let round = 0; round < Number(options.rounds) / 2; round++) {
+  for await (const { command, answers, documents } of eventRound(clients, COMMANDS_PER_ROUND)) {
     totals.commands++;
     if (report(command, answers, documents)) totals.different++;
   }

@@ -163,7 +163,7 @@ const expression = () =>
   );
 
 const target = () => pick(path, path, 'n', 'l', 'l.$[]', () => `${name()}.$[].${name()}`);
-const modifier = () =>
+export const modifier = () =>
   pick(
     () => ({ [word('$set $unset $min $max $setOnInsert')]: { [target()]: value() } }),
     () => ({ [word('$inc $mul')]: { [target()]: number() } }),
@@ -186,7 +186,7 @@ const modifier = () =>
   );
 const sort = () => ({ ...merged(() => ({ [fieldPath()]: sign() })), _id: 1 });
 const flags = (flag = below(2)) => merged(() => ({ [fieldPath()]: flag }));
-const reshape = () =>
+export const reshape = () =>
   pick(() => ({ [word('$set $project')]: { [fieldPath()]: expression() } }), { $project: flags() });
 const accumulator = () =>
   pick(

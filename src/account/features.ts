@@ -16,6 +16,7 @@ export const FEATURES: readonly Feature[] = [
   'cqlSchemas',
   'jointCommits',
   'sortedIndexes',
+  'elementEdits',
   'controlPlane',
   'releaseGate',
   'tenants',

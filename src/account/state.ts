@@ -307,6 +307,7 @@ export type Feature =
   | 'tenants'
   | 'logLimit'
   | 'sortedIndexes'
+  | 'elementEdits'
   | 'exactPatches'
   | 'largeItems'
   | 'cqlSchemas'

@@ -83,6 +83,7 @@ export {
   type Model,
   type ModelUniqueKey,
   type SortedIndexDefinition,
+  type UnlistedCharacters,
 } from './model.ts';
 export {
   completeKey,
@@ -97,12 +98,15 @@ export {
 export { KEYLESS_BODY, parsePartitionKeyDefinition } from './partition-key-definition.ts';
 export {
   appendEdit,
+  assignedPaths,
   canSetAt,
   decodePath,
   decodePathEdits,
+  decodePaths,
   decodeSeed,
   encodePath,
   encodePathEdits,
+  encodePaths,
   encodeSeed,
   hasSeed,
   isAtOrAbove,

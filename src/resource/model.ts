@@ -76,9 +76,20 @@ export interface CollationTable {
   readonly unordered: readonly string[];
   /** Ranges, as in a regular expression, of further characters that equal only themselves. */
   readonly distinct: string;
+  readonly unlisted?: UnlistedCharacters;
   /** Whether forms of a letter differ, such as a circled and a plain one. */
   readonly hasVariants: boolean;
   readonly isNumeric: boolean;
   /** Whether accents compare from the end of a string. */
   readonly isBackwards: boolean;
+}
+
+/** What the characters outside a collation table equal, so that a unique index finds their duplicates. */
+export interface UnlistedCharacters {
+  /** Ranges, as in a regular expression, of those that equal their compatibility decomposition. */
+  readonly decomposed: string;
+  /** The same of those that equal the empty string. */
+  readonly ignored: string;
+  /** Runs of code points, each of which equals the code point `offset` further on. */
+  readonly runs: readonly (readonly [first: number, count: number, stride: number, offset: number])[];
 }

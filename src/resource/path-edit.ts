@@ -13,7 +13,12 @@ import {
 } from '../base/index.ts';
 
 export type PathEdit = (
-  | { readonly kind: 'set'; readonly value: Json }
+  | {
+      readonly kind: 'set';
+      readonly value: Json;
+      /** If the writer changed only parts of an array: their paths within it. Only change streams read it. */
+      readonly within?: readonly (readonly string[])[] | undefined;
+    }
   | { readonly kind: 'remove' }
   /** Adds to the number at the path, which was `from` for its writer; a missing one counts as 0. */
   | { readonly kind: 'increment'; readonly by: Json; readonly from?: Json | undefined }
@@ -36,6 +41,13 @@ export interface SeedEdit {
 
 export function hasSeed(edits: readonly PathEdit[] | undefined): boolean {
   return edits?.[0]?.kind === 'seed';
+}
+
+/** The places that the edits' writer assigned, also those within arrays. */
+export function assignedPaths(edits: readonly PathEdit[] = []): (readonly string[])[] {
+  return edits.flatMap((edit) =>
+    edit.kind === 'set' && edit.within ? edit.within.map((inner) => [...edit.path, ...inner]) : [edit.path],
+  );
 }
 
 /** Whether `above` names the same place as `path`, or an object around it. */
@@ -112,7 +124,15 @@ export function defineMember(object: JsonObject, name: string, value: Json): voi
 }
 
 /** Increments of earlier programs do not say `from`. */
-const CODES = { set: 0, remove: 1, increment: 2, incrementFrom: 3, seed: 4, incrementText: 5 } as const;
+const CODES = {
+  set: 0,
+  remove: 1,
+  increment: 2,
+  incrementFrom: 3,
+  seed: 4,
+  incrementText: 5,
+  setWithin: 6,
+} as const;
 const FLAG_MAKES_PARENTS = 128;
 
 export function encodePathEdits(writer: ByteWriter, edits: readonly PathEdit[]): void {
@@ -122,6 +142,7 @@ export function encodePathEdits(writer: ByteWriter, edits: readonly PathEdit[]):
     writer.u8(code | (edit.makesParents ? FLAG_MAKES_PARENTS : 0));
     encodePath(writer, edit.path);
     if (edit.kind === 'set') writer.string(stringifyJson(edit.value));
+    if (edit.kind === 'set' && edit.within) encodePaths(writer, edit.within);
     if (edit.kind === 'seed') encodeSeed(writer, edit);
     if (edit.kind !== 'increment') continue;
     for (const operand of edit.from === undefined ? [edit.by] : [edit.by, edit.from]) {
@@ -133,6 +154,7 @@ export function encodePathEdits(writer: ByteWriter, edits: readonly PathEdit[]):
 
 /** The operands of an increment are doubles, or long integers as `parseExact` returns them. */
 function codeOf(edit: PathEdit): number {
+  if (edit.kind === 'set' && edit.within) return CODES.setWithin;
   if (edit.kind !== 'increment' || edit.from === undefined) return CODES[edit.kind];
   return typeof edit.by === 'number' && typeof edit.from === 'number'
     ? CODES.incrementFrom
@@ -154,6 +176,8 @@ function decodeEdit(reader: ByteReader, code: number, path: readonly string[]): 
   switch (code) {
     case CODES.set:
       return { kind: 'set', path, value: parseExact(reader.string()) };
+    case CODES.setWithin:
+      return { kind: 'set', path, value: parseExact(reader.string()), within: decodePaths(reader) };
     case CODES.remove:
       return { kind: 'remove', path };
     case CODES.increment:
@@ -187,4 +211,15 @@ export function decodePath(reader: ByteReader): string[] {
   const path: string[] = [];
   for (let left = reader.uint(); left > 0; left--) path.push(reader.string());
   return path;
+}
+
+export function encodePaths(writer: ByteWriter, paths: readonly (readonly string[])[]): void {
+  writer.uint(paths.length);
+  for (const path of paths) encodePath(writer, path);
+}
+
+export function decodePaths(reader: ByteReader): string[][] {
+  const paths: string[][] = [];
+  for (let left = reader.uint(); left > 0; left--) paths.push(decodePath(reader));
+  return paths;
 }

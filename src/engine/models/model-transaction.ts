@@ -1,4 +1,5 @@
 /** A partition's transaction in the terms of the model operations. */
+
 import { type AccountState, hasFeature } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import { LARGE_ENTRY_BYTES_MAX } from '../../log/index.ts';
@@ -11,6 +12,7 @@ import {
   type WriteStep,
 } from '../../partition/index.ts';
 import {
+  assignedPaths,
   CELLS_PRIORITY,
   checkTtl,
   inheritedRid,
@@ -32,10 +34,11 @@ export function statusOf({ kind }: Change, exists: boolean): ItemResult['status'
   return kind === 'delete' && exists ? 204 : 304;
 }
 
-function stepKindOf(change: Change, status: ItemResult['status']): WriteStep['kind'] {
-  if (change.kind !== 'put') return 'delete';
-  if (status === 201) return 'create';
-  return change.edits === undefined && change.isUpdate !== true ? 'replace' : 'patch';
+function stepOf(change: Change, status: ItemResult['status']): Pick<WriteStep, 'kind' | 'assigned'> {
+  if (change.kind !== 'put') return { kind: 'delete' };
+  if (status === 201) return { kind: 'create' };
+  if (change.edits === undefined && change.isUpdate !== true) return { kind: 'replace' };
+  return { kind: 'patch', assigned: assignedPaths(change.edits) };
 }
 
 function itemOf(put: StoredPut | undefined): Item | undefined {
@@ -100,7 +103,7 @@ export class ModelTransaction implements ItemTransaction {
       change.kind === 'put' ? this.#intentOf(id, change, old && inheritedRid(old.body)) : { kind: 'delete' },
     );
     this.#charges.set(id, writeCharge(status, old?.body.length ?? 0, put?.body.length ?? 0));
-    this.#onStep?.({ itemKey: key, kind: stepKindOf(change, status), body: put?.body ?? NO_RESULT });
+    this.#onStep?.({ itemKey: key, ...stepOf(change, status), body: put?.body ?? NO_RESULT });
     if (this.#scope.retry !== undefined && change.kind !== 'keep') {
       const { session, sequence, statement } = this.#scope.retry;
       const { writeCount = 0, result = NO_RESULT } = this.#inner.retry ?? {};

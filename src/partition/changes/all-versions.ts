@@ -10,6 +10,7 @@ import { type Dot, type HybridTime, sameDot, type VersionVector } from '../../ca
 import { DatabaseError } from '../../errors/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { type Incarnation, type ItemOperation, isFenced, type StoredPut } from '../../merge/index.ts';
+import { assignedPaths } from '../../resource/index.ts';
 import type { Store } from '../../store/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import { type Change, decodeEntry, type Entry, type EntryHead, peekDot } from '../codec/entry.ts';
@@ -34,10 +35,7 @@ export interface ItemVersion {
   readonly isExpired: boolean;
   /** Set for a partial update. */
   readonly isPatch?: true;
-  /**
-   * With `withPrevious`, for a partial update: the paths of its edits, or none if it was written whole.
-   * Undefined if its transaction wrote the item more than once.
-   */
+  /** With `withPrevious`, for a partial update: the paths that it assigned; none if it was written whole. */
   readonly assigned?: readonly (readonly string[])[] | undefined;
   /** With `withPrevious`, for a write of a joint commit: its retry record. */
   readonly commit?: Entry['retry'];
@@ -177,13 +175,12 @@ class AllVersions implements ChangeScan {
     const commit = entry.retry;
     const stepped = new Set(steps.map(({ key }) => key));
     for (const one of own) if (!stepped.has(one.key)) this.told.push({ ...one, commit });
-    for (const { key, kind, isPatch, body, earlier, isLast } of steps) {
+    for (const { key, kind, isPatch, assigned, body, earlier, isLast } of steps) {
       if (!holds(range, key) || time < since || isFenced(this.#partition.rollback.fences, key, dot)) continue;
       if (!isLast) this.bytes += body?.length ?? 0;
       this.told.push({
-        ...{ kind, key, lsn, time, body, commit, isExpired: false, ...(isPatch && { isPatch }) },
+        ...{ kind, key, lsn, time, body, commit, isExpired: false, ...(isPatch && { isPatch, assigned }) },
         replaced: earlier === undefined ? first.get(key)?.replaced : undefined,
-        ...(isPatch && isLast && earlier === undefined && { assigned: last.get(key)?.assigned }),
         previous: earlier?.body && { lsn, body: earlier.body },
         doubt: isLast ? last.get(key)?.doubt : undefined,
       });
@@ -292,7 +289,7 @@ function toldOf(
 
 function editsIn(operation: ItemOperation): Pick<Told, 'assigned'> {
   const edits = operation.kind === 'put' ? operation.patch?.edits : undefined;
-  return { assigned: edits?.map(({ path }) => path) ?? [] };
+  return { assigned: assignedPaths(edits) };
 }
 
 function endOf(version: Omit<ItemVersion, 'previous'>): ItemVersion {

@@ -1,11 +1,13 @@
 /** How a change stream tells of a transaction: each write of it, in the order of the statements. */
 import type { Entry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
+import type { WriteStep } from '../codec/joint-record.ts';
 
 export interface ToldStep {
   readonly key: ItemKey;
   readonly kind: 'create' | 'replace' | 'delete';
   readonly isPatch: boolean;
+  readonly assigned: WriteStep['assigned'];
   readonly body: Uint8Array | undefined;
   /** The item's previous step. Undefined for its first, which replaces what the entry does. */
   readonly earlier: ToldStep | undefined;
@@ -30,6 +32,7 @@ export function stepsOf({ changes, joint }: Entry): ToldStep[] {
       key,
       kind: kind === 'patch' ? 'replace' : kind,
       isPatch: kind === 'patch',
+      assigned: step.assigned,
       body: kind === 'delete' ? undefined : isLast ? bodies.get(key) : step.body,
       earlier: latest.get(key),
       isLast,

@@ -1,7 +1,7 @@
 /** What the entries of a transaction over several logical partitions say about it (decision 133). */
 import type { ByteReader, ByteWriter } from '../../base/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type { EffectivePartitionKey } from '../../resource/index.ts';
+import { decodePaths, type EffectivePartitionKey, encodePaths } from '../../resource/index.ts';
 import type { ItemKey } from './item-key.ts';
 
 /** Names one entry of a transaction in terms that survive splits and moves. All have the same origin. */
@@ -21,6 +21,8 @@ export interface WriteStep {
   readonly kind: 'create' | 'replace' | 'patch' | 'delete';
   /** The item afterwards. Empty after a delete, and if the entry's own put has it. */
   readonly body: Uint8Array;
+  /** Of a patch: the paths of its edits, or none if it was written whole. */
+  readonly assigned?: readonly (readonly string[])[] | undefined;
 }
 
 export interface JointRecord {
@@ -31,13 +33,17 @@ export interface JointRecord {
 }
 
 const STEP_KINDS: readonly WriteStep['kind'][] = ['create', 'replace', 'patch', 'delete'];
+const FLAG_ASSIGNED = 128;
 
 export function encodeJointRecord(writer: ByteWriter, { parts, steps }: JointRecord): void {
   writer.uint(parts.length);
   for (const { family, first, last, n } of parts) writer.uint(family).string(first).string(last).uint(n);
   writer.uint(steps.length);
-  for (const { itemKey, kind, body } of steps)
-    writer.string(itemKey).u8(STEP_KINDS.indexOf(kind)).bytes(body);
+  for (const { itemKey, kind, body, assigned } of steps) {
+    writer.string(itemKey).u8(STEP_KINDS.indexOf(kind) | (assigned ? FLAG_ASSIGNED : 0));
+    writer.bytes(body);
+    if (assigned) encodePaths(writer, assigned);
+  }
 }
 
 /** The bodies are views of the reader's bytes. */
@@ -47,9 +53,11 @@ export function decodeJointRecord(reader: ByteReader): JointRecord {
     parts.push({ family: reader.uint(), first: reader.string(), last: reader.string(), n: reader.uint() });
   const steps: WriteStep[] = [];
   for (let left = reader.uint(); left > 0; left--) {
-    const [itemKey, kind] = [reader.string(), STEP_KINDS[reader.u8()]];
+    const [itemKey, code] = [reader.string(), reader.u8()];
+    const kind = STEP_KINDS[code & ~FLAG_ASSIGNED];
     if (kind === undefined) throw new RangeError('a step of a transaction has an unknown kind');
-    steps.push({ itemKey, kind, body: reader.bytes() });
+    const step = { itemKey, kind, body: reader.bytes() };
+    steps.push(code & FLAG_ASSIGNED ? { ...step, assigned: decodePaths(reader) } : step);
   }
   return { parts, steps };
 }

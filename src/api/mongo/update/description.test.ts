@@ -24,7 +24,7 @@ test('applying a description to the old version gives the new one', () => {
     }
     for (const field of description.get('removedFields') as string[]) draft.set(field.split('.'), undefined);
     for (const [field, set] of description.get('updatedFields') as Doc) draft.set(field.split('.'), set);
-    expect(JSON.stringify(toExtendedJson(draft.root))).toBe(JSON.stringify(toExtendedJson(after)));
+    expect(toExtendedJson(draft.root)).toEqual(toExtendedJson(after));
   });
   fc.assert(property, { seed: 1, numRuns: 3000 });
 });

@@ -1,6 +1,6 @@
 /**
- * The `updateDescription` of a change event. The log has both versions of the document and the paths that
- * operators assigned, but only up to the first array: within an array, the versions are compared.
+ * The `updateDescription` of a change event. The log has both versions of the document, and the paths that
+ * operators assigned. MongoDB reports those paths, and compares the versions for a pipeline.
  */
 import {
   bsonSize,
@@ -13,6 +13,7 @@ import {
   type MaybeValue,
   type Value,
 } from '../bson/index.ts';
+import { compareParts } from './update-paths.ts';
 
 type Path = readonly (string | number)[];
 
@@ -41,73 +42,107 @@ const ARRAY_DELTA_BYTES = 9;
 /** Of a delta's list of removed, updated or added fields. */
 const SECTION_BYTES = 8;
 const RESIZE_BYTES = 7;
+/** Of a log entry around its delta. */
+const ENTRY_BYTES = 15;
 
 const nameBytes = (name: string | number): number => 2 + Buffer.byteLength(String(name));
 
-/** Changes of single fields keep the order of the old ones, and append the new ones. */
-function keepsOrder(before: Doc, after: Doc): boolean {
+/** The assigned paths as a tree by the item's names. A place without children was assigned whole. */
+type Assigned = ReadonlyMap<string, Assigned>;
+
+function treeOf(paths: UpdateKind['assigned']): Assigned {
+  type Node = Map<string, Node>;
+  const root: Node = new Map();
+  for (const path of paths) {
+    let node = root;
+    for (const name of path) {
+      const child = node.get(name) ?? new Map();
+      node.set(name, child);
+      node = child;
+    }
+  }
+  return root;
+}
+
+function below(assigned: Assigned | undefined, name: string | number, path: Path): Assigned | undefined {
+  return assigned?.get(itemPath(path.length === 0 ? [`${name}`] : ['', `${name}`]).at(-1) as string);
+}
+
+/** Operators are applied, and so reported, in the order of their paths. */
+function inOrder(document: Doc, assigned: Assigned | undefined): Iterable<string> {
+  return assigned?.size ? [...document.keys()].sort(compareParts) : document.keys();
+}
+
+/** The fields of `after` that follow the old ones: those that are new, and those that have moved. */
+function appendedFields(before: Doc, after: Doc): Set<string> {
   const names = [...after.keys()];
-  return [...before.keys()].filter((name) => after.has(name)).every((name, at) => names[at] === name);
+  let kept = 0;
+  for (const name of before.keys()) if (names[kept] === name) kept++;
+  return new Set(names.slice(kept));
+}
+
+/** Sorted by name. With `listsEndFirst`, those that were at the end of the document precede the others. */
+function missingFields(before: Doc, after: Doc, listsEndFirst: boolean): string[] {
+  const names = [...before.keys()];
+  const atEnd = listsEndFirst ? names.splice(names.findLastIndex((name) => after.has(name)) + 1) : [];
+  return [...atEnd, ...names.filter((name) => !after.has(name)).sort(compareParts)];
 }
 
 class Comparison {
   readonly #isPipeline: boolean;
-  readonly #assigned: ReadonlySet<string>;
 
-  constructor({ isPipeline, assigned }: UpdateKind) {
+  constructor(isPipeline: boolean) {
     this.#isPipeline = isPipeline;
-    this.#assigned = new Set(assigned.map((path) => JSON.stringify(path)));
   }
 
-  ofDocuments(before: Doc, after: Doc, path: Path): Delta {
-    const parts: Delta[] = [];
-    const sections = new Set<string>();
-    for (const name of before.keys()) {
-      if (after.has(name)) continue;
-      sections.add('removed');
-      parts.push({ changes: [{ path: [...path, name] }], bytes: nameBytes(name) + 1 });
-    }
-    for (const [name, value] of after) {
-      if (isIdentical(before.get(name), value)) continue;
-      const inner = this.#within(before.get(name), value, [...path, name]);
-      if (inner === undefined) sections.add(before.has(name) ? 'updated' : 'added');
+  ofDocuments(before: Doc, after: Doc, path: Path, assigned?: Assigned): Delta {
+    const appended = appendedFields(before, after);
+    const [removed, updated, added, nested]: [Delta[], Delta[], Delta[], Delta[]] = [[], [], [], []];
+    for (const name of missingFields(before, after, this.#isPipeline && appended.size === 0))
+      removed.push({ changes: [{ path: [...path, name] }], bytes: nameBytes(name) + 1 });
+    for (const name of inOrder(after, assigned)) {
+      const [old, value] = [appended.has(name) ? undefined : before.get(name), after.get(name) as Value];
+      const own = below(assigned, name, path);
+      if (own === undefined && isIdentical(old, value)) continue;
+      const inner = this.#within(old, value, [...path, name], own);
       const { changes, bytes } = inner ?? whole([...path, name], value);
-      parts.push({ changes, bytes: bytes + nameBytes(name) + (inner ? 1 : 0) });
+      const section = inner ? nested : old === undefined ? added : updated;
+      section.push({ changes, bytes: bytes + nameBytes(name) + (inner ? 1 : 0) });
     }
-    return joined(parts, DOCUMENT_DELTA_BYTES + sections.size * SECTION_BYTES);
+    const sections = [removed, updated, added].filter(({ length }) => length > 0);
+    return joined([...sections, nested].flat(), DOCUMENT_DELTA_BYTES + sections.length * SECTION_BYTES);
   }
 
   /** Undefined if MongoDB reports the new value whole. */
-  #within(before: MaybeValue, after: Value, path: Path): Delta | undefined {
+  #within(before: MaybeValue, after: Value, path: Path, assigned: Assigned | undefined): Delta | undefined {
+    if (!this.#isPipeline && !assigned?.size) return undefined;
     let delta: Delta | undefined;
-    if (Array.isArray(before) && Array.isArray(after)) delta = this.#ofArrays(before, after, path);
-    else if (isDoc(before) && isDoc(after) && !this.#isAssigned(path) && keepsOrder(before, after))
-      delta = this.ofDocuments(before, after, path);
-    return delta && this.#isPipeline && bsonSize(after, delta.bytes) < delta.bytes ? undefined : delta;
+    if (Array.isArray(before) && Array.isArray(after)) delta = this.#ofArrays(before, after, path, assigned);
+    else if (isDoc(before) && isDoc(after)) delta = this.ofDocuments(before, after, path, assigned);
+    return delta && this.#isPipeline && bsonSize(after, delta.bytes) <= delta.bytes ? undefined : delta;
   }
 
-  #isAssigned(path: Path): boolean {
-    return this.#assigned.has(JSON.stringify(itemPath(path.map(String))));
-  }
-
-  #ofArrays(before: Value[], after: Value[], path: Path): Delta | undefined {
-    let changed = [...after.keys()].filter((at) => !isIdentical(before[at], after[at]));
-    if (!this.#isPipeline) {
-      // Operators report single elements only if they append to others, or set one.
-      const isAppend = before.length > 0 && changed[0] === before.length;
-      if (!isAppend && (before.length !== after.length || changed.length > 1)) return undefined;
-      // Setting an element beyond the end implies the nulls before it.
-      if (changed.slice(0, -1).every((at) => after[at] === null)) changed = changed.slice(-1);
-    }
-    const parts = changed.map((at) => {
-      const [value, place] = [after[at] as Value, [...path, at]];
-      const { changes, bytes } = this.#within(before[at], value, place) ?? whole(place, value);
-      return { changes, bytes: bytes + nameBytes(at) + 1 };
-    });
+  #ofArrays(before: Value[], after: Value[], path: Path, assigned: Assigned | undefined): Delta {
+    const parts: Delta[] = [];
     if (after.length < before.length)
-      parts.unshift({ changes: [{ path, newSize: after.length }], bytes: RESIZE_BYTES });
+      parts.push({ changes: [{ path, newSize: after.length }], bytes: RESIZE_BYTES });
+    for (const [at, value] of after.entries()) {
+      const [place, inner] = [[...path, at], below(assigned, at, path)];
+      if (inner === undefined && isIdentical(before[at], value)) continue;
+      // Setting an element beyond the end implies the nulls before it.
+      const isPadding = value === null && at >= before.length && at < after.length - 1 && inner === undefined;
+      if (isPadding && !this.#isPipeline) continue;
+      const { changes, bytes } = this.#within(before[at], value, place, inner) ?? whole(place, value);
+      parts.push({ changes, bytes: bytes + nameBytes(at) + 1 });
+    }
     return joined(parts, ARRAY_DELTA_BYTES);
   }
+}
+
+/** MongoDB reports the result of a pipeline as an update if the changes take less room than the document. */
+export function isReportedAsUpdate(before: Doc, after: Doc): boolean {
+  const { changes, bytes } = new Comparison(true).ofDocuments(before, after, []);
+  return changes.length > 0 && ENTRY_BYTES + bytes < bsonSize(after, ENTRY_BYTES + bytes);
 }
 
 function whole(path: Path, value: Value): Delta {
@@ -129,7 +164,8 @@ export function describeUpdate(before: Doc, after: Doc, kind: UpdateKind, isExpa
   const [updatedFields, ambiguous] = [doc(), doc()];
   const removedFields: string[] = [];
   const truncatedArrays: Doc[] = [];
-  for (const { path, value, newSize } of new Comparison(kind).ofDocuments(before, after, []).changes) {
+  const { changes } = new Comparison(kind.isPipeline).ofDocuments(before, after, [], treeOf(kind.assigned));
+  for (const { path, value, newSize } of changes) {
     const field = path.join('.');
     if (newSize !== undefined) truncatedArrays.push(doc({ field, newSize }));
     else if (value === undefined) removedFields.push(field);

@@ -2,11 +2,14 @@ import { type Doc, fail, isIdentical, type MaybeValue, type Value } from '../bso
 import { type Context, entryOf, needDoc, needString } from '../expression/index.ts';
 import type { Matcher } from '../match/index.ts';
 import { Draft } from './draft.ts';
-import { outsideArrays, type Touch } from './edits.ts';
+import { outsideArrays, type Path, type Touch } from './edits.ts';
 import { MODIFIERS } from './modifiers.ts';
+import { alwaysModifies, changedPaths, reportedPaths } from './reported-paths.ts';
 import { type ArrayFilters, expandPath, inPathOrder, isPositional, updatePath } from './update-paths.ts';
 
 interface Step extends Touch {
+  /** The operand of a `$push`. */
+  readonly pushed?: MaybeValue;
   modify(old: MaybeValue, original: Doc): MaybeValue;
 }
 
@@ -48,6 +51,7 @@ function stepsOf(update: Doc, filters: ArrayFilters, context: Context): Step[] {
           parts,
           modify: build(operand, path, context),
           by: operator === '$inc' ? operand : undefined,
+          pushed: operator === '$push' ? operand : undefined,
         });
       else steps.push(...renameSteps(parts, operand));
     }
@@ -68,31 +72,34 @@ export function compileOperators(
   filters: ArrayFilters,
   context: Context,
   matcher?: Matcher,
-): (original: Doc, isInsert: boolean) => { result: Doc; touches: Touch[] } {
+): (original: Doc, isInsert: boolean) => { result: Doc; touches: Touch[]; reported: Path[] } {
   const steps = stepsOf(update, filters, context);
   const isPlain = !steps.some(({ parts }) => parts.some(isPositional));
-  const expand = (original: Doc, position: number | undefined): Step[] =>
+  const expand = (original: Doc, position: number | undefined, selected: Map<string, Set<number>>): Step[] =>
     inPathOrder(
       steps.flatMap((step) =>
-        expandPath(original, step.parts, filters, position).map((parts) => ({ ...step, parts })),
+        expandPath(original, step.parts, filters, position, selected).map((parts) => ({ ...step, parts })),
       ),
     );
   return (original, isInsert) => {
     const draft = new Draft(original);
     const touches: Touch[] = [];
+    const changed: Path[][] = [];
+    const selected = new Map<string, Set<number>>();
     for (const step of isPlain
       ? steps
-      : expand(original, isInsert ? undefined : matcher?.position(original))) {
+      : expand(original, isInsert ? undefined : matcher?.position(original), selected)) {
       if (step.operator === '$setOnInsert' && !isInsert) continue;
       if (NEEDS_VIABLE_PATH.has(step.operator)) draft.checkViable(step.parts);
       const old = draft.get(step.parts);
       const value = step.modify(old, original);
-      if (isIdentical(old, value)) continue;
+      if (isIdentical(old, value) && !alwaysModifies(step.pushed, old)) continue;
       if (value !== undefined && !isInsert) checkTopLevelName(step.parts[0] as string);
       draft.set(step.parts, value);
       touches.push(step);
+      changed.push(changedPaths(step.parts, step.pushed, old, value));
     }
-    return { result: draft.root, touches };
+    return { result: draft.root, touches, reported: reportedPaths(changed.flat(), selected) };
   };
 }
 

@@ -57,16 +57,21 @@ export function compileArrayFilters(specs: readonly Value[], context: Context): 
   return filters;
 }
 
-/** The plain paths that a path with positional parts stands for in a document. */
+/**
+ * The plain paths that a path with positional parts stands for in a document. Adds the elements that `$[]`
+ * and array filters select to `selected`, by the dotted path of their array.
+ */
 export function expandPath(
   root: Doc,
   parts: readonly string[],
   filters: ArrayFilters,
   position: number | undefined,
+  selected: Map<string, Set<number>>,
 ): (readonly string[])[] {
   const at = parts.findIndex(isPositional);
   if (at < 0) return [parts];
-  const withIndex = (index: number) => expandPath(root, parts.with(at, `${index}`), filters, position);
+  const withIndex = (index: number) =>
+    expandPath(root, parts.with(at, `${index}`), filters, position, selected);
   if (parts[at] === '$')
     return withIndex(
       position ?? fail('BadValue', 'The positional operator did not find the match needed from the query.'),
@@ -76,7 +81,13 @@ export function expandPath(
   if (!Array.isArray(array))
     fail('BadValue', `The path '${prefix.join('.')}' must exist and be an array to apply array updates.`);
   const test = filters.get(parts[at] as string);
-  return array.flatMap((element, index) => (test?.(element) === false ? [] : withIndex(index)));
+  const indexes = selected.get(prefix.join('.')) ?? new Set();
+  selected.set(prefix.join('.'), indexes);
+  return array.flatMap((element, index) => {
+    if (test?.(element) === false) return [];
+    indexes.add(index);
+    return withIndex(index);
+  });
 }
 
 /** The first parts in which two paths differ; a path that has ended gives undefined. */
@@ -85,6 +96,9 @@ function forkOf(a: readonly string[], b: readonly string[]): [string | undefined
   while (at < a.length && a[at] === b[at]) at++;
   return [a[at], b[at]];
 }
+
+export const compareParts = (a: string, b: string): number =>
+  (isIndex(a) && isIndex(b) && a.length - b.length) || compareStrings(a, b);
 
 /** Sorts into the order in which MongoDB adds fields, and refuses overlapping paths with `code`. */
 export function inPathOrder<T extends { readonly parts: readonly string[] }>(
@@ -98,6 +112,6 @@ export function inPathOrder<T extends { readonly parts: readonly string[] }>(
       const [shorter, longer] = [first, second].map(({ parts }) => parts.join('.')).sort();
       fail(code, `Updating the path '${longer}' would create a conflict at '${shorter}'`);
     }
-    return (isIndex(a) && isIndex(b) && a.length - b.length) || compareStrings(a, b);
+    return compareParts(a, b);
   });
 }

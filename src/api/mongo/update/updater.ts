@@ -16,8 +16,9 @@ import {
 import { type Context, splitPath } from '../expression/index.ts';
 import { isOperatorDoc, type Matcher } from '../match/index.ts';
 import { compileReshapes, type Reshape } from '../projection/index.ts';
+import { isReportedAsUpdate } from './description.ts';
 import { Draft } from './draft.ts';
-import { editsOf, isReportedAsUpdate } from './edits.ts';
+import { editsOf } from './edits.ts';
 import { checkTopLevelName, compileOperators } from './operator-update.ts';
 import { compileArrayFilters, inPathOrder } from './update-paths.ts';
 
@@ -129,11 +130,11 @@ export function compileUpdate(
   return {
     kind: 'operators',
     apply(original) {
-      const { result, touches } = run(original, false);
+      const { result, touches, reported } = run(original, false);
       return {
         doc: checked(original, result),
         isModified: touches.length > 0,
-        edits: editsOf(original, result, touches),
+        edits: editsOf(original, result, touches, reported),
       };
     },
     upsert(filter, newId) {

@@ -20,7 +20,7 @@ import { compileFilter, explainMismatch, type Matcher } from '../match/index.ts'
 import type { Operation } from '../operation.ts';
 import { checkDocumentSize } from './document-size.ts';
 import { asDuplicateKey, duplicateKey } from './duplicate-key.ts';
-import { withParents } from './merge-edits.ts';
+import { storedEdits } from './merge-edits.ts';
 import { type RetryableStatement, recordAttempt } from './retry.ts';
 import { checkSearchKeys } from './search-indexes.ts';
 
@@ -131,7 +131,7 @@ export function putOf(
   return {
     kind: 'put',
     body,
-    edits: hasEdits ? withParents(operation, edits) : undefined,
+    edits: hasEdits ? storedEdits(operation, edits) : undefined,
     ttl,
     isUpdate: isUpdate || (edits && !hasEdits),
   };

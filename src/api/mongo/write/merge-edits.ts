@@ -7,9 +7,13 @@ import type { Operation } from '../operation.ts';
 import type { Query } from '../query/query.ts';
 import type { Updater } from '../update/index.ts';
 
-/** Operators create the embedded documents on their paths, and so must a merge. */
-export function withParents({ services }: Operation, edits: readonly PathEdit[]): readonly PathEdit[] {
-  if (!hasFeature(services.engine.account, 'mergingUpserts')) return edits;
+/** The edits as the account can store them. Like operators, a merge creates the documents on their paths. */
+export function storedEdits({ services }: Operation, given: readonly PathEdit[]): readonly PathEdit[] {
+  const { account } = services.engine;
+  const edits = hasFeature(account, 'elementEdits')
+    ? given
+    : given.map((edit) => (edit.kind === 'set' ? { ...edit, within: undefined } : edit));
+  if (!hasFeature(account, 'mergingUpserts')) return edits;
   return edits.map((edit) =>
     edit.path.length > 1 && edit.kind !== 'remove' ? { ...edit, makesParents: true } : edit,
   );

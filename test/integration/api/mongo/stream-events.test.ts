@@ -253,6 +253,16 @@ test.each([
   [{ $push: { a: { $each: [4, 5] } } }, { 'a.3': 4, 'a.4': 5 }],
   [{ $push: { e: 4 } }, { e: [4] }],
   [{ $push: { a: { $each: [4], $position: 0 } } }, { a: [4, 1, 2, 3] }],
+  [{ $push: { a: { $each: [4], $sort: 1 } } }, { a: [1, 2, 3, 4] }],
+  [{ $push: { a: { $each: [null, 4], $slice: 9 } } }, { 'a.3': null, 'a.4': 4 }],
+  [{ $push: { a: { $each: [4], $slice: 3 } } }, { a: [1, 2, 3] }],
+  [{ $addToSet: { a: 4 } }, { a: [1, 2, 3, 4] }],
+  [{ $set: { a: [1, 2, 3, 4] } }, { a: [1, 2, 3, 4] }],
+  [{ $set: { a: [1, 9, 3] } }, { a: [1, 9, 3] }],
+  [{ $set: { 'a.0': 8, 'a.2': 9 } }, { 'a.0': 8, 'a.2': 9 }],
+  [{ $set: { 'e.1': 9 } }, { 'e.1': 9 }],
+  [{ $set: { 'o.1': { x: 2, y: 2 } } }, { 'o.1': { x: 2, y: 2 } }],
+  [{ $set: { 'o.$[].x': 1 } }, { 'o.1': { x: 1, y: 1 } }],
   [{ $pop: { a: 1 } }, { a: [1, 2] }],
   [{ $set: { 'a.1': 9 } }, { 'a.1': 9 }],
   [{ $set: { 'a.5': 9 } }, { 'a.5': 9 }],
@@ -266,7 +276,7 @@ test.each([
   [[{ $set: { a: [1, 2, 3, 4] } }], { 'a.3': 4 }],
   [[{ $set: { 's.y': 3 } }], { s: { x: 1, y: 3 } }],
   [[{ $set: { e: [1] } }], { e: [1] }],
-])('the updateDescription of %j, alone and in a transaction', async (u, updatedFields, more = {}) => {
+])('the updateDescription of %j, alone and in transactions', async (u, updatedFields, more = {}) => {
   const fields = {
     a: [1, 2, 3],
     e: [],
@@ -274,7 +284,7 @@ test.each([
     s: { x: 1, y: 2 },
     p: 'x'.repeat(300),
   };
-  await run({ insert: 'c', documents: [0, 1, 2].map((_id) => ({ _id, ...fields })) });
+  await run({ insert: 'c', documents: [0, 1, 2, 3].map((_id) => ({ _id, ...fields })) });
   const read = await watch('c');
   await run({ update: 'c', updates: [{ q: { _id: 0 }, u }] });
   const lsid = {
@@ -284,8 +294,15 @@ test.each([
   const updates = [2, 1].map((_id) => ({ q: { _id }, u }));
   await run({ update: 'c', updates, ...session, startTransaction: true });
   await run({ commitTransaction: 1, ...session, $db: 'admin' });
+  const next = { ...session, txnNumber: { $numberLong: '2' } };
+  const twice = [u, { $set: { z: 1 } }].map((u) => ({ q: { _id: 3 }, u }));
+  await run({ update: 'c', updates: twice, ...next, startTransaction: true });
+  await run({ commitTransaction: 1, ...next, $db: 'admin' });
   const expected = { updatedFields, removedFields: [], truncatedArrays: [], ...more };
-  expect((await read()).map((event) => event.updateDescription)).toEqual(Array(3).fill(expected));
+  expect((await read()).map((event) => event.updateDescription)).toEqual([
+    ...Array(4).fill(expected),
+    { updatedFields: { z: 1 }, removedFields: [], truncatedArrays: [] },
+  ]);
 });
 
 test('with one write region, a closed stream that had read every write resumes to the drop', async () => {
