@@ -1,3 +1,4 @@
+import type { JsonObject } from '../base/index.ts';
 import { DatabaseError } from './database-error.ts';
 import { findCause } from './find-cause.ts';
 
@@ -7,11 +8,14 @@ export class UniqueViolation extends DatabaseError {
   readonly keyName: string;
   /** The id of an item that has the value. */
   readonly holderId: string;
+  /** Of a model's key: the shared value of each path, as the annotated array `values` of an item. */
+  readonly values: JsonObject | undefined;
 
-  constructor(keyName: string, holderId: string) {
+  constructor(keyName: string, holderId: string, values?: JsonObject) {
     super('Conflict', 'Unique index constraint violation.');
     this.keyName = keyName;
     this.holderId = holderId;
+    this.values = values;
   }
 }
 

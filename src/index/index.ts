@@ -51,7 +51,15 @@ export {
   textAfter,
   unionOf,
 } from './sorted/key-intervals.ts';
-export { decodeSortKey, flipped, KEY_TAGS, SortKeyEncoder, TRAITS } from './sorted/sort-key.ts';
+export {
+  type Annotated,
+  decodeSortKey,
+  elementsOf,
+  flipped,
+  KEY_TAGS,
+  SortKeyEncoder,
+  TRAITS,
+} from './sorted/sort-key.ts';
 export { IRREGULAR, SECTIONS, type SortedIndex, sortedIndex } from './sorted/sorted-index.ts';
 export { searchCells } from './spatial/cells.ts';
 export { EARTH } from './spatial/earth.ts';
@@ -85,6 +93,7 @@ export {
   type TextAnalyzer,
 } from './text/text-analyzer.ts';
 export { COUNT_MAX, countOfRepeats, repeatsRange } from './text/word-counts.ts';
+export { partTerm } from './text/word-parts.ts';
 export {
   decodeValues,
   entriesOfBlock,

@@ -46,7 +46,7 @@ export function compileIndexingPolicy(
   return compileIndexer(
     policy,
     {
-      texts: textRules(policy, search),
+      texts: textRules(policy, search, sorted.length > 0),
       geometries: geometryRules(policy),
       composites: compileComposites(policy),
       sorted: [...new Map(sorted.map(sortedIndex).map((index) => [index.name, index])).values()],
@@ -90,16 +90,22 @@ function geometryRules({ spatialIndexes = [] }: IndexingPolicy): GeometryRule[] 
   return [...new Map(rules.map((rule) => [JSON.stringify(rule[0]), rule])).values()];
 }
 
-/** The full-text indexes of a policy, in the languages of their properties. */
+/**
+ * The full-text indexes of a policy, in the languages of their properties. `keepsParts` is for MongoDB's
+ * collections, the only containers with sorted indexes.
+ */
 function textRules(
   { fullTextIndexes = [] }: IndexingPolicy,
   { textPaths = [], defaultLanguage = 'en' }: Partial<SearchPolicies>,
+  keepsParts: boolean,
 ): TextRule[] {
   const languages = new Map(textPaths.map(({ path, language }) => [JSON.stringify(path), language]));
   const paths = fullTextIndexes.map((index) => splitPath(String(index.path)));
   return paths.map((path) => {
     const language = languages.get(JSON.stringify(path)) ?? defaultLanguage;
-    return language === 'en' ? [path, language, 'with counts', 'SMART'] : [path, language, 'with counts'];
+    if (language !== 'en') return [path, language, 'with counts'];
+    const rule = [path, language, 'with counts', 'SMART'] as const;
+    return keepsParts ? [...rule, 'with parts'] : rule;
   });
 }
 

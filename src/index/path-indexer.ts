@@ -28,6 +28,7 @@ import { parseShape, readShape } from './spatial/shape.ts';
 import { TermList } from './term-list.ts';
 import { countWords } from './text/text-analyzer.ts';
 import { repeatedWords } from './text/word-counts.ts';
+import { partTermsOf } from './text/word-parts.ts';
 import {
   STRING_CUT,
   TAG_ARRAY,
@@ -216,9 +217,10 @@ function addValue(id: Buffer, value: Json | undefined, count?: number): void {
   else terms.end();
 }
 
-function addWords({ id, analyzer, counts }: WordIndex, text: string): void {
+function addWords({ id, analyzer, counts, keepsParts }: WordIndex, text: string): void {
   const words = analyzer.analyze(text);
   for (const word of new Set(words)) if (word !== undefined) addValue(id, word);
+  if (keepsParts) for (const part of partTermsOf(analyzer, text)) addValue(id, part);
   if (counts === undefined) return;
   addValue(counts.lengthId, countWords(words));
   for (const [word, count] of repeatedWords(words)) addValue(counts.repeatsId, word, count);

@@ -20,6 +20,8 @@ export interface PathRules {
   stopList: StopList | undefined;
   /** Whether its length is indexed too, and how often it has a word. */
   keepsCounts: boolean;
+  /** Whether the parts of its words between typographic apostrophes are indexed too. */
+  keepsParts: boolean;
   /** Of the geometry at the path, when it is indexed: bounds of its plane, none on the Earth. */
   geometry: GeometryRule[1] | undefined;
   /** Whether a geometry that is not valid has no cells. */
@@ -42,6 +44,7 @@ export type TextRule = readonly [
   language: FullTextLanguage,
   counts?: 'with counts',
   stopWords?: 'SMART',
+  parts?: 'with parts',
 ];
 
 /**
@@ -66,12 +69,13 @@ export function compileRules(
   for (const { path } of policy.excludedPaths) apply(root, path, false);
   for (const name of SELDOM_NAMED) childRules(root, name).value ??= true;
   for (const name of NEVER_INDEXED) root.children.set(name, { ...noRules(), value: false, subtree: false });
-  for (const [path, language, counts, stopWords] of texts) {
+  for (const [path, language, counts, stopWords, parts] of texts) {
     let rules = root;
     for (const name of path) rules = childRules(rules, name);
     rules.language = language;
     rules.stopList = language === 'en' && stopWords === undefined ? 'en before SMART' : language;
     rules.keepsCounts = counts !== undefined;
+    rules.keepsParts = parts !== undefined;
   }
   for (const [path, bounds, checks] of geometries) {
     let rules = root;
@@ -90,6 +94,7 @@ function noRules(): PathRules {
     language: undefined,
     stopList: undefined,
     keepsCounts: false,
+    keepsParts: false,
     geometry: undefined,
     checksGeometry: false,
     children: new Map(),

@@ -27,6 +27,8 @@ export interface Coverage {
   readonly explicit: boolean;
   /** It is not indexed yet, but will be: the policy was changed. */
   readonly isComing?: boolean;
+  /** Of words: whether their parts between typographic apostrophes have entries too. */
+  readonly hasParts?: true;
   /** Of geometries: how their space is cut into cells. */
   readonly grid?: CellGrid;
 }
@@ -41,6 +43,7 @@ export interface WordIndex {
   readonly analyzer: TextAnalyzer;
   /** Whether it has the words that queries see in a text. */
   readonly isCurrent: boolean;
+  readonly keepsParts: boolean;
   /** Where lengths and repeated words stand; undefined by the rules of earlier versions. */
   readonly counts: { readonly lengthId: Buffer; readonly repeatsId: Buffer } | undefined;
 }
@@ -94,7 +97,10 @@ export class PathTree {
     const last = segments[segments.length - 1];
     const isSpecial = typeof last === 'symbol' && last !== ARRAY_ELEMENT;
     for (const segment of segments) {
-      if (segment === TEXT_WORDS) return { indexed: node.words?.isCurrent === true, explicit: false };
+      if (segment === TEXT_WORDS) {
+        const indexed = node.words?.isCurrent === true;
+        return { indexed, explicit: false, ...(node.words?.keepsParts && { hasParts: true }) };
+      }
       if (segment === TEXT_LENGTH || segment === TEXT_REPEATS) {
         return {
           indexed: node.words?.isCurrent === true && node.words.counts !== undefined,
@@ -140,6 +146,7 @@ export class PathTree {
         id: this.#noted(childPathId(id, TEXT_WORDS)),
         analyzer: analyzerFor(rules.language, rules.stopList),
         isCurrent: rules.stopList === rules.language,
+        keepsParts: rules.keepsParts,
         counts: rules.keepsCounts
           ? {
               lengthId: this.#noted(childPathId(id, TEXT_LENGTH)),

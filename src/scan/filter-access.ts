@@ -13,6 +13,7 @@ import {
   intersectRanges,
   type PathSegment,
   PLANE,
+  partTerm,
   prefixRange,
   rangeAbove,
   rangeBelow,
@@ -140,25 +141,33 @@ function textAccess(filter: TextFilter, { indexes, compileRegex }: FilterTarget)
 
 function wordsAccess(filter: Extract<Filter, { kind: 'words' }>, { indexes, search }: FilterTarget): Access {
   const path = pathOf(filter.path, TEXT_WORDS);
-  if (!indexes.coverage(path.segments).indexed) return UNKNOWN;
+  const { indexed, hasParts } = indexes.coverage(path.segments);
+  if (!indexed || (filter.findsParts && !hasParts)) return UNKNOWN;
+  const formsOf = (term: string) => (filter.findsParts ? [term, partTerm(term)] : [term]);
   const policy = search.textPaths.find((each) => isDeepStrictEqual(each.path, filter.path));
   const analyzer = analyzerFor(policy?.language ?? search.defaultLanguage);
   const words = [...new Set(finish(analyzePhraseSteps(analyzer, filter.text)))];
   const scans = words
     .filter((word) => word !== undefined)
-    .map((word) => {
-      const exact = termScan(path, equalRange(word), true);
-      return filter.ignoresDiacritics ? union([exact, ...accentedScans(path, word)]) : exact;
-    });
+    .map((word) =>
+      union(
+        formsOf(word).flatMap((term) => [
+          termScan(path, equalRange(term), true),
+          ...(filter.ignoresDiacritics ? accentedScans(path, term) : []),
+        ]),
+      ),
+    );
   const found = filter.match === 'any' ? union(scans) : intersection(scans);
   if (filter.also === undefined) return found;
   return union([
     found,
-    ...filter.also.terms.map((term) => termScan(path, equalRange(term), true)),
-    ...filter.also.prefixes.flatMap((prefix) => [
-      termScan(path, prefixRange(prefix), false),
-      ...(filter.ignoresDiacritics ? accentedScans(path, prefix) : []),
-    ]),
+    ...filter.also.terms.flatMap(formsOf).map((term) => termScan(path, equalRange(term), true)),
+    ...filter.also.prefixes
+      .flatMap(formsOf)
+      .flatMap((prefix) => [
+        termScan(path, prefixRange(prefix), false),
+        ...(filter.ignoresDiacritics ? accentedScans(path, prefix) : []),
+      ]),
   ]);
 }
 

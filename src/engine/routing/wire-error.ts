@@ -1,3 +1,4 @@
+import type { JsonObject } from '../../base/index.ts';
 import {
   DatabaseError,
   type ErrorCode,
@@ -14,7 +15,7 @@ export interface WireError {
   readonly message: string;
   readonly details: ErrorDetails;
   readonly head: ResultHead | undefined;
-  readonly unique: readonly [keyName: string, holderId: string] | undefined;
+  readonly unique: readonly [keyName: string, holderId: string, values?: JsonObject | undefined] | undefined;
 }
 
 /** Keeps all that an API reads of an error. */
@@ -30,7 +31,7 @@ export function encodeError(error: DatabaseError): WireError {
       ...(retryAfterMs !== undefined && { retryAfterMs }),
     },
     head: error instanceof ResultError ? error.head : undefined,
-    unique: violation && [violation.keyName, violation.holderId],
+    unique: violation && [violation.keyName, violation.holderId, violation.values],
   };
 }
 

@@ -1,5 +1,5 @@
 /** Collation sort keys from a stored table, so that they never depend on the ICU version of a process. */
-import type { CollationTable } from '../../resource/index.ts';
+import type { CollationTable, UnlistedCharacters } from '../../resource/index.ts';
 
 /** What a character or contraction adds to each level of a key. */
 interface Weights {
@@ -47,10 +47,12 @@ export class CollationKeys {
   /** By character code; empty if a token can have several ASCII characters. */
   readonly #ascii: readonly (Weights | undefined)[];
   readonly #contractions: RegExp | undefined;
+  readonly #withEquals: (text: string) => string;
 
   constructor(table: CollationTable) {
     this.#table = table;
     this.#distinct = new RegExp(`^[${table.distinct}]$`, 'u');
+    this.#withEquals = table.unlisted ? substitutionOf(table.unlisted) : (text) => text;
     const contractions = this.#readLetters(table);
     if (contractions.length > 0) this.#contractions = new RegExp(contractions.join('|'), 'g');
     this.#tokens = new RegExp(
@@ -125,12 +127,13 @@ export class CollationKeys {
     const plain = this.#asciiKeyOf(text);
     if (plain !== undefined) return { key: plain, fit: 'exact' };
     let variants = '';
-    const folded = text.replace(DECOMPOSABLE, (character) => {
+    const decomposed = text.replace(DECOMPOSABLE, (character) => {
       if (this.#weights.has(character)) return character;
       const plain = character.normalize('NFKD');
       if (plain !== character.normalize('NFD')) variants += character.codePointAt(0)?.toString(36);
       return plain;
     });
+    const folded = this.#withEquals(decomposed);
     if (folded === text) return this.#keyOf(text);
     // Close enough for a unique index to take a circled letter for the letter.
     const mark = this.#table.hasVariants && variants !== '' ? UNLISTED + variants : '';
@@ -141,10 +144,15 @@ export class CollationKeys {
     // Unicode keeps the normal form of assigned characters stable, and the table lists only such characters.
     const isNormalized = !PRINTABLE_ASCII.test(text) && this.#isKnown(text);
     const normal = isNormalized ? text.normalize('NFC') : text;
-    const { primary, secondary, tertiary, isOrdered } = this.#joined(normal.match(this.#tokens) ?? []);
+    // Listed characters can compose to an unlisted one, as in polytonic Greek.
+    const isUnlisted = isNormalized && !this.#isKnown(normal);
+    const spelled = isUnlisted
+      ? normal.replace(/./gsu, (one) => (this.#isKnown(one) ? one : one.normalize('NFD')))
+      : normal;
+    const { primary, secondary, tertiary, isOrdered } = this.#joined(spelled.match(this.#tokens) ?? []);
     const accents = this.#table.isBackwards ? [...secondary].reverse().join('') : secondary;
     const key = `${primary}${LEVEL_END}${trimmed(accents)}${LEVEL_END}${trimmed(tertiary)}\0`;
-    if (isNormalized && this.#hidesContraction(normal)) return { key, fit: 'unknown' };
+    if (isUnlisted || (isNormalized && this.#hidesContraction(normal))) return { key, fit: 'unknown' };
     if (isOrdered) return { key, fit: 'exact' };
     return { key, fit: this.#isKnown(normal) ? 'unordered' : 'unknown' };
   }
@@ -187,6 +195,22 @@ export class CollationKeys {
     const primary = UNLISTED + narrow(point >> 14) + wide(point & 0x3fff);
     return { primary, secondary: narrow(0), tertiary: narrow(0), isOrdered: false };
   }
+}
+
+/** Replaces each unlisted character by the one that stands for all its equals. */
+function substitutionOf({ decomposed, ignored, runs }: UnlistedCharacters): (text: string) => string {
+  const equals = new Map<string, string>();
+  for (const [first, count, stride, offset] of runs)
+    for (let point = first; point < first + count * stride; point += stride)
+      equals.set(String.fromCodePoint(point), String.fromCodePoint(point + offset));
+  const [composed, silent, varied] = [decomposed, ignored, [...equals.keys()].join('')].map(
+    (ranges) => new RegExp(`[${ranges}]`, 'gu'),
+  ) as [RegExp, RegExp, RegExp];
+  return (text) =>
+    text
+      .replace(composed, (character) => character.normalize('NFKD'))
+      .replace(silent, '')
+      .replace(varied, (character) => equals.get(character) as string);
 }
 
 /** Drops the trailing weights of the lowest rank, which decide nothing. */

@@ -32,8 +32,11 @@ const POSITION = /^~(?:0|[1-9]\d*)$/;
 /** Parallel arrays multiply their elements; beyond this many, the other combinations are left out. */
 const COMBINATIONS_MAX = 10_000;
 
-/** Paths that lead through the same array take their values from the same element. */
-export function keyTuplesOf(item: JsonObject, paths: readonly Path[]): KeyTuples {
+/**
+ * Paths that lead through the same array take their values from the same element. An array position has all
+ * the values that a filter can match there, or with `isExact` only MongoDB's keys.
+ */
+export function keyTuplesOf(item: JsonObject, paths: readonly Path[], isExact = false): KeyTuples {
   const traits = paths.map(() => 0);
   const starts = paths.map((path) =>
     descend({ node: rootMember(item, path[0] as string), path, depth: 1, arrays: 0 }),
@@ -61,7 +64,7 @@ export function keyTuplesOf(item: JsonObject, paths: readonly Path[]): KeyTuples
       if (!POSITION.test(one.path[one.depth] ?? '')) continue;
       isParallel ||= open.length > 1;
       traits[part] = (traits[part] as number) | TRAITS.nested | TRAITS.unordered;
-      for (const next of atPosition(one)) visit(descents.with(part, next));
+      for (const next of atPosition(one, isExact)) visit(descents.with(part, next));
       return;
     }
     const elements = elementsOf(array);
@@ -105,12 +108,16 @@ function into(descent: Descent, element: Annotated): Descent {
 }
 
 /** A numeral names an element of the array, and also a field of each of its documents. */
-function atPosition(descent: Descent): Descent[] {
+function atPosition(descent: Descent, isExact: boolean): Descent[] {
   const { path, depth, arrays } = descent;
   const elements = elementsOf(descent.node);
   const node = elements[Number(path[depth]?.slice(1))] ?? MISSING;
   const named = { node, path, depth: depth + 1, arrays: arrays + 1 };
   const whole = named.depth === path.length && Array.isArray(node.value) ? [{ ...named, isDone: true }] : [];
   const documents = elements.filter(({ value }) => isJsonObject(value));
-  return [named, ...whole, ...documents.map((element) => into(descent, element))];
+  const entered = (some: Annotated[]) => some.map((element) => into(descent, element));
+  if (!isExact) return [named, ...whole, ...entered(documents)];
+  const owners = documents.filter((one) => memberOf(one, path[depth] as string) !== MISSING);
+  const isNamed = node !== MISSING || elements.length === 0 || owners.length < elements.length;
+  return [...(isNamed ? [whole[0] ?? named] : []), ...entered(owners)];
 }

@@ -14,7 +14,7 @@ import { pathId, SORT_KEYS } from '../path-id.ts';
 import { type CollationKeys, collationKeys } from './collation-keys.ts';
 import { holdsKey, type KeyIntervals, textAfter } from './key-intervals.ts';
 import { keyTuplesOf } from './key-tuples.ts';
-import { flipped, KEY_TAGS, SortKeyEncoder, TRAITS } from './sort-key.ts';
+import { type Annotated, flipped, KEY_TAGS, SortKeyEncoder, TRAITS } from './sort-key.ts';
 
 /** The first byte of an entry. */
 export const SECTIONS = {
@@ -91,14 +91,16 @@ export class SortedIndex {
     return entries;
   }
 
-  /** The item's whole keys: two items violate a unique index exactly if they share one. */
-  uniqueKeysOf(item: JsonObject): string[] {
+  /** The item's whole keys, with their values: two items violate a unique index exactly if they share one. */
+  uniqueKeysOf(item: JsonObject): Map<string, readonly Annotated[]> {
     const { isSparse, where } = this.definition;
-    if (where !== undefined && !this.#satisfies(item, where)) return [];
+    if (where !== undefined && !this.#satisfies(item, where)) return new Map();
     const encoder = new SortKeyEncoder(this.collation);
-    return keyTuplesOf(item, this.#paths)
-      .tuples.filter((tuple) => !isSparse || tuple.some(({ value }) => value !== undefined))
-      .map((tuple) => tuple.map((node) => encoder.keyOf(node)).join('\0'));
+    return new Map(
+      keyTuplesOf(item, this.#paths, true)
+        .tuples.filter((tuple) => !isSparse || tuple.some(({ value }) => value !== undefined))
+        .map((tuple) => [tuple.map((node) => encoder.keyOf(node)).join('\0'), tuple]),
+    );
   }
 
   #satisfies(item: JsonObject, where: KeyCondition): boolean {

@@ -146,7 +146,10 @@ export function coverageOfRules(all: Iterable<string>, own: Indexer): CommonCove
     coverage(segments: readonly PathSegment[]): Coverage {
       const [first, ...rest] = indexers.map((indexer) => indexer.coverage(segments));
       const isAlike = rest.every(
-        (each) => each.indexed === first?.indexed && each.explicit === first.explicit,
+        (each) =>
+          each.indexed === first?.indexed &&
+          each.explicit === first.explicit &&
+          each.hasParts === first.hasParts,
       );
       if (isAlike && first !== undefined) return first;
       return { indexed: false, explicit: first?.explicit === true, isComing: first?.indexed === true };

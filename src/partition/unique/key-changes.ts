@@ -2,11 +2,9 @@
  * Adds and drops the unique keys of a model while the partition serves. A new key's claims are built from the
  * items in the background, and writes keep them current. The key takes effect in one step at the end.
  */
-import { UniqueViolation } from '../../errors/index.ts';
 import type { ModelUniqueKey } from '../../resource/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import type { PartitionItems } from '../cache/partition-items.ts';
-import { idIn } from '../codec/item-key.ts';
 import { boundKey, keyText, kindEnd } from '../codec/store-key.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
@@ -108,11 +106,13 @@ export class UniqueKeyChanges {
 
   #refuseDuplicates(index: UniqueIndex, contested: ReadonlySet<UniqueValue>): void {
     const partition = this.#partition;
+    const secondHolderOf = (value: UniqueValue) =>
+      index.claimants(value).filter((key) => partition.shown(partition.lookup(key)) !== undefined)[1];
     for (const value of contested) {
-      const [, second] = index
-        .claimants(value)
-        .filter((key) => partition.shown(partition.lookup(key)) !== undefined);
-      if (second !== undefined) throw new UniqueViolation(index.keyNameOf(value), idIn(second));
+      const second = secondHolderOf(value);
+      if (second === undefined) continue;
+      const body = partition.shown(partition.lookup(second))?.body;
+      throw index.violation(value, second, body, (one) => secondHolderOf(one) !== undefined);
     }
   }
 

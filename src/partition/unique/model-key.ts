@@ -1,7 +1,13 @@
 /** The values that an item has under a model's unique key. */
 import { createHash } from 'node:crypto';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
-import { type SortedIndex, sortedIndex } from '../../index/index.ts';
+import {
+  type Annotated,
+  elementsOf,
+  type SortedIndex,
+  SortKeyEncoder,
+  sortedIndex,
+} from '../../index/index.ts';
 import { ANNOTATION, type ModelUniqueKey, shortText } from '../../resource/index.ts';
 import { filterPredicate } from '../../scan/index.ts';
 
@@ -9,13 +15,8 @@ import { filterPredicate } from '../../scan/index.ts';
 const COMBINATIONS_MAX = 10_000;
 
 type Path = readonly string[];
-/** One text per path; undefined where the item has no value. */
-type Tuple = readonly (string | undefined)[];
-
-interface Annotated {
-  readonly value: Json | undefined;
-  readonly annotation?: Json | undefined;
-}
+/** One value per path. */
+type Tuple = readonly Annotated[];
 
 /** A unique key, prepared for use. */
 export class ModelKey {
@@ -38,17 +39,52 @@ export class ModelKey {
 
   /** Two items violate the key exactly if they share one of these texts. */
   textsOf(item: JsonObject): string[] {
-    if (this.#sorted !== undefined) {
-      const keys = [...new Set(this.#sorted.uniqueKeysOf(item))];
-      return keys.map((key) => `${this.id}:${shortText(Buffer.from(key, 'latin1').toString('base64url'))}`);
-    }
-    if (this.#applies?.(item) === false) return [];
-    const { paths, isSparse = false } = this.definition;
-    const texts = tuplesOf({ value: item }, paths)
-      .filter((tuple) => !isSparse || tuple.some((text) => text !== undefined))
-      .map((tuple) => `${this.id}:${shortText(tuple.map((text) => text ?? 'null').join())}`);
-    return [...new Set(texts)];
+    return [...this.#tuplesOf(item).keys()];
   }
+
+  /** See `UniqueViolation.values`. Of several that `isTaken` selects by their text, gives the lowest. */
+  duplicateIn(item: JsonObject, isTaken: (text: string) => boolean): JsonObject | undefined {
+    const encoder = new SortKeyEncoder(this.#sorted?.collation);
+    let lowest: { readonly key: string; readonly tuple: Tuple } | undefined;
+    for (const [text, tuple] of this.#tuplesOf(item)) {
+      if (!isTaken(text)) continue;
+      const key = tuple.map((node) => encoder.keyOf(node)).join('\0');
+      if (lowest === undefined || key < lowest.key) lowest = { key, tuple };
+    }
+    if (lowest === undefined) return undefined;
+    const { tuple } = lowest;
+    const places = this.#sorted ? [...tuple.keys()] : placesOf(this.definition.paths);
+    const inOrder = [...places.keys()].map((place) => tuple[places.indexOf(place)]);
+    return {
+      values: inOrder.map((node) => node?.value ?? null),
+      [`values${ANNOTATION}`]: inOrder.map((node) => node?.annotation ?? null),
+    };
+  }
+
+  /** By their texts. */
+  #tuplesOf(item: JsonObject): Map<string, Tuple> {
+    const tuples = new Map<string, Tuple>();
+    const add = (text: string, tuple: Tuple) => tuples.set(`${this.id}:${shortText(text)}`, tuple);
+    if (this.#sorted !== undefined) {
+      for (const [key, tuple] of this.#sorted.uniqueKeysOf(item))
+        add(Buffer.from(key, 'latin1').toString('base64url'), tuple);
+    } else if (this.#applies?.(item) !== false) {
+      const { paths, isSparse = false } = this.definition;
+      for (const tuple of tuplesOf({ value: item }, paths))
+        if (!isSparse || tuple.some(({ value }) => value !== undefined))
+          add(tuple.map((node) => textOf(node) ?? 'null').join(), tuple);
+    }
+    return tuples;
+  }
+}
+
+/** For each value that `tuplesOf` gives, the place of its path: it groups the paths by their names. */
+function placesOf(paths: readonly Path[], places = [...paths.keys()], depth = 0): number[] {
+  const nameAt = (place: number) => paths[place]?.[depth];
+  return [...new Set(places.map(nameAt))].flatMap((name) => {
+    const group = places.filter((place) => nameAt(place) === name);
+    return name === undefined ? group : placesOf(paths, group, depth + 1);
+  });
 }
 
 /** Paths that lead through the same array take their values from the same element. */
@@ -57,7 +93,7 @@ function tuplesOf(node: Annotated, paths: readonly Path[]): Tuple[] {
   const names = [...new Set(paths.map(([name]) => name))];
   return (elements.length === 0 ? [node] : elements).flatMap((element) => {
     const columns = names.map((name): Tuple[] => {
-      if (name === undefined) return [[textOf(element)]];
+      if (name === undefined) return [[element]];
       const below = paths.filter(([first]) => first === name).map((path) => path.slice(1));
       return tuplesOf(memberOf(element, name), below);
     });
@@ -68,12 +104,6 @@ function tuplesOf(node: Annotated, paths: readonly Path[]): Tuple[] {
 function combinations(left: readonly Tuple[], right: readonly Tuple[]): Tuple[] {
   const kept = right.length === 1 ? left : left.slice(0, Math.ceil(COMBINATIONS_MAX / right.length));
   return kept.flatMap((first) => right.map((second) => [...first, ...second]));
-}
-
-function elementsOf({ value, annotation }: Annotated): Annotated[] {
-  if (!Array.isArray(value)) return [];
-  const annotations = Array.isArray(annotation) ? annotation : [];
-  return value.map((element, index) => ({ value: element, annotation: annotations[index] }));
 }
 
 function memberOf({ value }: Annotated, name: string): Annotated {

@@ -9,12 +9,12 @@
 
 import { assert } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
-import { DatabaseError, UniqueViolation } from '../../errors/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX, LARGE_ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import { etagOf, type Incarnation, isUnmarked, marksOf, type StoredPut } from '../../merge/index.ts';
 import { appendEdit, type EffectivePartitionKey, hasSeed, type PathEdit } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
-import { epkOf, type ItemKey, idIn } from '../codec/item-key.ts';
+import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { RetryRecord } from '../codec/retry-record.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import type { Intent, PutIntent, Stamp } from './intent.ts';
@@ -243,7 +243,13 @@ export class Transaction {
     const values = unique.valuesToTake(key, put.body, isRounded);
     for (const value of values) {
       const holder = this.#holderOf(value, unique) ?? key;
-      if (holder !== key) throw new UniqueViolation(unique.keyNameOf(value), idIn(holder));
+      if (holder !== key)
+        throw unique.violation(
+          value,
+          holder,
+          put.body,
+          (one) => (this.#holderOf(one, unique) ?? key) !== key,
+        );
     }
     this.#giveValuesBack(touched);
     touched.values = values;

@@ -9,6 +9,7 @@
  */
 
 import { asBuffer, ByteReader, ByteWriter, type JsonObject, parseWithLongs } from '../../base/index.ts';
+import { UniqueViolation } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Claim, losingClaims, type StoredPut } from '../../merge/index.ts';
 import {
@@ -19,7 +20,7 @@ import {
 } from '../../resource/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
 import { parseBody } from '../cache/dirty-item.ts';
-import { epkOf, type ItemKey } from '../codec/item-key.ts';
+import { epkOf, type ItemKey, idIn } from '../codec/item-key.ts';
 import { claimsKey } from '../codec/store-key.ts';
 import { ModelKey } from '../unique/model-key.ts';
 
@@ -128,11 +129,24 @@ export class UniqueIndex {
 
   /** See `UniqueViolation.keyName`. */
   keyNameOf(value: UniqueValue): string {
+    return this.#modelKeyOf(value)?.definition.name ?? keyIdOf(value);
+  }
+
+  #modelKeyOf(value: UniqueValue): ModelKey | undefined {
     const id = keyIdOf(value);
-    return (
-      [...this.#modelKeys, ...(this.#building?.keys ?? [])].find((key) => key.id === id)?.definition.name ??
-      id
-    );
+    return [...this.#modelKeys, ...(this.#building?.keys ?? [])].find((key) => key.id === id);
+  }
+
+  /** The error for an item whose `value` the item `holder` has. `isTaken` selects all such values. */
+  violation(
+    value: UniqueValue,
+    holder: ItemKey,
+    body: Uint8Array | undefined,
+    isTaken: (value: UniqueValue) => boolean,
+  ): UniqueViolation {
+    const isDuplicate = (text: string) => isTaken(`${epkOf(holder)}/${text}`);
+    const values = body && this.#modelKeyOf(value)?.duplicateIn(parseBody(body), isDuplicate);
+    return new UniqueViolation(this.keyNameOf(value), idIn(holder), values);
   }
 
   /** The values of an item. */

@@ -1,5 +1,6 @@
 /** Reads a collation's order of characters off ICU, which compares strings but gives Node.js no sort keys. */
 import type { CollationTable } from '../../../resource/index.ts';
+import { deriveUnlisted } from './unlisted-characters.ts';
 
 type Compare = (a: string, b: string) => number;
 type Expansion = CollationTable['expansions'][number];
@@ -69,6 +70,7 @@ export function deriveTable(name: string, tag: string, options: Intl.CollatorOpt
     unordered: [...PREVOWELS, ...(isDoubled ? contractions : [])],
     // Korean sorts Han characters as variants of Hangul syllables.
     distinct: SYMBOLS + (language === 'ko' && accent === base ? '' : HAN_AND_HANGUL),
+    unlisted: deriveUnlisted(characters, whole),
     hasVariants: sensitivity === 'variant',
     isNumeric,
     isBackwards: accent('côte', 'coté') < 0,

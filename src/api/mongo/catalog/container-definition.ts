@@ -130,16 +130,17 @@ function uniqueKeyOf(index: Index, schema: Schema, sorts: boolean): ModelUniqueK
     throw cannotCreateIndex(
       `cannot create unique index over ${show(key)} with shard key pattern { ${shardKey}: "hashed" }`,
     );
-  const isCollated = collationOf(index, schema) !== undefined;
-  if (isCollated && !sorts)
-    throw unsupported('A unique index with a collation, until every node of the cluster is upgraded,');
   const parts = fields.map((field) => field.split('.'));
-  if (parts.flat().some(isIndex)) throw unsupported('A unique index on an array position');
+  const needsSortKeys = collationOf(index, schema) !== undefined || parts.flat().some(isIndex);
+  if (needsSortKeys && !sorts)
+    throw unsupported(
+      'A unique index with a collation or an array position, until every node of the cluster is upgraded,',
+    );
   return {
     name,
     paths: parts.map(itemPath),
     isSparse,
     ...(partialFilter && { where: lowerPartialFilter(partialFilter) }),
-    ...(isCollated && { sorted: sortedDefinitionOf(index, schema) }),
+    ...(needsSortKeys && { sorted: sortedDefinitionOf(index, schema) }),
   };
 }

@@ -8,9 +8,8 @@ import { hasIndex, listedIndexes } from '../catalog/option-indexes.ts';
 import type { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { forgetUses } from '../query/index-usage.ts';
-import { wholeCollection } from '../query/query.ts';
 import { sourceOf } from '../session/cursors.ts';
-import { asFailedBuild } from '../write/duplicate-key.ts';
+import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { checkStoredSearchKeys } from '../write/search-indexes.ts';
 
 const BUILD_POLL_MS = 10;
@@ -33,8 +32,7 @@ export async function buildIndexes(
       ),
     }));
   } catch (error) {
-    const collection = catalog.findAny(path);
-    throw collection ? await asFailedBuild(error, wholeCollection(operation, collection), added) : error;
+    throw asDuplicateKey(error, { path, indexes: added });
   }
   while (
     (await engine.resources.usage(path)).indexPercent < 100 &&

@@ -125,7 +125,7 @@ async function faultOfIndex(
     current = entry;
     found.add(item, entry);
     if (entries.length > 1) multikey.add(item._rid);
-    for (const key of new Set(isUnique ? view.sorted.uniqueKeysOf(item) : [])) {
+    for (const key of isUnique ? view.sorted.uniqueKeysOf(item).keys() : []) {
       if (uniqueKeys.has(key)) fault ??= `is unique, but the item ${item.id} has the key of another`;
       uniqueKeys.add(key);
     }

@@ -118,20 +118,14 @@ export function folded(text: string, { keepsCase, keepsMarks }: Sensitivity): st
 }
 
 const INSENSITIVE: Sensitivity = { keepsCase: false, keepsMarks: false };
-/** The engine's index does not split words at `’`. These find the part after it in `O’Brien` or `l’amour`. */
-const ELISIONS = ['', "o'", "d'", "l'"];
-/** What follows the `’` of a contraction. */
-const CLITICS = 's t d m re ve ll';
 let unindexedStems: ReadonlySet<string> | undefined;
 
 /** The terms of the engine's English index under which the words of a search and their other forms can be. */
 export function indexedFormsOf(search: string): { prefixes: string[]; terms: string[] } {
   const forms = termsIn('en', INSENSITIVE)(search).map(porterStemsOf);
-  const elided = (words: string[]): string[] =>
-    [...new Set(words)].flatMap((word) => ELISIONS.map((elision) => elision + word));
   return {
-    prefixes: elided(forms.map(({ prefix }) => prefix)),
-    terms: elided(forms.flatMap(({ terms }) => terms)),
+    prefixes: [...new Set(forms.map(({ prefix }) => prefix))],
+    terms: [...new Set(forms.flatMap(({ terms }) => terms))],
   };
 }
 
@@ -141,9 +135,7 @@ export function indexedFormsOf(search: string): { prefixes: string[]; terms: str
  */
 export function isIndexedText(search: string): boolean {
   const termsOf = termsIn('en', INSENSITIVE);
-  unindexedStems ??= new Set(
-    [...stopWordsOf('en'), CLITICS].flatMap((word) => termsOf(`${word} ${word.replaceAll("'", ' ')}`)),
-  );
+  unindexedStems ??= new Set([...stopWordsOf('en')].flatMap(termsOf));
   return (withoutMarks(search).match(ENGLISH_WORD) ?? []).every((word) => {
     const [term] = termsOf(word);
     if (term === undefined) return true;

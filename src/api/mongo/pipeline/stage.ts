@@ -29,6 +29,8 @@ export interface PipelineContext extends Context {
   replaceAll?(target: Target, input: Batches): Promise<void>;
   /** For `$merge`: inserts a document, or replaces the one with its `_id`. */
   save?(target: Target, document: Doc, isNew: boolean): Promise<void>;
+  /** For `$merge`: whether it may match the documents of the target by these dotted paths. */
+  canMergeOn?(target: Target, fields: readonly string[]): boolean;
   /** Absent: nothing spills to disk. */
   readonly spillFolder?: Pick<SpillFolder, 'create'> | undefined;
   /** The command's `allowDiskUse`; true by default. */

@@ -101,6 +101,13 @@ const merge: StageBuilder = (spec, context, { name }) => {
     fail('BadValue', `${show(whenNotMatched)} is not a valid value of 'whenNotMatched'`);
   const resolve = resolutionOf(options, context);
   if (!context.save) throw unsupported('$merge in this command');
+  if (
+    context.canMergeOn?.(
+      target,
+      paths.map((parts) => parts.join('.')),
+    ) === false
+  )
+    fail(51183, 'Cannot find index to verify that join fields will be unique');
   const matchesOf = async (filter: Doc | undefined): Promise<Doc[]> =>
     filter ? gather(readMatching(target, filter, context), new MemoryMeter(name)) : [];
   const write = async (result: Doc, [stored, second]: Doc[]): Promise<void> => {

@@ -1,5 +1,7 @@
 /** Connects the stages that touch other collections (`$lookup`, `$out`, `$merge`) to the engine. */
 import { MongoError } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
+import { collationOf } from '../catalog/sorted-definition.ts';
 import type { Context } from '../expression/index.ts';
 import type { Operation } from '../operation.ts';
 import type { PipelineContext } from '../pipeline/index.ts';
@@ -36,6 +38,8 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
       return sliced(ordered(new Query(operation, catalog.find(path), options), sort, limit), 0, limit);
     },
     replaceAll: (target, input) => replaceAll(operation, outputOf(target), input),
+    canMergeOn: ({ database = operation.database, collection: container }, fields) =>
+      !operation.services.strict || areUnique(catalog.find({ database, container }), fields, context),
     save: async (target, given, isNew) => {
       const namespace = outputOf(target);
       creation ??= catalog.ensure(namespace);
@@ -47,4 +51,20 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
       if (collection.cap !== undefined) await operation.services.capped.trim(operation.services, collection);
     },
   };
+}
+
+/** Whether `_id`, or a unique index that has every document, has exactly these fields and this collation. */
+function areUnique(collection: Collection | undefined, fields: readonly string[], context: Context): boolean {
+  const areSame = (own: readonly string[]) =>
+    own.length === fields.length && own.every((field) => fields.includes(field));
+  if (areSame(['_id'])) return true;
+  if (collection === undefined) return false;
+  if (collection.shardKey !== undefined && areSame(['_id', collection.shardKey])) return true;
+  return collection.indexes.some(
+    (index) =>
+      index.isUnique &&
+      index.partialFilter === undefined &&
+      areSame(index.fields) &&
+      collationOf(index, collection)?.name === context.collation?.name,
+  );
 }

@@ -47,7 +47,15 @@ export function lowerText({ weights, spec }: Index, operators: readonly Operator
   for (const field of weights?.keys() ?? []) {
     const paths = field === '$**' ? undefined : fieldPaths(field);
     if (paths === undefined) return undefined;
-    terms.push({ kind: 'words', path: paths.direct, text, match: 'any', ignoresDiacritics: true, also });
+    terms.push({
+      kind: 'words',
+      path: paths.direct,
+      text,
+      match: 'any',
+      ignoresDiacritics: true,
+      findsParts: true,
+      also,
+    });
     terms.push(...languagePaths(paths, String(spec.get('language_override'))).flatMap(otherLanguages));
     for (const path of paths.inArrays) terms.push({ kind: 'defined', path });
   }

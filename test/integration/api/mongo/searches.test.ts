@@ -189,6 +189,25 @@ test('$text splits words at a typographic apostrophe, and not at a plain one', a
     expect((await search('quotes', word)).sort(), word).toEqual(found);
 });
 
+test('$text finds every part of a word with typographic apostrophes, through the index', async () => {
+  await index('elisions', { t: 'text' });
+  const texts = [
+    'aujourd’hui',
+    'dell’arte',
+    'rock’n’rolling',
+    'lorsqu’éclate',
+    'we’ve',
+    'un＇altra',
+    "dell'arte",
+  ];
+  await insert('elisions', 't', texts);
+  for (const [at, $search] of ['hui', 'arte', 'rolls', 'eclate', 've', 'altra'].entries()) {
+    expect(await search('elisions', $search), $search).toEqual([at]);
+    const { executionStats } = await run({ explain: { find: 'elisions', filter: { $text: { $search } } } });
+    expect(executionStats.totalDocsExamined, $search).toBeLessThanOrEqual(2);
+  }
+});
+
 test('a sort by _id alone compares arrays whole', async () => {
   await insert('grouped', 'k', [[1, 9], 5, 's', [7], [], null, true]);
   const sorted = async ($sort) => {

@@ -116,6 +116,76 @@ test.each([false, true])(
   },
 );
 
+test.each([
+  ['Georgian', 2, 'ანა', 'ᲐᲜᲐ'],
+  ['Cherokee', 2, 'ꮳꮃꭹ', 'ᏣᎳᎩ'],
+  ['Adlam', 2, '𞤢𞤣', '𞤀𞤁'],
+  ['polytonic Greek', 2, 'ἄνω', 'ἌΝΩ'],
+  ['Coptic', 1, 'ⲁⲃ', 'ⲀⲂ'],
+  ['extended Latin', 2, 'ꞌɫ', 'ꞋⱢ'],
+  ['Bengali digits', 2, 'a1', 'a১'],
+  ['a Bengali vowel in two parts', 3, 'ক\u09cb', 'ক\u09c7\u09be'],
+  ['a variation selector', 3, 'a', 'a\ufe00'],
+])('a collated unique index finds the duplicate in %s', async (_, strength, first, second) => {
+  const { insert, index } = await open();
+  await index({ v: 1 }, { unique: true, collation: { locale: 'en', strength } });
+  await insert({ v: first }, { v: `${first}ა` }, { v: `${first}ბ` });
+  await expect(insert({ v: second })).rejects.toMatchObject({ code: 11000 });
+});
+
+test('a unique index on an array position compares only that element', async () => {
+  const { insert, index, ids } = await open();
+  await insert({ _id: 0, a: [1, 2] }, { _id: 1, a: [2, 1] }, { _id: 2, a: [[1, 2]] });
+  await index({ 'a.0': 1 }, { unique: true });
+  await insert({ _id: 3, a: [{ x: 1 }, { x: 2 }] }, { _id: 4, a: [{ x: 2 }] }, { _id: 5, a: [] });
+  for (const [a, key] of [
+    [[1, 7], 1],
+    [{ 0: 2 }, 2],
+    [
+      [[1, 2], 3],
+      [1, 2],
+    ],
+    [7, null],
+  ])
+    await expect(insert({ a })).rejects.toMatchObject({ code: 11000, keyValue: { 'a.0': key } });
+  expect(await ids({ filter: { 'a.0': 2 } })).toEqual([1]);
+});
+
+test.each([
+  [{ v: 1 }, { v: [1, 2, 3] }, { v: [9, 3, 2] }, { v: 2 }],
+  [{ 'v.k': 1 }, { v: [{ k: 'a' }] }, { v: [{ k: 'b' }, { k: 'a' }] }, { 'v.k': 'a' }],
+  [
+    { 'v.k': 1, t: 1, 'v.n': 1 },
+    { t: 5, v: [{ k: 'a', n: { $date: '2020-01-01T00:00:00Z' } }] },
+    { t: 5, v: [{ k: 'a' }, { k: 'a', n: { $date: '2020-01-01T00:00:00Z' } }] },
+    { 'v.k': 'a', t: 5, 'v.n': { $date: '2020-01-01T00:00:00Z' } },
+  ],
+])('a duplicate key error of the multikey index %j names the element', async (key, first, second, value) => {
+  for (const collation of [undefined, CASELESS]) {
+    const { run, insert, index } = await open();
+    const keyValueOf = (attempt) =>
+      attempt.catch(({ keyValue }) => JSON.stringify(keyValue).replace('.000', ''));
+    await index(key, { unique: true, collation });
+    await insert(first);
+    expect(await keyValueOf(insert(second))).toBe(JSON.stringify(value));
+    await run({ dropIndexes: 'c', index: 'i' });
+    await insert(second);
+    expect(await keyValueOf(index(key, { unique: true, collation }))).toBe(JSON.stringify(value));
+  }
+});
+
+test('$merge on fields without a unique index fails if they match several documents', async () => {
+  const { run, insert, ids } = await open();
+  await insert({ _id: 1, k: 1 }, { _id: 2, k: 2 }, { _id: 3, k: 2 });
+  const merge = (k) => {
+    const pipeline = [{ $documents: [{ k, n: 1 }] }, { $merge: { into: 'c', on: 'k' } }];
+    return run({ aggregate: 1, pipeline, cursor: {} });
+  };
+  await merge(1);
+  await expect(merge(2)).rejects.toMatchObject({ code: 51183 });
+  expect(await ids({ filter: { n: 1 } })).toEqual([1]);
+});
+
 test('a collated, partial, multikey unique index converges across write regions', async () => {
   const { regions, clientIn, index, insert, ids } = await open({ regions: ['A', 'B'] });
   await index({ v: 1 }, { unique: true, collation: CASELESS, partialFilterExpression: { state: 'on' } });
@@ -230,6 +300,19 @@ test('a partial unique index refuses parallel arrays only in the documents that 
   await index({ a: 1, b: 1 }, { unique: true, partialFilterExpression: { isOn: true } });
   await insert({ a: [1], b: [1] });
   await expect(insert({ a: [1], b: [1], isOn: true })).rejects.toMatchObject({ code: 171 });
+});
+
+test('a text index of an earlier release finds the parts of words before and after its rebuild', async () => {
+  const { regions, insert, index, ids, examined, redefine } = await open();
+  await index({ t: 'text' });
+  await insert({ _id: 0, t: 'dell’arte' }, { _id: 1, t: 'dogs' });
+  await redefine(false);
+  const query = { filter: { $text: { $search: 'arte' } } };
+  for (let step = 0; step < 40; step++) {
+    expect(await ids(query)).toEqual([0]);
+    await regions.run(500);
+  }
+  expect(await examined(query)).toBe(1);
 });
 
 test('a text index of an earlier release scans for other languages, and is completed once', async () => {

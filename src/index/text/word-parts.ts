@@ -1,0 +1,17 @@
+/** The analyzer keeps `dell’arte` as one word. MongoDB splits it, so its indexes also hold the parts. */
+import type { TextAnalyzer } from './text-analyzer.ts';
+
+const APOSTROPHES = /[’＇]/g;
+
+/** The term of a part. No word starts with an apostrophe, so searches for words do not find it. */
+export const partTerm = (term: string): string => `'${term}`;
+
+/** The terms that a text has only if it is split at typographic apostrophes, each once. */
+export function partTermsOf(analyzer: TextAnalyzer, text: string): string[] {
+  const split = text.replace(APOSTROPHES, ' ');
+  if (split === text) return [];
+  const words = new Set(analyzer.analyze(text));
+  return [...new Set(analyzer.analyze(split))].flatMap((term) =>
+    term === undefined || words.has(term) ? [] : partTerm(term),
+  );
+}
