@@ -81,7 +81,7 @@ const init = command(
     } = flags;
     const key = flags.start.given.includes('key') ? values.key : undefined;
     const plan = { ...flags, ...values, folder, key, directory: `${values.directory}` };
-    listFiles(await initCluster(plan), values.json, terminal);
+    listFiles(await initCluster(plan, createLogger(flags.start, terminal.err)), values.json, terminal);
   },
 );
 

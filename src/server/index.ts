@@ -8,6 +8,7 @@ export { type ControlPlane, type ControlPlaneOptions, openControlPlane } from '.
 export { awaitPropagation } from './service/hosted-account.ts';
 export { refuseUnlessReader } from './service/management-gate.ts';
 export type { Service } from './service/service.ts';
+export { ServiceFiles } from './service/service-files.ts';
 export type { ServiceStore } from './service/service-store.ts';
 export { OWNER } from './service/sign-in.ts';
 export { tenantKey, tenantLogger, tenantPorts } from './service/tenants.ts';

@@ -1,6 +1,6 @@
 /** Independent nodes on file logs, which need no other program. `npm run test:cluster` has the engines. */
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { afterAll, expect, test, vi } from 'vitest';
@@ -54,7 +54,7 @@ test('a stopped server becomes a cluster whose nodes start in any order', async 
   ];
   expect(await run(init)).toMatch(/^1 .*in use/);
   await old.stop();
-  expect(await run(init)).toBe('0');
+  expect(await run(init)).toMatch(/^0($|.*imports neither the provider's state)/);
   expect(await run(init)).toMatch(/^1 .*already holds credentials/);
   expect(await run(start)).toMatch(/^1 .*was moved to a cluster/);
   if (process.platform !== 'win32') expect(statSync(`${root}/new/A.json`).mode & 0o077).toBe(0);
@@ -84,6 +84,27 @@ test('a stopped server becomes a cluster whose nodes start in any order', async 
   await eventually(async () => expect((await atA.read(DOCS, 'alone', headers)).status).toBe(200));
   expect(await b.stop()).toMatchObject({ code: 0 });
 }, 400_000);
+
+test('an import that cannot keep further accounts is refused before it writes', async () => {
+  const old = launch(['start', '--json', '--port=0', '--regions=West US', `--data=${root}/host`]);
+  const { management } = JSON.parse(await old.firstLine());
+  const shop = new URL(`${accountResourceId('shop')}?api-version=2025-10-15`, management);
+  const body = JSON.stringify({
+    properties: { locations: [{ locationName: 'West US', failoverPriority: 0 }] },
+  });
+  await fetch(shop, { method: 'PUT', body });
+  await eventually(async () =>
+    expect(await (await fetch(shop)).text()).toContain('"provisioningState":"Succeeded"'),
+  );
+  await old.stop();
+  const outcome = await run([
+    ...['cluster', 'init', `${root}/refused`, `--from=${root}/host`, '--log=file'],
+    ...['--directory=node://127.0.0.1:1', '--region=West US=https://a.test'],
+  ]);
+  expect(outcome).toMatch(/^1 .*further accounts \(shop\); importing them needs an etcd/);
+  expect(existsSync(`${root}/refused`)).toBe(false);
+  expect(readFileSync(`${root}/host/format`, 'utf8')).toMatch(/^\d+\n$/);
+}, 200_000);
 
 test('a new cluster asks for sign-in on loopback, and its IP rules see the clients of a balancer', async () => {
   const address = await freeAddress();

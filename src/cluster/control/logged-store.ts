@@ -13,15 +13,15 @@ export interface LoggedStore extends ServiceStore {
  * The control plane's state in the directory's log, which takes writes while regions fail over.
  * Adopts what it lacks of `local`, the monitor's folder that earlier releases kept on the coordinator's disk.
  */
-export async function openLoggedStore(log: Log, local: Documents): Promise<LoggedStore> {
+export async function openLoggedStore(log: Log, local?: Documents): Promise<LoggedStore> {
   const documents = await LoggedDocuments.open(log);
   const audit = new LoggedAudit(log);
   const [monitor, service] = [documents.folder('monitor'), documents.folder('service')];
   const known = await monitor.list();
-  for (const name of (await local.list()).filter((one) => !known.includes(one))) {
-    const value = await local.read(name);
+  for (const name of ((await local?.list()) ?? []).filter((one) => !known.includes(one))) {
+    const value = await local?.read(name);
     if (value !== undefined) await monitor.write(name, value);
-    await local.remove(name);
+    await local?.remove(name);
   }
   return {
     documents,

@@ -114,14 +114,17 @@ export class LocalCluster {
     }
     const directory = `etcd://${this.etcd.addresses.join(',')}`;
     await this.workspace.disk.removeTree(folder);
-    await initCluster({
-      ...values,
-      shards: values.shards ?? values.nodes,
-      folder,
-      directory,
-      endpoints,
-      start: { ...start, regions: regions.map(({ name }) => name) },
-      logDurability: 'majority',
-    });
+    await initCluster(
+      {
+        ...values,
+        shards: values.shards ?? values.nodes,
+        folder,
+        directory,
+        endpoints,
+        start: { ...start, regions: regions.map(({ name }) => name) },
+        logDurability: 'majority',
+      },
+      this.workspace.options.logger,
+    );
   }
 }

@@ -17,7 +17,7 @@ import { fillLog, type HomeContext, logHomes } from './homes.ts';
 
 const COPY_BYTES = 1 << 20;
 
-/** The data directory of a stopped server, locked while it is imported under the same origins. */
+/** One account's data directory in a stopped server, locked while it is imported under the same origins. */
 export class ImportSource {
   readonly account: AccountState;
   readonly #context: HomeContext;
@@ -42,18 +42,24 @@ export class ImportSource {
     throw empty;
   }
 
+  /** Throws unless every region can be copied. */
+  async check(targets: readonly string[]): Promise<void> {
+    for (const { name, origin } of this.account.regions)
+      await this.#check(name, origin, urlOf(targets, name));
+  }
+
   /** `targets`: `[REGION=]URL` each. A `file` target becomes the node's folder `<region>.data`. */
-  async copyLogs(targets: readonly string[], durability: Durability): Promise<Bindings> {
-    const urlOf = (name: string) =>
-      targets.find((one) => one.startsWith(`${name}=`))?.slice(name.length + 1) ??
-      targets.find((one) => !/^[^=:]+=/.test(one));
-    for (const { name, origin } of this.account.regions) await this.#check(name, origin, urlOf(name));
+  async copyLogs(
+    targets: readonly string[],
+    durability: Durability,
+    streamPrefix: string,
+  ): Promise<Bindings> {
     const bindings: Record<string, string> = {};
     for (const { name, origin } of this.account.regions) {
       const context = { ...this.#context, data: `${this.#context.data}/${slug(name)}.data` };
-      const homeOf = await logHomes(context, `${urlOf(name)}`, durability);
+      const homeOf = await logHomes(context, `${urlOf(targets, name)}`, durability);
       for (const shard of shardNumbers(this.account)) {
-        const stream = streamOf(origin, shard);
+        const stream = streamPrefix + streamOf(origin, shard);
         await fillLog(homeOf(stream), async (target) => {
           if (target.log.partitions().length > 0) throw new ClusterError(`${context.data} is not empty`);
           await this.#copyShard(shardPaths(this.#data.region(name), shard), target);
@@ -98,6 +104,13 @@ export class ImportSource {
     }
     await logAccount(target.log, this.account);
   }
+}
+
+function urlOf(targets: readonly string[], region: string): string | undefined {
+  return (
+    targets.find((one) => one.startsWith(`${region}=`))?.slice(region.length + 1) ??
+    targets.find((one) => !/^[^=:]+=/.test(one))
+  );
 }
 
 async function copyLog(from: Log, to: Log): Promise<void> {

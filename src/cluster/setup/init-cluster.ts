@@ -2,10 +2,12 @@ import { createHash } from 'node:crypto';
 import {
   type AccountState,
   applyCommand,
+  FEATURES,
   logAccount,
   type RegionEndpoint,
   shardNumbers,
 } from '../../account/index.ts';
+import type { Logger } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
 import type { Durability } from '../../log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
@@ -15,7 +17,7 @@ import type { Bindings } from '../coordinator.ts';
 import { LoggedValue } from '../logged-value.ts';
 import { ADMIN, type ClusterDescription, writeCredentials } from './credentials.ts';
 import { directoryHome, fillLog, fixedCoordinator, type HomeContext } from './homes.ts';
-import { ImportSource } from './import-source.ts';
+import { ImportedServer } from './import-server.ts';
 
 export interface ClusterPlan {
   readonly folder: string;
@@ -35,7 +37,7 @@ export interface ClusterPlan {
 }
 
 /** Creates a cluster and returns the paths of its files. After a failure it can simply be run again. */
-export async function initCluster(plan: ClusterPlan): Promise<string[]> {
+export async function initCluster(plan: ClusterPlan, logger: Logger): Promise<string[]> {
   const { folder, directory, endpoints, from, start } = plan;
   const runtime = createNodeRuntime();
   const disk = createNodeDisk();
@@ -58,13 +60,13 @@ export async function initCluster(plan: ClusterPlan): Promise<string[]> {
   const context = { runtime, disk, cluster, owner: 'init', data: folder };
   if (from === undefined) {
     checkNewRegions(start);
-    return publish(context, withShards(newAccount(start, runtime.uuid()), plan), {});
+    return publish(context, forCluster(newAccount(start, runtime.uuid()), plan.shards), {});
   }
-  const source = await ImportSource.open(context, from);
+  const source = await ImportedServer.open({ ...context, logger }, from);
   try {
     checkSameAccount(source.account, { ...start, given: start.given.filter((name) => name !== 'regions') });
     const bindings = await source.copyLogs(plan.log?.split('\n') ?? [], plan.logDurability);
-    const files = await publish(context, withShards(source.account, plan), bindings);
+    const files = await publish(context, forCluster(source.account, plan.shards), bindings, source);
     await source.markMoved();
     return files;
   } finally {
@@ -72,19 +74,31 @@ export async function initCluster(plan: ClusterPlan): Promise<string[]> {
   }
 }
 
-/** An imported account keeps its shards, and may gain more. */
-function withShards(account: AccountState, { shards: count = 1 }: ClusterPlan): AccountState {
+/**
+ * An imported account keeps its shards, and may gain more. No node of an older release exists yet,
+ * so the first clients need not wait until the coordinator has heard every node's features.
+ */
+function forCluster(given: AccountState, count = 1): AccountState {
+  const account = applyCommand(given, { kind: 'enableFeatures', features: FEATURES }).state;
   return count <= shardNumbers(account).length
     ? account
     : applyCommand(account, { kind: 'addShards', count }).state;
 }
 
-async function publish(context: HomeContext, account: AccountState, bindings: Bindings): Promise<string[]> {
+async function publish(
+  context: HomeContext,
+  account: AccountState,
+  bindings: Bindings,
+  imported?: ImportedServer,
+): Promise<string[]> {
   const { cluster, data: folder } = context;
-  if (fixedCoordinator(cluster) !== undefined)
+  if (fixedCoordinator(cluster) !== undefined) {
+    await imported?.warnOfControlPlane();
     return writeCredentials(folder, { ...cluster, account, bindings });
+  }
   await fillLog(await directoryHome(context), async ({ log }) => {
     await (await LoggedValue.open<Bindings>(log, {})).update(() => bindings);
+    await imported?.copyControlPlane(log, (tenant) => forCluster(tenant, shardNumbers(account).length));
     await logAccount(log, account);
   });
   return writeCredentials(folder, cluster);
