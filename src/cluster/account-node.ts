@@ -23,6 +23,7 @@ import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
 import type { AccountSeat, ManagementFlags } from './control/account-term.ts';
 import type { CoordinatorHandlers } from './coordinator.ts';
 import { CoordinatorLink, type CoordinatorLinkOptions } from './coordinator-link.ts';
+import { eraseWiped } from './erase-origin.ts';
 import { type LogHome, streamOf } from './log-home.ts';
 import { LoggedValue } from './logged-value.ts';
 import { Loop } from './loop.ts';
@@ -179,6 +180,7 @@ export class AccountNode {
 
   /** Whether the node serves clients, itself or through a leader. */
   get isReady(): boolean {
+    if (this.#faults.isPaused) return false;
     const record = this.account && findRegion(this.account, this.#options.shared.region);
     return record !== undefined && record.phase === undefined && this.router.apis() !== undefined;
   }
@@ -305,6 +307,8 @@ export class AccountNode {
     if (origin === undefined && this.seat.isTenant) return;
     if (origin === undefined)
       throw new ClusterError(`the account has no region '${shared.region}'; see orrery regions add`);
+    if (this.shards.size === 0 && account.state.wiped?.includes(shared.region))
+      await eraseWiped({ ...this.#options, isStopped: () => this.#loop.isStopped }, account.state);
     if (this.#faults.isKilled || shared.runtime.monotonicMs() < this.#retryAtMs) return;
     for (const number of shardNumbers(account.state))
       if (!this.shards.has(number)) this.#openShard(number, origin, account);
@@ -353,10 +357,17 @@ export class AccountNode {
   #sharedOptions(): SharedRegionOptions {
     const memberOf = (name: string) =>
       [...this.members.live(), ...this.members.all()].find(({ region }) => region === name);
-    const endpoints = () =>
+    // Clients send bearer tokens over TLS only. An endpoint that names its port takes TLS on the same one.
+    const endpoints: SharedRegionOptions['endpoints'] = ({ secure }) =>
       (this.account?.regions ?? []).flatMap(({ name }) => {
         const known = memberOf(name) ?? this.#options.endpoints.find((one) => one.name === name);
-        return known === undefined ? [] : [{ name, endpoint: known.endpoint }];
+        if (known === undefined) return [];
+        return [
+          {
+            name,
+            endpoint: secure ? known.endpoint.replace(/^http:(?=.*:\d+\/?$)/, 'https:') : known.endpoint,
+          },
+        ];
       });
     const apiAddressOf: ApiAddressOf = (api, region) => {
       const member = memberOf(region);

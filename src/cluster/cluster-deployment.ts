@@ -144,7 +144,7 @@ export class ClusterDeployment implements Deployment {
     });
   }
 
-  /** The region's nodes open new, empty logs for its new origin. */
+  /** The region's nodes erase its logs, and open new ones for its new origin. */
   async wipe(region: string): Promise<void> {
     if (!this.faults.isKilled(region))
       throw new DatabaseError('Conflict', `The region '${region}' is running; kill it before you wipe it.`);

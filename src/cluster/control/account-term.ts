@@ -50,6 +50,8 @@ export interface AccountSeat {
 const DISCOVERY_MS = 5_000;
 const SERVING_POLL_MS = 100;
 const DEFINITION_TIMEOUT_MS = 1_000;
+/** The parts of an account that clients change through the data APIs. */
+const DEFINITIONS = ['next', 'databases', 'containers', 'offers', 'scripts', 'access'] as const;
 
 /** One account during a coordinator's term: its directory, write leases, failovers and control plane. */
 export class AccountTerm {
@@ -157,10 +159,9 @@ export class AccountTerm {
     await this.#listener?.close();
   }
 
-  /** A client finds its new container in every region. Failovers and quorum changes must not wait so. */
+  /** A client finds its new container or permission at every node. Failovers must not wait like this. */
   async #awaitDefinitions(before: AccountState): Promise<void> {
-    const { next, containers, scripts } = this.directory.state;
-    if (before.next === next && before.containers === containers && before.scripts === scripts) return;
+    if (DEFINITIONS.every((part) => before[part] === this.directory.state[part])) return;
     await awaitPropagation({ ...this.#seat, deployment: this.#deployment }, DEFINITION_TIMEOUT_MS);
   }
 }

@@ -1,4 +1,4 @@
-import { findRegion, loggedAccount, shardNumbers } from '../../account/index.ts';
+import { findRegion, loggedAccount } from '../../account/index.ts';
 import type { TenantPlan } from '../../api/provider/index.ts';
 import type { ApiPorts } from '../../deployment/index.ts';
 import { sleep } from '../../runtime/index.ts';
@@ -7,7 +7,7 @@ import { tenantKey, tenantLogger } from '../../server/index.ts';
 import { AccountNode, type AccountNodeOptions } from '../account-node.ts';
 import { ClusterError, problemReporter, reasonOf } from '../cluster-error.ts';
 import type { CoordinatorHandlers } from '../coordinator.ts';
-import { streamOf } from '../log-home.ts';
+import { eraseOrigin } from '../erase-origin.ts';
 import type { LoggedValue } from '../logged-value.ts';
 import { Loop } from '../loop.ts';
 import { dropPartitions, openRoster, prefixOf, type Roster, tenantLog, tenantNetwork } from './roster.ts';
@@ -185,7 +185,7 @@ export class TenantNodes {
 
   /** Each node empties its region's logs, since it cannot know that another has. Its own copy goes last. */
   async #erase(instanceId: string): Promise<void> {
-    const { shared, data, dropStore } = this.#options;
+    const { shared, data } = this.#options;
     const running = await this.#running.get(instanceId)?.catch(() => undefined);
     this.#running.delete(instanceId);
     await Promise.all([
@@ -198,31 +198,16 @@ export class TenantNodes {
     const account = await loggedAccount(own);
     if (account !== undefined) {
       const origin = findRegion(account, shared.region)?.origin;
-      for (const one of [...(origin === undefined ? [] : [origin]), ...account.retiredOrigins]) {
-        for (const stream of shardNumbers(account).map(
-          (shard) => prefixOf(instanceId) + streamOf(one, shard),
-        )) {
-          await this.#emptyStream(stream);
-          await dropStore(`${data}/${stream}/store`);
-        }
-      }
+      const erasing = {
+        ...this.#options,
+        streamPrefix: prefixOf(instanceId),
+        isStopped: () => this.#isStopped,
+      };
+      for (const one of [...(origin === undefined ? [] : [origin]), ...account.retiredOrigins])
+        await eraseOrigin(erasing, account, one);
     }
     await shared.disk.removeTree(`${data}/${prefixOf(instanceId).slice(0, -1)}`);
     await dropPartitions(own);
-  }
-
-  async #emptyStream(stream: string): Promise<void> {
-    const home = this.#options.shardHome(stream);
-    try {
-      const { log, blobs } = await this.#until(() => home.poll());
-      const empty = async () => {
-        for (const name of (await blobs?.list()) ?? []) await blobs?.remove(name);
-        await dropPartitions(log);
-      };
-      await empty().finally(() => log.close());
-    } finally {
-      home.close?.();
-    }
   }
 
   async #until<T>(find: () => Promise<T | undefined> | T | undefined): Promise<T> {

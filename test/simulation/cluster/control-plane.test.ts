@@ -1,7 +1,8 @@
 import { expect } from 'vitest';
 import { FEATURES } from '../../../src/account/index.ts';
 import { signBackupRequest } from '../../../src/api/management/index.ts';
-import { SUBSCRIPTION_ID } from '../../../src/api/protocol/index.ts';
+import { accountResourceId, SUBSCRIPTION_ID } from '../../../src/api/protocol/index.ts';
+import { PERFECT_LINK } from '../environment/simulated-network.ts';
 import { ACCOUNT, killCoordinator, locations, NAMES, provide, story } from './service-kit.ts';
 import { KEY, NODES } from './simulated-cluster.ts';
 
@@ -168,3 +169,34 @@ story(
     expect(await statuses()).toEqual([200, 200]);
   },
 );
+
+story(
+  'a permission holds at every node once it is created, and at none once it is deleted',
+  { shards: 2 },
+  async (cluster) => {
+    await cluster.until(() => cluster.isSettled());
+    // The far node's copy of the account lags.
+    const far = NODES.find((node) => node !== cluster.coordinator && node[0] === 'C');
+    cluster.network.setLink(cluster.coordinator, far, { ...PERFECT_LINK, delayMs: 300 });
+    const near = cluster.coordinator;
+    await cluster.request(near, 'POST', '/dbs/d/users', { id: 'u' });
+    const permission = { id: 'p', permissionMode: 'read', resource: 'dbs/d/colls/c' };
+    const { body } = await cluster.request(near, 'POST', '/dbs/d/users/u/permissions', permission);
+    const headers = { authorization: encodeURIComponent(body._token) };
+    const status = async () =>
+      (await cluster.request(far, 'GET', '/dbs/d/colls/c', undefined, headers)).status;
+    expect(await status()).toBe(200);
+    await cluster.request(near, 'DELETE', '/dbs/d/users/u/permissions/p');
+    expect(await status()).toBe(403);
+  },
+);
+
+story('a client that comes over TLS is sent on over TLS', {}, async (cluster) => {
+  const id = accountResourceId('shop');
+  await provide(cluster, 'PUT', id, { properties: { locations: locations('A') } });
+  const key = (await provide(cluster, 'POST', `${id}/listKeys`)).body.primaryMasterKey;
+  const endpointFor = async (secure: boolean) =>
+    (await cluster.request('A1', 'GET', '/', undefined, {}, { tenant: 'shop', key, secure })).body
+      .writableLocations[0].databaseAccountEndpoint;
+  expect([await endpointFor(false), await endpointFor(true)]).toEqual(['http://A:1/', 'https://A:1/']);
+});

@@ -60,6 +60,8 @@ story('a paused region keeps its clients waiting, and its leases', OPEN, async (
   await post(cluster, '/faults', { kind: 'pause', region: 'B' });
   await post(cluster, '/faults', { kind: 'drift', region: 'C', ppm: 100_000 });
   expect(await reads(cluster, 'B')).toEqual(all(0));
+  // So the global name turns to another region.
+  expect(NODES.filter((name) => !cluster.running.get(name).node.isReady)).toEqual(['B1', 'B2']);
   await quiesce(cluster);
   expect(await reads(cluster, 'B')).toEqual(all(404));
   expect(leads()).toEqual(before);
@@ -83,7 +85,7 @@ story("a skew moves the dates of a region's writes", OPEN, async (cluster) => {
 
 for (const level of ['Session', 'Strong'])
   story(
-    `at ${level}, a killed and wiped region serves again only once it has caught up`,
+    `at ${level}, a killed and wiped region loses its old logs, and serves again only once it has caught up`,
     { ...OPEN, level },
     async (cluster) => {
       await fill(cluster, 'A');
@@ -95,6 +97,15 @@ for (const level of ['Session', 'Strong'])
       expect(await act(cluster, 'start', 'B')).toBe(200);
       expect(await reads(cluster, 'B')).toEqual(all(200));
 
+      const oldLogs = () =>
+        [...cluster.logs.B.streams].flatMap(([name, { batches, blobs }]) =>
+          name.startsWith('origin-2/') ? [...batches.map(() => name), ...blobs.keys()] : [],
+        );
+      const oldStores = () =>
+        [...cluster.running.values()]
+          .flatMap(({ stores }) => [...stores.keys()])
+          .filter((path) => path.includes('/origin-2/'));
+      expect([oldLogs().length > 0, oldStores().length > 0]).toEqual([true, true]);
       await act(cluster, 'kill', 'B');
       expect(await act(cluster, 'wipe', 'B')).toBe(200);
       await post(cluster, '/faults', { kind: 'isolate', region: 'B' });
@@ -109,6 +120,7 @@ for (const level of ['Session', 'Strong'])
         wiped: [],
       });
       expect(await act(cluster, 'collect', 'B')).toBe(200);
+      expect([oldLogs(), oldStores()]).toEqual([[], []]);
     },
   );
 

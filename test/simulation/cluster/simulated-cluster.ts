@@ -167,12 +167,21 @@ export class SimulatedCluster {
       remoteHome({ runtime, engine: server.connect(runtime, stream), owner: address, leaseMs });
     const tenants = new Map();
     const storeMemory = new Map();
+    const disk = new SimulatedDisk({ random: this.random.split(`disk ${this.#lives}`) }).mount(runtime);
+    // The stores are in memory, but a node finds their folders on its disk.
+    const listFiles = disk.list.bind(disk);
+    disk.list = async (folder) => [
+      ...(await listFiles(folder)),
+      ...[...stores.keys()].flatMap((path) =>
+        path.startsWith(`${folder}/`) ? path.slice(folder.length + 1).split('/')[0] : [],
+      ),
+    ];
     const host = await ClusterNode.open({
       shared: {
         runtime,
         region: this.#nameOf(name[0]),
         network: this.network.forRegion(runtime),
-        disk: new SimulatedDisk({ random: this.random.split(`disk ${this.#lives}`) }).mount(runtime),
+        disk,
         logger: loggerOf((line) => this.note(`${name}: ${line}`)),
         keys: { primary: KEY },
         settings: this.settings,
@@ -303,7 +312,7 @@ export class SimulatedCluster {
     target: string,
     body?: object,
     more = {},
-    { key = KEY, peer = undefined, tenant = undefined } = {},
+    { key = KEY, peer = undefined, tenant = undefined, secure = false } = {},
   ) {
     const date = new Date(this.running.get(name)?.machine.nowMs() ?? 0).toUTCString();
     const parts = target.split('/').slice(1);
@@ -321,7 +330,7 @@ export class SimulatedCluster {
     return this.#send(
       name,
       (node) => (tenant === undefined ? node : this.running.get(name).tenants.get(tenant)()).router.handle,
-      { method, target, headers, body, peer },
+      { method, target, headers, body, peer, secure },
       CLIENT_TIMEOUT_MS,
     );
   }

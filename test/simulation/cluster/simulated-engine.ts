@@ -29,6 +29,8 @@ export class SimulatedEngine {
   /** Names of the machines that cannot reach it. */
   readonly cut = new Set<string>();
   isDown = false;
+  /** Whether requests for this stream get no response. */
+  hangs = (_stream: string) => false;
   /** The share of requests that arrive late or lose their response. */
   mishaps = 0;
   readonly counts = { fenced: 0, unknown: 0, undone: 0, purged: 0 };
@@ -67,7 +69,7 @@ export class SimulatedEngine {
 
   connect(machine: SimulatedMachine, name: string): LogEngine {
     const call: Call = (kind, effect) =>
-      this.#call(machine, kind, () => {
+      this.#call(machine, name, kind, () => {
         if (!this.streams.has(name))
           this.streams.set(name, {
             head: newStreamHead(machine.uuid()),
@@ -115,10 +117,10 @@ export class SimulatedEngine {
     };
   }
 
-  #call<T>(machine: SimulatedMachine, kind: 'read' | 'write', effect: () => T): Promise<T> {
+  #call<T>(machine: SimulatedMachine, name: string, kind: 'read' | 'write', effect: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       const cancel = machine.after(TIMEOUT_MS, () => reject(new LogEngineError('timeout')));
-      if (this.isDown || this.cut.has(machine.name)) return;
+      if (this.isDown || this.cut.has(machine.name) || this.hangs(name)) return;
       const draw = this.#random.next();
       const isLate = draw < this.mishaps / 2;
       const delayMs = this.#random.between(0.5, isLate ? 3 * TIMEOUT_MS : 3);

@@ -128,6 +128,30 @@ story("one tenant's overload and broken invariant stop no other account", { shar
   await succeeds(cluster, () => loud.read('A', '0'));
 });
 
+story("a tenant's failing stores and hanging logs stop no other account", { shards: 2 }, async (cluster) => {
+  const [sick, calm] = [await createTenant(cluster, 'sick', 'A'), await createTenant(cluster, 'calm', 'A')];
+  const expectOthersToWork = async () => {
+    await cluster.sleep(500);
+    const id = `${cluster.runtime.elapsedMs}`;
+    expect([await calm.write('A', id), await cluster.client('A1').upsert({ id })]).toEqual([201, 201]);
+  };
+  expect(await sick.write('A')).toBe(201);
+  const stores = ['A1', 'A2'].flatMap((name) => [...cluster.running.get(name).stores]);
+  for (let round = 0; round < 10; round++) {
+    for (const [path, store] of stores) if (path.includes(sick.instanceId)) store.failStore('planted');
+    await expectOthersToWork();
+  }
+  expect(cluster.lines.join('\n')).toMatch(/account sick: .*planted/);
+  await succeeds(cluster, () => sick.read('A'));
+
+  cluster.logs.A.hangs = (stream) => stream.includes(sick.instanceId);
+  const waiting = Array.from({ length: 50 }, (_, n) => sick.write('A', `${n}`));
+  for (let round = 0; round < 30; round++) await expectOthersToWork();
+  expect(await Promise.all(waiting)).not.toContain(201);
+  cluster.logs.A.hangs = () => false;
+  await succeeds(cluster, () => sick.write('A'));
+});
+
 story("a tenant's faults are its own", { management: { allowFaults: true } }, async (cluster) => {
   const shop = await createTenant(cluster, 'shop', 'A', 'B');
   expect(

@@ -1,0 +1,68 @@
+import { type AccountState, shardNumbers } from '../account/index.ts';
+import type { Origin } from '../causality/index.ts';
+import { type Disk, type Runtime, sleep } from '../runtime/index.ts';
+import { ClusterError } from './cluster-error.ts';
+import { type Leadership, type LogHome, streamOf } from './log-home.ts';
+import { dropPartitions } from './tenants/roster.ts';
+
+export interface EraseOptions {
+  readonly shared: { readonly runtime: Runtime; readonly disk: Disk };
+  /** The node's folder. */
+  readonly data: string;
+  /** A tenant's. */
+  readonly streamPrefix?: string;
+  readonly shardHome: (stream: string) => LogHome;
+  readonly dropStore: (path: string) => Promise<void>;
+  /** Ends the wait for a log that another node leads. */
+  readonly isStopped: () => boolean;
+}
+
+const POLL_MS = 250;
+
+/** Empties the logs that the node's region has under `origin`, and deletes the node's stores of them. */
+export async function eraseOrigin(
+  options: EraseOptions,
+  account: AccountState,
+  origin: Origin,
+): Promise<void> {
+  const { data, streamPrefix = '' } = options;
+  for (const shard of shardNumbers(account)) {
+    const stream = streamPrefix + streamOf(origin, shard);
+    const home = options.shardHome(stream);
+    try {
+      const leadership = await claim(options, home);
+      await empty(leadership).finally(() => leadership.log.close());
+    } finally {
+      home.close?.();
+    }
+    await options.dropStore(`${data}/${stream}/store`);
+  }
+}
+
+/**
+ * Erases what a wipe has left of the node's region. The node's folders tell which of the retired origins
+ * were its region's. Each goes last, so that a node that crashes meanwhile starts over.
+ */
+export async function eraseWiped(options: EraseOptions, account: AccountState): Promise<void> {
+  const { shared, data, streamPrefix = '' } = options;
+  for (const origin of account.retiredOrigins) {
+    const folder = `${data}/${streamPrefix}origin-${origin}`;
+    if ((await shared.disk.list(folder)).length === 0) continue;
+    await eraseOrigin(options, account, origin);
+    await shared.disk.removeTree(folder);
+  }
+}
+
+async function claim({ shared, isStopped }: EraseOptions, home: LogHome): Promise<Leadership> {
+  for (;;) {
+    if (isStopped()) throw new ClusterError('the node is stopping');
+    const leadership = await home.poll();
+    if (leadership !== undefined) return leadership;
+    await sleep(shared.runtime, POLL_MS);
+  }
+}
+
+async function empty({ log, blobs }: Leadership): Promise<void> {
+  for (const name of (await blobs?.list()) ?? []) await blobs?.remove(name);
+  await dropPartitions(log);
+}
