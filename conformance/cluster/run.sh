@@ -2,6 +2,7 @@
 # Runs the cluster suite, inside a network namespace of its own where this user may create one.
 # --short: one dead node and one dead primary.
 # --upgrade FOLDER: only a rolling upgrade from the built checkout in that folder.
+# conformance: the suites of suites/, on clusters. After --short, a few of them.
 # Other arguments go to vitest.
 set -e
 if [ "$1" = --upgrade ]; then
@@ -11,7 +12,9 @@ if [ "$1" = --upgrade ]; then
 fi
 cd "$(dirname "$0")/.."
 if [ "$1" = --short ]; then export CLUSTER_SHORT=1; shift; fi
-set -- node_modules/.bin/vitest run --config cluster/vitest.config.ts "$@"
+folder=cluster
+if [ "$1" = conformance ]; then folder=cluster/suites; shift; fi
+set -- node_modules/.bin/vitest run --config "$folder/vitest.config.ts" "$@"
 
 isolate='unshare --net'
 [ "$(id -u)" = 0 ] || isolate="$isolate --map-current-user --keep-caps"

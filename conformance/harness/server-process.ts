@@ -1,14 +1,10 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import type { ChildProcess } from 'node:child_process';
+import { rm } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
+import { type Exit, launch, makeDataFolder, type Output, START_MS_MAX, within } from './program.ts';
 
-/** The program under test, as its users start it. */
-const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
-/** A second is enough; a loaded machine fails nothing. */
-const START_MS_MAX = 60_000;
+export { cleanUp, type Exit, launch, makeDataFolder, runCommand } from './program.ts';
+
 const STOP_MS_MAX = 20_000;
 
 /** What connects a client to each API besides SQL. */
@@ -34,14 +30,21 @@ export interface StartRequest {
   readonly launcher?: readonly string[];
   readonly flags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  /** Regions that the test adds later. A cluster needs nodes in them beforehand. */
+  readonly spareRegions?: readonly string[];
 }
 
-export interface Exit {
-  readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
+/** A server that is ready: one process, or all nodes of a cluster. */
+export interface Running {
+  readonly process: { readonly pid?: number | undefined; kill(signal: NodeJS.Signals): unknown };
+  readonly exited: Promise<Exit>;
+  readonly ready: ReadyEvent;
 }
 
-/** A real server process on free ports, with durable state in a folder of its own. */
+/**
+ * A real server process on free ports, with durable state in a folder of its own.
+ * Under `npm run test:cluster -- conformance` it is a cluster, and a signal goes to all of its nodes.
+ */
 export class ServerProcess {
   readonly endpoint: string;
   readonly management: string;
@@ -51,10 +54,10 @@ export class ServerProcess {
   readonly certificate: string;
   readonly resourceId: string;
   readonly exited: Promise<Exit>;
-  readonly #child: ChildProcess;
+  readonly #child: Running['process'];
 
-  private constructor(child: ChildProcess, exited: Promise<Exit>, data: string, ready: ReadyEvent) {
-    this.#child = child;
+  private constructor(data: string, { process, exited, ready }: Running) {
+    this.#child = process;
     this.exited = exited;
     this.data = data;
     this.endpoint = ready.endpoint;
@@ -66,16 +69,25 @@ export class ServerProcess {
   }
 
   static async start(request: StartRequest = {}): Promise<ServerProcess> {
+    if (process.env.TEST_CLUSTER_LOG === undefined) return ServerProcess.startAlone(request);
+    const { startCluster } = await import('./cluster/start-cluster.ts');
+    const data = request.data ?? (await makeDataFolder());
+    return new ServerProcess(data, await startCluster(data, request));
+  }
+
+  /** `orrery start`, also in a run on clusters. */
+  static async startAlone(request: StartRequest): Promise<ServerProcess> {
     const data = request.data ?? (await makeDataFolder());
     const port = String(request.port ?? 0);
     const argv = ['start', '--port', port, '--json', '--data', data, ...(request.flags ?? [])];
     const { child, exited, output } = launch(argv, request.env, request.launcher);
     const ready = await readyEvent(child, exited, output);
-    return new ServerProcess(child, exited, data, ready);
+    return new ServerProcess(data, { process: child, exited, ready });
   }
 
   get pid(): number {
-    return this.#child.pid ?? 0;
+    if (this.#child.pid === undefined) throw new Error('a cluster has several processes');
+    return this.#child.pid;
   }
 
   /** Endpoint of the region at `index` of the failover order. */
@@ -104,75 +116,13 @@ export class ServerProcess {
   }
 }
 
-interface ReadyEvent {
-  readonly event: 'ready';
+export interface ReadyEvent {
   readonly certificate: string;
   readonly resourceId: string;
   readonly apis: Apis;
   readonly endpoint: string;
   readonly management: string;
   readonly regions: readonly NamedEndpoint[];
-}
-
-const folders = new Set<string>();
-const running = new Set<ChildProcess>();
-
-/** Removed when the test file ends. */
-export async function makeDataFolder(): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), 'orrery-conformance-'));
-  folders.add(folder);
-  return folder;
-}
-
-/** Ends what a failed test left running and removes every folder; for the end of a test file. */
-export async function cleanUp(): Promise<void> {
-  const closed = [...running].map((child) => new Promise((resolve) => child.once('close', resolve)));
-  for (const child of running) child.kill('SIGKILL');
-  await Promise.all(closed);
-  for (const folder of folders) await rm(folder, { recursive: true, force: true });
-}
-
-/** Runs any command of the program to its end. */
-export async function runCommand(
-  argv: readonly string[],
-  env?: Readonly<Record<string, string>>,
-): Promise<Exit & { stdout: string; stderr: string }> {
-  const { child, exited, output } = launch(argv, env);
-  const late = `orrery ${argv[0]} does not end`;
-  const exit = await within(START_MS_MAX, exited, late).finally(() => child.kill('SIGKILL'));
-  return { ...exit, stdout: output.stdout.join('\n'), stderr: output.stderr.join('\n') };
-}
-
-interface Output {
-  readonly stdout: string[];
-  readonly stderr: string[];
-}
-
-/** Starts any command of the program. It is ended with the test file. */
-export function launch(
-  argv: readonly string[],
-  env: Readonly<Record<string, string>> = {},
-  launcher: readonly string[] = [],
-): { child: ChildProcess; exited: Promise<Exit>; output: Output } {
-  const [program = '', ...rest] = [...launcher, process.execPath, MAIN, ...argv];
-  const child = spawn(program, rest, {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    env: { ...process.env, ...env },
-  });
-  running.add(child);
-  child.once('close', () => running.delete(child));
-  const output: Output = { stdout: [], stderr: [] };
-  for (const stream of ['stdout', 'stderr'] as const) {
-    createInterface({ input: child[stream] as NodeJS.ReadableStream }).on('line', (line) => {
-      output[stream].push(line);
-      // Enough to explain a failure; a server under load may say a lot.
-      if (output[stream].length > 200) output[stream].shift();
-    });
-  }
-  const exited = new Promise<Exit>((resolve) => {
-    child.on('close', (code, signal) => resolve({ code, signal }));
-  });
-  return { child, exited, output };
 }
 
 async function readyEvent(child: ChildProcess, exited: Promise<Exit>, output: Output): Promise<ReadyEvent> {
@@ -190,17 +140,5 @@ async function readyEvent(child: ChildProcess, exited: Promise<Exit>, output: Ou
   } catch (error) {
     child.kill('SIGKILL');
     throw error;
-  }
-}
-
-async function within<T>(ms: number, promise: Promise<T>, what: string): Promise<T> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`${what} within ${ms} ms`)), ms);
-  });
-  try {
-    return await Promise.race([promise, late]);
-  } finally {
-    clearTimeout(timer);
   }
 }

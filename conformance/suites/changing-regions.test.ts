@@ -101,7 +101,7 @@ async function expectEverywhere(
 }
 
 describe('several write regions', () => {
-  const server = TestedServer.during();
+  const server = TestedServer.during({ spareRegions: ['Japan East'] });
 
   test.each(SDKS)(
     'come and go under clients of version $version',

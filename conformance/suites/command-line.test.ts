@@ -1,6 +1,5 @@
 import { readFile } from 'node:fs/promises';
 import { Agent, request as httpsRequest } from 'node:https';
-import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { connect, KEY, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
 import { runCommand, ServerProcess } from '../harness/server-process.ts';
@@ -50,7 +49,7 @@ describe('the command line', () => {
 describe('HTTPS on the same port', () => {
   test.each(SDKS)('@azure/cosmos $version with the written CA', async ({ sdk }) => {
     const server = await ServerProcess.start();
-    const ca = await readFile(join(server.data, 'tls', 'ca.pem'), 'utf8');
+    const ca = await readFile(server.certificate, 'utf8');
     const endpoint = server.endpoint.replace(/^http:/, 'https:');
     const client = connect(sdk, { endpoint, agent: new Agent({ ca }) as never });
     const container = await makeContainer(await makeDatabase(client));

@@ -2,13 +2,15 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { TableClient } from '@azure/data-tables';
 import { MongoClient } from 'mongodb';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, vi } from 'vitest';
 import { connect, createGraph, GRAPHSON_2, submit } from '../gremlin-judges/graphs.mjs';
 import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
+import { oneMachine } from '../harness/deployment.ts';
 import { runCommand, ServerProcess } from '../harness/server-process.ts';
 import { CAN_MOUNT, mountSmallDisk } from '../harness/small-disk.ts';
 import { sendTo } from '../harness/wire.ts';
 
+const { test } = oneMachine('fills and damages the files of a data directory');
 const MIB = 1 << 20;
 const cassandraClient = cassandraClients();
 const eventually = (check) => vi.waitFor(check, { timeout: 60_000, interval: 100 });

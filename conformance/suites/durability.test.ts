@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { oneMachine } from '../harness/deployment.ts';
 import { connect, makeContainer, makeDatabase, SDKS, type Sdk } from '../harness/sdks.ts';
 import { ServerProcess } from '../harness/server-process.ts';
 import { send } from '../harness/wire.ts';
@@ -156,7 +157,7 @@ describe('an orderly stop', () => {
     await again.dispose();
   });
 
-  test('a second signal ends the process at once', async () => {
+  oneMachine('signals to one process').test('a second signal ends the process at once', async () => {
     const server = await ServerProcess.start();
     process.kill(server.pid, 'SIGINT');
     process.kill(server.pid, 'SIGINT');

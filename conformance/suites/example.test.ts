@@ -4,8 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
+import { oneMachine } from '../harness/deployment.ts';
 
+const { test } = oneMachine('the example starts its server through the library');
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 test('the example test passes in a project of its own', async () => {

@@ -1,6 +1,7 @@
 import { MongoClient } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
 import { startBusyClients } from '../harness/busy-clients.ts';
+import { processLayouts } from '../harness/deployment.ts';
 import { FaultClient } from '../harness/fault-client.ts';
 import { changeRegion, startOnFixedPorts } from '../harness/restartable-server.ts';
 import { connect, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
@@ -29,7 +30,7 @@ async function start(flags: string[]) {
   return { running, expectAllToWork };
 }
 
-test.each([{ more: [] }, { more: ['--isolation', 'process'] }, { more: ['--workers', '2'] }])(
+test.each(processLayouts({ more: [] }, { more: ['--isolation', 'process'] }, { more: ['--workers', '2'] }))(
   'default clients and a change stream outlast a planned failover, a forced one and a restart $more',
   async ({ more }) => {
     const { running, expectAllToWork } = await start(['--regions', 'A,B', '--write', 'single', ...more]);
@@ -60,7 +61,7 @@ test('with the default regions, which all write, they outlast the loss of the fi
   await expectAllToWork('after a restart');
 });
 
-test.each([[[]], [['--isolation=process']]])(
+test.each(processLayouts([[]], [['--isolation=process']]))(
   'an offline region refuses each request with the substatus after which .NET and Java retry it %j',
   async (more) => {
     const { server } = await startOnFixedPorts(['--regions=A,B', '--write=single', ...more]);

@@ -7,6 +7,7 @@ import { TableClient } from '@azure/data-tables';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import * as graphs from '../gremlin-judges/graphs.mjs';
 import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
+import { IS_CLUSTER, oneMachine } from '../harness/deployment.ts';
 import { codeOf, mongoClients } from '../harness/mongo.ts';
 import { connect, KEY, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
 import { launch, makeDataFolder, runCommand, ServerProcess } from '../harness/server-process.ts';
@@ -165,7 +166,9 @@ describe('--workers 2', SLOW, () => {
     const container = await spreadContainer(server.endpoint);
     await fill(container);
     const childOf = (pid, name) => Number(execFileSync('pgrep', ['-P', `${pid}`, '-f', name]));
-    process.kill(childOf(childOf(server.process.pid, 'region-process A'), 'shard-1'), 'SIGKILL');
+    // The tests of cluster/ kill a cluster's nodes.
+    if (!IS_CLUSTER)
+      process.kill(childOf(childOf(server.process.pid, 'region-process A'), 'shard-1'), 'SIGKILL');
     await eventually(() => sorted(container)).toEqual(NUMBERS);
     await server.faults.add({ kind: 'pause', region: 'B' });
     await server.faults.kill('B');
@@ -185,12 +188,15 @@ describe('--workers 2', SLOW, () => {
       await sorted(connect(sdk, restored).database(container.database.id).container(container.id)),
     ).toEqual(NUMBERS);
     expect(await restored.stop()).toMatchObject({ code: 0 });
+    if (IS_CLUSTER) return;
     const fewer = await runCommand(['start', '--port=0', `--data=${data}`, '--workers=1']);
     expect(fewer.stderr).toContain('holds an account with --workers 2');
   });
 });
 
-test('ranges spread when --workers grows, and move by hand, under an SDK client', SLOW, async () => {
+const { test: testAlone } = oneMachine("a cluster's number of shards is fixed");
+
+testAlone('ranges spread when --workers grows, and move by hand, under an SDK client', SLOW, async () => {
   const data = await makeDataFolder();
   const small = await ServerProcess.start({ data, flags: ['--regions=A,B'] });
   const created = await spreadContainer(small.endpoint);

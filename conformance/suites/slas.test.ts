@@ -1,15 +1,17 @@
 /** Official clients keep their own tally, which `GET /slas` must match. */
+
 import { TableClient } from '@azure/data-tables';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { connect as connectGremlin, GRAPHSON_2 } from '../gremlin-judges/graphs.mjs';
 import { cassandraClients } from '../harness/cassandra.ts';
+import { processLayouts } from '../harness/deployment.ts';
 import { mongoClients } from '../harness/mongo.ts';
 import { connect, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 
 const [{ sdk }] = SDKS;
 
-describe.each(['--isolation none', '--isolation process', '--workers 2'])('with %s', (how) => {
+describe.each(processLayouts('--isolation none', '--isolation process', '--workers 2'))('with %s', (how) => {
   const server = TestedServer.during({ flags: `--regions A,B --probe-seconds 0 ${how}`.split(' ') });
   const mongo = mongoClients();
   const cassandra = cassandraClients();

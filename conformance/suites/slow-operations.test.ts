@@ -1,9 +1,11 @@
 /** `GET /slow`, with the official client of each API. */
+
 import { CosmosClient } from '@azure/cosmos';
 import gremlin from 'gremlin';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { clientsOf } from '../fixtures/five-apis.ts';
 import { authenticatorFor } from '../gremlin-judges/graphs.mjs';
+import { processLayouts } from '../harness/deployment.ts';
 import { accountIn, provide } from '../harness/provider.ts';
 import { ServerProcess } from '../harness/server-process.ts';
 
@@ -15,10 +17,12 @@ const ONLY_KEYS = { includedPaths: [], excludedPaths: [{ path: '/*' }] };
 const numbers = Array.from({ length: COUNT }, (_, n) => n);
 const nameOf = (n) => (n === 3 ? SECRET : `name ${n}`);
 
-describe.each([
-  ['one process', []],
-  ['processes with workers', ['--isolation', 'process', '--workers', '2']],
-])('%s', (_, flags) => {
+describe.each(
+  processLayouts(
+    ['one process', []],
+    ['processes with workers', ['--isolation', 'process', '--workers', '2']],
+  ),
+)('%s', (_, flags) => {
   let server: ServerProcess;
   let clients: ReturnType<typeof clientsOf>;
 
@@ -200,6 +204,7 @@ describe.each([
 test('only what exceeds the threshold is listed, for its own account, after sign-in', async () => {
   const server = await ServerProcess.start({
     flags: ['--regions', 'West US', '--slow-ms', '1000', '--key', KEY],
+    spareRegions: ['East US'],
   });
   onTestFinished(() => server.stop());
   const path = '/resourceGroups/orrery/providers/Microsoft.DocumentDB/databaseAccounts/tenant';

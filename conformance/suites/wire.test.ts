@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { connect as connectSocket } from 'node:net';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { oneMachine } from '../harness/deployment.ts';
 import { ServerProcess } from '../harness/server-process.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 import { QUERY_HEADERS, send, sign, type WireRequest, type WireResult } from '../harness/wire.ts';
@@ -153,12 +154,15 @@ describe('the account document', () => {
     });
   });
 
-  test('advertises the address that the request came in on', async () => {
-    const { port } = new URL(server.endpoint);
-    const { json } = await ask({ method: 'GET', target: '/', headers: { host: `localhost:${port}` } });
-    const [first] = json.writableLocations as { databaseAccountEndpoint: string }[];
-    expect(new URL(first?.databaseAccountEndpoint ?? '').hostname).toBe('localhost');
-  });
+  oneMachine('a cluster advertises the endpoints of cluster init').test(
+    'advertises the address that the request came in on',
+    async () => {
+      const { port } = new URL(server.endpoint);
+      const { json } = await ask({ method: 'GET', target: '/', headers: { host: `localhost:${port}` } });
+      const [first] = json.writableLocations as { databaseAccountEndpoint: string }[];
+      expect(new URL(first?.databaseAccountEndpoint ?? '').hostname).toBe('localhost');
+    },
+  );
 });
 
 describe('bodies', () => {

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { processLayouts } from '../../harness/deployment.ts';
 import { FaultClient } from '../../harness/fault-client.ts';
 import { trapReconnectingDriver } from '../../harness/reconnect-trap.ts';
 import { changeRegion, startOnFixedPorts } from '../../harness/restartable-server.ts';
@@ -13,10 +14,12 @@ test('the driver ends its process if anybody closes the connection that it is se
 });
 
 // With a process for each region, `kill` is a real SIGKILL.
-test.each([
-  { isolation: 'none', events: ['failover', 'restart', 'kill'] },
-  { isolation: 'process', events: ['failover', 'restart'] },
-])('with isolation $isolation, a reconnecting driver survives $events', async ({ isolation, events }) => {
+test.each(
+  processLayouts(
+    { isolation: 'none', events: ['failover', 'restart', 'kill'] },
+    { isolation: 'process', events: ['failover', 'restart'] },
+  ),
+)('with isolation $isolation, a reconnecting driver survives $events', async ({ isolation, events }) => {
   const running = await startOnFixedPorts([
     '--regions',
     'A,B',

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { CREATE_KEYSPACE, cassandraClients } from '../../harness/cassandra.ts';
+import { processLayouts } from '../../harness/deployment.ts';
 import { runCommand } from '../../harness/server-process.ts';
 import { TestedServer } from '../../harness/tested-server.ts';
 
@@ -24,7 +25,7 @@ describe('several write regions', () => {
   });
 });
 
-describe.each([{ flags: [] }, { flags: ['--isolation', 'process'] }])(
+describe.each(processLayouts({ flags: [] }, { flags: ['--isolation', 'process'] }))(
   'one write region $flags',
   ({ flags }) => {
     const server = TestedServer.during({ flags: [...REGIONS, '--write', 'single', ...flags] });

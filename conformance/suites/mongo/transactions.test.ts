@@ -1,12 +1,14 @@
 /** Transactions across collections through the official driver, in each way of running a server. */
+
 import { describe, expect, test } from 'vitest';
+import { processLayouts } from '../../harness/deployment.ts';
 import { mongoClients } from '../../harness/mongo.ts';
 import { TestedServer } from '../../harness/tested-server.ts';
 
 const CALLERS = 8;
 const TRANSFERS = 5;
 
-describe.each([['--workers=2'], ['--isolation=process']])('%s', { timeout: 120_000 }, (flag) => {
+describe.each(processLayouts('--workers=2', '--isolation=process'))('%s', { timeout: 120_000 }, (flag) => {
   const server = TestedServer.during({ flags: ['--regions=A,B', flag] });
   const mongo = mongoClients();
 

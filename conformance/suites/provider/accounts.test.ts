@@ -1,5 +1,6 @@
 import { readdir } from 'node:fs/promises';
 import { beforeAll, expect, test } from 'vitest';
+import { IS_CLUSTER, oneMachine } from '../../harness/deployment.ts';
 import {
   accountIn,
   connectionOf,
@@ -25,7 +26,8 @@ const statusWith = async (endpoint, key) =>
 
 beforeAll(async () => {
   server = await ServerProcess.start({
-    flags: ['--regions', 'West US', '--accept-any-token', '--rate-limit'],
+    flags: ['--regions', 'West US', '--rate-limit', ...(IS_CLUSTER ? [] : ['--accept-any-token'])],
+    spareRegions: ['East US'],
   });
   await accounts().beginCreateOrUpdateAndWait('orrery', 'one', { ...accountIn('eastus'), tags: { a: 'b' } });
 });
@@ -35,11 +37,14 @@ test('the ready line names the default account, which cannot be deleted', async 
   expect((await provide(server, 'DELETE', `${ACCOUNTS}/orrery`)).status).toBe(400);
 });
 
-test('--accept-any-token serves a client that has no key', async () => {
-  const client = tokenClient(server, 'any');
-  expect((await client.databases.create({ id: 'keyless' })).statusCode).toBe(201);
-  client.dispose();
-});
+oneMachine('only orrery start has this flag').test(
+  '--accept-any-token serves a client that has no key',
+  async () => {
+    const client = tokenClient(server, 'any');
+    expect((await client.databases.create({ id: 'keyless' })).statusCode).toBe(201);
+    client.dispose();
+  },
+);
 
 test('accounts share neither keys nor data', async () => {
   const { endpoint, key } = await tenant();
@@ -139,9 +144,8 @@ test('a policy guards creation, the management API and restore', async () => {
   const restore = ['restore', '--from', `${folder}/b`, '--data', `${folder}/d`];
   expect(await runCommand(restore)).toMatchObject({ code: 1, stderr: denial });
   expect((await runCommand([...restore, '--allowed-regions', 'westus'])).code).toBe(0);
-  await expect(
-    ServerProcess.start({ data: `${folder}/d`, flags: ['--allowed-regions', 'East US'] }),
-  ).rejects.toThrow("policy '--allowed-regions'");
+  const start = await runCommand(['start', '--port=0', `--data=${folder}/d`, '--allowed-regions=East US']);
+  expect(start).toMatchObject({ code: 1, stderr: expect.stringContaining("policy '--allowed-regions'") });
 });
 
 test('accounts, rotated keys, policies, operations and the audit log survive a crash', async () => {
@@ -173,8 +177,13 @@ test('accounts, rotated keys, policies, operations and the audit log survive a c
 
 test('deleting an account removes its data, and a namesake has other keys', async () => {
   const { key } = await tenant();
+  const { instanceId } = await accounts().get('orrery', 'one');
+  const files = async () =>
+    (await readdir(server.data, { recursive: true })).filter((path) => path.includes(instanceId));
+  expect(await files()).not.toEqual([]);
   await accounts().beginDeleteAndWait('orrery', 'one');
-  expect(await readdir(`${server.data}/tenants`)).toEqual([]);
+  // A cluster's nodes erase the files when they learn of the deletion.
+  await expect.poll(files, { timeout: IS_CLUSTER ? 30_000 : 1_000 }).toEqual([]);
   await accounts().beginCreateOrUpdateAndWait('orrery', 'one', accountIn('East US'));
   expect(await statusWith((await tenant()).endpoint, key)).toBe(401);
   expect((await server.stop()).code).toBe(0);

@@ -13,11 +13,11 @@ import { connect, SDKS } from '../../harness/sdks.ts';
 import { TestedServer } from '../../harness/tested-server.ts';
 import { createAlert } from '../../harness/webhook-listener.ts';
 
-const server = TestedServer.during({ flags: ['--regions', 'West US'] });
 const [{ sdk }] = SDKS;
 const SHOP = ['orrery', 'shop'] as const;
 const ORDERS = [...SHOP, 'sales', 'orders'] as const;
 const [SYDNEY, MELBOURNE] = ['Australia East', 'Australia Southeast'];
+const server = TestedServer.during({ flags: ['--regions', 'West US'], spareRegions: [SYDNEY, MELBOURNE] });
 const PATIENTLY = { timeout: 60_000 };
 
 /** Writes until stopped, and records which writes were acknowledged. */

@@ -1,5 +1,6 @@
 import { TableClient } from '@azure/data-tables';
 import { describe, expect, test } from 'vitest';
+import { IS_CLUSTER, processLayouts } from '../../harness/deployment.ts';
 import { TestedServer } from '../../harness/tested-server.ts';
 
 const KEY = btoa('a key that is never printed');
@@ -10,7 +11,7 @@ const write = (place, v) => tableOf(place).upsertEntity({ partitionKey: 'p', row
 const read = async (place) => (await tableOf(place).getEntity('p', 'r')).v;
 const eventually = (work) => expect.poll(work, { timeout: 20_000 });
 
-describe.each(['none', 'process'])('API endpoints with --isolation %s', (isolation) => {
+describe.each(processLayouts('none', 'process'))('API endpoints with --isolation %s', (isolation) => {
   const server = TestedServer.during({
     flags: [
       '--regions',
@@ -24,6 +25,7 @@ describe.each(['none', 'process'])('API endpoints with --isolation %s', (isolati
       '--apis',
       'sql,table,mongo',
     ],
+    spareRegions: ['C'],
   });
   const listed = async () => (await fetch(`${server.management}/apis`)).json();
   const change = async (action, region) => {
@@ -35,9 +37,11 @@ describe.each(['none', 'process'])('API endpoints with --isolation %s', (isolati
   };
 
   test('GET /apis repeats the ready line, without the key', async () => {
+    // A cluster does not know its global name.
+    const { endpoint, apis } = IS_CLUSTER ? server.region(0) : server;
     expect(await listed()).toEqual({
-      endpoint: server.endpoint,
-      apis: server.apis,
+      endpoint,
+      apis,
       regions: server.regions,
       resourceId: expect.stringMatching(/\/databaseAccounts\/orrery$/),
     });

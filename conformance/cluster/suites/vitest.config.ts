@@ -1,0 +1,34 @@
+import { defineConfig } from 'vitest/config';
+import { FailedTests } from '../../../scripts/failed-tests.js';
+import { SlowestFiles } from '../../../scripts/slowest-files.js';
+
+/** The short form: one file for each API, for access and for the provider. */
+const SHORT = [
+  'scripts',
+  'access',
+  'mongo/driver',
+  'cassandra/driver',
+  'table/table',
+  'gremlin/gremlin',
+  'provider/monitoring',
+];
+
+// Runs `suites/` with a cluster in place of each `orrery start`, and this folder, whose tests need one.
+export default defineConfig({
+  test: {
+    include:
+      process.env.CLUSTER_SHORT === '1'
+        ? SHORT.map((name) => `suites/${name}.test.ts`)
+        : ['suites/**/*.test.ts', 'cluster/suites/*.test.ts'],
+    globalSetup: ['harness/cluster/engines.ts', 'harness/shared-server.ts'],
+    setupFiles: 'harness/clean-up.ts',
+    env: { TEST_SDK: 'newest' },
+    server: { deps: { external: [/\/dist\//] } },
+    reporters: ['default', new SlowestFiles(), new FailedTests()],
+    isolate: false,
+    maxWorkers: 3,
+    expect: { poll: { timeout: 30_000 } },
+    testTimeout: 180_000,
+    hookTimeout: 180_000,
+  },
+});

@@ -1,0 +1,80 @@
+import { MANAGEMENT_PORT, PORTS, TENANT_PORTS } from './addresses.ts';
+import { Balancer } from './balancer.ts';
+import type { Layout, Site } from './cluster-layout.ts';
+
+const LOOPBACK = '127.0.0.1';
+const CHECK_MS = 500;
+
+/** A node's JSON answer, or undefined if it gives none or refuses. */
+export async function probe(host: string, port: number, path: string) {
+  try {
+    const response = await fetch(`http://${host}:${port}${path}`, { signal: AbortSignal.timeout(10_000) });
+    const text = await response.text();
+    return response.ok ? { body: text.startsWith('{') ? JSON.parse(text) : text } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** What docs/cluster.md puts before the nodes: a balancer for each region, and a global name. */
+export class ClusterFront {
+  readonly #layout: Layout;
+  readonly #regional = new Balancer();
+  readonly #global = new Balancer();
+  #checking: Promise<Site> | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(layout: Layout) {
+    this.#layout = layout;
+  }
+
+  /** Enters the ports of the global endpoint and of management into the layout. */
+  async open(): Promise<void> {
+    const { sites, ports } = this.#layout;
+    for (const { host, nodes } of sites)
+      for (const port of [...Object.values(PORTS), ...TENANT_PORTS])
+        await this.#regional.forward({ host, port }, () => nodes, port);
+    const listen = async (balancer: Balancer, name: string, hosts, port: number) => {
+      ports[name] = await balancer.forward({ host: LOOPBACK, port: ports[name] ?? 0 }, hosts, port);
+    };
+    for (const [api, port] of Object.entries(PORTS))
+      await listen(this.#global, api, async () => (await this.#check()).nodes, port);
+    await listen(this.#regional, 'management', () => sites.flatMap(({ nodes }) => nodes), MANAGEMENT_PORT);
+    this.#timer = setInterval(() => this.#global.isIdle || this.#check(), CHECK_MS);
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#timer);
+    await Promise.all([this.#regional.close(), this.#global.close()]);
+  }
+
+  #check(): Promise<Site> {
+    this.#checking ??= this.#foremost().finally(() => {
+      this.#checking = undefined;
+    });
+    return this.#checking;
+  }
+
+  /** The first region by priority that is ready. NoSQL clients keep their connections to any that answers. */
+  async #foremost(): Promise<Site> {
+    const { sites } = this.#layout;
+    const view = await probe(sites[0].nodes[0], MANAGEMENT_PORT, '/cluster');
+    const ranked = view?.body.regions.map((name) => sites.find((site) => site.name === name)) ?? sites;
+    const unready: string[] = [];
+    for (const site of ranked) {
+      if (await this.#isReady(site)) {
+        this.#global.drop((host, port) =>
+          port === PORTS.sql ? unready.includes(host) : !site.nodes.includes(host),
+        );
+        return site;
+      }
+      unready.push(...site.nodes);
+    }
+    return ranked[0] ?? sites[0];
+  }
+
+  async #isReady({ nodes }: Site): Promise<boolean> {
+    for (const host of nodes) if (await probe(host, PORTS.sql, '/ready')) return true;
+    return false;
+  }
+}
