@@ -41,6 +41,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/cluster/cluster-faults.test.ts',
     'test/simulation/cluster/mongo-transactions.test.ts',
     'test/simulation/cluster/control-plane.test.ts',
+    'test/simulation/cluster/growth-stories.test.ts',
     'test/simulation/cluster/injected-faults.test.ts',
     'test/simulation/cluster/move-stories.test.ts',
     'test/simulation/cluster/placement-stories.test.ts',

@@ -20,6 +20,7 @@ export const FEATURES: readonly Feature[] = [
   'controlPlane',
   'releaseGate',
   'tenants',
+  'shardGrowth',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

@@ -63,11 +63,13 @@ export {
 } from './security/security.ts';
 export { balancingMove, gatheringMove } from './shards/balance.ts';
 export { hasJointCommits, isGathering } from './shards/homes.ts';
-export { type MoveCommand, type MoveRecord, sealedPartition } from './shards/moves.ts';
+export { type MoveCommand, type MoveRecord, moveOf, movesOf, sealedPartition } from './shards/moves.ts';
 export { shardDirectory } from './shards/shard-directory.ts';
 export {
   isInShard,
   regionServing,
+  SHARDS_MAX,
+  shardCountOf,
   shardNumbers,
   shardOf,
   shardState,

@@ -251,7 +251,10 @@ export interface AccountState {
   readonly shard?: number;
   /** Only in a shard's view: how many shards the account has. */
   readonly shardCount?: number;
+  /** The only move, before the feature `shardGrowth`. Undefined until the first move begins. */
   readonly move?: MoveRecord | null;
+  /** With that feature: at most one for each shard. Read both fields through `movesOf`. */
+  readonly moves?: readonly MoveRecord[];
   /** Whether partitions move by themselves to even out the shards; true if undefined. */
   readonly balancing?: boolean;
   /** The latest forced failovers, oldest first. */
@@ -305,6 +308,7 @@ export type Feature =
   | 'controlPlane'
   | 'releaseGate'
   | 'tenants'
+  | 'shardGrowth'
   | 'logLimit'
   | 'sortedIndexes'
   | 'elementEdits'

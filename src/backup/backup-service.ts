@@ -2,7 +2,13 @@
 
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { type AccountState, lineagesOf, readAccountHistory, servingRegions } from '../account/index.ts';
+import {
+  type AccountState,
+  lineagesOf,
+  movesOf,
+  readAccountHistory,
+  servingRegions,
+} from '../account/index.ts';
 import type { BackupListing, BackupRequest, Deployment, RegionListing } from '../api/management/index.ts';
 import { joinSkews } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
@@ -41,9 +47,9 @@ export async function serveBackup(options: BackupServiceOptions, request: Backup
   const { state } = deployment.directory;
   // A move has ended meanwhile, so the listed copy may be incomplete.
   if (!isDeepStrictEqual(movedLogs(state), copiedFrom)) return serveBackup(options, request);
-  const unfinished = state.move?.copy.number;
-  const logs = held.logs.filter(({ partition }) => partition !== unfinished);
-  const bases = held.bases.filter((base) => Number.parseInt(base.name, 10) !== unfinished);
+  const unfinished = new Set(movesOf(state).map(({ copy }) => copy.number));
+  const logs = held.logs.filter(({ partition }) => !unfinished.has(partition));
+  const bases = held.bases.filter((base) => !unfinished.has(Number.parseInt(base.name, 10)));
   const fingerprint = createHash('sha256').update(tokenSecret).digest('hex');
   const statuses = await Promise.all(state.regions.map((region) => deployment.status(region.name)));
   const listing: BackupListing = {

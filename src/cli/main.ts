@@ -28,6 +28,7 @@ const LOADERS = new Map<string, () => Promise<Run>>([
   ['split', async () => (await import('./range-commands.ts')).split],
   ['merge', async () => (await import('./range-commands.ts')).merge],
   ['move', async () => (await import('./range-commands.ts')).move],
+  ['shards', async () => (await import('./shard-command.ts')).shards],
   ['backup', async () => (await import('./backup-commands.ts')).backup],
   ['restore', async () => (await import('./backup-commands.ts')).restore],
   ['cluster', async () => (await import('./cluster-command.ts')).cluster],

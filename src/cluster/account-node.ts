@@ -9,7 +9,7 @@ import {
   isGone,
   lackedFeatures,
   type RegionEndpoint,
-  shardNumbers,
+  shardCountOf,
 } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { ApiPorts } from '../deployment/index.ts';
@@ -35,6 +35,7 @@ import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts'
 import { demandFeatures, readableAccount } from './release-gate.ts';
 import { Shard, type ShardOptions, type SharedRegionOptions } from './shard.ts';
 import { ShardBalancer } from './shard-balancer.ts';
+import { ShardSelection } from './shard-selection.ts';
 import { collectedHorizons } from './standby.ts';
 import { TUNNEL_SERVICE } from './tunnel.ts';
 
@@ -55,6 +56,8 @@ export interface AccountNodeOptions
   readonly log: Log;
   readonly shardHome: (stream: string) => LogHome;
   readonly management: ManagementFlags;
+  /** Whether the account may gain shards while it runs. */
+  readonly canGrow?: boolean;
   /** A leader has changed. */
   readonly onRouteChange?: () => void;
 }
@@ -69,7 +72,7 @@ export class AccountNode {
   readonly members: Members;
   readonly router: ClientRouter;
   readonly unserved = new UnservedRequests();
-  /** Empty while the account does not have the node's region. */
+  /** The shards that the node holds, or watches while they are vacant. */
   readonly shards = new Map<number, Shard>();
   readonly seat: AccountSeat;
   readonly #options: AccountNodeOptions;
@@ -84,6 +87,7 @@ export class AccountNode {
   #access: AccountAccess | undefined;
   /** Settles when the shards that were closed last have stopped. */
   #closing: Promise<unknown> = Promise.resolve();
+  #selection: ShardSelection | undefined;
   #origin: Origin | undefined;
   #retryAtMs = Number.NEGATIVE_INFINITY;
 
@@ -129,7 +133,17 @@ export class AccountNode {
     this.#faults = faults;
     this.#balancer = new ShardBalancer({ runtime, region, address, members, shards: this.shards });
     const isTenant = options.streamPrefix !== undefined;
-    this.seat = { ...common, members, address, faults, keys, settings, management, isTenant };
+    this.seat = {
+      ...common,
+      members,
+      address,
+      faults,
+      keys,
+      settings,
+      management,
+      isTenant,
+      canGrow: options.canGrow,
+    };
     const account = copy && new DirectoryReplica(options.log, copy);
     this.#link = new CoordinatorLink({ ...options, ...common, members, faults, account });
     this.#placement = new NodeShards({
@@ -310,10 +324,26 @@ export class AccountNode {
     if (this.shards.size === 0 && account.state.wiped?.includes(shared.region))
       await eraseWiped({ ...this.#options, isStopped: () => this.#loop.isStopped }, account.state);
     if (this.#faults.isKilled || shared.runtime.monotonicMs() < this.#retryAtMs) return;
-    for (const number of shardNumbers(account.state))
-      if (!this.shards.has(number)) this.#openShard(number, origin, account);
-    this.#balancer.rebalance();
+    await this.#followPlacement(origin, account);
+  }
+
+  async #followPlacement(origin: Origin, account: Directory): Promise<void> {
+    const { shared, data, dropStore, streamPrefix = '' } = this.#options;
+    const { shards } = this;
+    const count = shardCountOf(account.state);
+    const hasLeader = (number: number) => this.members.leaderOf(origin, number) !== undefined;
+    this.#balancer.rebalance(count);
+    this.#selection ??= new ShardSelection({ ...shared, policy: this.#balancer, shards, hasLeader });
+    const { open, close, leftovers } = this.#selection.review(count);
+    for (const number of open) this.#openShard(number, origin, account);
+    this.#closing = Promise.allSettled([
+      this.#closing,
+      ...close.map((number) => shards.get(number)?.close()),
+    ]).then(() => undefined);
+    for (const number of close) shards.delete(number);
     this.#options.memory.hold(this, this.#balancer.heldCount());
+    for (const number of leftovers)
+      await dropStore(`${data}/${streamPrefix}${streamOf(origin, number)}/store`);
   }
 
   #openShard(number: number, origin: Origin, account: Directory): void {
@@ -345,8 +375,9 @@ export class AccountNode {
 
   async #closeShards(failure?: unknown): Promise<void> {
     const shards = [...this.shards];
+    this.#balancer.pause();
+    this.#selection = undefined;
     const closing = Promise.allSettled([this.#closing, ...shards.map(([, shard]) => shard.close(failure))]);
-    // All at once: the balancer takes the size of the map for the number of shards.
     this.#closing = closing.then(() => {
       for (const [number, shard] of shards) if (this.shards.get(number) === shard) this.shards.delete(number);
       this.#options.memory.hold(this, this.#balancer.heldCount());

@@ -1,5 +1,11 @@
 import { type Directory, findRegion, shardDirectory, shardNumbers } from '../account/index.ts';
-import type { BackupRequest, Deployment, RegionMetrics, RegionStatus } from '../api/management/index.ts';
+import type {
+  BackupRequest,
+  Deployment,
+  Growth,
+  RegionMetrics,
+  RegionStatus,
+} from '../api/management/index.ts';
 import type { Logger } from '../base/index.ts';
 import {
   AutomaticFailover,
@@ -31,6 +37,7 @@ export interface ClusterDeploymentOptions {
   readonly faults: ClusterFaults;
   /** The latest moment at which a node of the region may have been granted the write lease. */
   readonly grantedAtMs: (region: string) => number;
+  readonly growth?: Growth | undefined;
   /** Set for the deployment of one shard, whose `directory` is its view of the account in `whole`. */
   readonly shard?: number;
   readonly whole?: ClusterDeployment;
@@ -43,34 +50,31 @@ const HANDOVER_POLL_MS = 1_000;
 export class ClusterDeployment implements Deployment {
   readonly directory: Directory;
   readonly changes: RegionChanges;
-  readonly shards: readonly ClusterDeployment[];
+  readonly shards: ClusterDeployment[] = [];
+  readonly growth: Growth | undefined;
   readonly faults: ClusterFaults;
   readonly #options: ClusterDeploymentOptions;
   readonly #failover: AutomaticFailover;
   readonly #latest = new Map<string, RegionStatus | undefined>();
   readonly #metrics = new Map<string, MetricsSum>();
   readonly #backup = new ShardBackup();
+  readonly #shardChanges: RegionChanges[] = [];
   #handovers: Loop | undefined;
+  #isResumed = false;
   #isStopped = false;
 
   constructor(options: ClusterDeploymentOptions) {
     this.#options = options;
     this.directory = options.directory;
     this.faults = options.faults;
-    this.shards = (this.directory.state.shards ?? []).map(
-      (_, shard) =>
-        new ClusterDeployment({
-          ...options,
-          shard,
-          whole: this,
-          directory: shardDirectory(this.directory, shard),
-        }),
-    );
+    this.growth = options.growth;
+    this.#followShards();
+    if (options.whole === undefined) this.directory.onChange(() => this.#followShards());
     const status = (region: string) => this.status(region);
     this.changes = new RegionChanges({
       ...options,
       observer: this,
-      shards: this.shards.map(({ changes }) => changes),
+      shards: this.#shardChanges,
       hosts: {
         status,
         join: (region) => waitAtMost(options.runtime, this.#admit(region)),
@@ -98,6 +102,7 @@ export class ClusterDeployment implements Deployment {
 
   /** Continues the changes that the previous coordinator left unfinished. */
   resume(): void {
+    this.#isResumed = true;
     this.#failover.start();
     const { runtime, logger, whole, shard } = this.#options;
     for (const one of this.shards) one.resume();
@@ -207,6 +212,18 @@ export class ClusterDeployment implements Deployment {
   /** A damaged shard is reported by its node's log. */
   damage(): undefined {
     return undefined;
+  }
+
+  /** Gives each of the account's shards a deployment. */
+  #followShards(): void {
+    const count = this.#isStopped ? 0 : (this.directory.state.shards?.length ?? 0);
+    for (let shard = this.shards.length; shard < count; shard++) {
+      const directory = shardDirectory(this.directory, shard);
+      const added = new ClusterDeployment({ ...this.#options, shard, whole: this, directory });
+      this.shards.push(added);
+      this.#shardChanges.push(added.changes);
+      if (this.#isResumed) added.resume();
+    }
   }
 
   #leaderOf(region: string, shard: number): Member | undefined {

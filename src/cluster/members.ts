@@ -13,6 +13,8 @@ export interface Holdings {
   /** The id of the placement that the node works towards, and whether it has reached its part. */
   readonly placement: number;
   readonly isSettled: boolean;
+  /** How many shards that placement has. Absent from releases in which the number is fixed. */
+  readonly shardCount?: number;
   readonly held: readonly number[];
   /** The shards that it leads, or could lead without a long replay. */
   readonly warm: readonly number[];
@@ -68,7 +70,7 @@ export class Members {
   readonly #options: MembersOptions;
   readonly #contacts = new Map<string, Contact>();
   /** Every routed request asks for a leader, so the answers are kept until a node changes. */
-  readonly #leaders = new Map<string, Member | undefined>();
+  #leaders: Map<string, { readonly member: Member; readonly term: number }> | undefined;
   #isStopped = false;
 
   constructor(options: MembersOptions) {
@@ -96,16 +98,17 @@ export class Members {
 
   /** The live node that reports the highest term for a shard of a region. */
   leaderOf(origin: Origin | undefined, shard: number): Member | undefined {
-    const key = `${origin}/${shard}`;
-    if (this.#leaders.has(key)) return this.#leaders.get(key);
-    let leader: Member | undefined;
-    let highest = -1;
-    for (const member of this.live()) {
-      const term = member.leads.find((lead) => lead.origin === origin && lead.shard === shard)?.term ?? -1;
-      if (term > highest) [leader, highest] = [member, term];
+    if (this.#leaders === undefined) {
+      this.#leaders = new Map();
+      for (const member of this.live()) {
+        for (const lead of member.leads) {
+          const key = `${lead.origin}/${lead.shard}`;
+          if (lead.term > (this.#leaders.get(key)?.term ?? -1))
+            this.#leaders.set(key, { member, term: lead.term });
+        }
+      }
     }
-    this.#leaders.set(key, leader);
-    return leader;
+    return this.#leaders.get(`${origin}/${shard}`)?.member;
   }
 
   /** Takes a node's own word. One that is too old is forgotten, so that no request goes to it. */
@@ -182,7 +185,7 @@ export class Members {
   }
 
   #notify(): void {
-    this.#leaders.clear();
+    this.#leaders = undefined;
     this.#options.onChange();
   }
 }

@@ -1,4 +1,4 @@
-import { type AccountState, findRegion } from '../account/index.ts';
+import { type AccountState, findRegion, shardCountOf } from '../account/index.ts';
 import type { ShardCall, ShardOutcome, ShardTransport } from '../engine/index.ts';
 import { NoResponseError } from '../runtime/index.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
@@ -45,7 +45,7 @@ export class NodeShards implements ShardTransport {
   /** The shard whose APIs serve this node's clients. It rarely changes, which keeps their connections. */
   front(): Shard | undefined {
     const { shards } = this.#options;
-    if (shards.size === 1) return shards.get(0);
+    if (this.#count === 1) return shards.get(0);
     const isFit = (number: number) => shards.get(number)?.leased !== undefined && this.#isOnline(number);
     if (!isFit(this.#front)) this.#front = [...shards.keys()].find(isFit) ?? -1;
     return shards.get(this.#front);
@@ -53,12 +53,17 @@ export class NodeShards implements ShardTransport {
 
   /** The leader of the region's lowest shard that has one, unless that is this node. */
   firstLeader(): string | undefined {
-    const { shards, region, address } = this.#options;
-    for (const number of shards.keys()) {
+    const { region, address } = this.#options;
+    for (let number = 0; number < this.#count; number++) {
       const leader = this.#isOnline(number) ? this.#leaderOf(region, number) : undefined;
       if (leader !== undefined) return leader === address ? undefined : leader;
     }
     return undefined;
+  }
+
+  get #count(): number {
+    const account = this.#options.account();
+    return account === undefined ? 0 : shardCountOf(account);
   }
 
   #isOnline(shard: number): boolean {

@@ -38,6 +38,15 @@ export class ShardBalancer implements ShardPolicy {
   readonly #startedAtMs: number;
   readonly #availableAtMs = new Map<string, number>();
   #placement: Placement = { id: 0, holders: [] };
+  /** The shards that the placement gives to this node. */
+  #planned: readonly number[] = [];
+  /** The placement over the nodes that are available now. */
+  #fallback: Placement = { id: 0, holders: [] };
+  /** The number of shards in the account. */
+  #count = 1;
+  /** The live nodes that reported holdings at the last `rebalance`. */
+  readonly #available = new Map<string, Holdings>();
+  #isPaused = false;
   #calmAtMs = 0;
 
   constructor(options: ShardBalancerOptions) {
@@ -48,27 +57,35 @@ export class ShardBalancer implements ShardPolicy {
   /** What this node tells the others; nothing with one shard, or while it cannot serve any. */
   holdings(): Holdings | undefined {
     const { shards, address } = this.#options;
-    if (shards.size < 2 || !this.#reachesLog()) return undefined;
+    if (this.#count < 2 || this.#isPaused || !this.#reachesLog()) return undefined;
     const numbers = (has: (shard: Shard) => boolean) =>
-      [...shards].filter(([, shard]) => has(shard)).map(([number]) => number);
+      [...shards]
+        .filter(([, shard]) => has(shard))
+        .map(([number]) => number)
+        .sort((a, b) => a - b);
     const isInPlace = ([number, shard]: [number, Shard]) =>
       this.#holders(number)[0] === address
         ? shard.term !== undefined
         : shard.term === undefined && (this.shouldHold(number) ? shard.isWarm : !shard.isHeld);
     return {
       placement: this.#placement.id,
+      shardCount: this.#count,
       held: numbers((shard) => shard.isHeld),
       warm: numbers((shard) => shard.isWarm),
-      isSettled: [...shards].every(isInPlace),
+      isSettled: this.#planned.every((number) => shards.has(number)) && [...shards].every(isInPlace),
     };
   }
 
   /** Updates the placement, and hands at most one shard to its planned leader. */
-  rebalance(): void {
-    const { runtime, shards } = this.#options;
-    if (shards.size < 2) return;
-    const nodes = this.#placedNodes();
-    if (placementId(nodes) !== this.#placement.id) this.#placement = placeShards(nodes, shards.size);
+  rebalance(count: number): void {
+    const { runtime, address } = this.#options;
+    this.#count = count;
+    this.#isPaused = false;
+    if (count < 2) return;
+    const placement = renewed(this.#placement, this.#placedNodes(), count);
+    if (placement !== this.#placement)
+      this.#planned = placement.holders.flatMap((held, shard) => (held.includes(address) ? shard : []));
+    this.#placement = placement;
     const due = this.#dueHandover();
     const nowMs = runtime.monotonicMs();
     if (due !== undefined && nowMs - this.#calmAtMs < SETTLE_MS) return;
@@ -76,8 +93,18 @@ export class ShardBalancer implements ShardPolicy {
     due?.resign();
   }
 
+  /** The node is closing its shards, and offers to hold none until the next `rebalance`. */
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  /** Whether a running node is to hold the shard, and reaches its log. */
+  hasHolder(shard: number): boolean {
+    return this.#holders(shard).some((address) => this.#available.has(address));
+  }
+
   shouldHold(shard: number): boolean {
-    return this.#options.shards.size === 1 || this.#holders(shard).includes(this.#options.address);
+    return this.#count === 1 || this.#holders(shard).includes(this.#options.address);
   }
 
   heldCount(): number {
@@ -87,14 +114,13 @@ export class ShardBalancer implements ShardPolicy {
 
   mayDrop(shard: number): boolean {
     if (this.shouldHold(shard)) return false;
-    const nodes = this.#liveNodes();
-    return this.#holders(shard).every((address) => this.#isReadyFor(shard, nodes.get(address)));
+    return this.#holders(shard).every((address) => this.#isReadyFor(shard, this.#available.get(address)));
   }
 
   mayClaim(number: number, vacantMs: number): boolean {
     const { shards, address, runtime } = this.#options;
     const shard = shards.get(number);
-    if (shards.size === 1) return true;
+    if (this.#count === 1) return true;
     const available = [...this.#liveNodes().values()].filter((node) => node.holdings && !leads(node, number));
     if (shard?.isHeld) {
       if (this.#heirOf(number, available) === address) return vacantMs >= CLAIM_AFTER_MS.heir;
@@ -102,7 +128,8 @@ export class ShardBalancer implements ShardPolicy {
     }
     if (runtime.monotonicMs() - this.#startedAtMs < CLAIM_AFTER_MS.starting) return false;
     const survivors = available.map((node) => node.address);
-    const isHeir = placeShards(survivors, shards.size).holders[number]?.[0] === address;
+    this.#fallback = renewed(this.#fallback, survivors, this.#count);
+    const isHeir = this.#fallback.holders[number]?.[0] === address;
     return vacantMs >= CLAIM_AFTER_MS[isHeir ? 'coldHeir' : 'cold'];
   }
 
@@ -125,8 +152,10 @@ export class ShardBalancer implements ShardPolicy {
     const isOutage = !this.#reachesLog();
     const isPlaced = (address: string) => nowMs - (this.#availableAtMs.get(address) ?? nowMs) < ABSENCE_MS;
     const nodes = members.all().filter((node) => node.region === region);
+    this.#available.clear();
     for (const { address, isLive, holdings } of nodes) {
       const isAvailable = isLive && holdings !== undefined;
+      if (isAvailable) this.#available.set(address, holdings);
       if (isAvailable || !this.#availableAtMs.has(address) || (isOutage && isPlaced(address)))
         this.#availableAtMs.set(address, nowMs);
     }
@@ -140,17 +169,19 @@ export class ShardBalancer implements ShardPolicy {
     const { shards } = this.#options;
     const nodes = this.#liveNodes();
     const led = new Set([...nodes.values()].flatMap((node) => node.leads.map(({ shard }) => shard)));
-    if (led.size < shards.size) return undefined;
-    for (const [number, shard] of shards) {
+    if (led.size < this.#count) return undefined;
+    for (let number = 0; number < this.#count; number++) {
       const planned = nodes.get(this.#holders(number)[0] ?? '');
-      if (planned !== undefined && !leads(planned, number) && this.#isReadyFor(number, planned))
-        return shard.term && shard;
+      if (planned !== undefined && !leads(planned, number) && this.#isReadyFor(number, planned.holdings))
+        return shards.get(number)?.term && shards.get(number);
     }
     return undefined;
   }
 
-  #isReadyFor(shard: number, node: Member | undefined): boolean {
-    return node?.holdings?.placement === this.#placement.id && node.holdings.warm.includes(shard);
+  #isReadyFor(shard: number, holdings: Holdings | undefined): boolean {
+    if (holdings === undefined) return false;
+    const { placement, shardCount = this.#count, warm } = holdings;
+    return placement === this.#placement.id && shardCount === this.#count && warm.includes(shard);
   }
 
   #reachesLog(): boolean {
@@ -168,12 +199,18 @@ export class ShardBalancer implements ShardPolicy {
   }
 }
 
+/** `last` itself if it is the placement of `count` shards over these nodes. */
+function renewed(last: Placement, nodes: readonly string[], count: number): Placement {
+  return last.id === placementId(nodes) && last.holders.length === count ? last : placeShards(nodes, count);
+}
+
 function leads(node: Member, shard: number): boolean {
   return node.leads.some((lead) => lead.shard === shard);
 }
 
 /** Whether the nodes of each region agree on the placement, and have reached it. Needs several shards. */
 export function isSettled(nodes: readonly Member[]): boolean {
+  if (new Set(nodes.flatMap(({ holdings }) => holdings?.shardCount ?? [])).size > 1) return false;
   return nodes.every(({ region, holdings }) => {
     const peers = nodes.filter((node) => node.region === region).map(({ address }) => address);
     return holdings?.isSettled === true && holdings.placement === placementId(peers);

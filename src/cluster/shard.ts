@@ -168,7 +168,7 @@ export class Shard {
     try {
       this.#storeState = 'held';
       this.#hasLostTerm = false;
-      if (!this.#loop.isStopped) await this.#lead(leadership);
+      for (let isDue = true; isDue && !this.#loop.isStopped; ) isDue = await this.#lead(leadership);
     } catch (error) {
       this.#judge(error, leadership);
       throw error;
@@ -227,7 +227,8 @@ export class Shard {
     void this.#loop.stop();
   }
 
-  async #lead(leadership: Leadership): Promise<void> {
+  /** True if the region has closed only to open again, as one of several shards. */
+  async #lead(leadership: Leadership): Promise<boolean> {
     let endTerm = this.#endTerm;
     const ended = new Promise<unknown>((resolve) => {
       endTerm = resolve;
@@ -245,7 +246,14 @@ export class Shard {
     const account = await this.#openAccount(leadership);
     void account.closed.then(endTerm);
     try {
-      await account.follow(this.#options.account);
+      // A region that holds the whole account cannot route, so it must never see further shards.
+      const isWhole = [account, this.#options.account].every(({ state }) => state.shards === undefined);
+      let isOutgrown = false;
+      await account.follow(this.#options.account, ({ shards }) => {
+        isOutgrown ||= isWhole && shards !== undefined;
+        if (isOutgrown) endTerm();
+        return !isOutgrown;
+      });
       const shard = this.#createRegion(leadership, account, endTerm);
       const { local } = shard;
       await local.open();
@@ -258,7 +266,8 @@ export class Shard {
         // The last flush waits for appends, which a failed log never makes durable.
         const { region } = local;
         void leadership.log.failed.then(() => region?.abandon());
-        return await shard.close();
+        await shard.close();
+        return isOutgrown && leadership.holdsLease();
       }
       await local.kill().catch(() => undefined);
       throw failure;
@@ -314,6 +323,7 @@ export class Shard {
       shard: number,
       transport: this.#options.transport,
       mayBalance: () => members.allKnowMoves(),
+      isServed: (other) => account.state.regions.every(({ origin }) => members.leaderOf(origin, other)),
       holdsLease: () => leadership.holdsLease(),
       directory: account,
       cacheShares: () => this.#options.policy.heldCount(),

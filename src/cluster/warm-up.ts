@@ -39,8 +39,8 @@ export class WarmUp {
   }
 }
 
-function warmthOf({ shards, members }: AccountNode): Warmth {
-  if (shards.size === 1) return shards.get(0)?.isWarm ? 'settled' : 'cold';
+function warmthOf({ account, shards, members }: AccountNode): Warmth {
+  if (account?.shards === undefined) return shards.get(0)?.isWarm ? 'settled' : 'cold';
   const holdings = members.all()[0]?.holdings;
   if (holdings?.isSettled) return 'settled';
   return holdings?.held.length && holdings.warm.length === holdings.held.length ? 'warm' : 'cold';

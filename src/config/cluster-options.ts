@@ -25,7 +25,7 @@ const ACCOUNT_OPTIONS = {
     default: 1,
     min: 1,
     max: 64,
-    help: "Shards over which each region's nodes share the partitions; fixed for the cluster's life.",
+    help: "Shards over which each region's nodes share the partitions; orrery shards add gives more.",
   },
   lease: {
     type: 'integer',

@@ -129,6 +129,16 @@ export const COMMANDS: readonly Command[] = [
     options: MOVE_OPTIONS,
   },
   {
+    name: 'shards',
+    summary: 'List the shards, or add some to a running cluster.',
+    usage: [
+      ['orrery shards list', 'List the shards and their ranges.'],
+      ['orrery shards add N', 'Add N shards. The balancer then moves ranges to them.'],
+    ],
+    example: 'orrery shards add 4',
+    options: CLIENT_OPTIONS,
+  },
+  {
     name: 'backup',
     summary: 'Back up a running server to a folder, once or continuously.',
     usage: [['orrery backup --to DIR [--continuous] [--keep DURATION] [flags]']],

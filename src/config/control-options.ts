@@ -95,7 +95,7 @@ export const REGION_OPTIONS = {
     default: undefined,
     variable: false,
     min: 0,
-    max: 63,
+    max: 4_095,
     help: 'In a cluster: apply offline, online or failover to this shard alone.',
   },
   force: {
@@ -133,7 +133,7 @@ export const MOVE_OPTIONS = {
     default: undefined,
     variable: false,
     min: 0,
-    max: 63,
+    max: 4_095,
     help: 'The shard to move the range to.',
   },
 } as const satisfies OptionTable;

@@ -1,10 +1,11 @@
-import type { AccountState } from '../account/index.ts';
+import { type AccountState, movesOf } from '../account/index.ts';
 import { numbersOf } from '../engine/index.ts';
 import type { PartitionHost } from '../partition/index.ts';
 
 /** Deletes what remains of partitions that were deleted, split or moved while the region was down. */
-export function dropForgotten(host: PartitionHost, { containers, next, move }: AccountState): Promise<void> {
-  const serving = new Set(move ? [move.copy.number] : []);
+export function dropForgotten(host: PartitionHost, state: AccountState): Promise<void> {
+  const { containers, next } = state;
+  const serving = new Set(movesOf(state).map(({ copy }) => copy.number));
   const kept = new Set(serving);
   for (const container of Object.values(containers)) {
     const { partitions, splits = [] } = container;

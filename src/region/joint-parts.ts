@@ -3,6 +3,7 @@ import {
   type ContainerRecord,
   familyOf,
   isInShard,
+  moveOf,
   type PartitionRecord,
 } from '../account/index.ts';
 import { servingPartition } from '../engine/index.ts';
@@ -36,7 +37,8 @@ export function partitionsWhere(
   isMeant: (record: PartitionRecord) => boolean,
 ): PartitionNumber[] | undefined {
   // The region that wrote the part may have heard sooner of a new container, or of the end of a move.
-  const { move, next, shard } = state;
+  const { next, shard } = state;
+  const move = moveOf(state);
   const isOne = (record: PartitionRecord) => familyOf(record) === family && isMeant(record);
   if (family >= next.partition) return undefined;
   if (move && move.to === shard && move.step === 'draining' && isOne(move.copy)) return undefined;

@@ -22,8 +22,8 @@ import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { createProbeContainer } from '../probe-container.ts';
 import { homeShard, isUnshardedCollection } from '../shards/homes.ts';
-import { abortingOvertakenMove, decideMove, type MoveCommand } from '../shards/moves.ts';
-import { addShards, decideInAllShards, decideInShard } from '../shards/shard-commands.ts';
+import { abortingOvertakenMoves, decideMove, type MoveCommand } from '../shards/moves.ts';
+import { addShards, decideInAllShards, decideInShard, withShardEdits } from '../shards/shard-commands.ts';
 import { placePartitions, shardsOf } from '../shards/shard-state.ts';
 import type {
   AccountState,
@@ -60,7 +60,9 @@ export function decide<C extends Command>(view: AccountView, command: C): Decisi
   const decision =
     view.state.shards === undefined ? decideAny(view, command) : decideInAllShards(view, command, decideAny);
   checkThroughputLimit(view.state, decision.change);
-  return abortingOvertakenMove(view.state, decision) as Decision<CommandResult<C>>;
+  return withShardEdits(view.state, abortingOvertakenMoves(view.state, decision)) as Decision<
+    CommandResult<C>
+  >;
 }
 
 function decideAny(view: AccountView, command: Command): Decision {
@@ -145,7 +147,7 @@ function decideShards(
 ): Decision {
   switch (command.kind) {
     case 'addShards':
-      return addShards(view.state, command.count);
+      return addShards(view.state, command);
     case 'inShard':
       return decideInShard(view.state, command, decideAny);
     case 'changeBalancing':

@@ -35,7 +35,13 @@ import type { TrimCommand } from './trims.ts';
  */
 export type Command =
   | { readonly kind: 'enableFeatures'; readonly features: readonly Feature[] }
-  | { readonly kind: 'addShards'; readonly count: number }
+  | {
+      readonly kind: 'addShards';
+      /** How many shards the account has afterwards. */
+      readonly count: number;
+      /** The account's regions are running. */
+      readonly isOnline?: boolean;
+    }
   | { readonly kind: 'inShard'; readonly shard: number; readonly command: Command }
   | { readonly kind: 'reportFailover'; readonly report: FailoverReport }
   | {

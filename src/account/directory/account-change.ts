@@ -1,4 +1,5 @@
 import { assert } from '../../base/index.ts';
+import type { ShardRecord } from '../shards/shard-state.ts';
 import type {
   AccessRecord,
   AccountState,
@@ -47,11 +48,14 @@ export interface AccountChange {
       | 'multipleWriteRegions'
       | 'shards'
       | 'move'
+      | 'moves'
       | 'balancing'
       | 'failovers'
       | 'automaticFailover'
     >
   >;
+  /** The shards that changed or were added, by number. It takes the place of `fields.shards`. */
+  readonly shards?: Readonly<Record<number, ShardRecord>>;
   readonly databases?: Edits<DatabaseRecord>;
   readonly containers?: Edits<ContainerRecord>;
   readonly offers?: Edits<OfferRecord>;
@@ -88,6 +92,7 @@ export function withChanges(state: AccountState, changes: readonly AccountChange
       containers: edit(next.containers, change.containers),
       offers: edit(next.offers, change.offers),
       scripts: edit(next.scripts, change.scripts),
+      ...(change.shards && { shards: Object.assign([...(next.shards ?? [])], change.shards) }),
       ...(change.access && { access: edit(next.access ?? {}, change.access) }),
     };
   }

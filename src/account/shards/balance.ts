@@ -3,15 +3,20 @@ import { userContainers } from '../probe-container.ts';
 import { rangesOf } from '../ranges.ts';
 import type { ContainerRecord } from '../state.ts';
 import { collectionsByDatabase, homeShard, isGathering, isUnshardedCollection } from './homes.ts';
-import { type MoveCommand, moveObstacle, whyImmovable } from './moves.ts';
-import { partitionCounts, shardOf, shardsOf } from './shard-state.ts';
+import { isBusy, type MoveCommand, moveObstacle, movesOf, whyImmovable } from './moves.ts';
+import { partitionCounts, shardNumbers, shardOf, shardsOf } from './shard-state.ts';
 
 /**
  * The move that best evens out the shards' partitions: first those of each container, then their totals.
  * Every proposal reduces one of these imbalances and never raises the first, so balancing ends.
+ * It leaves out shards that are not served, and those of moves in progress, whose counts are about to change.
  */
-export function balancingMove(account: Pick<AccountView, 'state' | 'offerFor'>): MoveCommand | undefined {
+export function balancingMove(
+  account: Pick<AccountView, 'state' | 'offerFor'>,
+  isServed: (shard: number) => boolean = () => true,
+): MoveCommand | undefined {
   const { state } = account;
+  const free = new Set(shardNumbers(state).filter((shard) => !isBusy(state, shard) && isServed(shard)));
   const containers = userContainers(state);
   const totals = partitionCounts(state, containers);
   const groups = collectionsByDatabase(state);
@@ -20,14 +25,14 @@ export function balancingMove(account: Pick<AccountView, 'state' | 'offerFor'>):
     const group = (isUnshardedCollection(container) && groups.get(container.databaseRid)) || [container];
     if (group.length > 1 && (container !== group[0] || !isFreeToMove(account, group))) return [];
     const counts = partitionCounts(state, [container]);
-    const [to = 0] = [...counts.keys()].sort((a, b) => gap(counts, a, b) || gap(totals, a, b));
+    const [to = 0] = [...free].sort((a, b) => gap(counts, a, b) || gap(totals, a, b));
     return rangesOf(container).flatMap((range) => {
       const [partition] = range.partitions;
       if (container.placements?.[partition.id]?.isPinned || whyImmovable(account, container, range))
         return [];
       const from = shardOf(container, partition);
       const [ownGap, totalGap] = [gap(counts, from, to), gap(totals, from, to)];
-      if (ownGap < 1 || Math.max(ownGap, totalGap) <= group.length) return [];
+      if (!free.has(from) || ownGap < 1 || Math.max(ownGap, totalGap) <= group.length) return [];
       return {
         containerRid: container.rid,
         rangeId: range.id,
@@ -51,6 +56,8 @@ export function gatheringMove(account: Pick<AccountView, 'state' | 'offerFor'>):
   for (const [databaseRid, group] of collectionsByDatabase(state)) {
     const to = homeShard(state, group);
     if (to === undefined || group.length === 1 || !isGathering(state, databaseRid)) continue;
+    // A move in progress may be giving the database another home.
+    if (movesOf(state).some(({ containerRid }) => group.some(({ rid }) => rid === containerRid))) continue;
     const [move] = group.flatMap((container) => movesTo(account, container, to));
     if (move !== undefined) return move;
   }
@@ -67,8 +74,8 @@ function movesTo(
     const [partition] = range.partitions;
     const from = shardOf(container, partition);
     const path = { containerRid: container.rid, source: partition.number, from, to };
-    if (from === to || whyImmovable(account, container, range) || moveObstacle(account.state, path))
-      return [];
+    if (from === to || isBusy(account.state, from) || isBusy(account.state, to)) return [];
+    if (whyImmovable(account, container, range) || moveObstacle(account.state, path)) return [];
     return [{ kind: 'beginMove', containerRid: container.rid, rangeId: range.id, to }];
   });
 }

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { normalizeContainer } from '../../resource/index.ts';
 import { AccountView } from '../account-view.ts';
-import { applyCommand, balancingMove, initialAccountState, shardOf } from '../index.ts';
+import { applyCommand, balancingMove, FEATURES, initialAccountState, movesOf, shardOf } from '../index.ts';
 
 /** An account of two regions whose containers, with these numbers of ranges, were all created in shard 0. */
-function grownAccount(rangeCounts, shards, more = {}) {
+function grownAccount(rangeCounts, shards, more = {}, features = FEATURES) {
   const consistency = { level: 'Session', stalenessOperations: 100_000, stalenessSeconds: 300 };
   let state = initialAccountState({
     id: 'a',
@@ -13,6 +13,7 @@ function grownAccount(rangeCounts, shards, more = {}) {
     multipleWriteRegions: false,
     consistency,
   });
+  state = { ...state, features };
   const run = (command) => {
     const applied = applyCommand(state, { timeMs: 0, ...command });
     state = applied.state;
@@ -46,7 +47,7 @@ function grownAccount(rangeCounts, shards, more = {}) {
         .join(''),
     );
   };
-  return { run, begin, finish, balance, rid: rids[0] };
+  return { run, begin, finish, balance, rid: rids[0], state: () => state };
 }
 
 test('the balancer evens out each container and the totals, and then stops', () => {
@@ -89,4 +90,39 @@ test.each([
   const move = begin();
   run({ rid, containerRid: rid, ...command });
   expect(() => finish(move)).toThrow('The move has ended');
+});
+
+test('with shardGrowth each shard takes part in one move, and an obstacle aborts only its own', () => {
+  const { begin, finish, run, state } = grownAccount([4], 4, {}, []);
+  const [first, second, third] = ['3', '4', '5'];
+  finish(begin({ rangeId: second, to: 2 }));
+  const earlier = begin({ rangeId: first, to: 1 });
+  expect(() => begin({ rangeId: second, to: 3 })).toThrow('another move');
+  expect(state().moves).toBeUndefined();
+  run({ kind: 'enableFeatures', features: ['shardGrowth'] });
+  expect(() => begin({ rangeId: third, to: 3 })).toThrow('another move');
+  expect(() => begin({ rangeId: second, to: 1 })).toThrow('another move');
+  const later = begin({ rangeId: second, to: 3 });
+  expect(movesOf(state())).toEqual([earlier, later]);
+  run({ kind: 'inShard', shard: 3, command: { kind: 'takeOffline', region: 'B' } });
+  expect(movesOf(state())).toEqual([earlier]);
+  finish(earlier);
+  expect(movesOf(state())).toEqual([]);
+});
+
+test('the balancer moves between separate pairs of shards at once, and avoids a shard that is not served', () => {
+  const { run, finish, balance, state } = grownAccount([16], 4);
+  balance();
+  run({ kind: 'addShards', count: 9 });
+  const next = () => balancingMove(new AccountView(state()), (shard) => shard !== 8);
+  const rounds = [];
+  while (next() !== undefined) {
+    for (let command = next(); command !== undefined; command = next()) run(command);
+    rounds.push(movesOf(state()).length);
+    for (const move of movesOf(state())) finish(move);
+  }
+  const [container] = Object.values(state().containers);
+  const shards = container.partitions.map((partition) => shardOf(container, partition));
+  expect(shards.sort().join('')).toBe('0011223344556677');
+  expect(rounds).toEqual([4, 4]);
 });

@@ -22,7 +22,7 @@ import { fencesOfPartitions, shardOf, shardState } from './shard-state.ts';
 
 type Position = readonly (readonly [Origin, number])[];
 
-/** The move in progress. An account has at most one. */
+/** A move in progress. A shard takes part in at most one. */
 export interface MoveRecord {
   readonly containerRid: string;
   /** The partition's number in the source shard. */
@@ -62,9 +62,32 @@ export type MoveCommand =
 
 const NEXT_STEP = { copying: 'sealing', sealing: 'draining', draining: undefined } as const;
 
+const NO_MOVES: readonly MoveRecord[] = [];
+
+/** The account's moves in progress. */
+export function movesOf({ move, moves }: AccountState): readonly MoveRecord[] {
+  return moves ?? (move ? [move] : NO_MOVES);
+}
+
+/** The move from or to a shard; by default, the shard with this view of the account. */
+export function moveOf(state: AccountState, shard = state.shard): MoveRecord | undefined {
+  for (const move of movesOf(state)) if (move.from === shard || move.to === shard) return move;
+  return undefined;
+}
+
+/** Whether a move in progress keeps the shard from beginning another. */
+export function isBusy(state: AccountState, shard: number): boolean {
+  return hasFeature(state, 'shardGrowth') ? moveOf(state, shard) !== undefined : movesOf(state).length > 0;
+}
+
+function fieldsOf(state: AccountState, moves: readonly MoveRecord[]): Pick<AccountState, 'move' | 'moves'> {
+  return hasFeature(state, 'shardGrowth') ? { move: null, moves } : { move: moves[0] ?? null };
+}
+
 /** The partition of this shard that must be neither read nor written, because its move is about to end. */
-export function sealedPartition({ move, shard }: AccountState): PartitionNumber | undefined {
-  return move && move.from === shard && move.step !== 'copying' ? move.source : undefined;
+export function sealedPartition(state: AccountState): PartitionNumber | undefined {
+  const move = moveOf(state);
+  return move && move.from === state.shard && move.step !== 'copying' ? move.source : undefined;
 }
 
 /** Why a range must stay in its shard; undefined if it may move. */
@@ -101,23 +124,31 @@ export function moveObstacle(
 }
 
 /** Failovers, membership changes, splits, merges and deletions never wait for a move: they abort it. */
-export function abortingOvertakenMove(state: AccountState, decision: Decision): Decision {
-  if (!state.move) return decision;
+export function abortingOvertakenMoves(state: AccountState, decision: Decision): Decision {
+  if (movesOf(state).length === 0) return decision;
   const { change } = decision;
   const next = withChanges(state, [change]);
   const isSameAccount = next.epoch === state.epoch && next.consistency === state.consistency;
-  if (isSameAccount && moveObstacle(next, state.move) === undefined) return decision;
-  return { ...decision, change: { ...change, fields: { ...change.fields, move: null } } };
+  const kept = movesOf(next).filter((move) => isSameAccount && moveObstacle(next, move) === undefined);
+  if (kept.length === movesOf(next).length) return decision;
+  return { ...decision, change: { ...change, fields: { ...change.fields, ...fieldsOf(next, kept) } } };
 }
 
 /** @throws DatabaseError `BadRequest` for an impossible move, `Conflict` for one that is not possible now. */
 export function decideMove(view: AccountView, command: MoveCommand): Decision<MoveRecord> {
   if (command.kind === 'beginMove') return beginMove(view, command);
   const { state } = view;
-  const { move } = state;
-  if (move?.copy.number !== command.copy) throw new DatabaseError('Conflict', 'The move has ended.');
+  const moves = movesOf(state);
+  const move = moves.find(({ copy }) => copy.number === command.copy);
+  if (move === undefined) throw new DatabaseError('Conflict', 'The move has ended.');
   const replaceBy = (next: MoveRecord | null) => ({
-    change: { ...step(state), fields: { move: next } },
+    change: {
+      ...step(state),
+      fields: fieldsOf(
+        state,
+        moves.flatMap((one) => (one === move ? (next ?? []) : one)),
+      ),
+    },
     result: move,
   });
   if (command.kind === 'abortMove') return replaceBy(null);
@@ -155,14 +186,15 @@ function beginMove(
   const reason = whyImmovable(view, container, range) ?? whyBound(view, container, to);
   if (reason !== undefined) throw refusal('BadRequest', reason);
   const path = { containerRid, source: partition.number, from, to };
-  const obstacle = state.move ? 'another move is in progress' : moveObstacle(state, path);
+  const obstacle =
+    isBusy(state, from) || isBusy(state, to) ? 'another move is in progress' : moveObstacle(state, path);
   if (obstacle !== undefined) throw refusal('Conflict', obstacle);
 
   const { ancestors: _, ...kept } = partition;
   const copy = { ...kept, number: state.next.partition, formerLineages: lineagesOf(partition) };
   const move: MoveRecord = { ...path, copy, isPinned, step: 'copying', ready: [], goal: [], heartbeats: 0 };
   const fields = {
-    move,
+    ...fieldsOf(state, [...movesOf(state), move]),
     next: { ...state.next, partition: copy.number + 1 },
     shards: state.shards.with(to, { ...target, fencing: fencingOfTarget(state, container, move) }),
   };

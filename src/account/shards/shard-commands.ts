@@ -1,9 +1,11 @@
 /** The rules for regions apply to each shard's view of the account; see decision 151. */
+import { isDeepStrictEqual } from 'node:util';
 import { DatabaseError } from '../../errors/index.ts';
 import { AccountView } from '../account-view.ts';
 import type { Command } from '../commands/command.ts';
 import { type Decision, step } from '../commands/decision.ts';
 import { NO_FENCING } from '../commands/fencing.ts';
+import { hasFeature } from '../features.ts';
 import type { AccountState } from '../state.ts';
 import { wholeQuorum } from '../topology/quorum.ts';
 import { findRegion, hasAllAnswered, servingRegions } from '../topology/region-roles.ts';
@@ -25,7 +27,13 @@ export const SHARD_COMMANDS: Kinds = [
 ];
 
 /** Adds empty shards, up to `count`. */
-export function addShards(state: AccountState, count: number): Decision<undefined> {
+export function addShards(
+  state: AccountState,
+  { count, isOnline }: Extract<Command, { kind: 'addShards' }>,
+): Decision<undefined> {
+  if (isOnline && !hasFeature(state, 'shardGrowth'))
+    throw new DatabaseError('Conflict', 'Shards can be added only when every node has been upgraded.');
+  if (isOnline && state.handover !== null) throw moving();
   const present = state.shards ?? [shardRecord(state, state.regions)];
   if (count <= present.length || count > SHARDS_MAX)
     throw new DatabaseError(
@@ -36,6 +44,17 @@ export function addShards(state: AccountState, count: number): Decision<undefine
   const empty = shardRecord({ ...state, quorum, fencing: NO_FENCING }, state.regions);
   const shards = Array.from({ length: count }, (_, shard) => present[shard] ?? empty);
   return { change: { ...step(state), fields: { shards } }, result: undefined };
+}
+
+/** The same decision, with only those records of shards that it changes. */
+export function withShardEdits(state: AccountState, decision: Decision): Decision {
+  const { change } = decision;
+  if (change.fields?.shards === undefined || !hasFeature(state, 'shardGrowth')) return decision;
+  const { shards, ...fields } = change.fields;
+  const edits = [...shards.entries()].filter(
+    ([shard, one]) => !isDeepStrictEqual(one, state.shards?.[shard]),
+  );
+  return { ...decision, change: { ...change, fields, shards: Object.fromEntries(edits) } };
 }
 
 /** Applies a command to one shard. */
@@ -64,6 +83,9 @@ export function decideInShard(
 /** Applies a command to the account, and to every shard if it changes what shards have of their own. */
 export function decideInAllShards(view: AccountView, command: Command, decide: Decide): Decision {
   const { state } = view;
+  // A region sent this while the account had one shard.
+  if (command.kind === 'changeQuorum' || command.kind === 'takeOver')
+    return decideInShard(state, { kind: 'inShard', shard: 0, command }, decide);
   const { change, result } = decide(view, command);
   const { fields = {} } = change;
   const isLeaving = command.kind === 'takeOffline' || command.kind === 'beginRemoval';

@@ -8,7 +8,7 @@ import { familyOf } from '../ranges.ts';
 import type { AccountState, ContainerRecord, PartitionRecord, RegionRecord } from '../state.ts';
 import { inOrder } from '../topology/region-roles.ts';
 
-export const SHARDS_MAX = 64;
+export const SHARDS_MAX = 4_096;
 
 /** What each shard has of its own. */
 export interface ShardRecord extends Pick<AccountState, 'quorum' | 'fencing' | 'handover'> {
@@ -16,6 +16,10 @@ export interface ShardRecord extends Pick<AccountState, 'quorum' | 'fencing' | '
   readonly writer?: string | undefined;
   /** The regions that serve the account, but not this shard. */
   readonly phases: Readonly<Record<Origin, RegionRecord['phase']>>;
+}
+
+export function shardCountOf({ shards }: AccountState): number {
+  return shards?.length ?? 1;
 }
 
 /** 0, 1, … for the account's shards. */
@@ -55,18 +59,37 @@ export function shardState(state: AccountState, shard: number): AccountState {
     return phase === undefined ? region : { ...region, phase };
   });
   regions.sort((a, b) => Number(b.name === writer) - Number(a.name === writer));
-  // A request may be routed by an older placement, and must be redirected rather than get a 404.
-  const containers = Object.entries(state.containers).filter(
-    ([, container]) => container.placements !== undefined || shardsOf(container).includes(shard),
-  );
   return {
     ...account,
     ...own,
     shard,
     shardCount: shards.length,
     regions: inOrder(regions),
-    containers: Object.fromEntries(containers),
+    containers: containersIn(state.containers, shard),
   };
+}
+
+/** The key, in `containersByShard`, of the containers that every shard sees. */
+const EVERY_SHARD = -1;
+/** Each container with its place in the order of creation. The coordinator needs the views of all shards. */
+const containersByShard = new WeakMap<object, Map<number, [number, ContainerRecord][]>>();
+
+function containersIn(containers: AccountState['containers'], shard: number): AccountState['containers'] {
+  let byShard = containersByShard.get(containers);
+  if (byShard === undefined) {
+    byShard = new Map();
+    for (const [place, container] of Object.values(containers).entries()) {
+      // A request may be routed by an older placement, and must be redirected rather than get a 404.
+      for (const key of container.placements === undefined ? shardsOf(container) : [EVERY_SHARD]) {
+        const list = byShard.get(key) ?? [];
+        byShard.set(key, list);
+        list.push([place, container]);
+      }
+    }
+    containersByShard.set(containers, byShard);
+  }
+  const seen = [...(byShard.get(shard) ?? []), ...(byShard.get(EVERY_SHARD) ?? [])].sort(([a], [b]) => a - b);
+  return Object.fromEntries(seen.map(([, container]) => [container.rid, container]));
 }
 
 /** The inverse of `shardState`: how `seen` differs from the account's `regions`. */
@@ -93,10 +116,14 @@ export function regionServing(state: AccountState, shard: number, region: string
 
 /** How many partitions of these containers each shard has. */
 export function partitionCounts(state: AccountState, containers: readonly ContainerRecord[]): number[] {
-  const taken = containers.flatMap((container) =>
-    container.partitions.map((partition) => shardOf(container, partition)),
-  );
-  return shardNumbers(state).map((shard) => taken.filter((one) => one === shard).length);
+  const counts = shardNumbers(state).map(() => 0);
+  for (const container of containers) {
+    for (const partition of container.partitions) {
+      const shard = shardOf(container, partition);
+      counts[shard] = (counts[shard] ?? 0) + 1;
+    }
+  }
+  return counts;
 }
 
 /** A container's fences by family, each taken from the shard that holds its range. */
@@ -123,7 +150,7 @@ export function placePartitions(state: AccountState, count: number, width: numbe
 
 /** The same account with all containers in one shard. */
 export function withoutShards(state: AccountState): AccountState {
-  const { shards, move: _move, ...account } = state;
+  const { shards, move: _move, moves: _moves, ...account } = state;
   if (shards === undefined) return state;
   const containers = Object.values(state.containers).map(
     ({ shards: _shards, placements: _placements, ...record }) => [record.rid, record],

@@ -14,6 +14,8 @@ export interface Deployment {
   readonly changes: RegionChanges;
   /** The same operations on one shard. Absent or empty where shards cannot fail over alone. */
   readonly shards?: readonly Deployment[];
+  /** Absent where a running account cannot gain shards. */
+  readonly growth?: Growth | undefined;
   /**
    * @throws DatabaseError `Conflict` when the region is down already (kill, collect), up already (start), or
    * not down (wipe).
@@ -65,6 +67,14 @@ export interface RegionChanges {
   changeWriteMode(isMultiple: boolean): Promise<void>;
   /** Makes the reports of forced failovers exact, where the lost region answers again. */
   completeReports(): Promise<void>;
+}
+
+/** The shards of a cluster. */
+export interface Growth {
+  /** Resolves with the new shards' numbers once the account has them. @throws DatabaseError */
+  add(count: number): Promise<number[]>;
+  /** Whether a node leads the shard in every serving region. */
+  isLed(shard: number): boolean;
 }
 
 /** The active injected faults, each removable by its id. */

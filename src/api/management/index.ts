@@ -14,6 +14,7 @@ export type {
   Exposure,
   Fault,
   Faults,
+  Growth,
   PartitionStatus,
   PeerMetrics,
   RegionChanges,

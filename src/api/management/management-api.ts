@@ -43,6 +43,7 @@ import {
 import { differences } from './quiescence.ts';
 import { containerNamed, mergeRanges, moveRange, splitRange } from './range-routes.ts';
 import { changeRegion, failoverRows, regionRows, shardRows } from './region-routes.ts';
+import { addShards } from './shard-routes.ts';
 
 export interface ManagementOptions {
   readonly runtime: Runtime;
@@ -91,6 +92,7 @@ export const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/regions$/, isFault: false, run: listRegions },
   { method: 'GET', pattern: /^\/failovers$/, isFault: false, run: listFailovers },
   { method: 'GET', pattern: /^\/shards$/, isFault: false, run: listShards },
+  { method: 'POST', pattern: /^\/shards\/add$/, isFault: false, run: grow },
   {
     method: 'POST',
     pattern: /^\/regions\/(add|remove|offline|online|failover)$/,
@@ -286,6 +288,10 @@ async function listFailovers({ deployment }: ManagementOptions): Promise<HttpRes
 
 async function listShards({ deployment }: ManagementOptions): Promise<HttpResponse> {
   return json(200, shardRows(deployment));
+}
+
+async function grow(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+  return json(200, await addShards(options, bodyOf(request)));
 }
 
 async function actOnRegion(

@@ -4,6 +4,7 @@ import {
   type ContainerRecord,
   changeOf,
   type ListedRange,
+  movesOf,
   rangeById,
   rangesOf,
   shardOf,
@@ -105,7 +106,8 @@ async function runMove(
   to: number,
 ): Promise<boolean> {
   const { copy } = await directory.execute({ kind: 'beginMove', containerRid, rangeId, to, isPinned: true });
-  if (!(await outlast(runtime, () => directory.state.move?.copy.number === copy.number))) return false;
+  const isMoving = () => movesOf(directory.state).some((move) => move.copy.number === copy.number);
+  if (!(await outlast(runtime, isMoving))) return false;
   if (directory.state.containers[containerRid]?.placements?.[copy.id]?.shard === to) return true;
   throw new DatabaseError(
     'ServiceUnavailable',
@@ -131,7 +133,7 @@ function untilGone({ deployment, runtime }: RouteContext, rid: string, rangeId: 
 }
 
 /** Waits while `isPending`; false at the timeout. */
-async function outlast(runtime: Runtime, isPending: () => boolean): Promise<boolean> {
+export async function outlast(runtime: Runtime, isPending: () => boolean): Promise<boolean> {
   const deadlineMs = runtime.monotonicMs() + TIMEOUT_MS;
   while (isPending() && runtime.monotonicMs() < deadlineMs) await sleep(runtime, POLL_MS);
   return !isPending();

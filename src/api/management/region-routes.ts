@@ -6,6 +6,7 @@ import {
   findRegion,
   foldedRegionName,
   isInShard,
+  moveOf,
   rangeIdOf,
   rangesOf,
   servingRegions,
@@ -85,7 +86,7 @@ export async function failoverRows(deployment: Deployment): Promise<JsonObject[]
 
 /** Each shard with its containers, and its regions by priority. */
 export function shardRows({ directory: { state } }: Deployment): JsonObject[] {
-  const { move, databases } = state;
+  const { databases } = state;
   const nameOf = ({ databaseRid, definition }: ContainerRecord) =>
     `${databases[databaseRid]?.id}/${definition.id}`;
   return shardNumbers(state).map((shard) => {
@@ -95,6 +96,7 @@ export function shardRows({ directory: { state } }: Deployment): JsonObject[] {
       const own = rangesOf(container).filter(({ partitions }) => isInShard(seen, container, partitions[0]));
       if (own.length > 0) ranges[nameOf(container)] = own.map(({ id }) => id);
     }
+    const move = moveOf(state, shard);
     const moving = move?.to === shard && state.containers[move.containerRid];
     const incoming = moving && {
       container: nameOf(moving),

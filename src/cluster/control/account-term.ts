@@ -23,6 +23,7 @@ import type { NodeCalls, Peers } from '../peers.ts';
 import { demandFeatures } from '../release-gate.ts';
 import { ClusterFaults } from './cluster-faults.ts';
 import { regionAccess } from './region-access.ts';
+import { ShardGrowth } from './shard-growth.ts';
 
 /** The flags of the management listener. Those of the coordinator count. */
 export interface ManagementFlags {
@@ -44,6 +45,8 @@ export interface AccountSeat {
   readonly settings?: Settings | undefined;
   readonly management: ManagementFlags;
   readonly isTenant: boolean;
+  /** Whether the account may gain shards while it runs. */
+  readonly canGrow?: boolean | undefined;
 }
 
 /** A new coordinator has heard from every running node by then. */
@@ -91,7 +94,8 @@ export class AccountTerm {
     this.#startedAtMs = seat.runtime.monotonicMs();
     const grantedAtMs = (region: string) => this.#grants.get(region) ?? this.#startedAtMs;
     const faults = new ClusterFaults(seat, seat.faults.plan);
-    this.#deployment = new ClusterDeployment({ ...seat, faults, directory, grantedAtMs });
+    const growth = seat.canGrow ? new ShardGrowth({ ...seat, directory }) : undefined;
+    this.#deployment = new ClusterDeployment({ ...seat, faults, directory, grantedAtMs, growth });
   }
 
   get hasEnded(): boolean {

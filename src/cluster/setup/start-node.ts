@@ -173,6 +173,7 @@ async function nodeOptions(
     log: await openFileLog({ runtime, disk, directory: await ownFolder(context) }),
     directoryHome: await directoryHome(context),
     shardHome: await logHomes(context, `${values.log}`, values.logDurability),
+    canGrow: true,
     bindings: cluster.bindings,
     management: {
       requireSignIn:

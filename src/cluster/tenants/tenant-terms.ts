@@ -4,7 +4,7 @@ import {
   hasFeature,
   initialAccountState,
   logAccount,
-  shardNumbers,
+  shardCountOf,
 } from '../../account/index.ts';
 import type { HostedAccount, TenantHost, TenantPlan } from '../../api/provider/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -15,6 +15,7 @@ import { AccountTerm } from '../control/account-term.ts';
 import type { LoggedDocuments } from '../control/logged-documents.ts';
 import type { Bindings } from '../coordinator.ts';
 import type { LoggedValue } from '../logged-value.ts';
+import { Loop } from '../loop.ts';
 import type { Members } from '../members.ts';
 import { readableAccount } from '../release-gate.ts';
 import { dropPartitions, firstPartitionOf, openRoster, prefixOf, type Roster, tenantLog } from './roster.ts';
@@ -35,6 +36,7 @@ export interface TenantTermsOptions {
 
 /** A new account's creation ends when its regions serve, or after this time. */
 const FIRST_START_MS = 30_000;
+const GROWTH_MS = 1_000;
 
 /** The tenants during a coordinator's term. They share its lease, so one election serves all accounts. */
 export class TenantTerms {
@@ -42,6 +44,8 @@ export class TenantTerms {
   readonly #roster: LoggedValue<Roster>;
   /** By instance id. */
   readonly #terms = new Map<string, Promise<AccountTerm>>();
+  readonly #running = new Set<AccountTerm>();
+  readonly #growth: Loop;
   #isClosed = false;
   #endWaits: (nothing: undefined) => void = () => undefined;
   /** Resolves at `close`. A new node's tenants cannot start until it has heard a coordinator. */
@@ -65,6 +69,12 @@ export class TenantTerms {
   private constructor(options: TenantTermsOptions, roster: LoggedValue<Roster>) {
     this.#options = options;
     this.#roster = roster;
+    this.#growth = new Loop(
+      options.runtime,
+      GROWTH_MS,
+      async () => this.#grow(),
+      () => undefined,
+    );
   }
 
   get roster(): Roster {
@@ -101,7 +111,18 @@ export class TenantTerms {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#endWaits(undefined);
+    void this.#growth.stop();
     await Promise.allSettled([...this.#terms.values()].map(async (term) => (await term).close()));
+  }
+
+  /** Gives the tenants the default account's shards. One that refuses, as in a failover, is asked again. */
+  #grow(): void {
+    for (const term of this.#running) {
+      const count = shardCountOf(this.#options.state());
+      if (term.hasEnded) this.#running.delete(term);
+      else if (shardCountOf(term.directory.state) < count)
+        term.directory.execute({ kind: 'addShards', count, isOnline: true }).catch(() => undefined);
+    }
   }
 
   #begin(plan: TenantPlan): Promise<AccountTerm> {
@@ -113,7 +134,9 @@ export class TenantTerms {
       if (node === undefined || this.#isClosed) throw new ClusterError('the term has ended');
       if (initial?.id !== plan.name)
         throw new ClusterError('the directory lacks it; see --restore-directory');
-      return AccountTerm.open(node.seat, log, initial);
+      const term = await AccountTerm.open(node.seat, log, initial);
+      this.#running.add(term);
+      return term;
     };
     const opening = open();
     this.#terms.set(plan.instanceId, opening);
@@ -133,7 +156,7 @@ export class TenantTerms {
       throw new DatabaseError('Conflict', "The account's id collides with another's; create it again.");
     const fresh = initialAccountState({ ...plan, id: plan.name, tokenSecret: runtime.uuid() });
     const account = { ...fresh, features: state().features ?? [] };
-    const count = shardNumbers(state()).length;
+    const count = shardCountOf(state());
     // The roster first, so that an interrupted creation is found and deleted.
     await this.#change((roster) => ({ ...roster, plans: [...roster.plans, plan] }));
     await logAccount(

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { placeShards } from './placement.ts';
 
 const nodesOf = (length) => Array.from({ length }, (_, index) => `node-${index}:8071`);
@@ -22,4 +22,28 @@ test.each([3, 5, 8, 16])('joining as node %i copies at most twice the minimum', 
   const [before, after] = [size - 1, size].map((length) => placeShards(nodesOf(length), 64).holders);
   const copied = after.flatMap((held, shard) => held.filter((node) => !before[shard].includes(node)));
   expect(copied.length).toBeLessThanOrEqual((2 * 128) / size);
+});
+
+test('the placement stays the one that the nodes of earlier releases compute', () => {
+  const holders = placeShards(nodesOf(5), 12).holders.map((held) => held.map((node) => node[5]).join(''));
+  expect(holders.join(' ')).toBe('12 03 10 23 41 30 40 21 42 01 32 34');
+});
+
+test('placing 1,024 shards on 256 nodes searches a few holders for each shard', () => {
+  const includes = vi.spyOn(Array.prototype, 'includes');
+  const { holders } = placeShards(nodesOf(256), 1_024);
+  const searches = includes.mock.calls.length;
+  includes.mockRestore();
+  expect(searches).toBeLessThan(4 * 1_024);
+  const loads = new Map();
+  for (const node of holders.flat()) loads.set(node, (loads.get(node) ?? 0) + 1);
+  expect([loads.size, ...new Set(loads.values())]).toEqual([256, 8]);
+});
+
+test('a node gets no shard that it may not hold, and every shard gets the holders that are left', () => {
+  const nodes = nodesOf(4);
+  const { holders } = placeShards(nodes, 16, (node, shard) => shard < 4 || nodes.indexOf(node) < 2);
+  expect(holders.slice(4).map((held) => held.toSorted())).toEqual(Array(12).fill(nodes.slice(0, 2)));
+  expect(holders.map((held) => new Set(held).size)).toEqual(Array(16).fill(2));
+  expect(placeShards(nodes, 2, (node) => node === nodes[3]).holders).toEqual([[nodes[3]], [nodes[3]]]);
 });

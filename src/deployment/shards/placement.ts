@@ -16,29 +16,69 @@ export function placementId(nodes: readonly string[]): number {
   return hashOf(nodes.toSorted().join());
 }
 
-/** Any two nodes differ by at most one in the shards that they lead, and in the shards that they hold. */
-export function placeShards(addresses: readonly string[], count: number): Placement {
+/**
+ * Any two nodes differ by at most one in the shards that they lead, and in the shards that they hold. With
+ * `mayHold`, a node gets more where that gives a shard its holders.
+ */
+export function placeShards(
+  addresses: readonly string[],
+  count: number,
+  mayHold?: (node: string, shard: number) => boolean,
+): Placement {
   const nodes = addresses.toSorted();
   const holders = Array.from({ length: count }, (): string[] => []);
-  const pairs = holders
-    .flatMap((held, shard) => nodes.map((node) => ({ held, node, rank: hashOf(`${shard} ${node}`) })))
-    .sort((a, b) => a.rank - b.rank);
-  const loadOf = (node: string) => holders.filter((held) => held.includes(node)).length;
-  const hasRoom = (node: string, total: number) => {
+  const loads = nodes.map(() => 0);
+  const pairs = rankedPairs(nodes, count);
+  /** Gives each shard `copies` holders, as far as no node exceeds its share of `total`. */
+  const fill = (copies: number, total: number) => {
     const share = Math.floor(total / nodes.length);
-    if (loadOf(node) !== share) return loadOf(node) < share;
-    return nodes.filter((other) => loadOf(other) > share).length < total % nodes.length;
+    let extras = (total % nodes.length) - loads.filter((load) => load > share).length;
+    for (const pair of pairs) {
+      const shard = Math.floor(pair / nodes.length);
+      const index = pair % nodes.length;
+      const held = holders[shard] ?? [];
+      const load = loads[index] ?? 0;
+      if (held.length >= copies || load > share || (load === share && extras <= 0)) continue;
+      const node = nodes[index] ?? '';
+      if (held.includes(node) || mayHold?.(node, shard) === false) continue;
+      held.push(node);
+      loads[index] = load + 1;
+      if (load === share) extras--;
+    }
   };
-  for (const copies of [1, 2]) {
-    for (const { held, node } of pairs)
-      if (held.length < copies && !held.includes(node) && hasRoom(node, copies * count)) held.push(node);
-  }
-  // Where only a shard's own leader had room left, that node trades places with another shard's standby.
+  for (const copies of [1, 2]) fill(copies, copies * count);
+  if (mayHold === undefined) tradeStandbys(holders);
+  else fill(2, count * nodes.length);
+  return { id: placementId(nodes), holders };
+}
+
+/** Where only a shard's own leader had room left, that node trades places with another shard's standby. */
+function tradeStandbys(holders: readonly string[][]): void {
   for (const held of holders.filter(({ length }) => length === 1)) {
     const other = holders.find((pair) => pair.length === 2 && !pair.some((node) => held.includes(node)));
     if (other !== undefined) held.push(...other.splice(1, 1, ...held));
   }
-  return { id: placementId(nodes), holders };
+}
+
+/** Each pair is `shard * nodes.length + node`. They are ordered by the hash of `${shard} ${address}`. */
+function rankedPairs(nodes: readonly string[], count: number): Uint32Array {
+  // There can be a million pairs, so none gets an object or a string.
+  const keys = new BigUint64Array(count * nodes.length);
+  const halves = new Uint32Array(keys.buffer);
+  const low = new Uint32Array(BigUint64Array.of(1n).buffer).indexOf(1);
+  let texts: Buffer[] = [];
+  for (let shard = 0, pair = 0, width = 0; shard < count; shard++) {
+    const digits = Buffer.from(`${shard}`);
+    if (digits.length > width) texts = nodes.map((node) => Buffer.from(`${shard} ${node}`));
+    width = digits.length;
+    for (const text of texts) {
+      for (let at = 0; at < width; at++) text[at] = digits[at] ?? 0;
+      halves[2 * pair + 1 - low] = murmur3x86Hash32(text);
+      halves[2 * pair + low] = pair++;
+    }
+  }
+  keys.sort();
+  return new Uint32Array(keys.length).map((_, index) => halves[2 * index + low] ?? 0);
 }
 
 function hashOf(text: string): number {

@@ -14,7 +14,7 @@ import {
   type MoveLinks,
 } from '../../region/index.ts';
 
-export interface ShardRegionOptions extends LocalRegionOptions, Pick<MoveLinks, 'mayBalance'> {
+export interface ShardRegionOptions extends LocalRegionOptions, Pick<MoveLinks, 'mayBalance' | 'isServed'> {
   readonly shard: number;
   readonly transport: ShardTransport;
   /** Whether no other process can be leading the shard. */
@@ -67,10 +67,12 @@ export class ShardRegion {
   }
 }
 
-function moveLinks({ directory: account, transport, region, mayBalance }: ShardRegionOptions): MoveLinks {
+function moveLinks(options: ShardRegionOptions): MoveLinks {
+  const { directory: account, transport, region, mayBalance, isServed } = options;
   return {
     account,
     mayBalance,
+    isServed,
     async askSource({ containerRid, from, source }, request) {
       const { containers, revision } = account.state;
       const path = { database: containers[containerRid]?.databaseRid ?? '', container: containerRid };

@@ -3,6 +3,7 @@ import {
   type Directory,
   demandWriteRole,
   formerRangesOf,
+  movesOf,
   rangeIdOf,
   regionServing,
   shardOf,
@@ -74,7 +75,7 @@ export class ShardRouter {
       if (outcome !== undefined) {
         // These answer for whatever the shard holds, so the caller must learn of a move that has ended.
         const isOfShard = name === 'usage' || name === 'listConflicts';
-        if (name === 'replaceContainer' || (isOfShard && directory.state.move))
+        if (name === 'replaceContainer' || (isOfShard && movesOf(directory.state).length > 0))
           await awaitRevision(runtime, directory, outcome.revision);
         return outcome.result as Result<N>;
       }

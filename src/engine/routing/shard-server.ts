@@ -1,4 +1,4 @@
-import { type AccountState, type Directory, isGone, sealedPartition } from '../../account/index.ts';
+import { type AccountState, type Directory, isGone, movesOf, sealedPartition } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import type { Engine } from '../engine.ts';
@@ -81,7 +81,7 @@ export class ShardServer {
     const { state } = this.#options.directory;
     if (state.move === undefined) return false;
     if (error.code !== 'PartitionKeyRangeGone') return redirectionOf(encodeError(error)) === state.shard;
-    return state.revision !== before.revision || (state.move !== null && state.move.step !== 'copying');
+    return state.revision !== before.revision || movesOf(state).some(({ step }) => step !== 'copying');
   }
 
   /** Every refused attempt counts in the metrics, so a call waits here before it is sent again. */

@@ -3,6 +3,7 @@ import {
   lineagesOf,
   type MoveCommand,
   type MoveRecord,
+  moveOf,
   rangeIdOf,
 } from '../../account/index.ts';
 import { AssertionError, assert } from '../../base/index.ts';
@@ -73,7 +74,7 @@ export class MoveRun {
 
   /** The move's record; undefined once there is nothing more to do. */
   get #present(): MoveRecord | undefined {
-    const { move } = this.#context.directory.state;
+    const move = moveOf(this.#context.directory.state);
     return move?.copy.number === this.#move.copy.number && !this.#context.isStopped() ? move : undefined;
   }
 

@@ -1,4 +1,4 @@
-import type { AccountState, Directory, MoveRecord } from '../../account/index.ts';
+import { type AccountState, type Directory, type MoveRecord, moveOf } from '../../account/index.ts';
 import { numbersOf } from '../../engine/index.ts';
 import { RETIRED_VIEWS_MS } from '../../partition/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
@@ -11,6 +11,8 @@ export interface MoveLinks extends Pick<MoveContext, 'askSource'> {
   readonly account: Directory;
   /** False while a node, perhaps the coordinator, runs a release without moves. */
   readonly mayBalance?: (() => boolean) | undefined;
+  /** Whether every region has a leader for the shard, as far as this process knows. */
+  readonly isServed?: ((shard: number) => boolean) | undefined;
 }
 
 const BALANCE_MS = 1_000;
@@ -28,13 +30,14 @@ export class ShardMoves {
     this.#cleared = cleared;
     this.#join(directory.state);
     this.#cancels.add(
-      directory.onChange((state, { move }) => {
-        if (state.move?.copy.number === move?.copy.number) return;
+      directory.onChange((state, previous) => {
+        const move = moveOf(previous);
+        if (moveOf(state)?.copy.number === move?.copy.number) return;
         if (move && move.from === state.shard) this.#attempt(this.#releaseSource(move));
         this.#join(state);
       }),
     );
-    if (directory.state.shard === 0) this.#balance(new Balancer(runtime, account));
+    if (directory.state.shard === 0) this.#balance(new Balancer(runtime, account, context.isServed));
   }
 
   get attempts(): MoveContext['attempts'] {
@@ -45,9 +48,9 @@ export class ShardMoves {
     for (const cancel of this.#cancels) cancel();
   }
 
-  #join({ move, shard }: AccountState): void {
-    if (move && (move.from === shard || move.to === shard))
-      this.#attempt(this.#cleared.then(() => new MoveRun(this.#context, move).run()));
+  #join(state: AccountState): void {
+    const move = moveOf(state);
+    if (move !== undefined) this.#attempt(this.#cleared.then(() => new MoveRun(this.#context, move).run()));
   }
 
   /** After a switch, frees the partition and the ancestors that no other partition descends from. */

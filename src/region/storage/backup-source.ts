@@ -1,3 +1,4 @@
+import { movesOf } from '../../account/index.ts';
 import type { BackupRequest, RegionListing } from '../../api/management/index.ts';
 import { ByteWriter } from '../../base/index.ts';
 import { numbersOf } from '../../engine/index.ts';
@@ -60,9 +61,9 @@ function listingOf({ directory, log, host, catalog }: StorageContext, { deleted 
   const describe = ({ name, sizeBytes }: Checkpoint) => ({ name, sizeBytes });
   const histories = numbers.flatMap((number) => host.get(number)?.history ?? []);
   // The shard may not have heard yet that a move has ended, or may still be opening the partition.
-  const { containers, move } = directory.state;
+  const { containers } = directory.state;
   const records = Object.values(containers).flatMap(({ partitions }) => partitions);
-  const arriving = [...records, ...(move ? [move.copy] : [])].filter(
+  const arriving = [...records, ...movesOf(directory.state).map(({ copy }) => copy)].filter(
     ({ number, formerLineages }) => formerLineages && !host.get(number) && log.head(number) > 1,
   );
   return {

@@ -1,4 +1,4 @@
-import { type ContainerRecord, hasFeature } from '../../account/index.ts';
+import { type ContainerRecord, hasFeature, moveOf } from '../../account/index.ts';
 import type { LogHolder } from '../../api/management/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
@@ -90,8 +90,9 @@ export class Trimmer {
 
   /** The children of a split in progress read their parent's log and checkpoints, and so does a move. */
   #reshaping({ rid, splits }: ContainerRecord): 'split' | 'move' | undefined {
-    const { move, shard } = this.#context.directory.state;
-    if (move?.containerRid === rid && move.from === shard) return 'move';
+    const { state } = this.#context.directory;
+    const move = moveOf(state);
+    if (move?.containerRid === rid && move.from === state.shard) return 'move';
     return splits?.length ? 'split' : undefined;
   }
 

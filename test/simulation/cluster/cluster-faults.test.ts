@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { ClusterHistory } from '../../kit/cluster-history.ts';
+import { account, addShards, placement } from './growth-kit.ts';
 import { NODES, REGIONS, SimulatedCluster } from './simulated-cluster.ts';
 
 /** `ORRERY_CLUSTER_SEEDS=1-500` plays more worlds; `ORRERY_SIM_LOG=1` prints what the nodes log. */
@@ -143,7 +144,7 @@ async function playWorld(
     await cluster.until(
       () => REGIONS.filter((region) => history.firstWrite(region, healedAtMs)).length >= (isStrong ? 1 : 3),
     );
-    if (cluster.running.get('A1').node.shards.size > 1) await cluster.until(() => cluster.isSettled());
+    if (cluster.running.get('A1').node.account.shards) await cluster.until(() => cluster.isSettled());
     isOver = true;
     await clients;
     await cluster.sleep(5_000);
@@ -196,6 +197,30 @@ test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed === 2)
       }
     });
     expect(moved).toBeGreaterThan(0);
+  },
+);
+
+test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed === 1))(
+  'seed %i loses nothing while shards are added',
+  async (seed) => {
+    const isStrong = seed % 2 === 0;
+    const cluster = new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session', { nodes: [...NODES, 'A3'] });
+    const { random } = cluster;
+    await playWorld(cluster, isStrong, [...Object.keys(FAULTS), 'split', 'crash'], async (isOver) => {
+      await cluster.manage('A1', 'POST', '/split', { container: 'c' });
+      while (!isOver()) {
+        await cluster.sleep(random.between(100, 3_000));
+        const [count, ranges] = [account(cluster).shards?.length ?? 1, placement(cluster).length];
+        if (count < 4 && random.next() < 0.3) await addShards(cluster, { count: 1 });
+        const order = {
+          container: 'c',
+          range: `${Math.ceil(random.next() * ranges)}`,
+          shard: Math.floor(random.next() * count),
+        };
+        void cluster.manage(random.pick(NODES), 'POST', '/move', order);
+      }
+    });
+    expect(account(cluster).shards.length).toBeGreaterThan(1);
   },
 );
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { FEATURES, openEmbeddedDirectory, shardOf } from '../../../src/account/index.ts';
+import { FEATURES, movesOf, openEmbeddedDirectory, shardOf } from '../../../src/account/index.ts';
 import { BackupWriter, planRestore, restoreRegion, signBackupRequest } from '../../../src/backup/index.ts';
 import { createNodeManagement } from '../../../src/cluster/index.ts';
 import { createFileBlobStore, createMemoryLog } from '../../../src/log/index.ts';
@@ -198,15 +198,15 @@ test('a crash of the source, the target or the coordinator completes or aborts t
   play('Strong', async (cluster) => {
     await underLoad(cluster, async () => {
       for (const { step, actor } of CRASHES) {
-        for (let waitedMs = 0; account(cluster).move?.step !== step; waitedMs++) {
+        for (let waitedMs = 0; movesOf(account(cluster))[0]?.step !== step; waitedMs++) {
           const body = { container: 'c', range: '0', shard: 1 - Number(placement(cluster)[0]) };
           if (waitedMs % 500 === 0) void cluster.manage('C1', 'POST', '/move', body);
           await cluster.sleep(1);
         }
-        const victim = cluster[actor] ?? cluster.leader('A', account(cluster).move[actor]) ?? 'A1';
+        const victim = cluster[actor] ?? cluster.leader('A', movesOf(account(cluster))[0][actor]) ?? 'A1';
         cluster.crash(victim, { losesDisk: actor === 'to' });
         await cluster.start(victim);
-        await cluster.until(() => !account(cluster).move && cluster.running.get(victim).node.isReady);
+        await cluster.until(() => !movesOf(account(cluster))[0] && cluster.running.get(victim).node.isReady);
       }
     });
   }));
@@ -421,7 +421,8 @@ test('a write that reaches a sealed source stops its node', () =>
     const { account: directory, local } = cluster.running.get(cluster.leader('A')).node.shards.get(0).term;
     const source = local.region.partitions.get(container(cluster).partitions[0].number);
     const [key] = source.dirty.keysWhere(() => true);
-    const stop = directory.onChange(({ move }) => {
+    const stop = directory.onChange((state) => {
+      const [move] = movesOf(state);
       if (move?.step !== 'draining') return;
       stop();
       // `expire` leaves the check of the seal to its callers.
@@ -447,7 +448,7 @@ test('a region that hears late of an abort survives the writes that follow it', 
         network[action](other, one);
       }
     };
-    const stepAt = (node) => cluster.running.get(node).node.account.move?.step;
+    const stepAt = (node) => movesOf(cluster.running.get(node).node.account)[0]?.step;
     const writer = cluster.client(cluster.leader(writing, from));
 
     void cluster.manage(coordinator, 'POST', '/move', { container: 'c', range: `${from}`, shard: 1 - from });

@@ -38,7 +38,7 @@ function loads({ running }: SimulatedCluster) {
 }
 
 const holdersOf = ({ running }: SimulatedCluster, shard: number) =>
-  [...running].filter(([, { node }]) => node.shards.get(shard).isHeld).map(([name]) => name);
+  [...running].filter(([, { node }]) => node.shards.get(shard)?.isHeld).map(([name]) => name);
 
 test('a region grows from two nodes to five and shrinks, without a failed write', () =>
   play(6, ['A1', 'A2'], async (cluster, writeUntil) => {

@@ -203,6 +203,7 @@ export class SimulatedCluster {
       management: { ...this.management },
       directoryHome: homeIn(this.directory, 'directory', COORDINATOR_LEASE_MS),
       shardHome: (stream) => this.tamper(homeIn(engine, stream, 2_000), stream),
+      canGrow: true,
       openStore: async (path, memory) => {
         storeMemory.set(path, memory);
         if (!stores.has(path)) stores.set(path, new MemoryStoreState());

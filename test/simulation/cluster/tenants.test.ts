@@ -178,3 +178,20 @@ story('tenants restart without the directory, and return with a restored one', {
     async () => (await provide(cluster, 'GET', shop.id)).body?.properties?.provisioningState === 'Succeeded',
   );
 });
+
+story(
+  'a tenant gains the shards of the default account, also when the coordinator dies',
+  {},
+  async (cluster) => {
+    const shop = await createTenant(cluster, 'shop', 'A', 'B');
+    expect(await shop.write('A')).toBe(201);
+    const refused = await provide(cluster, 'POST', `${shop.id}/management/shards/add`, { count: 1 });
+    expect(refused.body.message).toContain('add them there');
+    void cluster.manage('A1', 'POST', '/shards/add', { count: 2 });
+    while (!cluster.running.get('A1').node.account.shards) await cluster.sleep(1);
+    await killCoordinator(cluster);
+    await cluster.until(() => streamsOf(cluster, 'B', shop).length === 3);
+    await succeeds(cluster, () => shop.write('A', 'b'));
+    await succeeds(cluster, () => shop.read('B'));
+  },
+);

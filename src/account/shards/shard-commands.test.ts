@@ -1,0 +1,55 @@
+import { expect, test } from 'vitest';
+import { AccountView } from '../account-view.ts';
+import { decide } from '../commands/apply-command.ts';
+import { withChanges } from '../directory/account-change.ts';
+import { encodeChange } from '../directory/directory-log.ts';
+import { applyCommand, FEATURES, initialAccountState, SHARDS_MAX } from '../index.ts';
+
+function accountOf(count: number, features = FEATURES) {
+  const state = initialAccountState({
+    id: 'a',
+    tokenSecret: 's',
+    regions: ['A', 'B', 'C'],
+    multipleWriteRegions: false,
+    consistency: { level: 'Strong', stalenessOperations: 100_000, stalenessSeconds: 300 },
+  });
+  return count === 1 ? { ...state, features } : grown({ ...state, features }, count);
+}
+
+const grown = (state, count, more = {}) => applyCommand(state, { kind: 'addShards', count, ...more }).state;
+const changeOf = (state, command) => decide(new AccountView(state), command).change;
+const SHRINK = { kind: 'changeQuorum', expectedEpoch: 1, origins: [1, 2] };
+const IN_SHARD = { kind: 'inShard', shard: 1, command: SHRINK };
+
+test("the entry of one shard's change is as large with 4,096 shards as with 2", () => {
+  const [few, many] = [2, SHARDS_MAX].map((count) => encodeChange(changeOf(accountOf(count), IN_SHARD)));
+  expect(many.length).toBe(few.length);
+  expect(many.length).toBeLessThan(500);
+});
+
+test('adding a shard logs only its record', () => {
+  const change = changeOf(accountOf(40), { kind: 'addShards', count: 41 });
+  expect([Object.keys(change.shards), change.fields.shards]).toEqual([['40'], undefined]);
+});
+
+test('without shardGrowth a change has the form that earlier releases read, and leads to the same shards', () => {
+  const [before, after] = [[], FEATURES].map((features) => accountOf(3, features));
+  expect(changeOf(before, IN_SHARD).shards).toBeUndefined();
+  const replayed = (state) =>
+    withChanges(state, [JSON.parse(JSON.stringify(changeOf(state, IN_SHARD)))]).shards;
+  expect(replayed(after)).toEqual(replayed(before));
+  expect(replayed(after).map(({ quorum }) => quorum.origins.length)).toEqual([3, 2, 3]);
+});
+
+test('a running account gains no shard before the upgrade, during a failover, or past the limit', () => {
+  const online = { isOnline: true };
+  expect(() => grown(accountOf(2, []), 3, online)).toThrow('every node has been upgraded');
+  const { state } = applyCommand(accountOf(2), { kind: 'beginHandover', to: 'B' });
+  expect(() => grown(state, 3, online)).toThrow('A failover is in progress');
+  expect(() => grown(accountOf(2), SHARDS_MAX + 1, online)).toThrow('from 2 to 4096 shards');
+});
+
+test('a quorum change that was sent before the account grew changes only shard 0', () => {
+  const { shards } = applyCommand(accountOf(2), SHRINK).state;
+  expect(shards.map(({ quorum }) => quorum.origins.length)).toEqual([2, 3]);
+});

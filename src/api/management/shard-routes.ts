@@ -1,0 +1,28 @@
+import { SHARDS_MAX } from '../../account/index.ts';
+import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import type { Deployment } from './deployment.ts';
+import { outlast } from './range-routes.ts';
+
+/**
+ * Adds the body's `count` of shards, and waits until they have leaders.
+ * @throws DatabaseError `BadRequest`, and `Conflict` when that is not possible now.
+ */
+export async function addShards(
+  { deployment: { growth }, runtime }: { readonly deployment: Deployment; readonly runtime: Runtime },
+  body: Json | undefined,
+): Promise<JsonObject> {
+  if (growth === undefined)
+    throw new DatabaseError(
+      'BadRequest',
+      'Only a cluster gains shards while it runs; restart this server with more --workers.',
+    );
+  const { count, ...others } = isJsonObject(body) ? body : {};
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined) throw new DatabaseError('BadRequest', `There is no field '${unknown}'.`);
+  if (typeof count !== 'number' || !Number.isInteger(count) || count < 1 || count >= SHARDS_MAX)
+    throw new DatabaseError('BadRequest', `count must be a whole number from 1 to ${SHARDS_MAX - 1}.`);
+  const added = await growth.add(count);
+  return { added, isDone: await outlast(runtime, () => !added.every((shard) => growth.isLed(shard))) };
+}
