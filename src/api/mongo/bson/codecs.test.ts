@@ -12,6 +12,7 @@ import {
   decodeDocument,
   doc,
   double,
+  EncodedDocument,
   encodeDocument,
   fromItem,
   fromItemText,
@@ -117,6 +118,47 @@ function decodesOrRefuses(decode) {
 
 test('encodes the example of the BSON specification', () => {
   expect(hex(doc({ hello: 'world' }))).toBe('160000000268656c6c6f0006000000776f726c640000');
+});
+
+const transcoded = (text) => new EncodedDocument(Buffer.from(text)).bytes.toString('hex');
+
+test('an item is transcoded to the bytes of its document', () => {
+  const common = fc.oneof(
+    fc.integer().map(double),
+    fc.tuple(fc.nat(), fc.nat(12)).map(([digits, scale]) => double(Number(`${digits}e-${scale}`))),
+    fc.maxSafeInteger().map(BigInt),
+    fc.date({ noInvalidDate: true }).map((date) => new DateTime(+date)),
+    fc.integer({ min: -4e12, max: 4e12 }).map((ms) => new DateTime(ms)),
+    fc.string({ maxLength: 200, size: 'max' }),
+    fc.array(fc.integer(), { minLength: 11 }),
+  );
+  const property = fc.property(fields, common, fc.constantFrom(...ASCENDING), (document, value, _id) => {
+    const item = toItem(new Map([...document, ['_id', _id], ['value', value], ['in', [doc({ value })]]]));
+    const text = JSON.stringify({ ...item, _etag: '"1"', _ts: 5 });
+    expect(transcoded(text)).toBe(hex(fromItemText(text)));
+  });
+  fc.assert(property, { ...RUNS, numRuns: 800 });
+});
+
+test.each([
+  '{"id":"0123456789abcdef01234567"}',
+  '{"id":"a","n":1,"_id":2}',
+  '{"_id":1,"b":1,"2":-0,"c":{"\\u0061":1e400}}',
+  '{"_id":1,"n":[-0,1E2,1.0,12345678901234567890,-2147483649]}',
+  '{"_id":1,"a@bson":"double","a":1}',
+  '{"_id":1,"a":1,"b":2,"a@bson":"long"}',
+  '{"_id":1,"a":1,"a@bson": "long"}',
+  '{"_id":1,"a":"x","a@bson":"date","b":"ZZZZZZZZZZZZZZZZZZZZZZZZ","b@bson":"oid","c":1,"c@bson":7}',
+  ...['2021-02-30T00', '0001-01-01T00', '2021-13-01T00', '2021-01-01T24', '2021-01-01 00'].map(
+    (hour) => `{"_id":1,"a":"${hour}:00:00.000Z","a@bson":"date"}`,
+  ),
+  '{"_id":1,"ttl":5,"ttl@bson":"long","o":{"ttl":5}}',
+  '{ "_id": 1, "a": [ ] }',
+  '{"_id":1,"a":[1 ,2],"b":{} }',
+  `{"_id":1,"a":[${Array(16_000).fill(0)}]}`,
+  `{"_id":1,"a":[${Array(60_000).fill(0)}]}`,
+])('an item that the NoSQL API wrote is transcoded as it is read (%#)', (text) => {
+  expect(transcoded(text)).toBe(hex(fromItemText(text)));
 });
 
 test('types and field order survive BSON and the item mapping', () => {

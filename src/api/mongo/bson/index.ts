@@ -19,6 +19,7 @@ export {
   toItem,
   toItemText,
 } from './item-mapping.ts';
+export { EncodedDocument } from './item-transcoder.ts';
 export { CODES, type CodeName, fail, MongoError, unsupported } from './mongo-error.ts';
 export {
   Binary,

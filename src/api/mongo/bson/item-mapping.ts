@@ -35,7 +35,7 @@ import {
 
 export const ANNOTATION = '@bson';
 const ESCAPE = '~';
-const SYSTEM_NAMES = new Set([
+export const SYSTEM_NAMES = new Set([
   'id',
   'ttl',
   '_rid',

@@ -47,7 +47,8 @@ async function find(operation: Operation): Promise<Doc> {
   const view = viewOf(operation);
   if (view !== undefined)
     return cursors.open(operation, operation.namespace.container, sourceOf(findInView(operation, view)));
-  const query = queryOf(operation, 'filter');
+  const isOnlySent = !operation.document('projection')?.size && !operation.flag('tailable');
+  const query = queryOf(operation, 'filter', operation, { isOnlySent });
   const { namespace, buffer, body } = operation;
   operation.flag('allowDiskUse');
   // A hint for reading the oplog, which MongoDB itself has not needed since 4.4.

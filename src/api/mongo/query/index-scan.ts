@@ -27,6 +27,8 @@ export interface Wanted {
 export interface IndexPage {
   readonly rows: readonly Buffer[];
   readonly count: number;
+  /** False once a document has a trait that the plan did not assume. */
+  readonly isAsPlanned: boolean;
 }
 
 export interface IndexScan {
@@ -209,12 +211,19 @@ async function* pagesOf(
   const seen = [new Set<number>()];
   let read = 0;
   for (let page = first ?? (await query.sortedPage(request, sizes(0))); ; ) {
-    const { numbers = [], isRefused } = page.sorted ?? {};
+    const { numbers = [], isRefused, traits = {} } = page.sorted ?? {};
     if (isRefused)
       throw new MongoError('QueryPlanKilled', 'An index of this query was dropped or has changed');
     const isFresh = numbers.map((number) => !seen.some((set) => set.has(number)));
     const count = page.count - isFresh.filter((fresh) => !fresh).length;
-    yield { rows: count === page.count ? page.rows : page.rows.filter((_, at) => isFresh[at]), count };
+    const isAsPlanned = Object.entries(request.assumed).every(([name, assumed]) =>
+      traits[name]?.every((bits, part) => (bits & ~(assumed[part] ?? 0)) === 0),
+    );
+    yield {
+      rows: count === page.count ? page.rows : page.rows.filter((_, at) => isFresh[at]),
+      count,
+      isAsPlanned,
+    };
     if (page.continuation === undefined) return;
     const newest = seen[0] as Set<number>;
     for (const number of numbers) newest.add(number);

@@ -27,7 +27,9 @@ export function sortInMemory(
 export async function* sortedByIndex(query: Query, scan: IndexScan, wanted: Sorting): Batches {
   const { sort, limit } = wanted;
   const { access, fallback } = scan;
-  let input = query.documentsOf(scan.pages);
+  const hasTies = access.orderedFields < sort.size || access.cutAt !== undefined;
+  const isFinal = !hasTies && access.unordered.length === 0;
+  let input = isFinal ? query.resultsOf(scan) : query.documentsOf(scan.pages);
   if (access.orderedFields === 0) {
     query.stats.sortsInMemory = true;
     return yield* sortInMemory(query, input, sort, limit);
@@ -39,8 +41,7 @@ export async function* sortedByIndex(query: Query, scan: IndexScan, wanted: Sort
     if (started === undefined) return yield* sortInMemory(query, query.batches(), sort, limit);
     input = started;
   }
-  const hasTies = access.orderedFields < sort.size || access.cutAt !== undefined;
-  if (!hasTies && access.unordered.length === 0) return yield* input;
+  if (isFinal) return yield* input;
   const order = compileSort(sort, query.options.context);
   if (hasTies) input = sortRuns(query, input, wanted, runKeyOf(scan, order));
   if (access.unordered.length === 0) return yield* input;

@@ -61,7 +61,7 @@ export function ordered(
 /** In the order of the plan. That of a hinted index holds also while the index is being built. */
 async function* byPlan(query: Query, limit?: number, fields?: readonly string[]): Batches {
   const scan = await openIndexScan(query, { limit, fields });
-  if (scan !== undefined) return yield* query.documentsOf(scan.pages);
+  if (scan !== undefined) return yield* query.resultsOf(scan);
   const { hinted, within, key } = query.plan ?? {};
   if (hinted === undefined || key !== undefined) return yield* query.byPaths(limit);
   // Unlike a string, a pattern compares by its bytes under every collation.

@@ -1,7 +1,14 @@
 import type { JsonObject } from '../../../base/index.ts';
 import { mapScanPage, type ScanRequest, type ScanResult, type SortedRequest } from '../../../engine/index.ts';
 import { scanPages } from '../../protocol/index.ts';
-import { type Doc, fromItem, fromProperties, type MaybeValue, MongoError } from '../bson/index.ts';
+import {
+  type Doc,
+  EncodedDocument,
+  fromItem,
+  fromProperties,
+  type MaybeValue,
+  MongoError,
+} from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Index } from '../catalog/index-definition.ts';
 import type { Context } from '../expression/index.ts';
@@ -11,7 +18,7 @@ import type { Operation } from '../operation.ts';
 import { columnsFor } from './covered-fields.ts';
 import { firstEntryOf, type KeyLimits } from './hinted-range.ts';
 import type { IndexAccess } from './index-access.ts';
-import { type IndexPage, openIndexScan, type Wanted } from './index-scan.ts';
+import { type IndexPage, type IndexScan, openIndexScan, type Wanted } from './index-scan.ts';
 import { noteUse } from './index-usage.ts';
 import { Plan } from './plan.ts';
 import { rowDecoder } from './row-decoder.ts';
@@ -32,6 +39,8 @@ export interface QueryOptions extends KeyLimits {
   readonly hint?: MaybeValue;
   /** The top-level fields that the filter and the caller need; all by default. */
   readonly fields?: ReadonlySet<string> | undefined;
+  /** The caller passes the results to a cursor unread, so they may be `EncodedDocument`s. */
+  readonly isOnlySent?: boolean | undefined;
 }
 
 /** Reads the documents that match a filter. A missing collection has none. */
@@ -90,6 +99,25 @@ export class Query {
   /** The matching documents in the pages of a scan over sorted indexes. */
   documentsOf(pages: AsyncIterable<IndexPage>): AsyncIterable<Doc[]> {
     return this.#documents(this.#sliced(pages));
+  }
+
+  /** The same for results that nothing sorts again. If the index proves the match, none is decoded. */
+  resultsOf({ access, pages }: IndexScan): AsyncIterable<Doc[]> {
+    const { options, operation, plan } = this;
+    const isProven = access.isExact && !plan?.confinesTo && operation.transaction === undefined;
+    return options.isOnlySent && isProven ? this.#encoded(pages) : this.documentsOf(pages);
+  }
+
+  async *#encoded(pages: AsyncIterable<IndexPage>): AsyncIterable<Doc[]> {
+    const encode = (row: Buffer) => {
+      this.operation.matchedBytes += row.length;
+      return new EncodedDocument(row);
+    };
+    for await (const page of pages) {
+      if (!page.isAsPlanned) yield* this.#match(this.#slices(page));
+      else if (page.rows.length <= SLICE_ITEMS) yield page.rows.map(encode);
+      else for await (const rows of this.#slices(page)) yield rows.map(encode);
+    }
   }
 
   async *#sliced(pages: AsyncIterable<IndexPage>): AsyncIterable<readonly Buffer[]> {
@@ -286,7 +314,12 @@ export function wholeCollection(operation: Operation, collection: Collection): Q
 }
 
 /** The query of a command or write statement whose filter is in `filterField`. */
-export function queryOf(operation: Operation, filterField: string, statement: Fields = operation): Query {
+export function queryOf(
+  operation: Operation,
+  filterField: string,
+  statement: Fields = operation,
+  { isOnlySent }: Pick<QueryOptions, 'isOnlySent'> = {},
+): Query {
   const collection = operation.services.catalog.find(operation.namespace);
   return new Query(operation, collection, {
     filter: statement.document(filterField) ?? new Map(),
@@ -294,5 +327,6 @@ export function queryOf(operation: Operation, filterField: string, statement: Fi
     hint: statement.value('hint'),
     min: statement.document('min'),
     max: statement.document('max'),
+    isOnlySent,
   });
 }

@@ -1,5 +1,12 @@
 /** Server-side cursors: batching, idle timeout and memory limits. */
-import { type Doc, encodeDocument, MongoError, RawDocument, type Value } from '../bson/index.ts';
+import {
+  type Doc,
+  EncodedDocument,
+  encodeDocument,
+  MongoError,
+  RawDocument,
+  type Value,
+} from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
 import type { Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
@@ -181,7 +188,7 @@ async function takeBatch(
       continue;
     }
     if (batch.length >= size || bytes >= BATCH_BYTES) break;
-    const encoded = encodeDocument(document);
+    const encoded = document instanceof EncodedDocument ? document.bytes : encodeDocument(document);
     if (encoded.length > COMMAND_BYTES_MAX)
       throw new MongoError('BSONObjectTooLarge', 'A result exceeds 16 MiB');
     bytes += encoded.length;

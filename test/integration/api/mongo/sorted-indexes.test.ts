@@ -274,6 +274,17 @@ test('--strict refuses the indexes that Azure lacks', async () => {
   await index({ v: 1 }, { unique: true, partialFilterExpression });
 });
 
+test('a cursor tests the documents again once an array has made its index multikey', async () => {
+  const { run, insert, index } = await open();
+  await index({ v: 1 });
+  await insert(...numbered(200, (v) => ({ v })));
+  const { cursor } = await run({ find: 'c', filter: { v: { $ne: 5 } }, hint: 'i', batchSize: 1 });
+  await insert({ _id: 'array', v: [5, 300] });
+  const getMore = { $numberLong: `${cursor.id.$numberLong ?? cursor.id}` };
+  const { nextBatch } = (await run({ getMore, collection: 'c' })).cursor;
+  expect([nextBatch.length, nextBatch.at(-1)]).toEqual([198, { _id: 199, v: 199 }]);
+});
+
 test('pages of large documents end by size, and lose none', async () => {
   const { insert, index, ids } = await open();
   await index({ k: 1, v: 1 });
