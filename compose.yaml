@@ -15,11 +15,6 @@ services:
       - "127.0.0.1:10350:10350" # Cassandra
     volumes:
       - data:/data
-    healthcheck:
-      test: ["CMD", "orrery", "status"]
-      interval: 5s
-      timeout: 5s
-      start_period: 60s
     stop_grace_period: 20s
 
 volumes:
