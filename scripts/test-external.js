@@ -5,6 +5,7 @@ const SUITES = {
   python: 'python/run.mjs',
   dotnet: 'dotnet/run.mjs',
   az: 'az/run.mjs',
+  helm: 'helm/run.mjs',
   terraform: 'terraform/run.mjs',
   'cassandra-python': 'cassandra-python/run.mjs',
   'mongo-apps': 'mongo-apps/run.mjs',

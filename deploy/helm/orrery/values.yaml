@@ -15,14 +15,21 @@ clusterDomain: cluster.local
 # More flags of `orrery node`.
 extraArgs: []
 
+# How long a stopping node goes on serving, while Kubernetes and the load balancer take it out of rotation.
+drainSeconds: 10
+
 service:
   type: ClusterIP
   annotations: {}
+  # The service has the five ports of this many accounts besides the default one: 9081 and 9091 to 9094,
+  # and 100 more for each next account.
+  furtherAccounts: 4
 
 storage:
   size: 100Gi
   className: ""
 
+# Add --cache-size, which is 512 MiB unless given, for each further account.
 resources:
   requests:
     cpu: "2"

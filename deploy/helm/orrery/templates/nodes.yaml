@@ -1,13 +1,13 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- include "orrery.labels" . | nindent 4 }}
 spec:
   serviceName: {{ .Release.Name }}-peers
   replicas: {{ .Values.nodes }}
   podManagementPolicy: Parallel
-  # Time for a restarted standby to catch up before the next node stops.
+  # A node that fails soon after it has become ready stops the rollout too.
   minReadySeconds: 30
   selector:
     matchLabels: {{- include "orrery.labels" . | nindent 6 }}
@@ -18,7 +18,7 @@ spec:
       # A service named orrery would set ORRERY_PORT, which is also a flag's variable.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: {{ add 60 .Values.drainSeconds }}
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000 }
       topologySpreadConstraints:
         - maxSkew: 1
@@ -28,7 +28,7 @@ spec:
             matchLabels: {{- include "orrery.labels" . | nindent 14 }}
       containers:
         - name: node
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: {{ include "orrery.image" . | quote }}
           args:
             - node
             - --json
@@ -37,7 +37,7 @@ spec:
             - --host=0.0.0.0
             - --advertise=$(POD_NAME).{{ .Release.Name }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
             {{- range .Values.extraArgs }}
-            - {{ quote . }}
+            - {{ include "orrery.text" . }}
             {{- end }}
           env:
             - name: POD_NAME
@@ -45,10 +45,15 @@ spec:
                 fieldRef: { fieldPath: metadata.name }
             - name: ORRERY_LOG
               valueFrom:
-                secretKeyRef: { name: {{ quote .Values.secretName }}, key: log }
-          # Not /ready: a node without a leader must stay reachable, to send clients to the next region.
+                secretKeyRef: { name: {{ include "orrery.text" .Values.secretName }}, key: log }
+          lifecycle:
+            # Kubernetes goes on routing to a pod for some seconds after it has begun to stop it.
+            preStop:
+              exec: { command: [sleep, {{ include "orrery.text" .Values.drainSeconds }}] }
+          # /warm holds a rollout until the node has reached its log and its shards have settled. Unlike /ready
+          # it then keeps passing: a node without a leader must stay reachable, to send clients to the next region.
           readinessProbe:
-            httpGet: { path: /alive, port: 8081 }
+            httpGet: { path: /warm, port: 8081 }
             periodSeconds: 2
           livenessProbe:
             httpGet: { path: /alive, port: 8081 }
@@ -63,14 +68,14 @@ spec:
             - { name: credentials, mountPath: /etc/orrery, readOnly: true }
       volumes:
         - name: credentials
-          secret: { secretName: {{ quote .Values.secretName }}, defaultMode: 0440 }
+          secret: { secretName: {{ include "orrery.text" .Values.secretName }}, defaultMode: 0440 }
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
-        storageClassName: {{ quote . }}
+        storageClassName: {{ include "orrery.text" . }}
         {{- end }}
         resources:
-          requests: { storage: {{ .Values.storage.size }} }
+          requests: { storage: {{ include "orrery.text" .Values.storage.size }} }

@@ -1,7 +1,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- include "orrery.labels" . | nindent 4 }}
   annotations: {{ toJson .Values.service.annotations }}
 spec:
@@ -13,6 +13,11 @@ spec:
     - { name: cassandra, port: 10350 }
     - { name: gremlin, port: 8901 }
     - { name: table, port: 8902 }
+    {{- range $slot := until (int .Values.service.furtherAccounts) }}
+    {{- range $api, $port := dict "sql" 9081 "mongo" 9091 "cassandra" 9092 "gremlin" 9093 "table" 9094 }}
+    - { name: {{ $api }}-{{ add1 $slot }}, port: {{ add $port (mul 100 $slot) }} }
+    {{- end }}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service
