@@ -73,8 +73,8 @@ afterAll(async () => {
   rmSync(data, { recursive: true, force: true });
 });
 
-test('it runs twelve processes, and a client of the global endpoint reaches every region', async () => {
-  expect(up.processes.map(({ kind }) => kind[0]).join('')).toBe('nnnnnnpppeee');
+test('it runs thirteen processes, and a client of the global endpoint reaches every region', async () => {
+  expect(up.processes.map(({ kind }) => kind[0]).join('')).toBe('nnnnnnpppeeep');
   for (const node of up.processes.slice(0, 6))
     expect(node).toMatchObject({ role: 'leader', shards: [expect.any(Number)] });
   const client = new CosmosClient({ endpoint: up.endpoint, key: WELL_KNOWN_KEY });
@@ -380,7 +380,10 @@ test('Ctrl-C ends every process, and the next start has the data', async () => {
   const pids = (await processes()).flatMap(({ pid, patroniPid = pid }) => [pid, patroniPid]);
   expect(await up.stop()).toBe(0);
   for (const pid of pids) await eventually(() => expect(() => process.kill(pid, 0)).toThrow('ESRCH'));
+  const otherApis = () => [up, ...up.regions].map(({ apis }) => apis);
+  const before = otherApis();
   up = await launch('cluster', 'up', `--data=${data}`);
+  expect(otherApis(), 'the connection strings stay').toEqual(before);
   expect((await clientAt(up.endpoint).database('d').container('c').item('a', 'a').read()).statusCode).toBe(
     200,
   );

@@ -1,5 +1,6 @@
 /** The composition root of `orrery start`: listeners, sign-in and tenants around a deployment. */
 
+export { REGION_PORT_STEP } from './listeners/api-endpoints.ts';
 export { loadOwnCertificate, readText } from './listeners/certificates.ts';
 export { type ApiConnections, apiConnections } from './listeners/connection-strings.ts';
 export { withProbes } from './listeners/emulator-front.ts';

@@ -9,10 +9,10 @@ import {
   listenTcpProxy,
   type TcpListener,
 } from '../../runtime/index.ts';
-import { ACCOUNT_ID, type ApiConnections, apiConnections } from '../../server/index.ts';
+import { ACCOUNT_ID, type ApiConnections, apiConnections, REGION_PORT_STEP } from '../../server/index.ts';
 import { Loop } from '../loop.ts';
 import { jsonResponse } from '../node-management.ts';
-import { type LocalNode, type LocalNodes, OTHER_APIS } from './local-nodes.ts';
+import type { LocalNode, LocalNodes } from './local-nodes.ts';
 import { LOOPBACK, type Workspace } from './workspace.ts';
 
 interface Endpoint {
@@ -25,7 +25,7 @@ export interface Endpoints extends Endpoint {
   readonly regions: readonly (Endpoint & { readonly name: string })[];
 }
 
-const HEALTH_CHECK_MS = 500;
+const HEALTH_CHECK_MS = 1_000;
 const MANAGEMENT_OFFSET = 9;
 
 /** Stands in for a deployment's load balancers and global DNS name, on the ports that `start` uses. */
@@ -126,7 +126,12 @@ export class LoadBalancer {
     };
     const endpoint = `http://${LOOPBACK}:${await listen('sql', this.#portAt(offset))}/`;
     const ports: Record<string, number> = {};
-    for (const api of OTHER_APIS) ports[api] = await listen(api, 0);
+    for (const { api, port } of this.#workspace.options.flags.start.apis) {
+      // Where `start` takes a free port, this takes the one of the first run.
+      const kept = async () => listen(api, await this.#workspace.port(`endpoint ${offset} ${api}`));
+      const usual = port === 0 ? kept() : listen(api, port + REGION_PORT_STEP * offset).catch(kept);
+      ports[api] = await usual.catch(() => listen(api, 0));
+    }
     const key = this.#workspace.options.flags.start.key === WELL_KNOWN_KEY ? WELL_KNOWN_KEY : undefined;
     return {
       endpoint,

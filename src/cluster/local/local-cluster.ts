@@ -16,6 +16,7 @@ import { type LocalClusterOptions, type ProcessRow, Workspace } from './workspac
 export class LocalCluster {
   readonly workspace: Workspace;
   readonly etcd: LocalEtcd;
+  readonly patroniEtcd: LocalEtcd;
   readonly postgres: LocalPostgres;
   readonly nodes: LocalNodes;
   readonly #balancer: LoadBalancer;
@@ -23,7 +24,8 @@ export class LocalCluster {
 
   constructor(options: LocalClusterOptions) {
     this.workspace = new Workspace(options);
-    this.etcd = new LocalEtcd(this.workspace);
+    this.etcd = new LocalEtcd(this.workspace, 'etcd');
+    this.patroniEtcd = new LocalEtcd(this.workspace, 'patroni-etcd');
     this.postgres = new LocalPostgres(this.workspace);
     this.nodes = new LocalNodes(this.workspace);
     this.#balancer = new LoadBalancer(this.workspace, this.nodes);
@@ -39,11 +41,14 @@ export class LocalCluster {
     await workspace.open();
     const regions = await this.#keptRegions();
     const endpoints = await this.#balancer.open(regions);
+    // Patroni stays in the etcd where an older release put it: only that one knows which member may lead.
+    const isShared = await workspace.keep('Patroni shares etcd', () => workspace.hasKept('password'));
     await this.etcd.start(regions);
+    if (!isShared) await this.patroniEtcd.start([]);
     await this.#writeCredentials(endpoints);
     const { cert, key } = (await readCredentials(credentialsPath(this.#folder, regions[0] ?? ''))).tls;
     const management = await this.#balancer.openManagement(endpoints, { cert, key }, () => this.processes());
-    await this.postgres.start(postgresPrograms, this.etcd.addresses);
+    await this.postgres.start(postgresPrograms, (isShared ? this.etcd : this.patroniEtcd).addresses);
     await this.nodes.start(regions, this.postgres);
     await workspace.until('the nodes', () => this.isReady());
     return {
@@ -76,7 +81,9 @@ export class LocalCluster {
 
   /** The running processes and their current roles. */
   async processes(): Promise<ProcessRow[]> {
-    const rows = await Promise.all([...this.nodes.rows(), ...this.postgres.rows(), ...this.etcd.rows()]);
+    const rows = await Promise.all(
+      [this.nodes, this.postgres, this.etcd, this.patroniEtcd].flatMap((part) => part.rows()),
+    );
     return rows.filter((row) => row !== undefined);
   }
 
@@ -85,8 +92,8 @@ export class LocalCluster {
     this.workspace.isClosing = true;
     await this.nodes.stop();
     await Promise.all([this.#balancer.close(), this.postgres.stop()]);
-    await this.etcd.stop();
-    await this.workspace.unlock?.();
+    await Promise.all([this.etcd.stop(), this.patroniEtcd.stop()]);
+    await this.workspace.close();
   }
 
   async #keptRegions(): Promise<readonly string[]> {

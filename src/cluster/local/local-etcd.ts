@@ -1,14 +1,20 @@
-import type { ProcessRow, Workspace } from './workspace.ts';
+import { LOCAL_SITE, type ProcessRow, type Workspace } from './workspace.ts';
 
-const MEMBERS = 3;
+/** Patroni's only member returns within Patroni's `retry_timeout`, so that the primary stays. */
+const KINDS = {
+  etcd: { members: 3, restartMs: undefined },
+  'patroni-etcd': { members: 1, restartMs: 1_000 },
+};
 
-/** Three etcd members, for the directory and for Patroni. */
+/** The three etcd members of the directory, or the one of Patroni. */
 export class LocalEtcd {
   readonly #workspace: Workspace;
+  readonly #kind: keyof typeof KINDS;
   readonly #members: { name: string; region: string | null; client: string; peer: string }[] = [];
 
-  constructor(workspace: Workspace) {
+  constructor(workspace: Workspace, kind: keyof typeof KINDS) {
     this.#workspace = workspace;
+    this.#kind = kind;
   }
 
   /** `host:port` of each member. */
@@ -16,17 +22,20 @@ export class LocalEtcd {
     return this.#members.map(({ client }) => client);
   }
 
+  /** The members take turns among `regions`. Without any, they run beside PostgreSQL. */
   async start(regions: readonly string[]): Promise<void> {
     const workspace = this.#workspace;
-    for (let index = 0; index < MEMBERS; index++) {
-      const name = `etcd-${index + 1}`;
-      const { host } = workspace.site(index);
+    const { members, restartMs } = KINDS[this.#kind];
+    const siteOf = (index: number) => (regions.length > 0 ? workspace.site(index) : LOCAL_SITE);
+    for (let index = 0; index < members; index++) {
+      const name = `${this.#kind}-${index + 1}`;
+      const { host } = siteOf(index);
       const client = `${host}:${await workspace.port(name)}`;
       const peer = `http://${host}:${await workspace.port(`${name} peers`)}`;
       this.#members.push({ name, region: regions[index % regions.length] ?? null, client, peer });
     }
     for (const [index, { name, client, peer }] of this.#members.entries()) {
-      workspace.run(name, [...workspace.site(index).launcher, 'etcd'], {
+      const variables = {
         ETCD_NAME: name,
         ETCD_DATA_DIR: name,
         ETCD_LISTEN_CLIENT_URLS: `http://${client}`,
@@ -36,10 +45,13 @@ export class LocalEtcd {
         ETCD_INITIAL_CLUSTER: this.#members.map((member) => `${member.name}=${member.peer}`).join(','),
         ETCD_AUTO_COMPACTION_RETENTION: '1h',
         ETCD_PRE_VOTE: 'true',
+        // The longest that the election timeout of 1 s allows: fewer heartbeats, less idle work.
+        ETCD_HEARTBEAT_INTERVAL: '200',
         ETCD_UNSUPPORTED_ARCH: process.arch,
-      });
+      };
+      workspace.run(name, [...siteOf(index).launcher, 'etcd'], variables, { restartMs });
     }
-    await workspace.until('etcd', async () => {
+    await workspace.until(this.#kind, async () => {
       const answers = await Promise.all(this.addresses.map((address) => workspace.probe(address, '/health')));
       return !answers.includes(undefined);
     });
@@ -52,7 +64,7 @@ export class LocalEtcd {
       const pid = this.#workspace.programs.get(name)?.pid;
       if (pid === undefined) return undefined;
       const role = status && (status.leader === status.header.member_id ? 'leader' : 'follower');
-      return { kind: 'etcd', name, region, role: role ?? 'unknown', pid };
+      return { kind: this.#kind, name, region, role: role ?? 'unknown', pid };
     });
   }
 

@@ -7,7 +7,7 @@ import { ADMIN, credentialsPath } from '../setup/credentials.ts';
 import type { LocalPostgres } from './local-postgres.ts';
 import { LOOPBACK, type ProcessRow, type Workspace } from './workspace.ts';
 
-export const OTHER_APIS = ['mongo', 'cassandra', 'gremlin', 'table'] as const;
+const OTHER_APIS = ['mongo', 'cassandra', 'gremlin', 'table'] as const;
 
 export interface LocalNode {
   readonly name: string;

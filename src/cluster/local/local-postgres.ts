@@ -1,4 +1,4 @@
-import { findUser, giveFolder } from '../../runtime/index.ts';
+import { commandLineOf, findUser, giveFolder } from '../../runtime/index.ts';
 import { readText } from '../../server/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import { LOOPBACK, type ProcessRow, type Workspace } from './workspace.ts';
@@ -14,6 +14,9 @@ export const PATRONI_SETTINGS = {
   synchronous_mode_strict: true,
   synchronous_node_count: 1,
 };
+
+/** A Patroni that returned before its leader key had expired would lead again, without a failover. */
+const RESTART_MS = (PATRONI_SETTINGS.ttl + 10) * 1000;
 
 interface PostgresMember {
   readonly name: string;
@@ -50,6 +53,7 @@ export class LocalPostgres {
     return `postgres://postgres:${this.#password}@${addresses.join(',')}/postgres`;
   }
 
+  /** `etcd` has the `host:port` of each member of Patroni's etcd. */
   async start(programs: string, etcd: readonly string[]): Promise<void> {
     const workspace = this.#workspace;
     const { postgresHost = LOOPBACK } = workspace.options;
@@ -66,7 +70,12 @@ export class LocalPostgres {
       const member = { name, address, api: `${postgresHost}:${await workspace.port(`${name} api`)}` };
       this.#members.push(member);
       const configuration = JSON.stringify(this.#configuration(member, programs, etcd));
-      workspace.run(name, ['patroni'], { PATRONI_CONFIGURATION: configuration }, user);
+      workspace.run(
+        name,
+        ['patroni'],
+        { PATRONI_CONFIGURATION: configuration },
+        { user, restartMs: RESTART_MS },
+      );
     }
     await workspace.until('PostgreSQL', () => this.isHealthy());
   }
@@ -107,8 +116,8 @@ export class LocalPostgres {
       await this.#workspace.programs.get(member.name)?.stop();
       // A server outlives a Patroni that was killed.
       const orphan = await this.#serverPid(member);
-      const command = await readText(this.#workspace.disk, `/proc/${orphan}/cmdline`).catch(() => '');
-      if (orphan !== undefined && command.includes(this.#folder)) process.kill(orphan, 'SIGQUIT');
+      if (orphan !== undefined && commandLineOf(orphan).includes(this.#folder))
+        process.kill(orphan, 'SIGQUIT');
     });
     await Promise.allSettled(stopping);
   }

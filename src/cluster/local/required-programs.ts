@@ -12,7 +12,12 @@ const INSTALL = {
 };
 
 /** The folder of PostgreSQL's programs. @throws ClusterError that names every missing program. */
-export async function requirePrograms({ disk, options }: Workspace): Promise<string> {
+export async function requirePrograms(
+  { disk, options }: Workspace,
+  platform: NodeJS.Platform = process.platform,
+): Promise<string> {
+  if (platform === 'win32')
+    throw new ClusterError('cluster up needs Linux or macOS; on Windows, run it in WSL, or use orrery start');
   const { PATH = '' } = options.env;
   const versions = (await disk.list(DEBIAN_POSTGRES)).sort((a, b) => Number(b) - Number(a));
   const searchPath = [PATH, ...versions.map((version) => `${DEBIAN_POSTGRES}/${version}/bin`)].join(':');

@@ -15,6 +15,7 @@ export interface SupervisedOptions extends ProgramOptions {
   readonly runtime: Runtime;
   readonly logger: Logger;
   readonly name: string;
+  readonly restartMs?: number | undefined;
 }
 
 /** A program that is started again when it ends by itself. */
@@ -38,15 +39,15 @@ export class Supervised {
   }
 
   start(): void {
-    const { runtime, logger, name, logPath } = this.options;
+    const { runtime, logger, name, logPath, restartMs = RESTART_MS } = this.options;
     this.#isWanted = true;
     if (this.#program !== undefined) return;
     this.#program = startProgram(this.options);
     void this.#program.exited.then(() => {
       this.#program = undefined;
       if (!this.#isWanted) return;
-      logger.warn(`${name} has ended and restarts in ${RESTART_MS / 1000} s; see ${logPath}`);
-      this.#cancelRestart = runtime.after(RESTART_MS, () => this.start());
+      logger.warn(`${name} has ended and restarts in ${restartMs / 1000} s; see ${logPath}`);
+      this.#cancelRestart = runtime.after(restartMs, () => this.start());
     });
   }
 

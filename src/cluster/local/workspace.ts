@@ -7,14 +7,14 @@ import {
   JsonClient,
   listenTcp,
   replaceFile,
-  type SystemUser,
   sleep,
 } from '../../runtime/index.ts';
 import { readText } from '../../server/index.ts';
 import { ClusterError } from '../cluster-error.ts';
-import { Supervised } from './supervised.ts';
+import { Supervised, type SupervisedOptions } from './supervised.ts';
 
 export const LOOPBACK = '127.0.0.1';
+export const LOCAL_SITE = { host: LOOPBACK, launcher: [] };
 
 export interface LocalClusterOptions {
   readonly flags: ClusterFlags<typeof UP_OPTIONS>;
@@ -31,9 +31,9 @@ export interface LocalClusterOptions {
 
 /** One row of `processes` in the ready line and in `GET /cluster`. */
 export interface ProcessRow {
-  readonly kind: 'node' | 'postgres' | 'etcd';
+  readonly kind: 'node' | 'postgres' | 'etcd' | 'patroni-etcd';
   readonly name: string;
-  /** Null for PostgreSQL, which all regions share. */
+  /** Null for PostgreSQL and its etcd, which all regions share. */
   readonly region: string | null;
   readonly role: string;
   readonly pid: number;
@@ -56,7 +56,9 @@ export class Workspace {
   isClosing = false;
   /** Kept between runs, because etcd and Patroni remember their members' addresses. */
   #kept: Record<string, unknown> = {};
-  unlock: (() => Promise<void>) | undefined;
+  /** By address. A new connection for each health check would cost an idle node more than the check. */
+  readonly #clients = new Map<string, JsonClient>();
+  #unlock: (() => Promise<void>) | undefined;
 
   constructor(options: LocalClusterOptions) {
     this.options = options;
@@ -69,11 +71,21 @@ export class Workspace {
     if (names.length > 0 && !names.includes('cluster.lock'))
       throw new ClusterError(`${path} holds other files; choose an empty folder with --data`);
     await disk.makeDirectory(path);
-    this.unlock = await disk.lock(`${path}/cluster.lock`);
-    if (this.unlock === undefined) throw new ClusterError(`${path} is in use by another process`);
+    this.#unlock = await disk.lock(`${path}/cluster.lock`);
+    if (this.#unlock === undefined) throw new ClusterError(`${path} is in use by another process`);
     await disk.makeDirectory(`${path}/logs`, 'owner');
     await replaceFile(disk, `${path}/.gitignore`, '*\n', 'all');
     if (names.includes('cluster.json')) this.#kept = JSON.parse(await readText(disk, `${path}/cluster.json`));
+  }
+
+  async close(): Promise<void> {
+    for (const client of this.#clients.values()) client.close();
+    await this.#unlock?.();
+  }
+
+  /** Whether an earlier run has kept this value. */
+  hasKept(name: string): boolean {
+    return name in this.#kept;
   }
 
   /** The value of the first run. */
@@ -101,11 +113,16 @@ export class Workspace {
   }
 
   site(index: number): { readonly host: string; readonly launcher: readonly string[] } {
-    return this.options.sites?.[index] ?? { host: LOOPBACK, launcher: [] };
+    return this.options.sites?.[index] ?? LOCAL_SITE;
   }
 
   /** The program inherits none of the variables that could point it elsewhere. */
-  run(name: string, argv: readonly string[], variables: Environment = {}, user?: SystemUser): Supervised {
+  run(
+    name: string,
+    argv: readonly string[],
+    variables: Environment = {},
+    { user, restartMs }: Pick<SupervisedOptions, 'user' | 'restartMs'> = {},
+  ): Supervised {
     if (this.isClosing) throw new ClusterError('the cluster is stopping');
     const { runtime, path: cwd } = this;
     const {
@@ -121,6 +138,7 @@ export class Workspace {
       cwd,
       env,
       user,
+      restartMs,
       logPath: `${cwd}/logs/${name}.log`,
     });
     this.programs.set(name, program);
@@ -130,9 +148,9 @@ export class Workspace {
 
   /** A process's JSON answer, or undefined if it gives none. A body makes the request a POST. */
   async probe<T>(address: string, path: string, body?: object): Promise<T | undefined> {
-    const client = new JsonClient(`http://${address}`, PROBE_TIMEOUT_MS);
+    const client = this.#clients.get(address) ?? new JsonClient(`http://${address}`, PROBE_TIMEOUT_MS);
+    this.#clients.set(address, client);
     const answer = await client.request(body ? 'POST' : 'GET', path, body).catch(() => undefined);
-    client.close();
     return answer as T | undefined;
   }
 

@@ -1,6 +1,6 @@
 /** Other programs, run as children that never outlive this process. */
 import { execFileSync, spawn } from 'node:child_process';
-import { chmodSync, chownSync, closeSync, existsSync, openSync } from 'node:fs';
+import { chmodSync, chownSync, closeSync, existsSync, openSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
 export interface SystemUser {
@@ -60,6 +60,16 @@ export function startProgram({
 /** The first folder of a search path that holds the program. */
 export function folderOfProgram(name: string, searchPath: string): string | undefined {
   return searchPath.split(delimiter).find((folder) => folder !== '' && existsSync(join(folder, name)));
+}
+
+/** A process's command line; empty if it has ended. Only Linux has `/proc`, and its images may lack `ps`. */
+export function commandLineOf(pid: number, platform: NodeJS.Platform = process.platform): string {
+  try {
+    if (platform === 'linux') return readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ');
+    return execFileSync('ps', ['-ww', '-o', 'command=', '-p', `${pid}`], { encoding: 'utf8', stdio: 'pipe' });
+  } catch {
+    return '';
+  }
 }
 
 /** The first of these users that exists. */

@@ -18,7 +18,7 @@ import { type ApiConnections, apiConnections } from './connection-strings.ts';
 /** The SQL endpoints and the management listener take this many ports from `--port` on. */
 const SQL_PORT_COUNT = 10;
 /** The distance between an API's ports. The default ports of Gremlin and Table are adjacent. */
-const REGION_PORT_STEP = 10;
+export const REGION_PORT_STEP = 10;
 
 type ServedRegion = Pick<LocalRegion, 'apis' | 'unserved'>;
 
