@@ -12,6 +12,12 @@ const SHARED = ['s0', 's1', 's2', 's3', 's4', 's5', 's6', 's7'];
 /** Upserts turn to a new document this often. */
 const UPSERT_PERIOD_MS = 2_000;
 const RETRYABLE = ['update', 'upsert by id', 'upsert by index'];
+/**
+ * From the upgrade notes in docs/cluster.md. When f91c152 closes all connections, the driver's monitor checks
+ * the server at once, on a socket that it has just destroyed, and waits for ever. With these options every
+ * check waits for a timer, and the driver has noticed the closed socket by then.
+ */
+const MONITORING = 'heartbeatFrequencyMS=500&minHeartbeatFrequencyMS=1000';
 
 interface Target {
   readonly region: string;
@@ -34,32 +40,16 @@ export class CounterLoad {
   hasFeatures = false;
   #serial = 0;
 
-  readonly #nodes;
-  readonly #clients: MongoClient[] = [];
-
   constructor(nodes) {
-    this.#nodes = [...nodes];
-    this.targets = nodes.map((node) => {
-      const container = clientAt(`http://${node.host}:${node.ports.sql}/`)
-        .database('d')
-        .container('counters');
-      return { region: node.region, container, ...this.#connect(node) };
+    this.targets = nodes.map(({ region, host, ports }) => {
+      const auth = { username: 'orrery', password: WELL_KNOWN_KEY };
+      const mongo = new MongoClient(`mongodb://${host}:${ports.mongo}/?${MONITORING}`, {
+        auth,
+        directConnection: true,
+      });
+      const container = clientAt(`http://${host}:${ports.sql}/`).database('d').container('counters');
+      return { region, mongo, db: mongo.db('m'), container };
     });
-  }
-
-  /**
-   * Gives later requests new MongoDB clients. f91c152 sends no topology version, and without one the driver's
-   * monitor can wait for ever on a connection that the release has closed.
-   */
-  reconnect(): void {
-    for (const [at, target] of this.targets.entries()) Object.assign(target, this.#connect(this.#nodes[at]));
-  }
-
-  #connect({ host, ports }) {
-    const auth = { username: 'orrery', password: WELL_KNOWN_KEY };
-    const mongo = new MongoClient(`mongodb://${host}:${ports.mongo}`, { auth, directConnection: true });
-    this.#clients.push(mongo);
-    return { mongo, db: mongo.db('m') };
   }
 
   async setUp(): Promise<void> {
@@ -112,7 +102,7 @@ export class CounterLoad {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#clients.map((mongo) => mongo.close()));
+    await Promise.all(this.targets.map(({ mongo }) => mongo.close()));
   }
 
   async #step({ region, mongo, db, container }: Target): Promise<void> {

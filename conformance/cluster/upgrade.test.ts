@@ -85,7 +85,6 @@ test('a rolling upgrade under load loses no write, and ends with retries that ap
       ORDER.filter((other) => other !== name).map((other) => local.workspace.programs.get(other).pid);
     const before = pids();
     await restart(cluster, name, useThisBuild);
-    counters.reconnect();
     for (const region of REGIONS) await items.writeEverywhere([region]);
     const n = 2 * ORDER.indexOf(name) + 1;
     const written = await atNode(cluster, name, async (clients) => {
@@ -108,7 +107,6 @@ test('a rolling upgrade under load loses no write, and ends with retries that ap
     for (const name of ORDER.slice(0, -1)) await upgrade(name);
     // The older node reloads all that the newer ones have stored, and a newer one coordinates.
     await restart(cluster, last, () => rmSync(`${cluster.path}/nodes/${last}`, { recursive: true }));
-    counters.reconnect();
     await sleep(DISCOVERY_MS);
     expect(await hasFeatures(upgraded)).toBe(false);
   });
