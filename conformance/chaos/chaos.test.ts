@@ -1,6 +1,7 @@
 import type { Container, Database } from '@azure/cosmos';
 import { expect, test } from 'vitest';
 import { checkCausal } from '../../test/checkers/causal-history.ts';
+import { saveHistory } from '../../test/checkers/history-file.ts';
 import { linearizabilityViolation, stalenessViolation } from '../../test/checkers/register-history.ts';
 import { checkSession } from '../../test/checkers/session-history.ts';
 import { checkSet } from '../../test/checkers/set-history.ts';
@@ -163,6 +164,7 @@ test.each(WORLDS)(
     } finally {
       areTroublesOver = true;
       await Promise.allSettled(workers);
+      saveHistory(`chaos-${level}`, history.lines());
       for (const proxy of proxies) await proxy.close();
       await server.dispose();
       await links.close();

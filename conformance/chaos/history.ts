@@ -1,9 +1,10 @@
 import type { CausalOperation } from '../../test/checkers/causal-history.ts';
+import { type HistoryLine, registerLines } from '../../test/checkers/history-file.ts';
 import type { RegisterOperation } from '../../test/checkers/register-history.ts';
 import type { SessionOperation } from '../../test/checkers/session-history.ts';
 import type { Acknowledgement, Addition } from '../../test/checkers/set-history.ts';
 import type { Survey } from './surveys.ts';
-import type { Swap } from './swaps.ts';
+import { type Swap, swapLine } from './swaps.ts';
 
 /** An element that was replaced, by nobody else and never again. */
 export interface Change extends Addition {
@@ -51,6 +52,13 @@ export class History {
       if (isUnsure) operation.isVoid = !hasHappened(operation.value);
     }
     for (const swap of this.swaps) swap.hasHappened = hasHappened(swap.value);
+  }
+
+  /** The operations on registers. A swap is among `registers` too, as a plain write. */
+  lines(): HistoryLine[] {
+    const swapped = new Set(this.swaps.map(({ value }) => Number(value)));
+    const plain = this.registers.filter(({ kind, value }) => kind === 'read' || !swapped.has(value));
+    return [...registerLines(plain), ...this.swaps.map(swapLine)];
   }
 
   nextCount(): number {

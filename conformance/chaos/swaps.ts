@@ -1,3 +1,4 @@
+import type { HistoryLine } from '../../test/checkers/history-file.ts';
 import {
   COMPARE_AND_SET,
   type CompareAndSet,
@@ -8,6 +9,7 @@ import type { RegisterOperation } from '../../test/checkers/register-history.ts'
 /** A replace under If-Match, in one transaction with an element of its own. */
 export interface Swap {
   readonly key: string;
+  readonly region: string;
   readonly value: string;
   /** The value that came with the etag; empty for a register as it began. */
   readonly expected: string;
@@ -47,6 +49,30 @@ export function judgeSwaps(
     if (verdict === 'violation') violations.push(register);
   }
   return { violations, operations, unknown };
+}
+
+/** A 412 for a swap that has happened was the answer to a repetition, and the first answer was lost. */
+export function swapLine({
+  key,
+  region,
+  value,
+  expected,
+  startMs,
+  endMs,
+  answer,
+  hasHappened,
+}: Swap): HistoryLine {
+  const outcome = answer === 'done' ? 'ok' : answer === 'mismatch' && !hasHappened ? 'mismatch' : 'unknown';
+  return {
+    key,
+    region,
+    op: 'cas',
+    value: Number(value),
+    expected: expected === '' ? null : Number(expected),
+    invokeMs: startMs,
+    returnMs: outcome === 'unknown' ? null : endMs,
+    outcome,
+  };
 }
 
 function fromSwap({ value, expected, startMs, endMs, answer, hasHappened }: Swap): CompareAndSet[] {

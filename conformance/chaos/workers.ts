@@ -307,6 +307,7 @@ async function swap(step: Step, register = step.writableRegister): Promise<Swap 
   const outcome = { answer: isDone === true ? 'done' : failure, hasHappened: isDone === true } as const;
   return {
     key: register.id,
+    region: step.writing.region,
     value: `${step.count}`,
     expected,
     startMs,

@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { registerLines, saveHistory } from '../../test/checkers/history-file.ts';
 import { REGIONS, RealCluster, until } from './real-cluster.ts';
+import { RegisterLoad } from './register-load.ts';
 import { SdkLoad } from './sdk-load.ts';
 
 const IS_SHORT = process.env.CLUSTER_SHORT === '1';
@@ -101,6 +103,8 @@ describe.each(ROUNDS)(
   ({ round, level, nodes, shards }) => {
     let cluster: RealCluster;
     let load: SdkLoad;
+    /** Only at Strong. */
+    let registers: RegisterLoad | undefined;
     let unfinished = 0;
 
     beforeAll(async () => {
@@ -108,8 +112,13 @@ describe.each(ROUNDS)(
       await cluster.start([`--nodes=${nodes}`, `--shards=${shards}`, ...(level === 'Strong' ? STRONG : [])]);
       load = new SdkLoad(cluster.local.nodes.all, level === 'Strong');
       await vi.waitFor(() => load.setUp(), { timeout: 60_000, interval: 500 });
+      if (level === 'Strong') registers = new RegisterLoad(cluster.local.nodes.all);
     });
-    afterAll(() => cluster.close({ keepsFiles: unfinished > 0 }));
+    afterAll(async () => {
+      await cluster.close({ keepsFiles: unfinished > 0 });
+      const lines = [...registerLines(load?.history.registers ?? []), ...(registers?.lines ?? [])];
+      saveHistory(`cluster-${round}-${level}`, lines);
+    });
 
     async function play(name: string, { strike, writes }: Fault, region: string): Promise<void> {
       await load.writeEverywhere([region]);
@@ -145,12 +154,14 @@ describe.each(ROUNDS)(
     test.each(faults)('%s', async (name, fault) => {
       unfinished++;
       const regions = await recover(cluster);
-      await load.during(async () => {
+      const suffer = async () => {
         await play(name, fault, regions[level === 'Strong' ? 0 : round]);
         const recovered = await recover(cluster);
         for (const region of recovered.slice(0, level === 'Strong' ? 1 : undefined))
           await load.writeEverywhere([region]);
-      });
+      };
+      await load.during(() => registers?.during(suffer) ?? suffer());
+      registers?.check();
       await vi.waitFor(() => load.check(), { timeout: 60_000, interval: 1_000 });
       unfinished--;
     });

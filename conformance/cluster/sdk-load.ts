@@ -15,11 +15,13 @@ export function clientAt(endpoint: string): CosmosClient {
   return new CosmosClient({ endpoint, key: WELL_KNOWN_KEY, connectionPolicy });
 }
 
+/** The status of a response or an error; 0 if it says nothing about the item. */
+export function statusOf(outcome): number {
+  const status = outcome.statusCode ?? outcome.code;
+  return typeof status === 'number' && outcome.substatus !== SESSION_NOT_AVAILABLE ? status : 0;
+}
+
 function itemClient(container: Container): ItemClient {
-  const statusOf = (outcome) => {
-    const status = outcome.statusCode ?? outcome.code;
-    return typeof status === 'number' && outcome.substatus !== SESSION_NOT_AVAILABLE ? status : 0;
-  };
   return {
     upsert: (item) => container.items.upsert(item).then(statusOf, statusOf),
     async read(id) {

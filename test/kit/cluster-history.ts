@@ -10,7 +10,7 @@ export interface ItemClient {
 }
 
 /** Statuses that promise that a write had no effect. */
-const REFUSALS = [403, 404, 429, 503];
+export const REFUSALS = [403, 404, 429, 503];
 
 /**
  * Unique items, none of which may be lost, and registers. A register of one region is linearizable over
@@ -46,7 +46,7 @@ export class ClusterHistory {
     this.statuses.add(status);
     const isDone = status === 200 || status === 201;
     const isVoid = REFUSALS.includes(status);
-    const endMs = isDone ? this.#nowMs() : Number.POSITIVE_INFINITY;
+    const endMs = isDone || isVoid ? this.#nowMs() : Number.POSITIVE_INFINITY;
     if (isDone) this.acknowledged.push({ region, startMs, endMs });
     if (id === key) this.registers.push({ key, kind: 'write', region, startMs, endMs, value, isVoid });
     else this.additions.push({ element: id, isAcknowledged: isDone || isVoid ? isDone : undefined });
