@@ -117,6 +117,7 @@ export class AccountNode {
     const members = new Members({
       ...common,
       address,
+      region,
       saved,
       admits,
       onChange: () => this.#membersChanged(),
@@ -286,6 +287,7 @@ export class AccountNode {
 
   #membersChanged(): void {
     for (const { term } of this.shards.values()) term?.local.region?.membersChanged();
+    for (const shard of this.shards.values()) shard.noteLeaders();
     this.#options.onRouteChange?.();
   }
 

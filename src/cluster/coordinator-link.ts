@@ -11,7 +11,9 @@ import { isTooOld } from './release-gate.ts';
 import { WriteLease } from './write-lease.ts';
 
 export const DIRECTORY_SERVICE = 'directory';
-const HEARTBEAT_MS = 500;
+const HEARTBEAT_MS = 1_000;
+/** While the node has no channel to a coordinator. */
+const RECONNECT_MS = 500;
 const COMMAND_TIMEOUT_MS = 10_000;
 
 export interface CoordinatorLinkOptions {
@@ -49,7 +51,7 @@ export class CoordinatorLink {
     const report = problemReporter(logger, 'coordinator');
     this.#loop = new Loop(
       runtime,
-      HEARTBEAT_MS,
+      () => (this.#connection === undefined ? RECONNECT_MS : HEARTBEAT_MS),
       () => this.#beat(),
       (error) => (isTooOld(error) ? options.onFatal(error) : report(error)),
     );

@@ -18,6 +18,8 @@ import { TenantTerms } from './tenants/tenant-terms.ts';
 /** Long enough for commits across continents, short enough for an election within the write lease. */
 export const COORDINATOR_LEASE_MS = 3_000;
 const POLL_MS = 500;
+/** While the coordinator answers this node's calls. */
+const CALM_POLL_MS = 1_000;
 
 /** The identity of each shard's log, by stream. */
 export type Bindings = Readonly<Record<string, string>>;
@@ -60,7 +62,7 @@ export class Coordinator {
     const report = problemReporter(options.main.seat.logger, 'directory');
     this.#loop = new Loop(
       options.main.seat.runtime,
-      POLL_MS,
+      () => (options.main.members.isLive(options.home.leader()) ? CALM_POLL_MS : POLL_MS),
       () => this.#campaign(),
       (error) =>
         error instanceof AssertionError || isTooOld(error) ? options.onFatal(error) : report(error),

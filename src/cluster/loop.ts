@@ -10,7 +10,7 @@ export class Loop {
   /** `report` gets each step's failure, or undefined after a success. */
   constructor(
     runtime: Runtime,
-    pauseMs: number,
+    pauseMs: number | (() => number),
     step: () => Promise<unknown>,
     report: (error: unknown) => void,
   ) {
@@ -31,7 +31,7 @@ export class Loop {
           (reason: unknown) => reason,
         );
         if (!this.#isStopped) report(error);
-        await pause(pauseMs);
+        await pause(typeof pauseMs === 'number' ? pauseMs : pauseMs());
       }
     };
     this.#done = run();

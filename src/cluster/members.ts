@@ -44,6 +44,7 @@ export interface MembersOptions {
   readonly logger: Logger;
   readonly peers: Peers;
   readonly address: string;
+  readonly region: string;
   readonly self: () => Member;
   /** The nodes known at the last run, so that a restart needs no coordinator. */
   readonly saved: LoggedValue<readonly Member[]>;
@@ -60,6 +61,8 @@ interface Contact {
 }
 
 const GOSSIP_MS = 1_000;
+/** For a live node of another region, which has no part in this region's takeovers. */
+const REMOTE_GOSSIP_MS = 2_000;
 const FORGET_MS = 3_600_000;
 
 /**
@@ -94,6 +97,11 @@ export class Members {
     const found = [this.#options.self()];
     for (const { member, isLive } of this.#contacts.values()) if (isLive) found.push(member);
     return found;
+  }
+
+  /** Whether another node answered the last call. */
+  isLive(address: string | undefined): boolean {
+    return this.#contacts.get(address ?? '')?.isLive === true;
   }
 
   /** The live node that reports the highest term for a shard of a region. */
@@ -161,7 +169,9 @@ export class Members {
         throw error;
       }
     };
-    const loop = new Loop(runtime, GOSSIP_MS, gossip, problemReporter(logger, `node ${address}`));
+    const isRemote = member.region !== this.#options.region;
+    const pauseMs = (): number => (isRemote && contact.isLive ? REMOTE_GOSSIP_MS : GOSSIP_MS);
+    const loop = new Loop(runtime, pauseMs, gossip, problemReporter(logger, `node ${address}`));
     const contact: Contact = { member, isLive: false, heardAtMs: runtime.monotonicMs(), loop };
     this.#contacts.set(address, contact);
     return contact;

@@ -79,6 +79,8 @@ export interface ShardTerm {
 }
 
 const POLL_MS = 250;
+/** While another node says that it leads. `noteLeaders` ends the pause when it stops saying so. */
+const LED_POLL_MS = 500;
 /** After a term has ended, other nodes get this head start: the cause may lie in this node. */
 const YIELD_MS = 1_000;
 
@@ -100,12 +102,14 @@ export class Shard {
   /** Undefined after a poll has failed. */
   #reachedSinceMs: number | undefined = Number.NEGATIVE_INFINITY;
   #yieldUntilMs = Number.NEGATIVE_INFINITY;
+  #wasLed = false;
 
   constructor(options: ShardOptions) {
     const { runtime, logger, region } = options.shared;
     this.#options = options;
     this.#name = `region ${region}, shard ${options.number}`;
-    this.#loop = new Loop(runtime, POLL_MS, () => this.#campaign(), problemReporter(logger, this.#name));
+    const pauseMs = () => (this.#isLed() ? LED_POLL_MS : POLL_MS);
+    this.#loop = new Loop(runtime, pauseMs, () => this.#campaign(), problemReporter(logger, this.#name));
   }
 
   get term(): ShardTerm | undefined {
@@ -134,6 +138,13 @@ export class Shard {
     return !this.#loop.isStopped && this.#reachedSinceMs !== undefined;
   }
 
+  /** Looks at the log at once if the shard has just lost its leader. */
+  noteLeaders(): void {
+    const wasLed = this.#wasLed;
+    this.#wasLed = this.#isLed();
+    if (wasLed && !this.#wasLed && this.#standby !== undefined) this.#loop.wake();
+  }
+
   /** Flushes, and releases the log to the other nodes. */
   resign(): void {
     this.#endTerm();
@@ -153,13 +164,18 @@ export class Shard {
     await this.#closeStandby();
   }
 
+  #isLed(): boolean {
+    const { members, origin, number } = this.#options;
+    return members.leaderOf(origin, number) !== undefined;
+  }
+
   async #campaign(): Promise<void> {
-    const { shared, policy, members, origin, number } = this.#options;
+    const { shared, policy, number } = this.#options;
     const { runtime } = shared;
     if (policy.shouldHold(number)) this.#storeState = 'held';
     else if (this.#storeState !== 'dropped' && policy.mayDrop(number)) await this.#drop();
     // A node connects to the log of a shard that it does not hold only when that shard has no leader.
-    if (!this.isHeld && members.leaderOf(origin, number) !== undefined) return;
+    if (!this.isHeld && this.#isLed()) return;
     const leadership = await this.#poll();
     if (leadership === undefined) {
       if (this.isHeld) this.#standby ??= this.#createStandby();

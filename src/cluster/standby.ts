@@ -51,6 +51,8 @@ interface Views {
 }
 
 const FOLLOW_MS = 400;
+/** After a step that found nothing new. */
+const IDLE_FOLLOW_MS = 1_000;
 const WARM_STEP_MS = 3_000;
 const COLLECT_MS = 5_000;
 const DIRTY_BYTES_MAX = 32 << 20;
@@ -68,6 +70,7 @@ export class Standby {
   #advancing: PartitionHost | undefined;
   #failure: unknown;
   #isStoreDamaged = false;
+  #isIdle = false;
   #horizons: readonly CollectedHorizon[] = [];
 
   constructor(options: StandbyOptions) {
@@ -75,7 +78,8 @@ export class Standby {
     this.#options = options;
     this.#log = options.follow();
     this.#log.limitRecent(options.memory.recentBytesMax);
-    this.#loop = new Loop(runtime, FOLLOW_MS, () => this.#step(), problemReporter(logger, 'standby'));
+    const pauseMs = () => (this.isWarm && this.#isIdle ? IDLE_FOLLOW_MS : FOLLOW_MS);
+    this.#loop = new Loop(runtime, pauseMs, () => this.#step(), problemReporter(logger, 'standby'));
     const askLeader = async () => {
       if (this.#horizons.length === 0) this.#horizons = await leaderHorizons();
     };
@@ -157,7 +161,8 @@ export class Standby {
       if (this.#views === views) this.#failure = error;
     });
     const unindexed = partitions.filter(({ number, applied }) => indexedLsn(store, number) < applied.lsn);
-    if (unindexed.length === 0) return;
+    this.#isIdle = unindexed.length === 0;
+    if (this.#isIdle) return;
     // Without `drain` the flush would get only idle time, of which a node that relays clients has little.
     await Promise.all([...unindexed.map((partition) => host.flush(partition)), host.drain()]);
     for (const partition of unindexed) await this.#index(store, partition);

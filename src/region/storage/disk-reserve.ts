@@ -11,6 +11,9 @@ const START_BYTES = MIB;
 const WORK_BYTES_MIN = 4 * MIB;
 const WORK_BYTES_MAX = HEADROOM_BYTES;
 const KEEP_MS = 1000;
+/** With this much room a disk is unlikely to fill within seconds, so it is measured less often. */
+export const AMPLE_BYTES = 4096 * MIB;
+const AMPLE_KEEP_MS = 10_000;
 
 type Part = 'start' | 'work';
 
@@ -59,7 +62,8 @@ export class DiskReserve {
         // The disk may have filled up meanwhile. The next round tries again.
         .catch(() => undefined)
         .then(() => {
-          cancel = runtime.after(KEEP_MS, () => run(() => this.adjust()));
+          const pauseMs = this.#measuredAtBytes > AMPLE_BYTES ? AMPLE_KEEP_MS : KEEP_MS;
+          cancel = runtime.after(pauseMs, () => run(() => this.adjust()));
         });
     };
     // A server that runs for a moment does not pay for the larger part.

@@ -1,11 +1,12 @@
 import type { Logger } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Cancel, Disk, Runtime } from '../../runtime/index.ts';
-import { type DiskReserve, HEADROOM_BYTES } from './disk-reserve.ts';
+import { AMPLE_BYTES, type DiskReserve, HEADROOM_BYTES } from './disk-reserve.ts';
 
 /** What work that frees space leaves on a full disk, for the log entries of deletions. */
 const MARGIN_BYTES = 1 << 20;
 const POLL_MS = 250;
+const AMPLE_POLL_MS = 2_000;
 
 export interface DiskSpaceOptions {
   readonly runtime: Pick<Runtime, 'after'>;
@@ -55,7 +56,8 @@ export class DiskSpace {
     }
     this.#failures = 0;
     this.#wake();
-    this.#cancel = runtime.after(POLL_MS, () => void this.watch());
+    const isAmple = measured !== undefined && measured > AMPLE_BYTES && !this.isFull;
+    this.#cancel = runtime.after(isAmple ? AMPLE_POLL_MS : POLL_MS, () => void this.watch());
   }
 
   #markFull(): void {
