@@ -1,4 +1,4 @@
-# One of the three members of a region's log. Replace the names, addresses and paths.
+# One of the three members of a region's log. Replace the scope, the host names, and the network in pg_hba.
 # Passwords come from PATRONI_SUPERUSER_PASSWORD, PATRONI_REPLICATION_PASSWORD, PATRONI_REWIND_PASSWORD and
 # PATRONI_RESTAPI_PASSWORD.
 scope: orrery-west-us
@@ -7,14 +7,19 @@ name: pg1
 restapi:
   listen: pg1.internal:8008
   connect_address: pg1.internal:8008
+  certfile: /etc/orrery/host.pem
+  keyfile: /etc/orrery/host.key
+  cafile: /etc/orrery/engines-ca.pem
+  authentication:
+    username: patroni
 
 # An etcd inside this region: with only the global one, a region that is cut off loses its primary.
 etcd3:
   hosts: [pg1.internal:2379, pg2.internal:2379, pg3.internal:2379]
   protocol: https
   cacert: /etc/orrery/engines-ca.pem
-  cert: /etc/orrery/pg1.pem
-  key: /etc/orrery/pg1.key
+  cert: /etc/orrery/host.pem
+  key: /etc/orrery/host.key
 
 bootstrap:
   dcs:
@@ -57,12 +62,18 @@ postgresql:
   authentication:
     superuser:
       username: postgres
+      sslmode: verify-full
+      sslrootcert: /etc/orrery/engines-ca.pem
     replication:
       username: replicator
+      sslmode: verify-full
+      sslrootcert: /etc/orrery/engines-ca.pem
     rewind:
       username: rewinder
+      sslmode: verify-full
+      sslrootcert: /etc/orrery/engines-ca.pem
   parameters:
     ssl: "on"
-    ssl_cert_file: /etc/orrery/pg1.pem
-    ssl_key_file: /etc/orrery/pg1.key
+    ssl_cert_file: /etc/orrery/host.pem
+    ssl_key_file: /etc/orrery/host.key
   pg_hba: *access

@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { initCluster, LocalCluster, renewCredentials, startNode } from '../cluster/index.ts';
+import { engineWarnings, initCluster, LocalCluster, renewCredentials, startNode } from '../cluster/index.ts';
 import {
   type ClusterFlags,
   CREDENTIALS_OPTIONS,
@@ -82,11 +82,14 @@ const init = command(
     const key = flags.start.given.includes('key') ? values.key : undefined;
     const plan = { ...flags, ...values, folder, key, directory: `${values.directory}` };
     listFiles(await initCluster(plan, createLogger(flags.start, terminal.err)), values.json, terminal);
+    for (const warning of await engineWarnings(plan.directory, values.logDurability))
+      terminal.err(`orrery: warning: ${warning}`);
   },
 );
 
 const credentials = command({ table: CREDENTIALS_OPTIONS, takesFolder: true }, async (flags, terminal) => {
-  const files = await renewCredentials(`${flags.positionals[0]}`, flags.endpoints);
+  const changes = flags.values.tlsNames === undefined ? {} : { tlsNames: flags.start.tls.names };
+  const files = await renewCredentials(`${flags.positionals[0]}`, flags.endpoints, changes);
   listFiles(files, flags.values.json, terminal);
 });
 

@@ -7,6 +7,7 @@ export { remoteHome } from './log-home.ts';
 export { createNodeManagement } from './node-management.ts';
 export { askCoordinator } from './setup/admin-client.ts';
 export { renewCredentials } from './setup/credentials.ts';
+export { engineWarnings } from './setup/engine-watch.ts';
 export { initCluster } from './setup/init-cluster.ts';
 export { startNode } from './setup/start-node.ts';
 export { isSettled } from './shard-balancer.ts';

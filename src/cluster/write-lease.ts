@@ -5,7 +5,7 @@
 import { assumedMs, STRONG_LEASE_MS } from '../replication/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 
-const WRITE_LEASE_MS = 10_000;
+export const WRITE_LEASE_MS = 10_000;
 
 /** How long a grant has effects: at its last moment the holder may still give a read lease. */
 export const WRITE_FENCE_MS = assumedMs(WRITE_LEASE_MS) + assumedMs(STRONG_LEASE_MS);

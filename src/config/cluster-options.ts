@@ -57,6 +57,10 @@ export const CREDENTIALS_OPTIONS = {
     ...text('"NAME=URL"', 'A region and its endpoint; repeat it, in failover order.'),
     isRepeatable: true,
   },
+  tlsNames: {
+    ...OPTIONS.tlsNames,
+    help: "More names for the nodes' certificates, such as the global DNS name; kept until given again.",
+  },
   json: OPTIONS.json,
 } as const satisfies OptionTable;
 
@@ -97,6 +101,7 @@ export const NODE_OPTIONS = {
   advertise: text('HOST[:PORT]', 'Where other nodes reach this one; the port is 8071 unless given.'),
   log: text('postgres://…|file', "The region's log, with all its hosts. A file log allows one node."),
   logDurability: LOG_DURABILITY,
+  etcdKey: text('FILE', "The private key for etcd, in place of the file in the directory's etcds:// URL."),
   data: { ...OPTIONS.data, default: './.orrery-node', help: "Folder of the node's store." },
   host: {
     ...OPTIONS.host,

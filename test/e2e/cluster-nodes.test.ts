@@ -1,4 +1,5 @@
 /** Independent nodes on file logs, which need no other program. `npm run test:cluster` has the engines. */
+import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -142,6 +143,28 @@ test('a new cluster asks for sign-in on loopback, and its IP rules see the clien
   await eventually(async () => expect(await statusFor('198.51.100.7')).toBe(403));
   expect(await statusFor('192.0.2.7')).toBe(401);
   expect(await node.stop()).toMatchObject({ code: 0 });
+}, 200_000);
+
+test("further names are in each region's certificate, and stay until they are given again", async () => {
+  const regions = ['--region=A=https://a.test', '--region=B=https://b.test'];
+  const namesOf = (region: string) => {
+    const { cert } = JSON.parse(readFileSync(`${root}/named/${region}.json`, 'utf8')).tls;
+    return ['a.test', 'b.test', 'db.test', 'new.test'].filter((name) =>
+      new X509Certificate(cert).checkHost(name),
+    );
+  };
+  const init = ['cluster', 'init', `${root}/named`, '--directory=node://127.0.0.1:1', regions[0]];
+  expect(await run([...init, '--tls-names=db.test:443'])).toMatch(/^2 .*without a port/);
+  expect(await run([...init, '--tls-names=db.test'])).toBe('0');
+  expect(await run(['cluster', 'credentials', `${root}/named`, regions[1]])).toBe('0');
+  expect(['A', 'B'].map(namesOf)).toEqual([
+    ['a.test', 'db.test'],
+    ['b.test', 'db.test'],
+  ]);
+  expect(await run(['cluster', 'credentials', `${root}/named`, '--tls-names=new.test'])).toBe('0');
+  expect(namesOf('A')).toEqual(['a.test', 'new.test']);
+  const node = ['node', `--cluster=${root}/named/A.json`, '--advertise=127.0.0.1:1', '--log=file'];
+  expect(await run([...node, '--etcd-key=key.pem'])).toMatch(/^1 .*--etcd-key needs/);
 }, 200_000);
 
 test('cluster up names every missing program', async () => {

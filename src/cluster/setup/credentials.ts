@@ -36,6 +36,8 @@ export interface ClusterDescription {
   /** Management asks loopback callers to sign in too. Absent from the files of older releases. */
   readonly requireSignIn?: boolean;
   readonly endpoints: readonly RegionEndpoint[];
+  /** What clients may call any region, besides the host of its endpoint. */
+  readonly tlsNames?: readonly string[] | undefined;
   /** The first account state, where a node keeps the directory on its own disk. */
   readonly account?: AccountState;
   readonly bindings?: Bindings;
@@ -100,7 +102,8 @@ export async function writeCredentials(
     files.set(credentialsPath(folder, region ?? ADMIN), `${JSON.stringify(credentials, undefined, 2)}\n`);
   };
   for (const { name, endpoint } of cluster.endpoints) {
-    const hosts = [NODE_TLS_NAME, 'localhost', new URL(endpoint).hostname.replace(/^\[|\]$/g, '')];
+    const host = new URL(endpoint).hostname.replace(/^\[|\]$/g, '');
+    const hosts = [...new Set([NODE_TLS_NAME, 'localhost', host, ...(cluster.tlsNames ?? [])])];
     add(name, await createClusterCertificate({ hosts, nowMs, authority }));
   }
   add(undefined, admin);

@@ -1,7 +1,7 @@
 /** Tells the operator of problems in PostgreSQL or etcd before they stop a region. */
 import type { Logger } from '../../base/index.ts';
-import { type Durability, type EngineHealth, loadLogEngine } from '../../log/index.ts';
-import type { Runtime } from '../../runtime/index.ts';
+import { type Durability, type EngineHealth, type LogEngine, loadLogEngine } from '../../log/index.ts';
+import { createNodeRuntime, type Runtime } from '../../runtime/index.ts';
 import { Loop } from '../loop.ts';
 
 export interface EngineWatch {
@@ -20,8 +20,8 @@ export async function watchEngine(
   durability: Durability,
   subject: keyof typeof PAUSE_MS,
 ): Promise<EngineWatch | undefined> {
-  if (url === 'file' || url.startsWith('node:')) return undefined;
-  const engine = (await loadLogEngine(url))({ runtime, durability, stream: 'health' });
+  const engine = await openEngine(runtime, url, durability);
+  if (engine === undefined) return undefined;
   let latest: EngineHealth | undefined;
   let logged: readonly string[] = [];
   const check = async () => {
@@ -40,4 +40,21 @@ export async function watchEngine(
       engine.close();
     },
   };
+}
+
+/** One check, for `cluster init`. An engine that does not answer has no warnings. */
+export async function engineWarnings(url: string, durability: Durability): Promise<readonly string[]> {
+  const engine = await openEngine(createNodeRuntime(), url, durability);
+  const health = await engine?.health?.().catch(() => undefined);
+  engine?.close();
+  return health?.warnings ?? [];
+}
+
+async function openEngine(
+  runtime: Runtime,
+  url: string,
+  durability: Durability,
+): Promise<LogEngine | undefined> {
+  if (url === 'file' || url.startsWith('node:')) return undefined;
+  return (await loadLogEngine(url))({ runtime, durability, stream: 'health' });
 }

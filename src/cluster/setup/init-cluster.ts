@@ -56,6 +56,7 @@ export async function initCluster(plan: ClusterPlan, logger: Logger): Promise<st
     key,
     requireSignIn: plan.requireSignIn ?? true,
     endpoints,
+    ...(start.tls.names.length > 0 && { tlsNames: start.tls.names }),
   };
   const context = { runtime, disk, cluster, owner: 'init', data: folder };
   if (from === undefined) {

@@ -130,7 +130,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
 
 async function readContext(flags: NodeFlags, writeLog: (line: string) => void): Promise<NodeContext> {
   const { cluster: path = '', advertise = '', data } = flags.values;
-  const cluster = await readCredentials(path);
+  const cluster = withEtcdKey(await readCredentials(path), flags.values.etcdKey);
   const { region } = cluster;
   if (region === undefined) throw new ClusterError(`${path} is not the credentials file of a region`);
   if (flags.values.requireSignIn && cluster.key === WELL_KNOWN_KEY)
@@ -141,6 +141,17 @@ async function readContext(flags: NodeFlags, writeLog: (line: string) => void): 
   const owner = /:\d+$/.test(advertise) ? advertise : `${advertise}:${DEFAULT_PEER_PORT}`;
   const { host = hostOf(owner).replace(/^\[|\]$/g, '') } = flags.values;
   return { runtime, disk: createNodeDisk(), cluster, flags, logger, region, host, owner, data };
+}
+
+/** A service manager hands a private key to the node at a path of its own choice. */
+function withEtcdKey(cluster: Credentials, key: string | undefined): Credentials {
+  if (key === undefined) return cluster;
+  const [address, query] = cluster.directory.split('?');
+  const parameters = new URLSearchParams(query);
+  if (!cluster.directory.startsWith('etcds:') || !parameters.has('cert'))
+    throw new ClusterError('--etcd-key needs a directory of the form etcds://…?cert=FILE');
+  parameters.set('key', key);
+  return { ...cluster, directory: `${address}?${parameters}` };
 }
 
 async function nodeOptions(

@@ -37,3 +37,32 @@ export function postgresHealth(
   // A provider may replicate below PostgreSQL, where no standby shows.
   return durability === 'majority' ? { ...figures, warnings } : { snapshotAge, warnings };
 }
+
+/** The coordinator's heartbeats make this many revisions in 21 hours. */
+export const ETCD_REVISIONS_MAX = 100_000;
+const ETCD_VERSION_MIN = '3.5.14';
+const ETCD_TLS_PARAMETERS = ['ca', 'cert', 'key'];
+
+export interface EtcdFindings {
+  readonly url: URL | undefined;
+  /** Of the members that answered. */
+  readonly versions: readonly string[];
+  /** Whether the revision ETCD_REVISIONS_MAX before the newest can still be read. */
+  readonly hasLongHistory: boolean;
+}
+
+export function etcdHealth({ url, versions, hasLongHistory }: EtcdFindings): EngineHealth {
+  const warnings = [...new Set(versions)]
+    .filter((version) => version.localeCompare(ETCD_VERSION_MIN, 'en', { numeric: true }) < 0)
+    .map((version) => `etcd ${version} is fit for trials only; use ${ETCD_VERSION_MIN} or later`);
+  if (hasLongHistory)
+    warnings.push(
+      `etcd keeps over ${ETCD_REVISIONS_MAX} old revisions, and stops taking writes when they fill its ` +
+        'quota; run it with --auto-compaction-retention 1h',
+    );
+  const known = url?.protocol === 'etcds:' ? ETCD_TLS_PARAMETERS : [];
+  for (const name of new Set(url?.searchParams.keys()))
+    if (!known.includes(name))
+      warnings.push(`'${name}' in etcd's URL has no effect; only etcds:// has parameters: ca, cert and key`);
+  return { warnings };
+}

@@ -5,8 +5,9 @@
  *   batch/P/LAST                             a StoredBatch
  *   chunk/P/LAST/CLAIM/N                     the data of a batch that does not fit into one request
  */
-import { JsonClient } from '../../runtime/index.ts';
 import type { Lsn, PartitionNumber } from '../log.ts';
+import { type EngineHealth, ETCD_REVISIONS_MAX, etcdHealth } from './engine-health.ts';
+import { EtcdMember } from './etcd-member.ts';
 import {
   type Batch,
   type Extent,
@@ -19,8 +20,6 @@ import {
 } from './log-engine.ts';
 import type { EngineOptions } from './open-engine.ts';
 
-const DEFAULT_PORT = '2379';
-const TIMEOUT_MS = 3_000;
 /** etcd refuses requests above 1.5 MiB. */
 const CHUNK_BYTES = 1 << 20;
 const INLINE_BYTES_MAX = 16 << 10;
@@ -37,17 +36,16 @@ interface StoredBatch {
 
 export class EtcdEngine implements LogEngine {
   readonly #options: EngineOptions;
-  readonly #members: JsonClient[];
+  readonly #url: URL | undefined;
+  readonly #members: EtcdMember[];
   readonly #prefix: string;
   #current = 0;
 
   constructor(urls: readonly URL[], options: EngineOptions) {
     this.#options = options;
     this.#prefix = `${urls[0]?.pathname.replace(/\/$/, '') || '/orrery'}/${options.stream}/`;
-    this.#members = urls.map(({ protocol, hostname, port, searchParams }) => {
-      const origin = `${protocol === 'etcds:' ? 'https' : 'http'}://${hostname}:${port || DEFAULT_PORT}`;
-      return new JsonClient(origin, TIMEOUT_MS, Object.fromEntries(searchParams));
-    });
+    this.#url = urls[0];
+    this.#members = urls.map((url) => new EtcdMember(url));
   }
 
   async peek(): Promise<StreamHead> {
@@ -127,6 +125,30 @@ export class EtcdEngine implements LogEngine {
     }
   }
 
+  async health(): Promise<EngineHealth> {
+    const versions = await Promise.all(this.#members.map((member) => member.version().catch(() => [])));
+    return etcdHealth({
+      url: this.#url,
+      versions: versions.flat(),
+      hasLongHistory: await this.#hasLongHistory(),
+    });
+  }
+
+  /** etcd does not tell its settings, so only its history shows that nothing compacts it. */
+  async #hasLongHistory(): Promise<boolean> {
+    const key = this.#key(HEAD);
+    const { header } = await this.#call<{ header: { revision: string } }>('range', { key });
+    const revision = Number(header.revision) - ETCD_REVISIONS_MAX;
+    if (revision < 1) return false;
+    try {
+      await this.#call('range', { key, revision });
+      return true;
+    } catch (error) {
+      if ((error as Error).message.includes('has been compacted')) return false;
+      throw error;
+    }
+  }
+
   close(): void {
     for (const member of this.#members) member.close();
   }
@@ -141,15 +163,15 @@ export class EtcdEngine implements LogEngine {
   /** Moves on to the next member after a failure. A write is sent again only if it never arrived. */
   async #call<Result>(method: string, request: object, attempt = 1): Promise<Result> {
     const index = this.#current;
-    const member = this.#members[index] as JsonClient;
+    const member = this.#members[index] as EtcdMember;
     try {
-      return (await member.request('POST', `/v3/kv/${method}`, request)) as Result;
+      return (await member.post(`/v3/kv/${method}`, request)) as Result;
     } catch (error) {
       this.#current = (index + 1) % this.#members.length;
-      const { code, message } = error as NodeJS.ErrnoException;
+      const { code } = error as NodeJS.ErrnoException;
       if ((method === 'range' || code === 'ECONNREFUSED') && attempt < this.#members.length)
         return this.#call(method, request, attempt + 1);
-      throw new LogEngineError(`etcd at ${member.origin}: ${message || code}`);
+      throw member.errorOf(error);
     }
   }
 

@@ -26,8 +26,13 @@ export class JsonClient {
   }
 
   /** Sends the request once. Rejects on a timeout, and on any status but 200. */
-  async request(method: string, path: string, body?: object): Promise<unknown> {
-    const options = { method, agent: this.#agent, signal: AbortSignal.timeout(this.#timeoutMs) };
+  async request(
+    method: string,
+    path: string,
+    body?: object,
+    headers: http.OutgoingHttpHeaders = {},
+  ): Promise<unknown> {
+    const options = { method, headers, agent: this.#agent, signal: AbortSignal.timeout(this.#timeoutMs) };
     const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
       http
         .request(this.origin + path, options, resolve)
