@@ -44,6 +44,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/cluster/growth-stories.test.ts',
     'test/simulation/cluster/injected-faults.test.ts',
     'test/simulation/cluster/move-stories.test.ts',
+    'test/simulation/cluster/object-stories.test.ts',
     'test/simulation/cluster/placement-stories.test.ts',
     'test/simulation/cluster/shard-stories.test.ts',
     'test/simulation/cluster/shard-succession.test.ts',

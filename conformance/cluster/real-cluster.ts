@@ -13,7 +13,7 @@ export const ENTRY = fileURLToPath(new URL('../../dist/cli/main.js', import.meta
 export const REGIONS = ['A', 'B', 'C'];
 /** run.sh has made the bridge `regions` with this address. */
 const HAS_NAMESPACES = process.env.CLUSTER_NAMESPACES === '1';
-const HOST = HAS_NAMESPACES ? '10.77.0.1' : '127.0.0.1';
+export const HOST = HAS_NAMESPACES ? '10.77.0.1' : '127.0.0.1';
 
 /** Polls for two minutes, and returns the first truthy result. */
 export async function until<T>(find: () => T | Promise<T>): Promise<NonNullable<T>> {
@@ -46,14 +46,14 @@ export class RealCluster {
   readonly #relays: Server[] = [];
 
   /** `release` is the absolute path of a built checkout to start in place of this one. */
-  async start(flags: string[], release?: string): Promise<void> {
+  async start(flags: string[], release?: string, env = {}): Promise<void> {
     const build = release === undefined ? THIS_BUILD : await loadBuild(release);
     this.local = new build.LocalCluster({
       flags: build.readClusterFlags(
         build.UP_OPTIONS,
         [],
         [`--data=${this.path}`, '--port=0', `--regions=${REGIONS}`, ...flags],
-        {},
+        env,
       ),
       env: process.env,
       entry: build.entry,

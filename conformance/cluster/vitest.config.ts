@@ -9,7 +9,10 @@ export default defineConfig({
     include: [CLUSTER_RELEASE ? UPGRADE : 'cluster/*.test.ts'],
     exclude: CLUSTER_RELEASE
       ? []
-      : [UPGRADE, ...(CLUSTER_SHORT === '1' ? ['cluster/membership.test.ts'] : [])],
+      : [
+          UPGRADE,
+          ...(CLUSTER_SHORT === '1' ? ['cluster/membership.test.ts', 'cluster/objects.test.ts'] : []),
+        ],
     maxWorkers: 1,
     reporters: 'verbose',
     experimental: { fsModuleCache: true },

@@ -21,6 +21,7 @@ export const FEATURES: readonly Feature[] = [
   'releaseGate',
   'tenants',
   'shardGrowth',
+  'objectRows',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

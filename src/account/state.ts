@@ -309,6 +309,7 @@ export type Feature =
   | 'releaseGate'
   | 'tenants'
   | 'shardGrowth'
+  | 'objectRows'
   | 'logLimit'
   | 'sortedIndexes'
   | 'elementEdits'

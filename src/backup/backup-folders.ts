@@ -42,6 +42,7 @@ export interface FolderBackup {
   readonly onPass: (summary: BackupSummary) => void;
   /** A pass of a continuous backup failed, and will be repeated. */
   readonly onRetry: (error: unknown) => void;
+  readonly onWarning?: (message: string) => void;
 }
 
 /** Passes on the first report of each phase, and then one a second. */
@@ -64,6 +65,7 @@ export async function backUpToFolder({
   onProgress,
   onPass,
   onRetry,
+  onWarning,
 }: FolderBackup): Promise<void> {
   const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
   const backup = await openForWriting(runtime, disk, to);
@@ -74,6 +76,8 @@ export async function backUpToFolder({
     writer = await BackupWriter.open(
       {
         blobs: backup.blobs,
+        bucket: backup.bucket,
+        onWarning,
         ask: (request) => ask({ ...request, run }, runtime.nowMs()),
         onProgress: (doneBytes) => report({ phase: 'copying', doneBytes }),
       },

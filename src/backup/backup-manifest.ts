@@ -25,6 +25,8 @@ export interface Manifest {
   readonly run: string;
   /** Counts the run's attempts to write the manifest, so that no two have the same etag. */
   readonly serial: number;
+  /** Set when the run has ended. */
+  readonly isClosed?: boolean;
   /** In base64. */
   readonly catalog: string | undefined;
   readonly blobs: Readonly<Record<string, readonly Piece[]>>;

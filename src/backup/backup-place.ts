@@ -5,12 +5,14 @@ import type { Cancel, Disk, Runtime } from '../runtime/index.ts';
 import { BackupError, CATALOG } from './backup-catalog.ts';
 import { BucketBlobs } from './bucket-blobs.ts';
 import { isBeingRestored, whileRestoring } from './restore-locks.ts';
+import type { BackupBucket } from './staged-copies.ts';
 
 export type BackupPlace = string | ObjectLocation;
 
 /** A backup that this process alone writes to. */
 export interface WritableBackup {
   readonly blobs: BlobStore;
+  readonly bucket?: BackupBucket;
   /** While a restore reads the backup, pruning deletes nothing. */
   isBeingRestored(): Promise<boolean>;
   close(): Promise<void>;
@@ -31,10 +33,12 @@ export async function openForWriting(
   if (typeof place === 'string') return lockFolder(disk, place);
   const store = await openObjectStore(runtime, place);
   try {
+    const bucket = await BucketBlobs.write(runtime, store);
     return {
-      blobs: await BucketBlobs.write(runtime, store),
+      blobs: bucket,
+      bucket,
       isBeingRestored: () => hasRestoreMark(runtime, store),
-      close: async () => store.close(),
+      close: () => bucket.close().finally(() => store.close()),
     };
   } catch (error) {
     store.close();

@@ -11,6 +11,7 @@ import {
   blobsOf,
   CATALOG,
   type Chain,
+  type EntriesFile,
   entriesIn,
   entriesName,
   type LogCopy,
@@ -18,9 +19,13 @@ import {
   writeCatalog,
 } from './backup-catalog.ts';
 import { pruneCatalog, removeUnlisted } from './prune.ts';
+import { type BackupBucket, StagedCopies } from './staged-copies.ts';
 
 export interface BackupWriterOptions {
   readonly blobs: BlobStore;
+  /** If the blobs are in one. */
+  readonly bucket?: BackupBucket | undefined;
+  readonly onWarning?: ((message: string) => void) | undefined;
   /** Sends one request to the server. */
   readonly ask: (request: BackupRequest) => Promise<Buffer>;
   /** Called with the bytes that the pass has copied so far. */
@@ -41,6 +46,7 @@ const LOG_PER_CHECKPOINT = 4;
 /** Copies what is new on a server into a backup, pass by pass. */
 export class BackupWriter {
   readonly #options: BackupWriterOptions;
+  readonly #staged: StagedCopies;
   #catalog: BackupCatalog;
   /** The logs of the last listing. */
   #serverLogs: BackupListing['logs'] = [];
@@ -59,6 +65,7 @@ export class BackupWriter {
 
   private constructor(options: BackupWriterOptions, catalog: BackupCatalog) {
     this.#options = options;
+    this.#staged = new StagedCopies(options.bucket, (query) => this.#ask(query), options.onWarning);
     this.#catalog = catalog;
     this.#origin = catalog.chains.at(-1)?.origin ?? 0;
   }
@@ -75,24 +82,7 @@ export class BackupWriter {
       if (chain !== undefined) listing = await this.#list(undefined);
       chain = await this.#beginChain(listing);
     }
-    for (const { partition, head, tail } of listing.logs) {
-      const log = chain.logs[partition] ?? {
-        head,
-        tail: head - 1,
-        listedMs: 0,
-        bytesSinceCheckpoint: 0,
-        files: [],
-      };
-      chain.logs[partition] = log;
-      while (log.tail < tail) await this.#copyEntries(chain, partition, log, tail);
-      log.listedMs = listing.atMs;
-    }
-    for (const checkpoint of listing.newest) {
-      const log = chain.logs[Number.parseInt(checkpoint.name, 10)];
-      if (log === undefined || log.bytesSinceCheckpoint < LOG_PER_CHECKPOINT * checkpoint.sizeBytes) continue;
-      if (hasCheckpoint(chain, checkpoint.name)) continue;
-      if (await this.#copyCheckpoint(chain, checkpoint)) log.bytesSinceCheckpoint = 0;
-    }
+    await this.#copyLogs(chain, listing);
     await this.#copyAccount(chain, listing);
     const { atMs, unreached, fingerprint } = listing;
     chain.untilMs = Math.max(atMs, chain.fromMs);
@@ -157,6 +147,7 @@ export class BackupWriter {
     const answer = await this.#ask({ kind: 'list', tails, revision: chain?.revision ?? -1 });
     const listing = JSON.parse(answer.toString()) as BackupListing;
     this.#origin = listing.origin;
+    this.#staged.note(listing);
     if ((this.#catalog.fingerprint ?? listing.fingerprint) === listing.fingerprint) return listing;
     throw new BackupError('the folder holds a backup of another account; choose another folder');
   }
@@ -176,17 +167,61 @@ export class BackupWriter {
       logs: {},
       checkpoints: [],
     };
-    for (const base of bases) {
+    await this.#staged.forEach(distinct(bases), async (base) => {
       if (!(await this.#copyCheckpoint(chain, base)))
         throw new RangeError(`${base.name} is damaged or gone on the server`);
       const checkpoint = await Checkpoint.open(this.#options.blobs, base.name);
-      chain.fromMs = Math.max(chain.fromMs, unixMs(await latestTimeIn(checkpoint)));
-    }
+      const latestMs = unixMs(await latestTimeIn(checkpoint));
+      chain.fromMs = Math.max(chain.fromMs, latestMs);
+    });
     return chain;
   }
 
-  async #copyCheckpoint(chain: Chain, { name, sizeBytes }: ListedCheckpoint): Promise<boolean> {
+  async #copyLogs(chain: Chain, { logs, newest, atMs }: BackupListing): Promise<void> {
+    await this.#staged.forEach(logs, async ({ partition, head, tail }) => {
+      const log = chain.logs[partition] ?? {
+        head,
+        tail: head - 1,
+        listedMs: 0,
+        bytesSinceCheckpoint: 0,
+        files: [],
+      };
+      chain.logs[partition] = log;
+      while (log.tail < tail) await this.#copyEntries(chain, partition, log, tail);
+      log.listedMs = atMs;
+    });
+    await this.#staged.forEach(distinct(newest), async (checkpoint) => {
+      const log = chain.logs[Number.parseInt(checkpoint.name, 10)];
+      if (log === undefined || log.bytesSinceCheckpoint < LOG_PER_CHECKPOINT * checkpoint.sizeBytes) return;
+      if (hasCheckpoint(chain, checkpoint.name)) return;
+      if (await this.#copyCheckpoint(chain, checkpoint)) log.bytesSinceCheckpoint = 0;
+    });
+  }
+
+  async #copyCheckpoint(chain: Chain, checkpoint: ListedCheckpoint): Promise<boolean> {
+    const { name, sizeBytes } = checkpoint;
     if (hasCheckpoint(chain, name)) return true;
+    const isStaged = this.#staged.suits(sizeBytes) && (await this.#stageCheckpoint(checkpoint));
+    if (!isStaged && !(await this.#relayCheckpoint(checkpoint))) return false;
+    this.#copiedBytes += sizeBytes;
+    chain.checkpoints.push({ name, sizeBytes });
+    return true;
+  }
+
+  /** The shard's leader verifies what it uploads. */
+  async #stageCheckpoint({ name, sizeBytes }: ListedCheckpoint): Promise<boolean> {
+    const { blobs, onProgress } = this.#options;
+    for (let offset = (await verifyBlocks(blobs, name, sizeBytes)).intactBytes; offset < sizeBytes; ) {
+      const staged = await this.#staged.append(name, { kind: 'stageCheckpoint', name, offset });
+      if (staged === undefined) return false;
+      offset += staged.sizeBytes;
+      onProgress(this.#copiedBytes + offset);
+    }
+    await blobs.sync(name);
+    return true;
+  }
+
+  async #relayCheckpoint({ name, sizeBytes }: ListedCheckpoint): Promise<boolean> {
     const { blobs, onProgress } = this.#options;
     const read = (offset: number) => this.#ask({ kind: 'checkpoint', name, offset });
     const isCopied = await copyBlob({
@@ -196,14 +231,10 @@ export class BackupWriter {
       read,
       onProgress: (bytes) => onProgress(this.#copiedBytes + bytes),
     });
-    if (!isCopied || (await verifyBlocks(blobs, name, sizeBytes)).damage !== undefined) {
-      await blobs.remove(name);
-      await this.#ask({ kind: 'verify', name });
-      return false;
-    }
-    this.#copiedBytes += sizeBytes;
-    chain.checkpoints.push({ name, sizeBytes });
-    return true;
+    if (isCopied && (await verifyBlocks(blobs, name, sizeBytes)).damage === undefined) return true;
+    await blobs.remove(name);
+    await this.#ask({ kind: 'verify', name });
+    return false;
   }
 
   /** Appends to one file, until that is full or has the entry at `tail`. */
@@ -216,23 +247,39 @@ export class BackupWriter {
       log.files.push(file);
     }
     const writer = await this.#appendTo(file);
-    while (log.tail < tail && writer.size < FILE_BYTES) {
+    let isLarge = false;
+    while (log.tail < tail && writer.size < FILE_BYTES && !isLarge) {
       const block = await this.#ask({ kind: 'entries', partition, fromLsn: log.tail + 1, toLsn: tail });
       if (block.length === 0) throw new RangeError(`the log of partition ${partition} is gone on the server`);
-      for (const entry of entriesIn(block)) {
-        const { time } = peekEntry(entry);
-        file.timeMin = Math.min(file.timeMin, time);
-        this.#timeMax = Math.max(this.#timeMax, time);
-        log.tail += 1;
-      }
+      const entries = entriesIn(block);
+      for (const entry of entries) this.#noteTime(file, peekEntry(entry).time);
       await writer.appendBlock(block);
-      log.bytesSinceCheckpoint += block.length;
-      this.#copiedBytes += block.length;
-      this.#options.onProgress(this.#copiedBytes);
+      this.#noteCopied(log, entries.length, block.length);
+      isLarge = this.#staged.suits(((tail - log.tail) * block.length) / entries.length);
     }
     await writer.sync();
-    file.lastLsn = log.tail;
     file.sizeBytes = writer.size;
+    while (isLarge && log.tail < tail && file.sizeBytes < FILE_BYTES) {
+      const range = { partition, fromLsn: log.tail + 1, toLsn: tail, offset: file.sizeBytes };
+      const staged = await this.#staged.append(file.name, { kind: 'stageEntries', ...range });
+      if (staged?.entries === undefined) break;
+      for (const time of [staged.entries.timeMin, staged.entries.timeMax]) this.#noteTime(file, time);
+      this.#noteCopied(log, staged.entries.count, staged.sizeBytes);
+      file.sizeBytes += staged.sizeBytes;
+    }
+    file.lastLsn = log.tail;
+  }
+
+  #noteTime(file: EntriesFile, time: HybridTime): void {
+    file.timeMin = Math.min(file.timeMin, time);
+    this.#timeMax = Math.max(this.#timeMax, time);
+  }
+
+  #noteCopied(log: LogCopy, entries: number, bytes: number): void {
+    log.tail += entries;
+    log.bytesSinceCheckpoint += bytes;
+    this.#copiedBytes += bytes;
+    this.#options.onProgress(this.#copiedBytes);
   }
 
   async #copyAccount(chain: Chain, { account }: BackupListing): Promise<void> {
@@ -254,6 +301,11 @@ export class BackupWriter {
 function listedBytes({ chains }: BackupCatalog): number {
   const sizes = new Map(chains.flatMap(blobsOf).map(({ name, sizeBytes }) => [name, sizeBytes]));
   return [...sizes.values()].reduce((sum, size) => sum + size, 0);
+}
+
+/** The children of a split list the checkpoints of their parent. */
+function distinct(checkpoints: readonly ListedCheckpoint[]): ListedCheckpoint[] {
+  return [...new Map(checkpoints.map((checkpoint) => [checkpoint.name, checkpoint])).values()];
 }
 
 function hasCheckpoint({ checkpoints }: Chain, name: string): boolean {

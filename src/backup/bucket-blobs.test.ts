@@ -6,14 +6,14 @@ import { BackupError } from './backup-catalog.ts';
 import { mergeCount, sizeOf } from './backup-manifest.ts';
 import { BucketBlobs } from './bucket-blobs.ts';
 
-const runtime = { ...createNodeRuntime(), random: () => 0 };
+const runtime = { ...createNodeRuntime(), after: (_delayMs, task) => setImmediate(task) };
 
 async function open() {
   const mock = await S3Mock.start();
   const store = await openObjectStore(runtime, mock.location('p'));
   onTestFinished(() => store.close());
   const [write, read] = [() => BucketBlobs.write(runtime, store), () => BucketBlobs.read(runtime, store)];
-  return { mock, write, read };
+  return { mock, store, write, read };
 }
 
 /** As a pass does: appends after the bytes that the catalog counts, and then counts the new ones. */
@@ -53,13 +53,13 @@ test('a restore follows the merges of a running backup', async () => {
   expect(await contentOf(await read())).toBe('abcdefghij');
 });
 
-test('a later run fences the earlier one, and deletes what that has not committed', async () => {
+test('a later run fences a silent one, and deletes what that has not committed', async () => {
   const { mock, write, read } = await open();
   const first = await write();
   await pass(first, 'a');
   const second = await write();
   await expect(pass(first, 'X')).rejects.toThrow(
-    new BackupError('another backup has begun to write to s3://bucket/p'),
+    new BackupError('another backup is writing to s3://bucket/p'),
   );
   await pass(second, 'b');
   await pass(await write(), 'c');
@@ -87,6 +87,19 @@ test.each(['refuse', 'drop'])(
     expect(failures).toBeGreaterThanOrEqual(8);
   },
 );
+
+test('a run leaves a running backup alone, and does not wait for one that has ended', async () => {
+  const { store, write } = await open();
+  const running = await write();
+  let waits = 0;
+  const after = (_delayMs, task) => void pass(running, `${waits++}`).then(task);
+  const next = () => BucketBlobs.write({ ...runtime, after }, store);
+  await expect(next()).rejects.toThrow('another backup is writing to s3://bucket/p');
+  await pass(running, 'a');
+  await running.close();
+  expect(await contentOf(await next())).toBe('0a');
+  expect(waits).toBe(1);
+});
 
 test('a missing object is damage, and an outage is not', async () => {
   const { mock, write, read } = await open();

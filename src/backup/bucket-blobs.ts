@@ -1,4 +1,5 @@
-import { assert } from '../base/index.ts';
+import type { StagedBlocks } from '../api/management/index.ts';
+import { assert, SerialQueue } from '../base/index.ts';
 import {
   BlobDamagedError,
   type BlobStore,
@@ -9,7 +10,7 @@ import {
   readPieces,
   UnsyncedBytes,
 } from '../log/index.ts';
-import type { Runtime } from '../runtime/index.ts';
+import { type Runtime, sleep } from '../runtime/index.ts';
 import { BackupError, CATALOG } from './backup-catalog.ts';
 import {
   DATA,
@@ -22,9 +23,13 @@ import {
   readManifest,
   sizeOf,
 } from './backup-manifest.ts';
+import type { BackupBucket } from './staged-copies.ts';
 
 /** A long pass saves its progress this often, so that the next run resumes a checkpoint's copy. */
 const SAVE_EVERY_MS = 60_000;
+/** A continuous backup replaces its manifest more often than this. */
+const SILENCE_MS = 5_000;
+const REPLACE_ATTEMPTS = 5;
 const PIECE_NAME = /^(\d+)-[\da-f-]{36}$/;
 const NO_MANIFEST: Manifest = { generation: 0, run: '', serial: 0, catalog: undefined, blobs: {} };
 
@@ -32,7 +37,8 @@ const NO_MANIFEST: Manifest = { generation: 0, run: '', serial: 0, catalog: unde
  * The blobs of a backup in a bucket; see backup-manifest.ts. Unlike in other BlobStores, a synced blob is
  * durable only with the next catalog, which is the only blob that can be renamed.
  */
-export class BucketBlobs implements BlobStore {
+export class BucketBlobs implements BlobStore, BackupBucket {
+  readonly endpoint: string;
   readonly #runtime: Runtime;
   readonly #store: ObjectStore;
   readonly #reader: ObjectReader;
@@ -41,9 +47,10 @@ export class BucketBlobs implements BlobStore {
   #catalog: Buffer | undefined;
   #etag: string | undefined;
   /** Undefined in a restore. */
-  #writer: { readonly generation: number; readonly run: string; serial: number } | undefined;
+  #writer: { readonly generation: number; readonly run: string; serial: number; isClosed?: true } | undefined;
   /** The objects to delete once the manifest in the bucket no longer lists them. */
   readonly #obsolete = new Set<string>();
+  readonly #saves = new SerialQueue();
   #savedAtMs: number;
 
   /** @throws BackupError if there is no backup. */
@@ -55,29 +62,28 @@ export class BucketBlobs implements BlobStore {
     );
   }
 
-  /** Begins a backup, or takes one over from any run that is still writing to it. @throws BackupError */
+  /** Begins a backup, or takes one over from a run that has ended or is silent. @throws BackupError */
   static async write(runtime: Runtime, store: ObjectStore): Promise<BucketBlobs> {
     const run = runtime.uuid();
-    for (;;) {
-      const found = await readManifest(store);
-      if (found === undefined)
-        for await (const _ of store.list(''))
-          throw new BackupError(`${store.url} is not empty, and has no manifest of a backup`);
-      const before = found?.manifest ?? NO_MANIFEST;
-      const manifest = { ...before, generation: before.generation + 1, run, serial: 0 };
-      const etag = await store.replace(MANIFEST, encodeManifest(manifest), found?.etag);
-      if (etag === undefined) continue;
-      if ((await store.replace(MANIFEST, encodeManifest(manifest), `"${'0'.repeat(32)}"`)) !== undefined)
-        throw new BackupError(`${store.url} ignores If-Match, so two backups could overwrite each other`);
-      const blobs = new BucketBlobs(runtime, store, manifest);
-      blobs.#etag = etag;
-      blobs.#writer = { generation: manifest.generation, run, serial: 0 };
-      await blobs.#findOrphans(manifest.generation);
-      return blobs;
-    }
+    const found = await readManifest(store);
+    if (found === undefined)
+      for await (const _ of store.list(''))
+        throw new BackupError(`${store.url} is not empty, and has no manifest of a backup`);
+    if (found !== undefined && !found.manifest.isClosed) await sleep(runtime, SILENCE_MS);
+    const before = found?.manifest ?? NO_MANIFEST;
+    const manifest = { ...before, generation: before.generation + 1, run, serial: 0, isClosed: false };
+    const blobs = new BucketBlobs(runtime, store, manifest);
+    blobs.#writer = { generation: manifest.generation, run, serial: 0 };
+    const bytes = encodeManifest(manifest);
+    blobs.#etag = (await store.replace(MANIFEST, bytes, found?.etag)) ?? (await blobs.#demandOwnManifest());
+    if ((await store.replace(MANIFEST, bytes, `"${'0'.repeat(32)}"`)) !== undefined)
+      throw new BackupError(`${store.url} ignores If-Match, so two backups could overwrite each other`);
+    await blobs.#findOrphans(manifest.generation);
+    return blobs;
   }
 
   private constructor(runtime: Runtime, store: ObjectStore, { blobs, catalog }: Manifest) {
+    this.endpoint = store.endpoint;
     this.#runtime = runtime;
     this.#store = store;
     this.#reader = new ObjectReader(store);
@@ -144,8 +150,7 @@ export class BucketBlobs implements BlobStore {
     const unsynced = this.#unsynced.get(name);
     if (unsynced === undefined || name.startsWith(CATALOG)) return;
     this.#unsynced.delete(name);
-    const pieces = piecesBefore(this.#blobs.get(name) ?? [], unsynced.start);
-    assert(sizeOf(pieces) === unsynced.start, 'a write leaves no hole in a blob');
+    const pieces = this.#piecesBefore(name, unsynced.start);
     if (unsynced.length > 0) {
       const merged = pieces.splice(pieces.length - mergeCount(pieces, unsynced.length));
       const parts = await Promise.all(merged.map((piece) => this.#fetch(name, piece)));
@@ -154,6 +159,19 @@ export class BucketBlobs implements BlobStore {
       pieces.push([object, bytes.length]);
     }
     await this.#setPieces(name, pieces);
+  }
+
+  async adopt(name: string, offset: number, { source, sizeBytes }: StagedBlocks): Promise<void> {
+    await this.sync(name);
+    const pieces = this.#piecesBefore(name, offset);
+    const object = await this.#create((key) => this.#store.copy(source, key));
+    await this.#setPieces(name, [...pieces, [object, sizeBytes]]);
+  }
+
+  #piecesBefore(name: string, offset: number): Piece[] {
+    const pieces = piecesBefore(this.#blobs.get(name) ?? [], offset);
+    assert(sizeOf(pieces) === offset, 'a write leaves no hole in a blob');
+    return pieces;
   }
 
   async #fetch(name: string, [object, stop]: Piece): Promise<Buffer> {
@@ -179,7 +197,9 @@ export class BucketBlobs implements BlobStore {
     const kept = new Set(pieces.map(([object]) => object));
     for (const [object] of this.#blobs.get(name) ?? []) if (!kept.has(object)) this.#obsolete.add(object);
     this.#blobs.set(name, pieces);
-    if (this.#runtime.monotonicMs() - this.#savedAtMs >= SAVE_EVERY_MS) await this.#save(this.#catalog);
+    if (this.#runtime.monotonicMs() - this.#savedAtMs < SAVE_EVERY_MS) return;
+    this.#savedAtMs = this.#runtime.monotonicMs();
+    await this.#save();
   }
 
   async rename(from: string, to: string): Promise<void> {
@@ -192,21 +212,33 @@ export class BucketBlobs implements BlobStore {
   async remove(name: string): Promise<void> {
     this.#unsynced.delete(name);
     for (const [object] of this.#blobs.get(name) ?? []) this.#obsolete.add(object);
-    if (this.#blobs.delete(name)) await this.#save(this.#catalog);
+    if (this.#blobs.delete(name)) await this.#save();
+  }
+
+  /** Spares the next run its wait for this one. */
+  async close(): Promise<void> {
+    if (this.#writer !== undefined) this.#writer.isClosed = true;
+    await this.#save().catch(() => undefined);
+  }
+
+  #save(catalog?: Buffer): Promise<void> {
+    return this.#saves.take(() => this.#replaceManifest(catalog ?? this.#catalog));
   }
 
   /** After a failure the former catalog stays in force, and the next save overwrites whatever was written. */
-  async #save(catalog: Buffer | undefined): Promise<void> {
+  async #replaceManifest(catalog: Buffer | undefined): Promise<void> {
     const writer = this.#writer;
     assert(writer !== undefined, 'a restore does not change its backup');
     const content = { catalog: catalog?.toString('base64'), blobs: Object.fromEntries(this.#blobs) };
     const obsolete = [...this.#obsolete];
-    for (;;) {
+    for (let attempt = 1; ; attempt++) {
       writer.serial++;
       const etag = await this.#store.replace(MANIFEST, encodeManifest({ ...writer, ...content }), this.#etag);
       // This run may have replaced the manifest by a request whose response was lost.
       this.#etag = etag ?? (await this.#demandOwnManifest());
       if (etag !== undefined) break;
+      if (attempt === REPLACE_ATTEMPTS)
+        throw new BackupError(`${this.#store.url} refuses If-Match with the etag that it has given`);
     }
     this.#catalog = catalog;
     this.#savedAtMs = this.#runtime.monotonicMs();
@@ -221,6 +253,6 @@ export class BucketBlobs implements BlobStore {
     const found = await readManifest(this.#store);
     if (found === undefined) throw new BackupError(`${this.#store.url}/${MANIFEST} has been deleted`);
     if (found.manifest.run === this.#writer?.run) return found.etag;
-    throw new BackupError(`another backup has begun to write to ${this.#store.url}`);
+    throw new BackupError(`another backup is writing to ${this.#store.url}`);
   }
 }

@@ -6,4 +6,5 @@ export { type BackupProgress, backUpToFolder, restoreFromFolder } from './backup
 export type { BackupPlace } from './backup-place.ts';
 export { serveBackup } from './backup-service.ts';
 export { type BackupSummary, BackupWriter } from './backup-writer.ts';
+export { BucketBlobs } from './bucket-blobs.ts';
 export { planRestore, restoreRegion } from './restore.ts';

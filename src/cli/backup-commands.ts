@@ -124,6 +124,7 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
       goesOn: () => goesOn,
       onProgress: reporter.progress,
       onPass,
+      onWarning: (message) => reporter.warn(message),
       onRetry: (error) => reporter.warn(`${messageOf(error)} Trying again.`),
     }),
   );

@@ -14,3 +14,15 @@ test("the status counts PostgreSQL's standbys, and repeats its warnings", () => 
     'A  checkpoints 0.0 MB  streaming standbys 1  WARNING: a standby is missing',
   ]);
 });
+
+test('the status gives the bytes in PostgreSQL, and the age of an outage of the object store', () => {
+  const objects = { waitingBytes: 0, outageMs: 61_200, problem: 'no answer' };
+  const rows = [
+    { region: 'A', objects },
+    { region: 'B', objects: { waitingBytes: 0, outageMs: 0 } },
+  ];
+  expect(describeStorage(rows)).toEqual([
+    'A  checkpoints 0.0 MB  in PostgreSQL 0.0 MB  OBJECT STORAGE FAILS for 62 s: no answer',
+    'B  checkpoints 0.0 MB  in PostgreSQL 0.0 MB',
+  ]);
+});

@@ -12,6 +12,7 @@ interface StorageRow {
   readonly hasBackup?: boolean;
   readonly isDiskFull?: boolean;
   readonly seeding?: { readonly copiedBytes: number; readonly totalBytes: number };
+  readonly objects?: { readonly waitingBytes: number; readonly outageMs: number; readonly problem?: string };
   readonly logDatabase?: { readonly streamingStandbys?: number; readonly warnings: readonly string[] };
 }
 
@@ -48,6 +49,7 @@ export function describeStorage(rows: readonly StorageRow[]): string[] {
       isDiskFull,
       seeding,
       logDatabase,
+      objects,
     } = row;
     const parts = [region.padEnd(width), `checkpoints ${megabytes(checkpointBytes)}`];
     if (isDiskFull) parts.push('DISK FULL: writes are refused');
@@ -62,8 +64,15 @@ export function describeStorage(rows: readonly StorageRow[]): string[] {
     if (logDatabase?.streamingStandbys !== undefined)
       parts.push(`streaming standbys ${logDatabase.streamingStandbys}`);
     for (const warning of logDatabase?.warnings ?? []) parts.push(`WARNING: ${warning}`);
-    return parts.join('  ');
+    return [...parts, ...describeObjects(objects)].join('  ');
   });
+}
+
+function describeObjects(objects: StorageRow['objects']): string[] {
+  if (objects === undefined) return [];
+  const { waitingBytes, outageMs, problem } = objects;
+  const outage = `OBJECT STORAGE FAILS for ${Math.ceil(outageMs / 1000)} s: ${problem}`;
+  return [`in PostgreSQL ${megabytes(waitingBytes)}`, ...(problem === undefined ? [] : [outage])];
 }
 
 function describeSeeding({ copiedBytes, totalBytes }: NonNullable<StorageRow['seeding']>): string {

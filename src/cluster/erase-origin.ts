@@ -62,7 +62,8 @@ async function claim({ shared, isStopped }: EraseOptions, home: LogHome): Promis
   }
 }
 
-async function empty({ log, blobs }: Leadership): Promise<void> {
+async function empty({ log, blobs, offloader }: Leadership): Promise<void> {
   for (const name of (await blobs?.list()) ?? []) await blobs?.remove(name);
   await dropPartitions(log);
+  await offloader?.erase();
 }

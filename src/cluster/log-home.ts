@@ -10,6 +10,8 @@ import {
   type Log,
   LogCandidate,
   type LogEngine,
+  ObjectEngine,
+  Offloader,
   openFileLog,
   StandbyLog,
 } from '../log/index.ts';
@@ -21,6 +23,8 @@ import type { Disk, Runtime } from '../runtime/index.ts';
 export interface Leadership {
   readonly log: Log & Partial<Pick<FileLog, 'retention' | 'scrub'> & Pick<StandbyLog, 'limitRecent'>>;
   readonly blobs: BlobStore | undefined;
+  /** With `--objects`. */
+  readonly offloader?: Offloader | undefined;
   readonly term: number;
   /** Differs between two logs of the same name. */
   readonly identity: string;
@@ -66,7 +70,9 @@ export function remoteHome(options: {
       const log = await candidate.poll(mayClaim);
       if (log === undefined) return undefined;
       const { term, identity, claim } = log.position;
-      return { log, term, identity, blobs: engine.blobs?.(claim), holdsLease: () => log.holdsLease() };
+      const offloader = engine instanceof ObjectEngine ? new Offloader(engine, log) : undefined;
+      const blobs = offloader?.blobs ?? engine.blobs?.(claim);
+      return { log, term, identity, blobs, offloader, holdsLease: () => log.holdsLease() };
     },
     leader: () => candidate.leader,
     follow: () => new StandbyLog(engine),

@@ -18,6 +18,7 @@ import { Loop } from './loop.ts';
 import type { Members } from './members.ts';
 import type { NodeFaults } from './node-faults.ts';
 import type { NodeMemory } from './node-memory.ts';
+import { offload } from './offloading.ts';
 import type { Peers } from './peers.ts';
 import { readableAccount } from './release-gate.ts';
 import { Standby } from './standby.ts';
@@ -261,6 +262,7 @@ export class Shard {
     await this.#options.shared.disk.makeDirectory(this.#options.root, 'owner');
     const account = await this.#openAccount(leadership);
     void account.closed.then(endTerm);
+    const offloading = offload(this.#options.shared, this.#name, leadership, account);
     try {
       // A region that holds the whole account cannot route, so it must never see further shards.
       const isWhole = [account, this.#options.account].every(({ state }) => state.shards === undefined);
@@ -288,6 +290,8 @@ export class Shard {
       await local.kill().catch(() => undefined);
       throw failure;
     } finally {
+      // An upload that hangs must not delay the next term, which fences its commit.
+      void offloading?.stop();
       await account.close();
     }
   }
@@ -341,6 +345,7 @@ export class Shard {
       mayBalance: () => members.allKnowMoves(),
       isServed: (other) => account.state.regions.every(({ origin }) => members.leaderOf(origin, other)),
       holdsLease: () => leadership.holdsLease(),
+      offloader: leadership.offloader,
       directory: account,
       cacheShares: () => this.#options.policy.heldCount(),
       dirtyBytesMax: memory.dirtyBytesMax,

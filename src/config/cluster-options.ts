@@ -1,5 +1,7 @@
 /** The flags of `orrery node` and `orrery cluster`. Those shared with `start` are validated as there. */
+import type { ObjectLocation } from '../base/index.ts';
 import { type Environment, readFlags } from './flags.ts';
+import { readObjectLocation } from './object-location.ts';
 import { flagOf, type OptionTable, type Values } from './option.ts';
 import { OPTIONS, WELL_KNOWN_KEY } from './options.ts';
 import { readOptions, type StartOptions } from './start-options.ts';
@@ -51,6 +53,21 @@ const ALLOW_FAULTS = {
   help: 'Open the fault interface; every node needs it.',
 } as const;
 
+const OBJECT_OPTIONS = {
+  objects: {
+    ...text('s3://…', 'Bucket and prefix for checkpoints and old log; needs the four AWS_ variables.'),
+    see: 'object-storage.md',
+  },
+  packSeconds: {
+    type: 'integer',
+    placeholder: 'N',
+    default: 600,
+    min: 1,
+    max: 86_400,
+    help: 'With --objects: the age at which log moves from PostgreSQL into objects.',
+  },
+} as const satisfies OptionTable;
+
 /** What `orrery cluster credentials` takes. */
 export const CREDENTIALS_OPTIONS = {
   region: {
@@ -87,6 +104,7 @@ export const UP_OPTIONS = {
   ...shared('regions', 'port', 'key', 'logLevel'),
   nodes: { type: 'integer', placeholder: 'N', default: 2, min: 1, max: 16, help: 'Nodes in each region.' },
   allowFaults: { ...ALLOW_FAULTS, help: 'Open the fault interface.' },
+  ...OBJECT_OPTIONS,
   ...ACCOUNT_OPTIONS,
   shards: {
     ...ACCOUNT_OPTIONS.shards,
@@ -102,6 +120,7 @@ export const NODE_OPTIONS = {
   log: text('postgres://…|file', "The region's log, with all its hosts. A file log allows one node."),
   logDurability: LOG_DURABILITY,
   etcdKey: text('FILE', "The private key for etcd, in place of the file in the directory's etcds:// URL."),
+  ...OBJECT_OPTIONS,
   data: { ...OPTIONS.data, default: './.orrery-node', help: "Folder of the node's store." },
   host: {
     ...OPTIONS.host,
@@ -148,6 +167,8 @@ export interface ClusterFlags<T extends OptionTable> {
   readonly positionals: readonly string[];
   /** Of `--proxy-protocol`. */
   readonly proxies: readonly string[];
+  /** Of `--objects`, with its credentials. */
+  readonly objects?: ObjectLocation | undefined;
   /** Of `--region`. */
   readonly endpoints: readonly { readonly name: string; readonly endpoint: string }[];
 }
@@ -193,7 +214,12 @@ export function readClusterFlags<T extends OptionTable>(
   const proxies = listOf('proxyProtocol').flatMap((list) => list.split(',').map((range) => range.trim()));
   if (!proxies.every((range) => IPV4_RANGE.test(range)))
     problems.push('--proxy-protocol must list IPv4 addresses or CIDR ranges, such as 10.0.0.0/24');
-  if (problems.length > 0) return problems;
+  const [url] = listOf('objects');
+  const objects = url === undefined ? undefined : readObjectLocation('--objects', url, env);
+  if (url === undefined && sources.has('packSeconds')) problems.push('--pack-seconds needs --objects');
+  if (url !== undefined && values.log === 'file') problems.push('--objects needs a --log in PostgreSQL');
+  if (Array.isArray(objects) || problems.length > 0)
+    return problems.concat(Array.isArray(objects) ? objects : []);
   const startFlags = Object.keys(table)
     .filter((name) => sources.has(name) && name in OPTIONS && !(name in FORMS))
     // `start` would judge it by --key, but a cluster has its key in its credentials.
@@ -203,5 +229,5 @@ export function readClusterFlags<T extends OptionTable>(
   const result = readOptions(startFlags, {});
   return result.kind === 'problems'
     ? [...result.problems]
-    : { values, positionals, endpoints, proxies, start: result.options };
+    : { values, positionals, endpoints, proxies, objects, start: result.options };
 }

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { NODE_OPTIONS, readClusterFlags } from './cluster-options.ts';
 import { readObjectLocation } from './object-location.ts';
 
 const ENV = {
@@ -52,4 +53,12 @@ test.each([
   const problems = readObjectLocation('--to', 's3://bucket', { ...ENV, [name]: value });
   expect(problems).toEqual([expect.stringContaining(`${name} must be`)]);
   expect(String(problems)).not.toContain('hidden');
+});
+
+test('a node takes --objects with a log in PostgreSQL, and --pack-seconds with --objects', () => {
+  const read = (...argv: string[]) => readClusterFlags(NODE_OPTIONS, [], argv, ENV);
+  expect(read('--log=postgres://h/d', '--objects=s3://bucket/a')).toMatchObject({ objects: { prefix: 'a' } });
+  expect(read('--log=postgres://h/d')).toMatchObject({ objects: undefined });
+  expect(read('--log=file', '--objects=s3://bucket')).toEqual(['--objects needs a --log in PostgreSQL']);
+  expect(read('--pack-seconds=5')).toEqual(['--pack-seconds needs --objects']);
 });

@@ -20,6 +20,14 @@ function checksum(offset: number, payload: Uint8Array): number {
   return crc32(payload, crc32(`${offset}:${payload.length}`));
 }
 
+/** The block that holds `payload` at `offset` of a blob. */
+export function encodeBlock(offset: number, payload: Uint8Array): Buffer {
+  const header = Buffer.allocUnsafe(BLOCK_HEADER_BYTES);
+  header.writeUInt32BE(payload.length, 0);
+  header.writeUInt32BE(checksum(offset, payload), 4);
+  return Buffer.concat([header, payload]);
+}
+
 /** Appends to one blob. Calls must not overlap. */
 export class BlobWriter {
   readonly #blobs: BlobStore;
@@ -40,10 +48,7 @@ export class BlobWriter {
   }
 
   appendBlock(payload: Uint8Array): Promise<void> {
-    const header = Buffer.allocUnsafe(BLOCK_HEADER_BYTES);
-    header.writeUInt32BE(payload.length, 0);
-    header.writeUInt32BE(checksum(this.#size, payload), 4);
-    return this.append(Buffer.concat([header, payload]));
+    return this.append(encodeBlock(this.#size, payload));
   }
 
   /** Appends bytes as they are, for copying a blob. */

@@ -4,6 +4,7 @@ export {
   BLOCK_HEADER_BYTES,
   BlobDamagedError,
   BlobWriter,
+  encodeBlock,
   readBlock,
   readBlocks,
   verifyBlocks,
@@ -27,11 +28,22 @@ export {
   type MemoryMedium,
   type UnsyncedFate,
 } from './memory-log.ts';
-export type { EngineHealth } from './remote/engine-health.ts';
+export { ObjectEngine } from './objects/object-engine.ts';
 export { ObjectReader } from './objects/object-reader.ts';
-export { getRange, MissingObjectError, type ObjectStore, ObjectStoreError } from './objects/object-store.ts';
+export { lacksStore, ObjectOutageError, type ObjectRows } from './objects/object-rows.ts';
+export { type ObjectLimits, ObjectStorage } from './objects/object-storage.ts';
+export {
+  getRange,
+  MissingObjectError,
+  type ObjectStore,
+  ObjectStoreError,
+  RefusedRequestError,
+} from './objects/object-store.ts';
+export { Offloader } from './objects/offloader.ts';
 export { openObjectStore } from './objects/open-store.ts';
 export { readPieces, UnsyncedBytes } from './objects/unsynced-bytes.ts';
+export { packReferenceOf } from './remote/batch.ts';
+export type { EngineHealth } from './remote/engine-health.ts';
 export { LogCandidate } from './remote/log-candidate.ts';
 export {
   type Batch,

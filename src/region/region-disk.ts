@@ -57,6 +57,7 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
     initialLogBytes: log.retention().usedBytes,
     space,
     logHealth: options.logHealth,
+    offloader: options.offloader,
   };
   return { log, storage };
 }

@@ -80,6 +80,14 @@ export class S3Mock {
       return { status: 204 };
     }
     const known = this.objects.get(key)?.bytes;
+    if (headers['x-amz-copy-source'] !== undefined) {
+      const source = this.objects.get(
+        decodeURIComponent(headers['x-amz-copy-source']).slice(BUCKET.length + 2),
+      );
+      if (source === undefined) return refusal(404, 'NoSuchKey');
+      this.objects.set(key, { ...source, modifiedMs: Date.now() });
+      return { status: 200, body: '<CopyObjectResult></CopyObjectResult>' };
+    }
     if (method === 'PUT') {
       const isStale = headers['if-match'] && headers['if-match'] !== (known && etagOf(known));
       if (!this.ignoresConditions && (isStale || (headers['if-none-match'] && known)))

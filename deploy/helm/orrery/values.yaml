@@ -12,6 +12,15 @@ secretName: orrery
 # Nodes of every region must be able to reach <pod>.<release>-peers.<namespace>.svc.<clusterDomain>:8071.
 clusterDomain: cluster.local
 
+# S3-compatible storage for checkpoints and old log; see docs/object-storage.md.
+objects:
+  # s3://BUCKET/PREFIX. Without it, everything stays in PostgreSQL.
+  url: ""
+  endpoint: ""
+  region: ""
+  # An existing secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  secretName: ""
+
 # More flags of `orrery node`.
 extraArgs: []
 

@@ -88,7 +88,10 @@ function isWellFormed(body: Json | undefined): boolean {
       return isJsonObject(body.tails) && Number.isSafeInteger(body.revision);
     case 'entries':
       return areCounts(body.partition, body.fromLsn, body.toLsn);
+    case 'stageEntries':
+      return areCounts(body.partition, body.fromLsn, body.toLsn, body.offset);
     case 'checkpoint':
+    case 'stageCheckpoint':
       return typeof body.name === 'string' && areCounts(body.offset);
     case 'verify':
       return typeof body.name === 'string';

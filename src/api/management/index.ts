@@ -36,5 +36,6 @@ export type {
   LogHolder,
   RegionListing,
   SeedingProgress,
+  StagedBlocks,
   StorageStatus,
 } from './storage-protocol.ts';

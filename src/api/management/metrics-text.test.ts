@@ -105,3 +105,12 @@ test("the figures of a region's PostgreSQL appear only where its nodes know them
     'orrery_postgres_snapshot_age{region="B"} 70',
   ]);
 });
+
+test('the figures of the object store appear only for a region that has one', () => {
+  const storage = { objects: { waitingBytes: 70, outageMs: 1500 } };
+  const page = metricsText(['B', A.region], [A, { ...A, region: 'B', storage }]);
+  expect(page.match(/^orrery_objects.*/gm)).toEqual([
+    'orrery_objects_waiting_bytes{region="B"} 70',
+    'orrery_objects_outage_seconds{region="B"} 1.5',
+  ]);
+});

@@ -1,8 +1,10 @@
 /** What the regions count, in the text format that Prometheus scrapes. */
+
 import type { HistogramSnapshot } from '../../base/index.ts';
 import { isReadOperation } from '../../engine/index.ts';
 import { aggregate, METRICS, type MetricName, type Monitor } from '../../monitor/index.ts';
 import type { PeerMetrics, RegionMetrics } from './deployment.ts';
+import type { ObjectsStatus } from './storage-protocol.ts';
 
 /** For which times after its acknowledgement the chance is published that a write can be read elsewhere. */
 const PUBLISHED_MS = [0, 10, 50, 100, 500, 1_000, 5_000];
@@ -198,6 +200,18 @@ function addLogs(page: Page, found: readonly RegionMetrics[]): void {
   page.family('orrery_disk_full', 'gauge', 'Whether the region refuses writes for lack of space.');
   page.each(found, ({ region, storage }) => page.sample({ region }, storage?.isDiskFull ? 1 : 0));
   addLogDatabases(page, found);
+  addObjects(page, found);
+}
+
+function addObjects(page: Page, found: readonly RegionMetrics[]): void {
+  const add = (name: string, help: string, valueIn: (objects: ObjectsStatus) => number) => {
+    page.family(name, 'gauge', help);
+    page.each(found, ({ region, storage }) => {
+      if (storage?.objects !== undefined) page.sample({ region }, valueIn(storage.objects));
+    });
+  };
+  add('orrery_objects_waiting_bytes', 'Log and checkpoints in PostgreSQL.', (one) => one.waitingBytes);
+  add('orrery_objects_outage_seconds', "Age of the object store's outage.", (one) => one.outageMs / 1000);
 }
 
 function addLogDatabases(page: Page, found: readonly RegionMetrics[]): void {

@@ -1,6 +1,6 @@
 /** What the management listener tells about storage, and what a backup asks of it. */
 import type { AccountHistory } from '../../account/index.ts';
-import type { ClockSkew, Origin } from '../../causality/index.ts';
+import type { ClockSkew, HybridTime, Origin } from '../../causality/index.ts';
 
 export interface SeedingProgress {
   readonly copiedBytes: number;
@@ -24,6 +24,15 @@ export interface LogDatabaseStatus {
   readonly warnings: readonly string[];
 }
 
+export interface ObjectsStatus {
+  /** The bytes of log and checkpoints that are in PostgreSQL, and not in objects. */
+  readonly waitingBytes: number;
+  /** For how long the store has been failing; 0 while it works. */
+  readonly outageMs: number;
+  /** The latest failure of the outage. */
+  readonly problem?: string | undefined;
+}
+
 export interface StorageStatus {
   readonly checkpointBytes: number;
   /** The regions that lack entries which could otherwise be trimmed. */
@@ -39,6 +48,8 @@ export interface StorageStatus {
   readonly seeding: SeedingProgress | undefined;
   /** Only in a cluster, while the node reaches the PostgreSQL that holds the region's log. */
   readonly logDatabase?: LogDatabaseStatus | undefined;
+  /** Only in a cluster with `--objects`. */
+  readonly objects?: ObjectsStatus | undefined;
 }
 
 /** What a backup asks. LSNs count a partition's own entries, without those of its ancestors. */
@@ -49,6 +60,15 @@ export type BackupQuery =
   | { readonly kind: 'entries'; readonly partition: number; readonly fromLsn: number; readonly toLsn: number }
   /** Gives a piece of a checkpoint, or nothing if the checkpoint is gone. */
   | { readonly kind: 'checkpoint'; readonly name: string; readonly offset: number }
+  /** With a listing's `stagesAt`: these upload the blocks for `offset` of a file, and give StagedBlocks. */
+  | { readonly kind: 'stageCheckpoint'; readonly name: string; readonly offset: number }
+  | {
+      readonly kind: 'stageEntries';
+      readonly partition: number;
+      readonly fromLsn: number;
+      readonly toLsn: number;
+      readonly offset: number;
+    }
   /** A copy failed its checksums: the server checks its own, and replaces it if that is damaged. */
   | { readonly kind: 'verify'; readonly name: string }
   /** Ends the backup's hold on the log. */
@@ -63,6 +83,13 @@ export type BackupRequest = BackupQuery & {
   readonly origin: Origin;
 };
 
+/** An object in the cluster's bucket, which lasts a few minutes. An empty answer: the source is gone. */
+export interface StagedBlocks {
+  readonly source: { readonly bucket: string; readonly key: string };
+  readonly sizeBytes: number;
+  readonly entries?: { readonly count: number; readonly timeMin: HybridTime; readonly timeMax: HybridTime };
+}
+
 export interface ListedCheckpoint {
   readonly name: string;
   readonly sizeBytes: number;
@@ -74,6 +101,8 @@ export interface RegionListing {
   /** The checkpoints at which trimmed logs begin. */
   readonly bases: readonly ListedCheckpoint[];
   readonly newest: readonly ListedCheckpoint[];
+  /** The endpoint of the object store to which the leaders of all shards can upload. */
+  readonly stagesAt?: string | undefined;
 }
 
 export interface BackupListing extends RegionListing {

@@ -28,6 +28,22 @@ export interface NodeView {
   readonly nodes: readonly (Member & { readonly isLive: boolean })[];
 }
 
+/** Passes `--objects` and its credentials on to a node. */
+function objectVariables({ flags, env }: Workspace['options']): Record<string, string> {
+  const { objects, values } = flags;
+  if (objects === undefined) return {};
+  return {
+    ORRERY_OBJECTS: `${values.objects}`,
+    ORRERY_PACK_SECONDS: `${values.packSeconds}`,
+    AWS_ENDPOINT_URL: objects.endpoint,
+    AWS_REGION: objects.region,
+    AWS_ACCESS_KEY_ID: objects.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: objects.secretAccessKey,
+    // For a store with a private authority.
+    ...(env.NODE_EXTRA_CA_CERTS !== undefined && { NODE_EXTRA_CA_CERTS: env.NODE_EXTRA_CA_CERTS }),
+  };
+}
+
 /** The `orrery node` processes. */
 export class LocalNodes {
   readonly all: LocalNode[] = [];
@@ -59,7 +75,8 @@ export class LocalNodes {
       ...Object.entries(ports).map(([api, port]) => `--${api === 'sql' ? '' : `${api}-`}port=${port}`),
     ];
     // Not a flag: every user can read arguments, and the URL has the password.
-    workspace.run(name, argv, { ORRERY_LOG: postgres.url(await detour?.(name, postgres.addresses)) });
+    const log = postgres.url(await detour?.(name, postgres.addresses));
+    workspace.run(name, argv, { ORRERY_LOG: log, ...objectVariables(workspace.options) });
     this.all.push(node);
     return node;
   }

@@ -1,5 +1,5 @@
 /** Turns the values of --directory and --log into the homes of logs. */
-import { type Durability, loadLogEngine } from '../../log/index.ts';
+import { type Durability, loadLogEngine, ObjectEngine, type ObjectStorage } from '../../log/index.ts';
 import type { Disk, Runtime } from '../../runtime/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import { COORDINATOR_LEASE_MS } from '../coordinator.ts';
@@ -13,6 +13,8 @@ export interface HomeContext {
   /** The node's address and folder. */
   readonly owner: string;
   readonly data: string;
+  /** For the logs of shards, with `--objects`. */
+  readonly objects?: ObjectStorage | undefined;
 }
 
 /** The address in a `node://` directory; undefined where the coordinator is elected. */
@@ -25,7 +27,9 @@ export async function directoryHome(context: HomeContext): Promise<LogHome> {
   const fixed = fixedCoordinator(cluster);
   if (fixed !== undefined && fixed !== owner) return foreignHome(fixed);
   const url = fixed === undefined ? cluster.directory : 'file';
-  return (await logHomes(context, url, cluster.directoryDurability, COORDINATOR_LEASE_MS))('directory');
+  return (
+    await logHomes({ ...context, objects: undefined }, url, cluster.directoryDurability, COORDINATOR_LEASE_MS)
+  )('directory');
 }
 
 /** The home of each stream at `url`, which may be `file`. */
@@ -35,11 +39,13 @@ export async function logHomes(
   durability: Durability,
   leaseMs = context.cluster.leaseMs,
 ): Promise<(stream: string) => LogHome> {
-  const { runtime, cluster, data } = context;
+  const { runtime, cluster, data, objects } = context;
   if (url === 'file') return (stream) => fileHome({ ...context, root: `${data}/${stream}` });
   const openEngine = await loadLogEngine(url);
   return (stream) => {
-    const engine = openEngine({ runtime, durability, stream: `${cluster.clusterId}/${stream}` });
+    const name = `${cluster.clusterId}/${stream}`;
+    const database = openEngine({ runtime, durability, stream: name });
+    const engine = objects === undefined ? database : new ObjectEngine(database, objects, name);
     return remoteHome({ ...context, engine, leaseMs });
   };
 }

@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import type { Logger } from '../../base/index.ts';
 import { type ClusterFlags, type NODE_OPTIONS, WELL_KNOWN_KEY } from '../../config/index.ts';
 import { BODY_BYTES_MAX, createLogger, urlHost } from '../../deployment/index.ts';
-import { openFileLog } from '../../log/index.ts';
+import { ObjectStorage, openFileLog, openObjectStore } from '../../log/index.ts';
 import { DiskReserve, openRegionStore } from '../../region/index.ts';
 import {
   createNodeDisk,
@@ -122,6 +122,8 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
     async close() {
       await Promise.all([clients.close(), management.close(), stopReserve()]);
       for (const watch of [logWatch, directoryWatch]) watch?.close();
+      // First, so that no shard's last flush waits for an upload.
+      context.objects?.close();
       await node.close();
       await options.log.close();
     },
@@ -140,7 +142,10 @@ async function readContext(flags: NodeFlags, writeLog: (line: string) => void): 
   watchExpiry(runtime, logger, new X509Certificate(cluster.tls.cert).validTo);
   const owner = /:\d+$/.test(advertise) ? advertise : `${advertise}:${DEFAULT_PEER_PORT}`;
   const { host = hostOf(owner).replace(/^\[|\]$/g, '') } = flags.values;
-  return { runtime, disk: createNodeDisk(), cluster, flags, logger, region, host, owner, data };
+  const store = flags.objects && (await openObjectStore(runtime, flags.objects));
+  const limits = { packAfterMs: 1000 * flags.values.packSeconds };
+  const objects = store && new ObjectStorage({ runtime, logger, store, limits });
+  return { runtime, disk: createNodeDisk(), cluster, flags, logger, region, host, owner, data, objects };
 }
 
 /** A service manager hands a private key to the node at a path of its own choice. */

@@ -102,6 +102,10 @@ function addStorage(a: StorageStatus, b: StorageStatus): StorageStatus {
     seeding: either(a.seeding, b.seeding, addFields),
     // The shards of a region share one database.
     logDatabase: a.logDatabase ?? b.logDatabase,
+    objects: either(a.objects, b.objects, (one, other) => ({
+      ...(one.outageMs >= other.outageMs ? one : other),
+      waitingBytes: one.waitingBytes + other.waitingBytes,
+    })),
   };
 }
 

@@ -13,7 +13,10 @@ export class ShardBackup {
   ): Promise<Buffer | undefined> {
     if (shards.length === 1) return ask(0);
     if (request.kind !== 'list' && request.kind !== 'release') {
-      const partition = request.kind === 'entries' ? request.partition : Number.parseInt(request.name, 10);
+      const partition =
+        request.kind === 'entries' || request.kind === 'stageEntries'
+          ? request.partition
+          : Number.parseInt(request.name, 10);
       const shard = this.#shardOfPartition.get(partition);
       return shard === undefined ? undefined : ask(shard);
     }
@@ -32,10 +35,12 @@ export class ShardBackup {
     for (const [shard, { bases, newest }] of listings.entries())
       for (const { name } of [...bases, ...newest])
         this.#shardOfPartition.set(Number.parseInt(name, 10), shard);
+    const endpoints = new Set(listings.map(({ stagesAt }) => stagesAt));
     const listing: RegionListing = {
       logs: [...longest.values()],
       bases: listings.flatMap(({ bases }) => bases),
       newest: listings.flatMap(({ newest }) => newest),
+      stagesAt: endpoints.size === 1 ? listings[0]?.stagesAt : undefined,
     };
     return Buffer.from(JSON.stringify(listing));
   }

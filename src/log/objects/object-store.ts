@@ -6,6 +6,12 @@ export interface StoredObject {
   readonly etag: string;
 }
 
+/** Any object of a server. */
+export interface ObjectAddress {
+  readonly bucket: string;
+  readonly key: string;
+}
+
 export interface ListedObject {
   readonly key: string;
   /** In Unix milliseconds, by the store's clock. */
@@ -19,6 +25,11 @@ export interface ListedObject {
 export interface ObjectStore {
   /** As `s3://BUCKET/PREFIX`. */
   readonly url: string;
+  /** The server's origin. */
+  readonly endpoint: string;
+  addressOf(key: string): ObjectAddress;
+  /** Has the server copy one of its objects, which may be in another bucket. */
+  copy(source: ObjectAddress, key: string): Promise<void>;
   put(key: string, bytes: Uint8Array): Promise<void>;
   /** Writes if the object has `etag`, or without one is missing. Gives the new etag, or else undefined. */
   replace(key: string, bytes: Uint8Array, etag: string | undefined): Promise<string | undefined>;
@@ -42,7 +53,10 @@ export class ObjectStoreError extends Error {
   override name = 'ObjectStoreError';
 }
 
-/** The store has answered that an object is missing or shorter than it was written. */
+/** The store has refused a request, and will refuse it again. */
+export class RefusedRequestError extends ObjectStoreError {}
+
+/** The store has answered that an object is missing, or has given other bytes than were written. */
 export class MissingObjectError extends ObjectStoreError {}
 
 /** All bytes of the range. @throws MissingObjectError */

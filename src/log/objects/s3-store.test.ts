@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { S3Mock } from '../../../test/kit/s3-mock.ts';
 import { createNodeRuntime } from '../../runtime/index.ts';
-import { getRange, MissingObjectError } from './object-store.ts';
+import { getRange, MissingObjectError, RefusedRequestError } from './object-store.ts';
 import { S3Store } from './s3-store.ts';
 
 async function open(changes = {}) {
@@ -25,6 +25,14 @@ test('objects are written, read in ranges, listed in pages and deleted below the
   expect(listed).toEqual(
     keys.slice(1).map((key) => ({ key, modifiedMs: mock.objects.get(`a/b=c/${key}`).modifiedMs })),
   );
+});
+
+test('the server copies an object, and refuses to copy a missing one', async () => {
+  const { store } = await open();
+  await store.put('from', Buffer.from('abc'));
+  await store.copy(store.addressOf('from'), 'to');
+  expect(String((await store.get('to')).bytes)).toBe('abc');
+  await expect(store.copy(store.addressOf('none'), 'to')).rejects.toThrow(RefusedRequestError);
 });
 
 test('a missing or short object is an error, never a short read', async () => {

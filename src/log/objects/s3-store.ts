@@ -12,8 +12,10 @@ import {
 import {
   type ByteRange,
   type ListedObject,
+  type ObjectAddress,
   type ObjectStore,
   ObjectStoreError,
+  RefusedRequestError,
   type StoredObject,
 } from './object-store.ts';
 
@@ -36,6 +38,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 /** S3's REST API with path-style addresses. The signature covers each body, so the server verifies it. */
 export class S3Store implements ObjectStore {
   readonly url: string;
+  readonly endpoint: string;
   readonly #runtime: Runtime;
   readonly #location: ObjectLocation;
   readonly #client: ByteClient;
@@ -47,6 +50,7 @@ export class S3Store implements ObjectStore {
   constructor(runtime: Runtime, location: ObjectLocation) {
     const { bucket, prefix, endpoint } = location;
     this.url = `s3://${bucket}${prefix && `/${prefix}`}`;
+    this.endpoint = endpoint;
     this.#runtime = runtime;
     this.#location = location;
     this.#client = new ByteClient(endpoint, SILENCE_MS);
@@ -56,6 +60,18 @@ export class S3Store implements ObjectStore {
   async put(key: string, body: Uint8Array): Promise<void> {
     const response = await this.#send({ method: 'PUT', target: this.#targetOf(key), headers: {}, body });
     if (response.status !== 200) throw this.#refusal('a write', response);
+  }
+
+  addressOf(key: string): ObjectAddress {
+    return { bucket: this.#location.bucket, key: this.#root + key };
+  }
+
+  async copy(source: ObjectAddress, key: string): Promise<void> {
+    const headers = { 'x-amz-copy-source': pathOf(source) };
+    const response = await this.#send({ method: 'PUT', target: this.#targetOf(key), headers });
+    // S3 reports a copy that fails late in the body of a 200.
+    if (response.status !== 200 || !response.body.includes('</CopyObjectResult>'))
+      throw this.#refusal(`a copy from the bucket ${source.bucket}`, response);
   }
 
   async replace(key: string, body: Uint8Array, etag: string | undefined): Promise<string | undefined> {
@@ -109,7 +125,7 @@ export class S3Store implements ObjectStore {
   }
 
   #targetOf(key: string): string {
-    return `/${this.#location.bucket}/${(this.#root + key).split('/').map(encodeURIComponent).join('/')}`;
+    return pathOf(this.addressOf(key));
   }
 
   /** Repeats a request after a broken connection or a passing refusal, but not after a timeout. */
@@ -147,7 +163,7 @@ export class S3Store implements ObjectStore {
   }
 
   get #name(): string {
-    return `${this.url} at ${this.#location.endpoint}`;
+    return `${this.url} at ${this.endpoint}`;
   }
 
   /** Quotes only the error's code, because the rest of the body may repeat the credentials. */
@@ -155,8 +171,13 @@ export class S3Store implements ObjectStore {
     const code = codeOf(response);
     const advice = Object.hasOwn(ADVICE, code) ? `; ${ADVICE[code]}` : '';
     const reason = `${response.status} ${code}`.trim();
-    return new ObjectStoreError(`${this.#name} answered ${what} with ${reason}${advice}`);
+    const Failure = response.status < 300 || isPassing(response) ? ObjectStoreError : RefusedRequestError;
+    return new Failure(`${this.#name} answered ${what} with ${reason}${advice}`);
   }
+}
+
+function pathOf({ bucket, key }: ObjectAddress): string {
+  return ['', bucket, ...key.split('/')].map(encodeURIComponent).join('/');
 }
 
 function codeOf({ body }: ByteResponse): string {

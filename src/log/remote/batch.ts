@@ -1,13 +1,31 @@
-/** Layout: crc u32 | format u8 | (length u32 | entry)*. The CRC also covers the partition and the LSNs. */
+/**
+ * Layout: crc u32 | format u8 | body. The CRC also covers the partition and the LSNs. The body is
+ *
+ *   format 1   (length u32 | entry)*
+ *   format 2   size u32 | crc u32 | key of the object that holds the batches of these LSNs
+ */
 
 import { crc32 } from 'node:zlib';
 import { assert } from '../../base/index.ts';
 import { LogDamagedError, LogVersionError, type Lsn, type PartitionNumber } from '../log.ts';
+import { lacksStore } from '../objects/object-rows.ts';
 import type { Batch } from './log-engine.ts';
 
 const FORMAT = 1;
 const CRC_BYTES = 4;
 const LENGTH_BYTES = 4;
+export const PACK_FORMAT = 2;
+export const FORMAT_OFFSET = CRC_BYTES;
+const SIZE_OFFSET = FORMAT_OFFSET + 1;
+const PACK_CRC_OFFSET = SIZE_OFFSET + LENGTH_BYTES;
+export const KEY_OFFSET = PACK_CRC_OFFSET + CRC_BYTES;
+
+/** Where a pack is, and what it must be; see objects/packs.ts. */
+export interface PackReference {
+  readonly key: string;
+  readonly sizeBytes: number;
+  readonly checksum: number;
+}
 
 export function encodeBatch(
   partition: PartitionNumber,
@@ -29,14 +47,35 @@ export function encodeBatch(
   return batch;
 }
 
-/** @throws LogDamagedError, LogVersionError. */
+export function encodePackReference(lsns: Omit<Batch, 'data'>, reference: PackReference): Batch {
+  const data = Buffer.concat([Buffer.alloc(KEY_OFFSET), Buffer.from(reference.key)]);
+  data.writeUInt8(PACK_FORMAT, FORMAT_OFFSET);
+  data.writeUInt32BE(reference.sizeBytes, SIZE_OFFSET);
+  data.writeUInt32BE(reference.checksum, PACK_CRC_OFFSET);
+  data.writeUInt32BE(checksumOf({ ...lsns, data }));
+  return { ...lsns, data };
+}
+
+/** Undefined for a batch with entries, and for a damaged one. */
+export function packReferenceOf(batch: Batch): PackReference | undefined {
+  const { data } = batch;
+  if (data[FORMAT_OFFSET] !== PACK_FORMAT || data.readUInt32BE() !== checksumOf(batch)) return undefined;
+  return {
+    key: data.toString('utf8', KEY_OFFSET),
+    sizeBytes: data.readUInt32BE(SIZE_OFFSET),
+    checksum: data.readUInt32BE(PACK_CRC_OFFSET),
+  };
+}
+
+/** @throws LogDamagedError, LogVersionError, and ObjectOutageError for a reference to a pack. */
 export function verifyBatch(batch: Batch): void {
   const { partition, firstLsn, data } = batch;
   const name = `the batch at entry ${firstLsn} of partition ${partition}`;
   if (data.length <= CRC_BYTES || data.readUInt32BE() !== checksumOf(batch))
     throw new LogDamagedError(`${name} fails its checksum`);
   const format = data.readUInt8(CRC_BYTES);
-  if (format !== FORMAT) throw new LogVersionError(name, format, FORMAT);
+  if (format === PACK_FORMAT) throw lacksStore();
+  if (format !== FORMAT) throw new LogVersionError(name, format, PACK_FORMAT);
 }
 
 /** The entries `from` to `to` that the batches hold without a gap, up to about `bytesMax`. */

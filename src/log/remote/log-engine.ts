@@ -1,6 +1,7 @@
 /** The contract between a remote log and the replicated database that stores it. */
 import type { BlobStore } from '../blob-store.ts';
 import type { Lsn, PartitionNumber } from '../log.ts';
+import type { ObjectRows } from '../objects/object-rows.ts';
 import type { EngineHealth } from './engine-health.ts';
 
 /** The record that every claim and commit replaces by compare-and-swap. */
@@ -73,6 +74,7 @@ export interface LogEngine {
   purge(): Promise<void>;
   /** The stream's checkpoints, writable while `claim` is the current one. */
   blobs?(claim: string): BlobStore;
+  objectRows?(claim: string): ObjectRows;
   /** Concerns the whole database, and does not create the stream. */
   health?(): Promise<EngineHealth>;
   close(): void;

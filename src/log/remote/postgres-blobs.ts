@@ -1,22 +1,26 @@
 /** Checkpoints in PostgreSQL, one row for each write. `$1` is the stream and `$2` the blob. */
 
 import type { BlobStore } from '../blob-store.ts';
+import { lacksStore } from '../objects/object-rows.ts';
 import { LogEngineError } from './log-engine.ts';
 import type { PostgresPrimary } from './postgres-primary.ts';
 
 /** PostgreSQL sends a value as hex, which has to fit a string. */
-const READ_BYTES_MAX = 16 << 20;
+export const READ_BYTES_MAX = 16 << 20;
 
-const OF_BLOB = 'stream = $1 AND name = $2';
-const LEADER = 'WITH leader AS (SELECT id FROM orrery_stream WHERE id = $1 AND claim = $3 FOR KEY SHARE)';
-const IS_LEADER = 'EXISTS (SELECT FROM leader)';
+export const OF_BLOB = 'stream = $1 AND name = $2';
+export const LEADER =
+  'WITH leader AS (SELECT id FROM orrery_stream WHERE id = $1 AND claim = $3 FOR KEY SHARE)';
+export const IS_LEADER = 'EXISTS (SELECT FROM leader)';
+/** See postgres-objects.ts. */
+export const IS_POINTER = '(length(data) < stop - start)';
 
 const STATEMENTS = {
   list: 'SELECT DISTINCT name FROM orrery_blob WHERE stream = $1',
   size: `SELECT max(stop)::float8 AS size FROM orrery_blob WHERE ${OF_BLOB}`,
   read: `
-    SELECT substring(data FROM ($3 - start + 1)::int FOR $4::int) AS data FROM orrery_blob
-    WHERE ${OF_BLOB} AND stop > $3::bigint ORDER BY stop LIMIT 1`,
+    SELECT substring(data FROM ($3 - start + 1)::int FOR $4::int) AS data, ${IS_POINTER} AS "isPointer"
+    FROM orrery_blob WHERE ${OF_BLOB} AND stop > $3::bigint ORDER BY stop LIMIT 1`,
   write: `${LEADER},
     removed AS (DELETE FROM orrery_blob WHERE ${OF_BLOB} AND stop >= $4 AND start >= $4 AND ${IS_LEADER}),
     shortened AS (
@@ -54,12 +58,13 @@ export function createPostgresBlobs(
     async read(name, offset, length) {
       const parts: Buffer[] = [];
       for (let done = 0; done < length; ) {
-        const [row] = await query<{ data: Buffer }>(
+        const [row] = await query<{ data: Buffer; isPointer: boolean }>(
           'read',
           name,
           offset + done,
           Math.min(length - done, READ_BYTES_MAX),
         );
+        if (row?.isPointer) throw lacksStore();
         if (row === undefined || row.data.length === 0) break;
         parts.push(row.data);
         done += row.data.length;

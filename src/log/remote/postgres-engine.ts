@@ -1,6 +1,7 @@
 import { assert } from '../../base/index.ts';
 import type { BlobStore } from '../blob-store.ts';
 import type { Lsn, PartitionNumber } from '../log.ts';
+import type { ObjectRows } from '../objects/object-rows.ts';
 import { type EngineHealth, type PostgresFigures, postgresHealth } from './engine-health.ts';
 import {
   type Batch,
@@ -13,6 +14,7 @@ import {
 import type { EngineOptions } from './open-engine.ts';
 import { createPostgresBlobs } from './postgres-blobs.ts';
 import { type DurabilitySettings, durabilityProblem } from './postgres-durability.ts';
+import { createPostgresObjectRows } from './postgres-objects.ts';
 import { PostgresPrimary, type Statement } from './postgres-primary.ts';
 import { seqsOf, slice, slicePartitionOf } from './postgres-slices.ts';
 import * as sql from './postgres-statements.ts';
@@ -104,6 +106,10 @@ export class PostgresEngine implements LogEngine {
 
   blobs(claim: string): BlobStore {
     return createPostgresBlobs(this.#primary, () => this.#id, claim);
+  }
+
+  objectRows(claim: string): ObjectRows {
+    return createPostgresObjectRows(this.#primary, () => this.#id, claim);
   }
 
   async health(): Promise<EngineHealth> {

@@ -37,7 +37,11 @@ export class StandbyLog extends StreamView implements Log {
     const blobs = this.engine.blobs?.('standby');
     if (blobs === undefined) return undefined;
     return {
-      ...blobs,
+      size: (name) => blobs.size(name),
+      read: (name, offset, length) => blobs.read(name, offset, length),
+      write: refuse,
+      sync: refuse,
+      rename: refuse,
       list: async () => (await blobs.list()).filter((name) => name.endsWith(suffix)),
       remove: async () => undefined,
     };

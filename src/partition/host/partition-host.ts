@@ -29,7 +29,7 @@ import { followTtl } from '../ttl/follow-ttl.ts';
 import { PartitionLog } from '../write/partition-log.ts';
 import { receiveTogether } from '../write/receive.ts';
 import { rollBackAll } from '../write/rollback.ts';
-import { catchUp, type Growing } from './growing.ts';
+import { catchUp, type Growing, once, throughOutages } from './growing.ts';
 import type { PartitionHostOptions, PartitionRules, SplitChild } from './host-options.ts';
 import { clearViews, storedPartitions } from './stored-partitions.ts';
 
@@ -130,17 +130,13 @@ export class PartitionHost implements PartitionTable {
     origin: Origin,
     indexer: Indexer,
     { descent, uniqueKeys, keepsHistory = false }: PartitionRules,
+    run = once,
   ): Promise<Growing> {
     const { store, clock, runtime } = this.#options;
     const log = new PartitionLog(this.#options.log, number, descent?.ancestors, this.#options.onAppend);
     const history = new PartitionHistory(log, this.#options.checkpoints);
-    await recoverViews(history, {
-      store,
-      number,
-      range: descent?.range,
-      indexer,
-      turn: this.#dependencies.turn,
-    });
+    const { turn } = this.#dependencies;
+    await run(() => recoverViews(history, { store, number, range: descent?.range, indexer, turn }));
     const partition = new Partition({
       number,
       origin,
@@ -169,7 +165,7 @@ export class PartitionHost implements PartitionTable {
     partition.expiry.isIndexed = hasExpiryIndex(store, number);
     partition.expiry.basis = storedExpiryBasis(store, number);
     await partition.load();
-    return { partition, log, round: Promise.resolve() };
+    return { partition, log, run, round: Promise.resolve() };
   }
 
   /**
@@ -197,7 +193,8 @@ export class PartitionHost implements PartitionTable {
     assert(!this.#partitions.has(number), 'what serves has grown up');
     let growing = this.#growing.get(number);
     if (growing === undefined) {
-      growing = this.#load(number, origin, indexer, rules);
+      const run = throughOutages(this.#options.runtime, () => this.#isStopped);
+      growing = this.#load(number, origin, indexer, rules, run);
       this.#growing.set(number, growing);
     }
     const grown = await growing;

@@ -5,6 +5,7 @@ import { numbersOf } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Checkpoint } from '../../partition/index.ts';
 import type { BackupHold } from './backup-hold.ts';
+import { stageCheckpoint, stageEntries } from './backup-staging.ts';
 import { PIECE_BYTES } from './copy-blob.ts';
 import type { SeedSource } from './seed-source.ts';
 import type { StorageContext } from './storage-options.ts';
@@ -28,7 +29,9 @@ export async function answerBackup(
   if (request.kind === 'list') {
     const beginsChain = request.revision < 0;
     if (beginsChain) demandCheckpoints(context);
-    return Buffer.from(JSON.stringify(listingOf(context, trimmer)));
+    return Buffer.from(
+      JSON.stringify({ ...listingOf(context, trimmer), stagesAt: context.offloader?.stagesAt }),
+    );
   }
   if (request.kind === 'checkpoint') return source.read(request.name, request.offset);
   if (request.kind === 'verify') {
@@ -36,12 +39,20 @@ export async function answerBackup(
     if (checkpoint !== undefined) await context.catalog.verify(checkpoint);
     return Buffer.alloc(0);
   }
+  if (request.kind === 'stageEntries') return asJson(await stageEntries(context, request));
+  if (request.kind === 'stageCheckpoint') {
+    const checkpoint = context.catalog.find(request.name);
+    if (checkpoint !== undefined) trimmer.pin(checkpoint);
+    return asJson(checkpoint && (await stageCheckpoint(context, checkpoint, request.offset)));
+  }
   const { partition, fromLsn, toLsn } = request;
   const entries = await context.log.read(partition, fromLsn, PIECE_BYTES);
   const writer = new ByteWriter(4096);
   for (const entry of entries.slice(0, toLsn - fromLsn + 1)) writer.bytes(entry);
   return writer.take();
 }
+
+const asJson = (value: object | undefined) => Buffer.from(JSON.stringify(value) ?? '');
 
 /** A copy of a trimmed log could not be restored without a checkpoint. */
 function demandCheckpoints({ host }: StorageContext): void {

@@ -353,6 +353,7 @@ export class RegionStorage {
   status(): StorageStatus {
     const { trimmer, seeder } = this.#jobs;
     const checkpoints = this.#catalog.partitions().flatMap((number) => this.#catalog.of(number));
+    const { offloader } = this.#storage;
     const logDatabase = this.#storage.logHealth?.();
     return {
       checkpointBytes: checkpoints.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
@@ -363,6 +364,7 @@ export class RegionStorage {
       isDiskFull: this.#storage.space?.isFull ?? false,
       seeding: seeder.progress,
       ...(logDatabase && { logDatabase }),
+      ...(offloader && { objects: offloader.status() }),
     };
   }
 

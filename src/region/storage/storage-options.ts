@@ -1,6 +1,6 @@
 import type { Directory } from '../../account/index.ts';
 import type { Origin, VersionVector } from '../../causality/index.ts';
-import type { BlobStore, EngineHealth, Log, PartitionNumber } from '../../log/index.ts';
+import type { BlobStore, EngineHealth, Log, Offloader, PartitionNumber } from '../../log/index.ts';
 import type { CheckpointCatalog, PartitionHost, PartitionReader } from '../../partition/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
@@ -21,6 +21,8 @@ export interface StorageOptions {
   readonly space?: DiskSpace;
   /** In a cluster: what the node last learnt about the database that holds the log. */
   readonly logHealth?: (() => EngineHealth | undefined) | undefined;
+  /** In a cluster with `--objects`. */
+  readonly offloader?: Pick<Offloader, 'status' | 'stage' | 'stagesAt'> | undefined;
 }
 
 /** A position that a seeded region has to reach; see seed-goals.ts. */

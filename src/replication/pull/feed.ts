@@ -1,5 +1,5 @@
 import type { Origin } from '../../causality/index.ts';
-import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
+import { LogDamagedError, ObjectOutageError, type PartitionNumber } from '../../log/index.ts';
 import type { Channel, Runtime } from '../../runtime/index.ts';
 import { ProtocolError } from '../transport/frame-sequence.ts';
 import { answerTransfer, isTransferFrame, type TransferHandler } from '../transport/transfer.ts';
@@ -18,6 +18,7 @@ const AWAITED_GATHER_MS = 2;
 /** So many need not wait for more. */
 const GATHERED_ENTRIES = 64;
 const TRANSFER_IDLE_MS = 600_000;
+const OUTAGE_RETRY_MS = 1_000;
 
 export interface FeedOptions extends SourceSessionOptions {
   readonly runtime: Runtime;
@@ -191,8 +192,18 @@ export class Feed {
     const isDropped = this.#options.table.get(read.partition.number) !== read.partition;
     if (isDropped) this.#session.markDropped(read.partition.number);
     else if (error instanceof RangeError) this.#session.failRead(read);
+    else if (error instanceof ObjectOutageError) this.#postpone(read.partition.number);
     else throw error instanceof Error ? error : new LogDamagedError(String(error));
     this.#send();
+  }
+
+  /** The entries are in an object store that is down. The other partitions go on meanwhile. */
+  #postpone(number: PartitionNumber): void {
+    this.#session.postponed.add(number);
+    this.#options.runtime.after(OUTAGE_RETRY_MS, () => {
+      this.#session.postponed.delete(number);
+      this.pump();
+    });
   }
 
   /** Ends without a word: the puller notices by the channel. */

@@ -70,6 +70,8 @@ interface Subscription {
  * performs the reads that `nextRead` asks for, one at a time, and sends what `takeFrames` gives.
  */
 export class SourceSession {
+  /** The partitions that `nextRead` passes over, because their logs cannot be read at present. */
+  readonly postponed = new Set<PartitionNumber>();
   readonly #options: SourceSessionOptions;
   readonly #control = new FrameSequence();
   readonly #window = new SendWindow();
@@ -300,6 +302,7 @@ export class SourceSession {
   nextRead(): SourceRead | undefined {
     const room = this.#window.room - this.#sectionBytes;
     for (const number of room > 0 ? this.#dirty : this.#starved) {
+      if (this.postponed.has(number)) continue;
       const partition = this.#options.table.get(number);
       const fromLsn = this.#subscriptions.get(number)?.nextLsn;
       if (partition !== undefined && fromLsn !== undefined && fromLsn <= partition.tail()) {

@@ -2,6 +2,8 @@ import { expect, test } from 'vitest';
 import { ClusterHistory } from '../../kit/cluster-history.ts';
 import { account, addShards, placement } from './growth-kit.ts';
 import { NODES, REGIONS, SimulatedCluster } from './simulated-cluster.ts';
+import { SimulatedObjects } from './simulated-objects.ts';
+import { keysIn } from './simulated-rows.ts';
 
 /** `ORRERY_CLUSTER_SEEDS=1-500` plays more worlds; `ORRERY_SIM_LOG=1` prints what the nodes log. */
 const [FIRST, LAST = FIRST] = (process.env.ORRERY_CLUSTER_SEEDS ?? '1-4').split('-').map(Number);
@@ -58,6 +60,21 @@ const FAULTS: Record<string, (cluster: SimulatedCluster, node: string) => () => 
   },
 };
 
+const OBJECT_FAULTS: typeof FAULTS = {
+  objectOutage({ objects, random }) {
+    objects.state = random.pick(['refusing', 'hanging']);
+    return () => Object.assign(objects, { state: 'up' });
+  },
+  objectMishaps({ objects }) {
+    objects.mishaps = 0.3;
+    return () => Object.assign(objects, { mishaps: 0 });
+  },
+  missingObjects({ objects }) {
+    for (const key of objects.objects.keys()) objects.hidden.add(key);
+    return () => objects.hidden.clear();
+  },
+};
+
 function shardFailover(cluster: SimulatedCluster, node: string) {
   const { random } = cluster;
   const body = { region: random.pick(['A', ...REGIONS]), shard: random.pick([0, 1, 2]) };
@@ -100,7 +117,7 @@ async function injectFaults(cluster: SimulatedCluster, kinds: string[]): Promise
       if (busy.has(node)) continue;
       busy.add(node);
       cluster.note(`${kind} at ${node}`);
-      const end = { ...FAULTS, shardFailover, loseHolders }[kind](cluster, node, busy);
+      const end = { ...FAULTS, ...OBJECT_FAULTS, shardFailover, loseHolders }[kind](cluster, node, busy);
       await cluster.sleep(random.between(1_000, 12_000));
       await end();
       cluster.note(`end of ${kind} at ${node}`);
@@ -221,6 +238,30 @@ test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed === 1)
       }
     });
     expect(account(cluster).shards.length).toBeGreaterThan(1);
+  },
+);
+
+test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed <= 2))(
+  'seed %i loses nothing with object storage',
+  async (seed) => {
+    const isStrong = seed % 2 === 0;
+    const cluster = new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session', {
+      shards: seed % 3 === 0 ? 2 : 1,
+    });
+    const objects = new SimulatedObjects(cluster.runtime, cluster.random.split('objects'));
+    // Every object looks old at once, so the collection races every commit.
+    objects.afterEffect = ({ key }) => void Object.assign(objects.objects.get(key) ?? {}, { modifiedMs: 0 });
+    cluster.objects = objects;
+    const kinds = [
+      ...Object.keys(FAULTS),
+      ...Object.keys(OBJECT_FAULTS).flatMap((kind) => [kind, kind]),
+      'crash',
+    ];
+    await playWorld(cluster, isStrong, kinds);
+    const keys = REGIONS.flatMap((region) => [...cluster.logs[region].streams.values()].flatMap(keysIn));
+    expect(keys.filter((key) => !objects.objects.has(`cluster/${key}`))).toEqual([]);
+    expect([keys.length, objects.counts.remove].map(Math.sign)).toEqual([1, 1]);
+    expect(cluster.lines.filter((line) => line.includes('skips and replaces'))).toEqual([]);
   },
 );
 

@@ -15,7 +15,7 @@ import {
   remoteHome,
 } from '../../../src/cluster/index.ts';
 import { createRoutedEngine } from '../../../src/engine/index.ts';
-import { createMemoryLog } from '../../../src/log/index.ts';
+import { createMemoryLog, ObjectEngine } from '../../../src/log/index.ts';
 import { createMemoryStore, MemoryStoreState } from '../../../src/store/index.ts';
 import type { ItemClient } from '../../kit/cluster-history.ts';
 import { SeededRandom } from '../environment/seeded-random.ts';
@@ -24,6 +24,7 @@ import { PERFECT_LINK, SimulatedNetwork } from '../environment/simulated-network
 import { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 import { Trace } from '../environment/trace.ts';
 import { SimulatedEngine } from './simulated-engine.ts';
+import type { SimulatedObjects } from './simulated-objects.ts';
 
 export const REGIONS = ['A', 'B', 'C'];
 /** A node's name begins with its region. */
@@ -48,6 +49,8 @@ export class SimulatedCluster {
   readonly fatal: unknown[] = [];
   /** Plants a bug in the home of a shard's log. */
   tamper = (home, _stream: string) => home;
+  /** The `--objects` of the nodes that start from now on. */
+  objects: SimulatedObjects | undefined;
   readonly #disks = new Map();
   readonly #account;
   /** The account's name for the region of a letter. */
@@ -163,8 +166,14 @@ export class SimulatedCluster {
     const log = createMemoryLog({ runtime, medium });
     this.#disks.set(name, { medium: log.medium, stores });
     const address = `${name}:1`;
-    const homeIn = (server: SimulatedEngine, stream: string, leaseMs: number) =>
-      remoteHome({ runtime, engine: server.connect(runtime, stream), owner: address, leaseMs });
+    const logger = loggerOf((line) => this.note(`${name}: ${line}`));
+    const storage = this.objects?.connect(runtime, logger);
+    const homeIn = (server: SimulatedEngine, stream: string, leaseMs: number) => {
+      const database = server.connect(runtime, stream);
+      const engine =
+        storage && server !== this.directory ? new ObjectEngine(database, storage, stream) : database;
+      return remoteHome({ runtime, engine, owner: address, leaseMs });
+    };
     const tenants = new Map();
     const storeMemory = new Map();
     const disk = new SimulatedDisk({ random: this.random.split(`disk ${this.#lives}`) }).mount(runtime);
@@ -182,7 +191,7 @@ export class SimulatedCluster {
         region: this.#nameOf(name[0]),
         network: this.network.forRegion(runtime),
         disk,
-        logger: loggerOf((line) => this.note(`${name}: ${line}`)),
+        logger,
         keys: { primary: KEY },
         settings: this.settings,
         operationTimeoutMs: 5_000,

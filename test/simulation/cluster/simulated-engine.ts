@@ -1,6 +1,5 @@
 import {
   type Batch,
-  type BlobStore,
   type Extent,
   type LogEngine,
   LogEngineError,
@@ -9,15 +8,18 @@ import {
 } from '../../../src/log/index.ts';
 import type { SeededRandom } from '../environment/seeded-random.ts';
 import type { SimulatedMachine, SimulatedRuntime } from '../environment/simulated-runtime.ts';
+import { blobsOf, objectRowsOf, type Row } from './simulated-rows.ts';
 
-interface Stream {
+export interface Stream {
   head: StreamHead;
   batches: Batch[];
   extents: Map<number, Extent>;
   blobs: Map<string, Buffer>;
+  /** The rows of each blob. Where one points to an object, the bytes in `blobs` are zeros. */
+  rows: Map<string, Row[]>;
 }
 
-type Call = <T>(kind: 'read' | 'write', effect: (stream: Stream) => T) => Promise<T>;
+export type Call = <T>(kind: 'read' | 'write', effect: (stream: Stream) => T) => Promise<T>;
 
 const TIMEOUT_MS = 5_000;
 
@@ -58,11 +60,12 @@ export class SimulatedEngine {
   }
 
   copy(): Map<string, Stream> {
-    const copyOf = ({ head, batches, extents, blobs }: Stream) => ({
+    const copyOf = ({ head, batches, extents, blobs, rows }: Stream) => ({
       head,
       batches: [...batches],
       extents: new Map(extents),
       blobs: new Map(blobs),
+      rows: new Map(rows),
     });
     return new Map([...this.streams].map(([name, stream]) => [name, copyOf(stream)]));
   }
@@ -76,6 +79,7 @@ export class SimulatedEngine {
             batches: [],
             extents: new Map(),
             blobs: new Map(),
+            rows: new Map(),
           });
         return effect(this.streams.get(name));
       });
@@ -113,6 +117,7 @@ export class SimulatedEngine {
           stream.batches = kept;
         }),
       blobs: (claim) => blobsOf(call, claim),
+      objectRows: (claim) => objectRowsOf(call, claim),
       close: () => undefined,
     };
   }
@@ -137,28 +142,4 @@ export class SimulatedEngine {
       });
     });
   }
-}
-
-function blobsOf(call: Call, claim: string): BlobStore {
-  const EMPTY = Buffer.alloc(0);
-  const change = async (effect: (blobs: Stream['blobs']) => void) => {
-    const isLeader = await call('write', ({ head, blobs }) => {
-      if (head.claim === claim) effect(blobs);
-      return head.claim === claim;
-    });
-    if (!isLeader) throw new LogEngineError('not the leader');
-  };
-  return {
-    list: () => call('read', ({ blobs }) => [...blobs.keys()].sort()),
-    size: (name) => call('read', ({ blobs }) => blobs.get(name)?.length ?? 0),
-    read: (name, offset, length) =>
-      call('read', ({ blobs }) => Buffer.from((blobs.get(name) ?? EMPTY).subarray(offset, offset + length))),
-    write: (name, offset, bytes) =>
-      change((blobs) =>
-        blobs.set(name, Buffer.concat([(blobs.get(name) ?? EMPTY).subarray(0, offset), bytes])),
-      ),
-    sync: async () => undefined,
-    rename: (from, to) => change((blobs) => blobs.has(from) && blobs.set(to, blobs.get(from)).delete(from)),
-    remove: (name) => change((blobs) => blobs.delete(name)),
-  };
 }

@@ -3,6 +3,7 @@ import { accountResourceId } from '../../../src/api/protocol/index.ts';
 import { AssertionError } from '../../../src/base/index.ts';
 import { killCoordinator, locations, provide, story } from './service-kit.ts';
 import { DOCS, KEY, NODES, type SimulatedCluster } from './simulated-cluster.ts';
+import { SimulatedObjects } from './simulated-objects.ts';
 
 const keyed = (id: string) => ({
   'x-ms-documentdb-partitionkey': `["${id}"]`,
@@ -89,6 +90,22 @@ story("a deleted tenant's items leave every log, also through a node that was do
   );
   const again = await createTenant(cluster, 'shop', 'A');
   expect([await again.read('A'), await again.read('A', 'a', { key: shop.key })]).toEqual([404, 401]);
+});
+
+story("a deleted tenant's objects leave the store, also after an outage", {}, async (cluster) => {
+  const store = new SimulatedObjects(cluster.runtime, cluster.random.split('objects'));
+  cluster.objects = store;
+  for (const name of ['A1', 'A2']) cluster.crash(name);
+  for (const name of ['A1', 'A2']) await cluster.start(name);
+  await cluster.sleep(10_000);
+  const shop = await createTenant(cluster, 'shop', 'A');
+  const left = () => [...store.objects.keys()].filter((key) => key.includes(shop.instanceId));
+  await cluster.until(() => shop.write('A', `${cluster.runtime.elapsedMs}`).then(() => left().length > 1));
+  store.state = 'refusing';
+  await provide(cluster, 'DELETE', shop.id);
+  await cluster.sleep(5_000);
+  store.state = 'up';
+  expect(await cluster.until(() => left().length === 0)).toBeLessThan(store.limits.collectAfterMs);
 });
 
 story("one tenant's overload and broken invariant stop no other account", { shards: 2 }, async (cluster) => {

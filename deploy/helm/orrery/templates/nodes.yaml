@@ -46,6 +46,16 @@ spec:
             - name: ORRERY_LOG
               valueFrom:
                 secretKeyRef: { name: {{ include "orrery.text" .Values.secretName }}, key: log }
+            {{- if .Values.objects.url }}
+            - { name: ORRERY_OBJECTS, value: {{ quote .Values.objects.url }} }
+            - { name: AWS_ENDPOINT_URL, value: {{ required "objects.url needs objects.endpoint" .Values.objects.endpoint | quote }} }
+            - { name: AWS_REGION, value: {{ required "objects.url needs objects.region" .Values.objects.region | quote }} }
+            {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+            - name: {{ . }}
+              valueFrom:
+                secretKeyRef: { name: {{ required "objects.url needs objects.secretName" $.Values.objects.secretName | quote }}, key: {{ . }} }
+            {{- end }}
+            {{- end }}
           lifecycle:
             # Kubernetes goes on routing to a pod for some seconds after it has begun to stop it.
             preStop:

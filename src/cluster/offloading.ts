@@ -1,0 +1,38 @@
+import { DIRECTORY_PARTITION, type Directory, hasFeature } from '../account/index.ts';
+import type { Logger } from '../base/index.ts';
+import { ObjectOutageError } from '../log/index.ts';
+import { parseCheckpointName } from '../partition/index.ts';
+import type { Runtime } from '../runtime/index.ts';
+import { problemReporter } from './cluster-error.ts';
+import type { Leadership } from './log-home.ts';
+import { Loop } from './loop.ts';
+
+const TICK_MS = 1_000;
+
+const RULES = {
+  // Every term begins by reading the account, also during an outage of the store.
+  mayPack: (partition: number) => partition !== DIRECTORY_PARTITION,
+  isFinal: (name: string) => parseCheckpointName(name)?.stage === 'checkpoint',
+};
+
+/**
+ * Runs a term's offloader, if it has one. `account` is the copy in the shard's own log: once that has the
+ * feature, a node of an older release refuses the log before it can meet a pointer.
+ */
+export function offload(
+  { runtime, logger }: { readonly runtime: Runtime; readonly logger: Logger },
+  name: string,
+  { offloader }: Leadership,
+  account: Directory,
+): Loop | undefined {
+  if (offloader === undefined) return undefined;
+  const enableIfKnown = () => {
+    if (hasFeature(account.state, 'objectRows')) offloader.enable(RULES);
+  };
+  enableIfKnown();
+  account.onChange(enableIfKnown);
+  const report = problemReporter(logger, `${name}: moving data to object storage`);
+  // The node reports an outage once for all its shards.
+  const reportOwn = (error: unknown) => report(error instanceof ObjectOutageError ? undefined : error);
+  return new Loop(runtime, TICK_MS, () => offloader.tick(), reportOwn);
+}

@@ -1,0 +1,92 @@
+import { assert, SerialQueue } from '../../base/index.ts';
+import type { Lsn, PartitionNumber } from '../log.ts';
+import { packReferenceOf } from '../remote/batch.ts';
+import type { Batch, LogEngine } from '../remote/log-engine.ts';
+import { ObjectBlobs } from './object-blobs.ts';
+import type { ObjectRows } from './object-rows.ts';
+import type { ObjectStorage } from './object-storage.ts';
+import { readPack } from './packs.ts';
+
+/** A stream whose old batches and blobs may be in objects. Commits go to the database alone. */
+export class ObjectEngine implements LogEngine {
+  readonly database: LogEngine;
+  readonly storage: ObjectStorage;
+  /** The stream's name, which begins the keys of its objects. */
+  readonly stream: string;
+  readonly peek: LogEngine['peek'];
+  readonly swap: LogEngine['swap'];
+  readonly snapshot: LogEngine['snapshot'];
+  readonly slice?: NonNullable<LogEngine['slice']>;
+  /** A purge and a pack that ran together could deadlock on their rows. */
+  readonly #deletions = new SerialQueue();
+  /** Rises when a pack begins to replace rows, and when it has. */
+  #packSteps = 0;
+
+  constructor(database: LogEngine, storage: ObjectStorage, stream: string) {
+    this.database = database;
+    this.storage = storage;
+    this.stream = stream;
+    this.peek = () => database.peek();
+    this.swap = (expected, next, group) => database.swap(expected, next, group);
+    this.snapshot = () => database.snapshot();
+    if (database.slice !== undefined) this.slice = database.slice.bind(database);
+  }
+
+  /** @throws ObjectOutageError, LogEngineError */
+  async read(partition: PartitionNumber, fromLsn: Lsn, bytesMax: number): Promise<Batch[]> {
+    const rows = await this.#readRows(partition, fromLsn, bytesMax);
+    const reference = rows[0] && packReferenceOf(rows[0]);
+    if (reference === undefined) {
+      const packed = rows.findIndex((row) => packReferenceOf(row) !== undefined);
+      return packed < 0 ? rows : rows.slice(0, packed);
+    }
+    const batches: Batch[] = [];
+    let bytes = 0;
+    for (const batch of await readPack(this.storage, partition, reference)) {
+      if (batch.lastLsn < fromLsn) continue;
+      batches.push(batch);
+      bytes += batch.data.length;
+      if (bytes > bytesMax) break;
+    }
+    return batches;
+  }
+
+  /** A pack may delete the slices of a large batch under its reader, which must not end the term. */
+  async #readRows(partition: PartitionNumber, fromLsn: Lsn, bytesMax: number): Promise<Batch[]> {
+    const steps = this.#packSteps;
+    return this.database.read(partition, fromLsn, bytesMax).catch((error: unknown) => {
+      if (steps === this.#packSteps && steps % 2 === 0) throw error;
+      return this.database.read(partition, fromLsn, bytesMax);
+    });
+  }
+
+  purge(): Promise<void> {
+    return this.#deletions.take(() => this.database.purge());
+  }
+
+  /** See `ObjectRows.pack`. */
+  pack(claim: string, reference: Batch): Promise<void> {
+    return this.#deletions.take(async () => {
+      this.#packSteps++;
+      await this.objectRows(claim)
+        .pack(reference)
+        .finally(() => this.#packSteps++);
+    });
+  }
+
+  blobs(claim: string): ObjectBlobs {
+    const inline = this.database.blobs?.(claim);
+    assert(inline !== undefined, 'a database with object rows has blobs');
+    return new ObjectBlobs(this.storage, inline, this.objectRows(claim));
+  }
+
+  objectRows(claim: string): ObjectRows {
+    const rows = this.database.objectRows?.(claim);
+    assert(rows !== undefined, 'only a log in PostgreSQL gets object storage');
+    return rows;
+  }
+
+  close(): void {
+    this.database.close();
+  }
+}

@@ -1,0 +1,146 @@
+import type { Logger } from '../../base/index.ts';
+import type { Cancel, Runtime } from '../../runtime/index.ts';
+import { ObjectReader } from './object-reader.ts';
+import { ObjectOutageError } from './object-rows.ts';
+import { MissingObjectError, type ObjectStore, ObjectStoreError } from './object-store.ts';
+
+const MINUTE_MS = 60_000;
+
+const LIMITS = {
+  /** A blob up to this size stays in the database. */
+  inlineBytes: 64 << 10,
+  /** So does the end of a larger one. It has a checkpoint's manifest, so a shard opens during an outage. */
+  tailBytes: 8 << 10,
+  /** Batches are packed at this age, once a partition has `inlineBytes` of them. */
+  packAfterMs: 10 * MINUTE_MS,
+  packBytes: 4 << 20,
+  /** An older upload is never committed. */
+  commitWithinMs: 60 * MINUTE_MS,
+  /** An unreferenced object is deleted at this age. */
+  collectAfterMs: 24 * 60 * MINUTE_MS,
+  collectEveryMs: 60 * MINUTE_MS,
+};
+
+export type ObjectLimits = typeof LIMITS;
+
+export interface ObjectStorageOptions {
+  readonly runtime: Runtime;
+  readonly logger: Logger;
+  readonly store: ObjectStore;
+  readonly limits?: Partial<ObjectLimits>;
+}
+
+export interface Outage {
+  readonly ageMs: number;
+  readonly problem: string;
+}
+
+type Access = 'read' | 'write';
+
+const PROBE = 'probe';
+const PROBE_MS = { well: MINUTE_MS, failing: 1_000 };
+/** A problem that no probe confirms, such as a missing object, is shown for this long after it last came. */
+const SHOWN_MS = 5_000;
+/** Problems that come closer together than this belong to one outage. */
+const GAP_MS = 45_000;
+
+/**
+ * A node's use of its object store. After a failure, reads or writes fail at once until a probe succeeds, so
+ * that a store which hangs holds up no replication and no pass of trimming.
+ */
+export class ObjectStorage {
+  readonly runtime: Runtime;
+  readonly limits: ObjectLimits;
+  readonly store: ObjectStore;
+  readonly reader: ObjectReader;
+  readonly #logger: Logger;
+  readonly #failing = new Set<Access>();
+  #trouble: { readonly sinceMs: number; readonly lastMs: number; readonly problem: string } | undefined;
+  /** The problem in the node's log, until its end is logged. */
+  #logged: string | undefined;
+  #cancelProbe: Cancel | undefined;
+  #isClosed = false;
+
+  constructor({ runtime, logger, store, limits }: ObjectStorageOptions) {
+    this.runtime = runtime;
+    this.limits = { ...LIMITS, ...limits };
+    this.store = store;
+    this.reader = new ObjectReader(store);
+    this.#logger = logger;
+    this.#probeAfter(0);
+  }
+
+  /** Undefined while the store works. */
+  get outage(): Outage | undefined {
+    if (this.#trouble === undefined) return undefined;
+    const { sinceMs, lastMs, problem } = this.#trouble;
+    const nowMs = this.runtime.monotonicMs();
+    const isOver = this.#failing.size === 0 && nowMs - lastMs > SHOWN_MS;
+    return isOver ? undefined : { ageMs: nowMs - sinceMs, problem };
+  }
+
+  /** @throws ObjectOutageError while the store is known to fail. */
+  demand(access: Access): void {
+    if (this.#failing.has(access)) throw new ObjectOutageError();
+  }
+
+  /** Runs `work` on `store` or `reader`. @throws ObjectOutageError */
+  async use<T>(access: Access, work: () => Promise<T>): Promise<T> {
+    this.demand(access);
+    try {
+      return await work();
+    } catch (error) {
+      if (!(error instanceof ObjectStoreError)) throw error;
+      if (!(error instanceof MissingObjectError)) this.#failing.add(access);
+      this.#note(error);
+      throw new ObjectOutageError(undefined, error);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelProbe?.();
+    this.store.close();
+  }
+
+  #note({ message: problem }: Error): void {
+    if (this.#isClosed) return;
+    const lastMs = this.runtime.monotonicMs();
+    const known = this.#trouble;
+    const sinceMs = known !== undefined && lastMs - known.lastMs < GAP_MS ? known.sinceMs : lastMs;
+    this.#trouble = { sinceMs, lastMs, problem };
+    if (this.#logged !== undefined) return;
+    this.#logged = problem;
+    this.#logger.warn(`object storage: ${problem}; checkpoints and old log wait in PostgreSQL`);
+    if (this.#cancelProbe !== undefined) this.#probeAfter(PROBE_MS.failing);
+  }
+
+  #probeAfter(delayMs: number): void {
+    this.#cancelProbe?.();
+    this.#cancelProbe = this.runtime.after(delayMs, () => void this.#probe());
+  }
+
+  /** Also finds a wrong setting at the start, and an outage of an idle cluster. */
+  async #probe(): Promise<void> {
+    this.#cancelProbe = undefined;
+    const attempt = (access: Access, work: Promise<unknown>) =>
+      work.then(
+        () => this.#failing.delete(access),
+        (error: Error) => {
+          this.#failing.add(access);
+          this.#note(error);
+        },
+      );
+    const { store } = this;
+    await Promise.all([
+      attempt('write', store.put(PROBE, Buffer.alloc(1))),
+      attempt('read', store.get(PROBE)),
+    ]);
+    if (this.#isClosed) return;
+    if (this.#logged !== undefined && this.outage === undefined) {
+      this.#logged = undefined;
+      this.#logger.info(`object storage: ${store.url} works again`);
+    }
+    this.#probeAfter(this.#logged === undefined ? PROBE_MS.well : PROBE_MS.failing);
+  }
+}
