@@ -39,6 +39,7 @@ for (const end = Date.now() + 120_000; !(await isDone()); await sleep(200))
 assert.deepEqual(runs.sort(), expected.sort());
 const [failed] = await jobs('fail');
 assert.deepEqual([failed.failCount, failed.failReason, (await jobs('tick')).length], [1, 'out of order', 1]);
-await Promise.all(workers.map((worker) => worker.drain()));
+// Closing the connections would fail the polls that are under way.
+await Promise.all(workers.map((worker) => worker.drain({ closeConnection: false })));
 assert.deepEqual(errors, []);
 process.exit(0);
