@@ -29,7 +29,7 @@ function charactersOf(language: string): string[] {
   return characters.filter((one) => !/\p{Cn}/u.test(one) && !(language === 'ja' && one === 'ー'));
 }
 
-/** Takes about 50 ms. */
+/** Takes about 100 ms. */
 export function deriveTable(name: string, tag: string, options: Intl.CollatorOptions): CollationTable {
   const { sensitivity, numeric: isNumeric = false } = options;
   const at = (level: Intl.CollatorOptions['sensitivity']): Compare =>
