@@ -1,7 +1,7 @@
 /** Reads GeoJSON and legacy coordinate pairs into the shapes of the spatial index. */
 
 import type { Json } from '../../../base/index.ts';
-import { EARTH, parseShape, type Shape, shapeDistance } from '../../../index/index.ts';
+import { EARTH, parseShape, type Shape, shapesIntersect } from '../../../index/index.ts';
 import { compareValues, isDoc, type MaybeValue, toNumber, type Value, valueAtPath } from '../bson/index.ts';
 
 export type Pair = [number, number];
@@ -92,8 +92,54 @@ export function storedShapes(value: MaybeValue): Shape[] {
 export function angleTo(centre: Pair, value: MaybeValue): number {
   const point = pointIn(value);
   if (point) return isOnEarth(point) ? angleBetween(centre, point) : Infinity;
-  return storedShapes(value).reduce(
-    (least, shape) => Math.min(least, shapeDistance(shapeOf('Point', centre) as Shape, shape) / EARTH_RADIUS),
-    Infinity,
-  );
+  const shapes = storedShapes(value);
+  if (shapes.length === 0) return Infinity;
+  const spot = shapeOf('Point', centre) as Shape;
+  if (shapes.some((shape) => shapesIntersect(spot, shape))) return 0;
+  let least = Infinity;
+  for (const chain of chainsOf(value))
+    for (const [at, corner] of chain.entries())
+      least = Math.min(
+        least,
+        angleBetween(centre, corner),
+        angleToArc(centre, chain[at - 1] ?? corner, corner),
+      );
+  return least;
+}
+
+/** The corners of each line and ring of a valid geometry. A point is a chain of its own. */
+function chainsOf(geometry: MaybeValue): Pair[][] {
+  const type = String(valueAtPath(geometry, ['type']));
+  if (type === 'GeometryCollection')
+    return membersOf(valueAtPath(geometry, ['geometries'])).flatMap(chainsOf);
+  const within = (value: MaybeValue): Pair[][] => {
+    const [pair, members] = [pairIn(value), membersOf(value)];
+    if (pair) return [[pair]];
+    const isChain = type !== 'MultiPoint' && pairIn(members[0]) !== undefined;
+    return isChain ? [members.map((member) => pairIn(member) as Pair)] : members.flatMap(within);
+  };
+  return within(valueAtPath(geometry, ['coordinates']) ?? geometry);
+}
+
+type Vector = readonly [number, number, number];
+
+function directionOf([longitude, latitude]: Pair): Vector {
+  const [x, y] = [longitude * RADIANS, latitude * RADIANS];
+  return [Math.cos(y) * Math.cos(x), Math.cos(y) * Math.sin(x), Math.sin(y)];
+}
+
+const dot = (a: Vector, b: Vector): number => a[0] * b[0] + a[1] * b[1] + a[2] * b[2];
+const cross = (a: Vector, b: Vector): Vector => [
+  a[1] * b[2] - a[2] * b[1],
+  a[2] * b[0] - a[0] * b[2],
+  a[0] * b[1] - a[1] * b[0],
+];
+
+/** The angle from a place to an arc of a great circle; Infinity if an end of the arc is its nearest point. */
+function angleToArc(place: Pair, from: Pair, to: Pair): number {
+  const [p, a, b] = [directionOf(place), directionOf(from), directionOf(to)];
+  // With the difference, short arcs lose fewer digits.
+  const normal = cross(a, [b[0] - a[0], b[1] - a[1], b[2] - a[2]]);
+  const isBeside = dot(cross(normal, a), p) > 0 && dot(cross(b, normal), p) > 0;
+  return isBeside ? Math.asin(Math.min(1, Math.abs(dot(normal, p)) / Math.hypot(...normal))) : Infinity;
 }

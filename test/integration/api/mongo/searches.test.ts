@@ -72,6 +72,49 @@ test.each([
   await run({ drop: 'places' });
 });
 
+test('distances to lines and polygons are those on the sphere', async () => {
+  const square = (a, b) => [
+    [a, a],
+    [b, a],
+    [b, b],
+    [a, b],
+    [a, a],
+  ];
+  const far = { type: 'MultiPolygon', coordinates: [[square(20, 30)], [square(40, 41)]] };
+  await index('distances', { at: '2dsphere' });
+  await insert('distances', 'at', [
+    { type: 'Polygon', coordinates: [square(5, 15)] },
+    { type: 'Polygon', coordinates: [square(5, 15), square(9, 12)] },
+    {
+      type: 'LineString',
+      coordinates: [
+        [0, 11],
+        [20, 11],
+      ],
+    },
+    {
+      type: 'LineString',
+      coordinates: [
+        [12, 10],
+        [15, 10],
+        [15, 20],
+      ],
+    },
+    {
+      type: 'MultiPoint',
+      coordinates: [
+        [10, 13],
+        [10, 16],
+      ],
+    },
+    { type: 'GeometryCollection', geometries: [far, { type: 'Point', coordinates: [-50, 0] }] },
+  ]);
+  const pipeline = [{ $geoNear: { near: { type: 'Point', coordinates: [10, 10] }, distanceField: 'd' } }];
+  const { firstBatch } = (await run({ aggregate: 'distances', pipeline, cursor: {} })).cursor;
+  const meters = [0, 109_627.494, 129_737.683, 219_254.988, 333_956.535, 1_546_479.077];
+  expect(firstBatch.map(({ d }) => d)).toEqual(meters.map((one) => expect.closeTo(one, 2)));
+});
+
 await index('texts', { t: 'text' });
 await insert('texts', 't', ['ann@example.test', 'order_id', "the dog's second café", 'an order']);
 
