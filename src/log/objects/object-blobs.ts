@@ -1,14 +1,10 @@
 import type { BlobStore } from '../blob-store.ts';
 import type { InlineRow, ObjectRows } from './object-rows.ts';
-import type { ObjectStorage } from './object-storage.ts';
+import { IDLE_MS, type ObjectStorage } from './object-storage.ts';
 import { readPieces, UnsyncedBytes } from './unsynced-bytes.ts';
 import type { Uploads } from './uploads.ts';
 
-/** Above the amount at which a BlobWriter syncs. */
-const UNSYNCED_BYTES_MAX = 32 << 20;
 const MOVED_BYTES = 16 << 20;
-/** A copy that was interrupted must not keep its last bytes in memory. */
-const IDLE_MS = 30_000;
 
 interface OpenBlob {
   readonly unsynced: UnsyncedBytes;
@@ -67,7 +63,7 @@ export class ObjectBlobs implements BlobStore {
     if (offset + bytes.length > limits.inlineBytes) this.#storage.demand('write');
     const unsynced = UnsyncedBytes.written(this.#open.get(name)?.unsynced, offset, bytes);
     this.#open.set(name, { unsynced, idleSinceMs: runtime.monotonicMs() });
-    if (unsynced.length >= UNSYNCED_BYTES_MAX) await this.sync(name);
+    if (unsynced.length >= this.#storage.shareFor(name)) await this.sync(name);
   }
 
   /** After a failure the unsynced bytes are gone. */
@@ -79,7 +75,7 @@ export class ObjectBlobs implements BlobStore {
     await this.#save(name, blob.unsynced).finally(() => this.#open.delete(name));
   }
 
-  /** Syncs the blobs that nobody has written to for a while. After a failure it keeps their bytes. */
+  /** Syncs the ends of interrupted copies, to free their memory. After a failure it keeps the bytes. */
   async saveIdle(): Promise<void> {
     const { runtime } = this.#storage;
     for (const [name, blob] of this.#open) {
@@ -118,12 +114,14 @@ export class ObjectBlobs implements BlobStore {
 
   async rename(from: string, to: string): Promise<void> {
     await this.sync(from);
+    this.#storage.endWriter(from);
     await this.#forget(to);
     await this.#inline.rename(from, to);
   }
 
   async remove(name: string): Promise<void> {
     await this.#forget(name);
+    this.#storage.endWriter(name);
     await this.#inline.remove(name);
   }
 

@@ -37,6 +37,10 @@ export interface Outage {
 
 type Access = 'read' | 'write';
 
+/** What all writers of a node may keep in memory, and the least that one may. An upload copies it once. */
+const UNSYNCED_BYTES = { total: 64 << 20, min: 1 << 20 };
+/** A blob that nobody has written to for this long counts as abandoned. */
+export const IDLE_MS = 30_000;
 const PROBE = 'probe';
 const PROBE_MS = { well: MINUTE_MS, failing: 1_000 };
 /** A problem that no probe confirms, such as a missing object, is shown for this long after it last came. */
@@ -54,6 +58,8 @@ export class ObjectStorage {
   readonly store: ObjectStore;
   readonly reader: ObjectReader;
   readonly #logger: Logger;
+  /** When each unfinished blob was last written to, oldest first. */
+  readonly #writers = new Map<string, number>();
   readonly #failing = new Set<Access>();
   #trouble: { readonly sinceMs: number; readonly lastMs: number; readonly problem: string } | undefined;
   /** The problem in the node's log, until its end is logged. */
@@ -95,6 +101,22 @@ export class ObjectStorage {
       this.#note(error);
       throw new ObjectOutageError(undefined, error);
     }
+  }
+
+  /** Counts the blob as being written, and gives its share of the memory for unsynced bytes. */
+  shareFor(name: string): number {
+    const nowMs = this.runtime.monotonicMs();
+    this.#writers.delete(name);
+    this.#writers.set(name, nowMs);
+    for (const [other, atMs] of this.#writers) {
+      if (nowMs - atMs < IDLE_MS) break;
+      this.#writers.delete(other);
+    }
+    return Math.max(UNSYNCED_BYTES.min, UNSYNCED_BYTES.total / this.#writers.size);
+  }
+
+  endWriter(name: string): void {
+    this.#writers.delete(name);
   }
 
   close(): void {

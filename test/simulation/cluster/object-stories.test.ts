@@ -49,8 +49,10 @@ class World {
     return [...this.stream.blobs.keys()].filter((name) => name.endsWith('.checkpoint'));
   }
 
-  get packs(): number {
-    return this.stream.batches.filter(packReferenceOf).length;
+  get packedKeys(): string[] {
+    return this.stream.batches
+      .flatMap((batch) => packReferenceOf(batch) ?? [])
+      .map(({ key }) => `cluster/${key}`);
   }
 
   /** The stream's objects in the store. */
@@ -198,6 +200,20 @@ story('a live object that gives 404 is an outage, and nothing is deleted', ONE_R
   await world.expectWhole();
 });
 
+test('a checkpoint whose object is lost is replaced once its rows are deleted', async () => {
+  const world = new World(ONE_REGION);
+  await world.cluster.play(async () => {
+    await world.write(4);
+    const lost = world.checkpoints;
+    for (const key of world.referenced) if (!world.packedKeys.includes(key)) world.store.objects.delete(key);
+    await world.write(4);
+    await world.logs('is missing');
+    for (const name of lost) world.stream.blobs.delete(name);
+    await world.write(6);
+    await world.expectWhole();
+  });
+});
+
 story(
   'a region that was away gets packed log, after an outage that ends no term',
   {},
@@ -206,7 +222,7 @@ story(
     const heal = cluster.isolate(['B1', 'B2']);
     await world.write(4);
     await cluster.sleep(5_000);
-    expect(world.packs).toBeGreaterThan(3);
+    expect(world.packedKeys.length).toBeGreaterThan(3);
     // A new leader has no recent batches in memory.
     cluster.crash(world.leader);
     await cluster.until(() => world.leader);
