@@ -43,6 +43,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/cluster/control-plane.test.ts',
     'test/simulation/cluster/growth-stories.test.ts',
     'test/simulation/cluster/injected-faults.test.ts',
+    'test/simulation/cluster/log-groups.test.ts',
     'test/simulation/cluster/move-stories.test.ts',
     'test/simulation/cluster/object-stories.test.ts',
     'test/simulation/cluster/placement-stories.test.ts',

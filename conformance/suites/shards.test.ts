@@ -194,7 +194,7 @@ describe('--workers 2', SLOW, () => {
   });
 });
 
-const { test: testAlone } = oneMachine("a cluster's number of shards is fixed");
+const { test: testAlone } = oneMachine('a cluster grows by orrery shards add');
 
 testAlone('ranges spread when --workers grows, and move by hand, under an SDK client', SLOW, async () => {
   const data = await makeDataFolder();
@@ -236,6 +236,10 @@ testAlone('ranges spread when --workers grows, and move by hand, under an SDK cl
   while (pages.hasMoreResults()) ids.push(...((await pages.fetchNext()).resources ?? []));
   expect(ids).toEqual(NUMBERS.map(String).sort());
   expect(await move(1, 2)).toMatchObject({ code: 1, stderr: expect.stringContaining('no shard 2') });
+  const shards = (...words) => runCommand(['shards', ...words, `--management=${grown.management}`]);
+  expect((await shards('list')).stdout).toMatch(new RegExp(`^shard 0  ${name} (0,)?1\\nshard 1  `));
+  expect(await shards('add', '1')).toMatchObject({ code: 1, stderr: expect.stringContaining('--workers') });
+  expect(await shards('add', 'two')).toMatchObject({ code: 2 });
   expect(await readFile(`${data}/format`, 'utf8')).toBe('4\n');
 });
 

@@ -22,6 +22,7 @@ export const FEATURES: readonly Feature[] = [
   'tenants',
   'shardGrowth',
   'objectRows',
+  'logGroups',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

@@ -63,6 +63,7 @@ export {
 } from './security/security.ts';
 export { balancingMove, gatheringMove } from './shards/balance.ts';
 export { hasJointCommits, isGathering } from './shards/homes.ts';
+export { chooseLogGroups, DEFAULT_LOG_GROUP, logGroupsOf } from './shards/log-groups.ts';
 export { type MoveCommand, type MoveRecord, moveOf, movesOf, sealedPartition } from './shards/moves.ts';
 export { shardDirectory } from './shards/shard-directory.ts';
 export {

@@ -251,6 +251,8 @@ export interface AccountState {
   readonly shard?: number;
   /** Only in a shard's view: how many shards the account has. */
   readonly shardCount?: number;
+  /** Only in a shard's view: see ShardRecord. */
+  readonly logGroup?: string;
   /** The only move, before the feature `shardGrowth`. Undefined until the first move begins. */
   readonly move?: MoveRecord | null;
   /** With that feature: at most one for each shard. Read both fields through `movesOf`. */
@@ -310,6 +312,7 @@ export type Feature =
   | 'tenants'
   | 'shardGrowth'
   | 'objectRows'
+  | 'logGroups'
   | 'logLimit'
   | 'sortedIndexes'
   | 'elementEdits'

@@ -1,50 +1,84 @@
-import { CLIENT_OPTIONS, environment, readFlags } from '../config/index.ts';
+import { environment, readFlags, SHARDS_OPTIONS } from '../config/index.ts';
 import { carryOut, type Order } from './order.ts';
 import { printable, refuse, type Terminal } from './terminal.ts';
 
 /** A row of `GET /shards`. */
 interface ShardRow {
   readonly shard: number;
+  readonly logGroup?: string;
   readonly ranges: Readonly<Record<string, readonly string[]>>;
   readonly incoming?: { readonly container: string; readonly range: string; readonly from: number };
 }
 
 interface Added {
   readonly added: readonly number[];
+  readonly logGroups: readonly string[];
   readonly isDone: boolean;
 }
 
 /** Runs `orrery shards …` and gives the exit code. */
 export async function shards(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const { values, positionals, problems } = readFlags(CLIENT_OPTIONS, argv, environment());
-  const order = readOrder(positionals);
+  const { values, positionals, problems } = readFlags(SHARDS_OPTIONS, argv, environment());
+  const order = readOrder(positionals, values.logGroup);
   if (typeof order !== 'string' && problems.length === 0) return carryOut(order, values, terminal);
   refuse(terminal, values.json, [...problems, ...(typeof order === 'string' ? [order] : [])]);
   return 2;
 }
 
 /** The order, or what is wrong with the words. */
-function readOrder([action, ...words]: readonly string[]): Order | string {
+function readOrder([action, ...words]: readonly string[], logGroup: string | undefined): Order | string {
   if (action === 'list') {
+    if (logGroup !== undefined) return '--log-group belongs to shards add';
     if (words.length > 0) return `unexpected argument '${words[0]}'`;
     return { method: 'GET', path: '/shards', tell: (rows) => (rows as ShardRow[]).map(describeShard) };
   }
   if (action !== 'add') return 'shards needs list or add';
   if (!/^[1-9]\d*$/.test(words.join(' '))) return 'shards add needs the number of shards to add';
-  const body = { count: Number(words[0]) };
+  const body = { count: Number(words[0]), logGroup };
   return { method: 'POST', path: '/shards/add', body, tell: (answer) => describeAdded(answer as Added) };
 }
 
-function describeShard({ shard, ranges, incoming }: ShardRow): string {
+function describeShard({ shard, logGroup, ranges, incoming }: ShardRow): string {
   const held = Object.entries(ranges).map(([container, ids]) => `${container} ${ids}`);
   const arriving =
     incoming && `receiving ${incoming.container} ${incoming.range} from shard ${incoming.from}`;
   return printable(
-    [`shard ${shard}`, ...(held.length > 0 ? held : ['no ranges']), arriving ?? []].flat().join('  '),
+    [
+      `shard ${shard}`,
+      logGroup === undefined ? [] : `log group ${logGroup}`,
+      ...(held.length > 0 ? held : ['no ranges']),
+      arriving ?? [],
+    ]
+      .flat()
+      .join('  '),
   );
 }
 
-function describeAdded({ added, isDone }: Added): string[] {
+function describeAdded({ added, logGroups, isDone }: Added): string[] {
   const names = added.length === 1 ? `shard ${added[0]}` : `shards ${added[0]} to ${added.at(-1)}`;
-  return [`added ${names}${isDone ? '' : '; not every region has a leader for each yet'}`];
+  const groups = [...new Set(logGroups)];
+  const place = `in the log group${groups.length > 1 ? 's' : ''} ${groups.join(', ')}`;
+  return [`added ${names} ${place}${isDone ? '' : '; not every region has a leader for each yet'}`];
+}
+
+/** A row of `GET /log-groups`. */
+export interface LogGroupRow {
+  readonly name: string;
+  readonly shards: readonly number[];
+  readonly regions: readonly {
+    readonly region: string;
+    readonly leaderless: readonly number[];
+    readonly missedBy: readonly string[];
+  }[];
+}
+
+export function describeLogGroups(rows: readonly LogGroupRow[]): string[] {
+  const width = Math.max(...rows.map(({ name }) => name.length));
+  return rows.map(({ name, shards, regions }) => {
+    const problems = regions.flatMap(({ region, leaderless, missedBy }) => [
+      ...(leaderless.length > 0 ? [`${region}: NO LEADER for ${leaderless.length} of them`] : []),
+      ...(missedBy.length > 0 ? [`${region}: not reached by ${missedBy.join(', ')}`] : []),
+    ]);
+    return [name.padEnd(width), `shards ${shards.length}`, ...problems].join('  ');
+  });
 }

@@ -1,6 +1,7 @@
 import { CLIENT_OPTIONS, environment, readFlags } from '../config/index.ts';
 import { askManagement, demandManagement, ManagementError, targetOf } from './management-client.ts';
 import { describeList, type Listed } from './region-command.ts';
+import { describeLogGroups, type LogGroupRow } from './shard-command.ts';
 import { describeStorage, readStorage } from './storage-status.ts';
 import { printable, refuse, type Terminal } from './terminal.ts';
 
@@ -30,6 +31,8 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
     // A server of an earlier version answers 404.
     const { containers = [] } = Object((await askManagement(target, 'GET', '/overview')).body);
     const storage = await readStorage(target);
+    const { body: groups } = await askManagement(target, 'GET', '/log-groups');
+    const logGroups: LogGroupRow[] = Array.isArray(groups) ? groups : [];
     if (values.json)
       terminal.out(
         JSON.stringify({
@@ -39,6 +42,7 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
           regions,
           containers,
           storage,
+          ...(logGroups.length > 0 && { logGroups }),
         }),
       );
     else {
@@ -46,6 +50,7 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
       for (const line of describeReplication(linesOf(replication))) terminal.out(line);
       terminal.out(section('Regions', describeList(regions)));
       if (storage.length > 0) terminal.out(section('Storage', describeStorage(storage)));
+      if (logGroups.length > 0) terminal.out(section('Log groups', describeLogGroups(logGroups)));
       terminal.out(section('Containers', describeContainers(containers)));
     }
     return ready.status === 200 ? 0 : 1;

@@ -2,14 +2,15 @@
 
 import {
   type AccountState,
+  DEFAULT_LOG_GROUP,
   type Directory,
   DirectoryReplica,
   FEATURES,
   findRegion,
   isGone,
   lackedFeatures,
+  logGroupsOf,
   type RegionEndpoint,
-  shardCountOf,
 } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { ApiPorts } from '../deployment/index.ts';
@@ -24,7 +25,8 @@ import type { AccountSeat, ManagementFlags } from './control/account-term.ts';
 import type { CoordinatorHandlers } from './coordinator.ts';
 import { CoordinatorLink, type CoordinatorLinkOptions } from './coordinator-link.ts';
 import { eraseWiped } from './erase-origin.ts';
-import { type LogHome, streamOf } from './log-home.ts';
+import { demandWitness, homeIn, type LogGroups, PROBE_TIMEOUT_MS, probeGroups } from './log-groups.ts';
+import { streamOf } from './log-home.ts';
 import { LoggedValue } from './logged-value.ts';
 import { Loop } from './loop.ts';
 import { type Member, Members } from './members.ts';
@@ -40,7 +42,8 @@ import { collectedHorizons } from './standby.ts';
 import { TUNNEL_SERVICE } from './tunnel.ts';
 
 export interface AccountNodeOptions
-  extends Pick<ShardOptions, 'openStore' | 'dropStore' | 'onFatal' | 'memory'>,
+  extends LogGroups,
+    Pick<ShardOptions, 'openStore' | 'dropStore' | 'onFatal' | 'memory'>,
     Pick<CoordinatorLinkOptions, 'coordinator' | 'onRoster'> {
   /** Its `network` carries this account's services between nodes. */
   readonly shared: Omit<SharedRegionOptions, 'endpoints' | 'regionsInProcess'>;
@@ -54,7 +57,7 @@ export interface AccountNodeOptions
   /** The node's folder, and its own log, with copies of the account and of the list of nodes. */
   readonly data: string;
   readonly log: Log;
-  readonly shardHome: (stream: string) => LogHome;
+  readonly logHealthOf?: (group: string) => SharedRegionOptions['logHealth'];
   readonly management: ManagementFlags;
   /** Whether the account may gain shards while it runs. */
   readonly canGrow?: boolean;
@@ -258,6 +261,7 @@ export class AccountNode {
         this.#faults.apply(plan);
         await this.#closing;
       },
+      probeGroups: (only) => probeGroups(this.#options, only),
       isReady: () => this.isReady,
       hasRevision: (revision) =>
         [...this.shards.values()].every(({ term }) => !term || term.account.state.revision >= revision),
@@ -265,7 +269,7 @@ export class AccountNode {
   }
 
   #self(): Member {
-    const { address, apiPorts, endpoints } = this.#options;
+    const { address, apiPorts, endpoints, logGroups } = this.#options;
     const { region } = this.#options.shared;
     const origin = this.#origin ?? 0;
     const leads = [...this.shards].flatMap(([shard, { term }]) =>
@@ -280,6 +284,7 @@ export class AccountNode {
       leads,
       knowsMoves: true,
       ...(this.#options.management.allowFaults && { allowsFaults: true }),
+      ...(logGroups !== undefined && logGroups.size > 0 && { logGroups: [...logGroups.keys()] }),
       features: FEATURES,
       holdings: this.#balancer.holdings(),
     };
@@ -332,11 +337,11 @@ export class AccountNode {
   async #followPlacement(origin: Origin, account: Directory): Promise<void> {
     const { shared, data, dropStore, streamPrefix = '' } = this.#options;
     const { shards } = this;
-    const count = shardCountOf(account.state);
+    const groups = logGroupsOf(account.state);
     const hasLeader = (number: number) => this.members.leaderOf(origin, number) !== undefined;
-    this.#balancer.rebalance(count);
+    this.#balancer.rebalance(groups);
     this.#selection ??= new ShardSelection({ ...shared, policy: this.#balancer, shards, hasLeader });
-    const { open, close, leftovers } = this.#selection.review(count);
+    const { open, close, leftovers } = this.#selection.review(groups.length);
     for (const number of open) this.#openShard(number, origin, account);
     this.#closing = Promise.allSettled([
       this.#closing,
@@ -349,11 +354,12 @@ export class AccountNode {
   }
 
   #openShard(number: number, origin: Origin, account: Directory): void {
-    const { data, shardHome, streamPrefix = '' } = this.#options;
+    const { data, logHealthOf, streamPrefix = '' } = this.#options;
     const stream = streamPrefix + streamOf(origin, number);
+    const group = account.state.shards?.[number]?.logGroup ?? DEFAULT_LOG_GROUP;
     const shard = new Shard({
       ...this.#options,
-      shared: this.#sharedOptions(),
+      shared: { ...this.#sharedOptions(), logHealth: logHealthOf?.(group) },
       number,
       origin,
       account,
@@ -362,17 +368,28 @@ export class AccountNode {
       policy: this.#balancer,
       data,
       root: `${data}/${stream}`,
-      home: shardHome(stream),
+      home: homeIn(this.#options, group, stream),
       members: this.members,
       peers: this.peers,
       faults: this.#faults,
       onFatal: this.#fail,
       bind: async (identity) => {
+        await this.#demandWitness(group);
         if (this.coordinator === undefined) throw new ClusterError('a new log needs the coordinator');
         await this.peers.call(this.coordinator, 'bind', { stream, identity });
       },
     });
     this.shards.set(number, shard);
+  }
+
+  #demandWitness(group: string): Promise<void> {
+    const { address, shared } = this.#options;
+    const others = this.members
+      .live()
+      .filter((one) => one.region === shared.region && one.address !== address);
+    return demandWitness(this.#options, group, others, (other) =>
+      this.peers.call(other, 'probeGroups', group, PROBE_TIMEOUT_MS),
+    );
   }
 
   async #closeShards(failure?: unknown): Promise<void> {

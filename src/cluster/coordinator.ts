@@ -7,6 +7,7 @@ import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
 import { AccountTerm } from './control/account-term.ts';
 import { openClusterService } from './control/cluster-service.ts';
 import { openLoggedStore } from './control/logged-store.ts';
+import { Binder, type Bindings } from './log-bindings.ts';
 import { type Leadership, type LogHome, TermHistory } from './log-home.ts';
 import { LoggedValue } from './logged-value.ts';
 import { Loop } from './loop.ts';
@@ -20,9 +21,6 @@ export const COORDINATOR_LEASE_MS = 3_000;
 const POLL_MS = 500;
 /** While the coordinator answers this node's calls. */
 const CALM_POLL_MS = 1_000;
-
-/** The identity of each shard's log, by stream. */
-export type Bindings = Readonly<Record<string, string>>;
 
 export type CoordinatorHandlers = Pick<NodeHandlers, 'heartbeat' | 'bind' | 'manage' | 'roster'>;
 
@@ -45,7 +43,7 @@ interface Term {
   readonly leadership: Leadership;
   readonly account: AccountTerm;
   readonly tenants: TenantTerms;
-  readonly bindings: LoggedValue<Bindings>;
+  readonly binder: Binder;
   /** Write leases and failovers do not wait until it has loaded. */
   readonly service: Promise<Service>;
 }
@@ -84,13 +82,7 @@ export class Coordinator {
       },
       bind: async ({ stream, identity }) => {
         await accountTerm();
-        await this.#leasedTerm().bindings.update((bindings) => {
-          if ((bindings[stream] ?? identity) === identity) return { ...bindings, [stream]: identity };
-          throw new ClusterError(
-            'the region already has a log elsewhere; give all of its nodes the same --log, ' +
-              'or remove the region by force and add it again if its log is lost',
-          );
-        });
+        await this.#leasedTerm().binder.bind(stream, identity);
       },
       manage: async (request) => (await this.#leasedTerm().service).handle(request),
       roster: () => this.#leasedTerm().tenants.roster,
@@ -138,7 +130,7 @@ export class Coordinator {
       openClusterService(main.seat, account, store, tenants.host(store.documents)),
     );
     service.catch((error: unknown) => logger.warn(`management is down in this term: ${reasonOf(error)}`));
-    this.#term = { leadership, account, tenants, bindings, service };
+    this.#term = { leadership, account, tenants, binder: new Binder(bindings), service };
     logger.info(`this node is the coordinator in term ${leadership.term}`);
     if (this.#loop.isStopped) await account.directory.close();
     const reason = await account.directory.closed;

@@ -1,17 +1,17 @@
-import { type AccountState, shardNumbers } from '../account/index.ts';
+import { type AccountState, logGroupsOf } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
 import { type Disk, type Runtime, sleep } from '../runtime/index.ts';
 import { ClusterError } from './cluster-error.ts';
+import { homeIn, type LogGroups } from './log-groups.ts';
 import { type Leadership, type LogHome, streamOf } from './log-home.ts';
 import { dropPartitions } from './tenants/roster.ts';
 
-export interface EraseOptions {
+export interface EraseOptions extends LogGroups {
   readonly shared: { readonly runtime: Runtime; readonly disk: Disk };
   /** The node's folder. */
   readonly data: string;
   /** A tenant's. */
   readonly streamPrefix?: string;
-  readonly shardHome: (stream: string) => LogHome;
   readonly dropStore: (path: string) => Promise<void>;
   /** Ends the wait for a log that another node leads. */
   readonly isStopped: () => boolean;
@@ -26,9 +26,9 @@ export async function eraseOrigin(
   origin: Origin,
 ): Promise<void> {
   const { data, streamPrefix = '' } = options;
-  for (const shard of shardNumbers(account)) {
+  for (const [shard, group] of logGroupsOf(account).entries()) {
     const stream = streamPrefix + streamOf(origin, shard);
-    const home = options.shardHome(stream);
+    const home = homeIn(options, group, stream);
     try {
       const leadership = await claim(options, home);
       await empty(leadership).finally(() => leadership.log.close());

@@ -38,6 +38,8 @@ export interface LogHome {
   leader(): string | undefined;
   /** Absent where only one node can reach the log. */
   follow?(): StandbyLog;
+  /** See `Leadership.identity`; it needs no leadership. Absent for a file log. */
+  identify?(): Promise<string>;
   close?(): void;
 }
 
@@ -76,6 +78,7 @@ export function remoteHome(options: {
     },
     leader: () => candidate.leader,
     follow: () => new StandbyLog(engine),
+    identify: async () => (await engine.peek()).identity,
     close: () => engine.close(),
   };
 }

@@ -18,6 +18,8 @@ export interface Holdings {
   readonly held: readonly number[];
   /** The shards that it leads, or could lead without a long replay. */
   readonly warm: readonly number[];
+  /** The log groups in which it holds shards and reaches none. Absent in an account with one group. */
+  readonly missedGroups?: readonly string[];
 }
 
 /** What a node says about itself. */
@@ -28,12 +30,14 @@ export interface Member {
   /** The URL of the region's SQL API. */
   readonly endpoint: string;
   readonly apiPorts: ApiPorts;
-  /** Absent with one shard, and while the node is stopping or cannot reach the log. */
+  /** Absent with one shard, and while the node is stopping or cannot reach its only log group. */
   readonly holdings?: Holdings | undefined;
   /** Absent from releases that would look for a moved partition in its first shard. */
   readonly knowsMoves?: true;
   /** The node runs with `--allow-faults`. */
   readonly allowsFaults?: true;
+  /** The names of the node's `--log-group` flags. */
+  readonly logGroups?: readonly string[];
   /** The account features that the node's release can read. */
   readonly features?: readonly Feature[];
   readonly leads: readonly { readonly origin: Origin; readonly shard: number; readonly term: number }[];

@@ -13,6 +13,7 @@ import {
   type Runtime,
 } from '../runtime/index.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
+import type { GroupProbes } from './log-groups.ts';
 import type { Member } from './members.ts';
 import type { FaultPlan } from './node-faults.ts';
 import type { CollectedHorizon } from './standby.ts';
@@ -34,6 +35,7 @@ export interface NodeCalls {
   collect(shard: number): boolean;
   /** Returns once the faults are in effect at the node. */
   applyFaults(plan: FaultPlan): void;
+  probeGroups(only: string | undefined): GroupProbes;
   /** Whether the node serves the account's clients. */
   isReady(): boolean;
   /** Whether the shards that the node leads have applied this revision of the account. */

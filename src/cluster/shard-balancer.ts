@@ -1,5 +1,7 @@
+import { DEFAULT_LOG_GROUP } from '../account/index.ts';
 import { type Placement, placementId, placeShards } from '../deployment/index.ts';
 import type { Runtime } from '../runtime/index.ts';
+import { exclusionOf, GroupReach } from './group-reach.ts';
 import type { Holdings, Member, Members } from './members.ts';
 import type { Shard, ShardPolicy } from './shard.ts';
 
@@ -42,8 +44,10 @@ export class ShardBalancer implements ShardPolicy {
   #planned: readonly number[] = [];
   /** The placement over the nodes that are available now. */
   #fallback: Placement = { id: 0, holders: [] };
-  /** The number of shards in the account. */
-  #count = 1;
+  /** The log group of each of the account's shards. */
+  #groups: readonly string[] = [DEFAULT_LOG_GROUP];
+  #hasSeveralGroups = false;
+  readonly #reach = new GroupReach(ABSENCE_MS);
   /** The live nodes that reported holdings at the last `rebalance`. */
   readonly #available = new Map<string, Holdings>();
   #isPaused = false;
@@ -54,10 +58,14 @@ export class ShardBalancer implements ShardPolicy {
     this.#startedAtMs = options.runtime.monotonicMs();
   }
 
+  get #count(): number {
+    return this.#groups.length;
+  }
+
   /** What this node tells the others; nothing with one shard, or while it cannot serve any. */
   holdings(): Holdings | undefined {
     const { shards, address } = this.#options;
-    if (this.#count < 2 || this.#isPaused || !this.#reachesLog()) return undefined;
+    if (this.#count < 2 || this.#isPaused || this.#missesOnlyGroup()) return undefined;
     const numbers = (has: (shard: Shard) => boolean) =>
       [...shards]
         .filter(([, shard]) => has(shard))
@@ -72,17 +80,22 @@ export class ShardBalancer implements ShardPolicy {
       shardCount: this.#count,
       held: numbers((shard) => shard.isHeld),
       warm: numbers((shard) => shard.isWarm),
+      ...(this.#hasSeveralGroups && { missedGroups: this.#missedGroups() }),
       isSettled: this.#planned.every((number) => shards.has(number)) && [...shards].every(isInPlace),
     };
   }
 
-  /** Updates the placement, and hands at most one shard to its planned leader. */
-  rebalance(count: number): void {
+  /** Updates the placement, and hands at most one shard to its planned leader. `groups`: each shard's. */
+  rebalance(groups: readonly string[]): void {
     const { runtime, address } = this.#options;
-    this.#count = count;
+    const count = groups.length;
+    this.#groups = groups;
+    this.#hasSeveralGroups = groups.some((group) => group !== DEFAULT_LOG_GROUP);
     this.#isPaused = false;
     if (count < 2) return;
-    const placement = renewed(this.#placement, this.#placedNodes(), count);
+    const nodes = this.#placedNodes();
+    const exclusions = this.#reach.update(nodes, this.#available, groups, runtime.monotonicMs());
+    const placement = renewed(this.#placement, nodes, groups, exclusions);
     if (placement !== this.#placement)
       this.#planned = placement.holders.flatMap((held, shard) => (held.includes(address) ? shard : []));
     this.#placement = placement;
@@ -100,7 +113,7 @@ export class ShardBalancer implements ShardPolicy {
 
   /** Whether a running node is to hold the shard, and reaches its log. */
   hasHolder(shard: number): boolean {
-    return this.#holders(shard).some((address) => this.#available.has(address));
+    return this.#holders(shard).some((address) => this.#reaches(this.#available.get(address), shard));
   }
 
   shouldHold(shard: number): boolean {
@@ -114,6 +127,9 @@ export class ShardBalancer implements ShardPolicy {
 
   mayDrop(shard: number): boolean {
     if (this.shouldHold(shard)) return false;
+    // Only the shards that it holds tell the node when it reaches their group again.
+    if (!this.#reaches(this.#available.get(this.#options.address), shard) && this.#hasSeveralGroups)
+      return false;
     return this.#holders(shard).every((address) => this.#isReadyFor(shard, this.#available.get(address)));
   }
 
@@ -128,7 +144,7 @@ export class ShardBalancer implements ShardPolicy {
     }
     if (runtime.monotonicMs() - this.#startedAtMs < CLAIM_AFTER_MS.starting) return false;
     const survivors = available.map((node) => node.address);
-    this.#fallback = renewed(this.#fallback, survivors, this.#count);
+    this.#fallback = renewed(this.#fallback, survivors, this.#groups);
     const isHeir = this.#fallback.holders[number]?.[0] === address;
     return vacantMs >= CLAIM_AFTER_MS[isHeir ? 'coldHeir' : 'cold'];
   }
@@ -137,7 +153,7 @@ export class ShardBalancer implements ShardPolicy {
   #heirOf(shard: number, nodes: readonly Member[]): string | undefined {
     const firstOf = (state: 'warm' | 'held') => {
       const found = nodes
-        .filter(({ holdings }) => holdings?.[state].includes(shard))
+        .filter(({ holdings }) => holdings?.[state].includes(shard) && this.#reaches(holdings, shard))
         .map((one) => one.address);
       return this.#holders(shard).find((address) => found.includes(address)) ?? found.sort()[0];
     };
@@ -149,7 +165,7 @@ export class ShardBalancer implements ShardPolicy {
     const { runtime, members, region } = this.#options;
     const nowMs = runtime.monotonicMs();
     // An outage of the log says nothing about any node.
-    const isOutage = !this.#reachesLog();
+    const isOutage = this.#missesOnlyGroup();
     const isPlaced = (address: string) => nowMs - (this.#availableAtMs.get(address) ?? nowMs) < ABSENCE_MS;
     const nodes = members.all().filter((node) => node.region === region);
     this.#available.clear();
@@ -164,12 +180,16 @@ export class ShardBalancer implements ShardPolicy {
       .filter((one) => one === this.#options.address || isPlaced(one));
   }
 
-  /** A region hands over one shard at a time, the lowest first, and none while another is vacant. */
+  /**
+   * A region hands over one shard at a time, the lowest first, and none while another is vacant. The shards
+   * of a group that is down as a whole do not count.
+   */
   #dueHandover(): Shard | undefined {
     const { shards } = this.#options;
     const nodes = this.#liveNodes();
     const led = new Set([...nodes.values()].flatMap((node) => node.leads.map(({ shard }) => shard)));
-    if (led.size < this.#count) return undefined;
+    const running = new Set([...led].map((shard) => this.#groups[shard]));
+    if (this.#groups.some((group, shard) => running.has(group) && !led.has(shard))) return undefined;
     for (let number = 0; number < this.#count; number++) {
       const planned = nodes.get(this.#holders(number)[0] ?? '');
       if (planned !== undefined && !leads(planned, number) && this.#isReadyFor(number, planned.holdings))
@@ -184,9 +204,22 @@ export class ShardBalancer implements ShardPolicy {
     return placement === this.#placement.id && shardCount === this.#count && warm.includes(shard);
   }
 
-  #reachesLog(): boolean {
-    const held = [...this.#options.shards.values()].filter((shard) => shard.isHeld);
-    return held.length === 0 || held.some((shard) => shard.reachesLog);
+  #reaches(holdings: Holdings | undefined, shard: number): boolean {
+    return holdings !== undefined && !holdings.missedGroups?.includes(this.#groups[shard] ?? '');
+  }
+
+  /** With several groups, the node stays available and names those that it misses. */
+  #missesOnlyGroup(): boolean {
+    return !this.#hasSeveralGroups && this.#missedGroups().length > 0;
+  }
+
+  #missedGroups(): string[] {
+    const isReached = new Map<string, boolean>();
+    for (const [number, { isHeld, reachesLog }] of this.#options.shards) {
+      const group = this.#groups[number] ?? DEFAULT_LOG_GROUP;
+      if (isHeld) isReached.set(group, reachesLog || isReached.get(group) === true);
+    }
+    return [...isReached].flatMap(([group, reaches]) => (reaches ? [] : group));
   }
 
   #holders(shard: number): readonly string[] {
@@ -199,9 +232,17 @@ export class ShardBalancer implements ShardPolicy {
   }
 }
 
-/** `last` itself if it is the placement of `count` shards over these nodes. */
-function renewed(last: Placement, nodes: readonly string[], count: number): Placement {
-  return last.id === placementId(nodes) && last.holders.length === count ? last : placeShards(nodes, count);
+/** `last` itself if it is the placement of these groups' shards over these nodes. */
+function renewed(
+  last: Placement,
+  nodes: readonly string[],
+  groups: readonly string[],
+  exclusions: ReadonlySet<string> = new Set(),
+): Placement {
+  const id = placementId([...nodes, ...exclusions]);
+  if (last.id === id && last.holders.length === groups.length) return last;
+  const mayHold = (node: string, shard: number) => !exclusions.has(exclusionOf(node, groups[shard]));
+  return { ...placeShards(nodes, groups.length, exclusions.size > 0 ? mayHold : undefined), id };
 }
 
 function leads(node: Member, shard: number): boolean {

@@ -13,6 +13,7 @@ import {
 } from '../region/index.ts';
 import type { Store } from '../store/index.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
+import { isMisplaced } from './log-groups.ts';
 import { type Leadership, type LogHome, lend, TermHistory } from './log-home.ts';
 import { Loop } from './loop.ts';
 import type { Members } from './members.ts';
@@ -102,6 +103,8 @@ export class Shard {
   #storeState: 'unknown' | 'held' | 'dropped' = 'unknown';
   /** Undefined after a poll has failed. */
   #reachedSinceMs: number | undefined = Number.NEGATIVE_INFINITY;
+  /** The log that this node reaches was refused: its URL leads to another database than the region's. */
+  #isMisplaced = false;
   #yieldUntilMs = Number.NEGATIVE_INFINITY;
   #wasLed = false;
 
@@ -136,7 +139,7 @@ export class Shard {
   }
 
   get reachesLog(): boolean {
-    return !this.#loop.isStopped && this.#reachedSinceMs !== undefined;
+    return !this.#loop.isStopped && this.#reachedSinceMs !== undefined && !this.#isMisplaced;
   }
 
   /** Looks at the log at once if the shard has just lost its leader. */
@@ -171,7 +174,7 @@ export class Shard {
   }
 
   async #campaign(): Promise<void> {
-    const { shared, policy, number } = this.#options;
+    const { shared, policy, members, origin, number } = this.#options;
     const { runtime } = shared;
     if (policy.shouldHold(number)) this.#storeState = 'held';
     else if (this.#storeState !== 'dropped' && policy.mayDrop(number)) await this.#drop();
@@ -179,6 +182,8 @@ export class Shard {
     if (!this.isHeld && this.#isLed()) return;
     const leadership = await this.#poll();
     if (leadership === undefined) {
+      const leader = members.leaderOf(origin, number);
+      if (leader !== undefined && leader.address === this.#options.home.leader()) this.#isMisplaced = false;
       if (this.isHeld) this.#standby ??= this.#createStandby();
       return;
     }
@@ -187,6 +192,7 @@ export class Shard {
       this.#hasLostTerm = false;
       for (let isDue = true; isDue && !this.#loop.isStopped; ) isDue = await this.#lead(leadership);
     } catch (error) {
+      this.#isMisplaced ||= isMisplaced(error);
       this.#judge(error, leadership);
       throw error;
     } finally {
@@ -261,6 +267,7 @@ export class Shard {
     this.#standby = undefined;
     await this.#options.shared.disk.makeDirectory(this.#options.root, 'owner');
     const account = await this.#openAccount(leadership);
+    this.#isMisplaced = false;
     void account.closed.then(endTerm);
     const offloading = offload(this.#options.shared, this.#name, leadership, account);
     try {

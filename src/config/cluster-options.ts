@@ -118,6 +118,11 @@ export const NODE_OPTIONS = {
   cluster: text('FILE', "The region's credentials file, from orrery cluster init."),
   advertise: text('HOST[:PORT]', 'Where other nodes reach this one; the port is 8071 unless given.'),
   log: text('postgres://…|file', "The region's log, with all its hosts. A file log allows one node."),
+  logGroup: {
+    ...text('NAME=URL', 'A further PostgreSQL group of the region, for shards that are added; repeat it.'),
+    isRepeatable: true,
+    see: 'cluster.md#log-groups',
+  },
   logDurability: LOG_DURABILITY,
   etcdKey: text('FILE', "The private key for etcd, in place of the file in the directory's etcds:// URL."),
   ...OBJECT_OPTIONS,
@@ -169,6 +174,8 @@ export interface ClusterFlags<T extends OptionTable> {
   readonly proxies: readonly string[];
   /** Of `--objects`, with its credentials. */
   readonly objects?: ObjectLocation | undefined;
+  /** Of `--log-group`: each URL by its name. */
+  readonly logGroups: ReadonlyMap<string, string>;
   /** Of `--region`. */
   readonly endpoints: readonly { readonly name: string; readonly endpoint: string }[];
 }
@@ -207,6 +214,7 @@ export function readClusterFlags<T extends OptionTable>(
     problems.push('--region must look like "West US=https://us.example.com"');
     return [];
   });
+  const logGroups = readLogGroups(listOf('logGroup'), problems);
   // Without --key, `cluster init` makes a random one.
   const isKeyPublic = values.key === WELL_KNOWN_KEY && (sources.has('key') || !('directory' in table));
   if (values.requireSignIn === true && isKeyPublic)
@@ -229,5 +237,21 @@ export function readClusterFlags<T extends OptionTable>(
   const result = readOptions(startFlags, {});
   return result.kind === 'problems'
     ? [...result.problems]
-    : { values, positionals, endpoints, proxies, objects, start: result.options };
+    : { values, positionals, endpoints, proxies, objects, logGroups, start: result.options };
+}
+
+/** A variable lists several groups with spaces between them. */
+function readLogGroups(lists: readonly string[], problems: string[]): Map<string, string> {
+  const groups = new Map<string, string>();
+  for (const pair of lists.flatMap((list) => list.match(/\S+/g) ?? [''])) {
+    const [, name, url] = /^([a-z\d][\w-]{0,31})=(postgres(?:ql)?:\/\/.+)$/i.exec(pair) ?? [];
+    if (name === undefined || url === undefined)
+      problems.push(
+        '--log-group must be NAME=postgres://…, with a NAME of up to 32 letters, digits, - and _',
+      );
+    else if (name === 'default') problems.push("--log-group cannot name 'default', the group of --log");
+    else if (groups.has(name)) problems.push(`--log-group names '${name}' twice`);
+    else groups.set(name, url);
+  }
+  return groups;
 }

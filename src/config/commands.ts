@@ -1,7 +1,13 @@
 /** Every command of `orrery`. Each `--help` and docs/configuration.md are made from this table. */
 import { BACKUP_OPTIONS, RESTORE_OPTIONS } from './backup-options.ts';
 import { CREDENTIALS_OPTIONS, INIT_OPTIONS, NODE_OPTIONS, UP_OPTIONS } from './cluster-options.ts';
-import { FAULT_OPTIONS, MOVE_OPTIONS, RANGE_OPTIONS, REGION_OPTIONS } from './control-options.ts';
+import {
+  FAULT_OPTIONS,
+  MOVE_OPTIONS,
+  RANGE_OPTIONS,
+  REGION_OPTIONS,
+  SHARDS_OPTIONS,
+} from './control-options.ts';
 import { COPY_OPTIONS, DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS, QUERY_OPTIONS } from './data-options.ts';
 import type { OptionTable } from './option.ts';
 import { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS } from './options.ts';
@@ -132,11 +138,11 @@ export const COMMANDS: readonly Command[] = [
     name: 'shards',
     summary: 'List the shards, or add some to a running cluster.',
     usage: [
-      ['orrery shards list', 'List the shards and their ranges.'],
+      ['orrery shards list', 'List the shards with their log groups and ranges.'],
       ['orrery shards add N', 'Add N shards. The balancer then moves ranges to them.'],
     ],
     example: 'orrery shards add 4',
-    options: CLIENT_OPTIONS,
+    options: SHARDS_OPTIONS,
   },
   {
     name: 'backup',

@@ -137,3 +137,14 @@ export const MOVE_OPTIONS = {
     help: 'The shard to move the range to.',
   },
 } as const satisfies OptionTable;
+
+export const SHARDS_OPTIONS = {
+  logGroup: {
+    type: 'text',
+    placeholder: 'NAME',
+    default: undefined,
+    variable: false,
+    help: 'The log group of the new shards; for each the one with the fewest unless given.',
+  },
+  ...CLIENT_OPTIONS,
+} as const satisfies OptionTable;

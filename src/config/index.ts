@@ -10,7 +10,13 @@ export {
   readClusterFlags,
   UP_OPTIONS,
 } from './cluster-options.ts';
-export { FAULT_OPTIONS, MOVE_OPTIONS, RANGE_OPTIONS, REGION_OPTIONS } from './control-options.ts';
+export {
+  FAULT_OPTIONS,
+  MOVE_OPTIONS,
+  RANGE_OPTIONS,
+  REGION_OPTIONS,
+  SHARDS_OPTIONS,
+} from './control-options.ts';
 export { COPY_OPTIONS, DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS, QUERY_OPTIONS } from './data-options.ts';
 export { environment } from './environment.ts';
 export { type Environment, type Reading, readFlags, type Source } from './flags.ts';

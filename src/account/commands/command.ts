@@ -39,6 +39,8 @@ export type Command =
       readonly kind: 'addShards';
       /** How many shards the account has afterwards. */
       readonly count: number;
+      /** The log group of each new shard; the default group for those beyond the list. */
+      readonly logGroups?: readonly string[];
       /** The account's regions are running. */
       readonly isOnline?: boolean;
     }

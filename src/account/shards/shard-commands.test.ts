@@ -3,7 +3,14 @@ import { AccountView } from '../account-view.ts';
 import { decide } from '../commands/apply-command.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { encodeChange } from '../directory/directory-log.ts';
-import { applyCommand, FEATURES, initialAccountState, SHARDS_MAX } from '../index.ts';
+import {
+  applyCommand,
+  chooseLogGroups,
+  FEATURES,
+  initialAccountState,
+  logGroupsOf,
+  SHARDS_MAX,
+} from '../index.ts';
 
 function accountOf(count: number, features = FEATURES) {
   const state = initialAccountState({
@@ -13,7 +20,10 @@ function accountOf(count: number, features = FEATURES) {
     multipleWriteRegions: false,
     consistency: { level: 'Strong', stalenessOperations: 100_000, stalenessSeconds: 300 },
   });
-  return count === 1 ? { ...state, features } : grown({ ...state, features }, count);
+  const logGroups = Array.from({ length: count - 1 }, (_, index) =>
+    index < 63 ? 'default' : `g${(index + 1) >> 6}`,
+  );
+  return count === 1 ? { ...state, features } : grown({ ...state, features }, count, { logGroups });
 }
 
 const grown = (state, count, more = {}) => applyCommand(state, { kind: 'addShards', count, ...more }).state;
@@ -52,4 +62,22 @@ test('a running account gains no shard before the upgrade, during a failover, or
 test('a quorum change that was sent before the account grew changes only shard 0', () => {
   const { shards } = applyCommand(accountOf(2), SHRINK).state;
   expect(shards.map(({ quorum }) => quorum.origins.length)).toEqual([2, 3]);
+});
+
+test('new shards even out the log groups, and keep their group through every change', () => {
+  const logGroups = chooseLogGroups(accountOf(2), ['default', 'b', 'c'], 5);
+  expect(logGroups).toEqual(['b', 'c', 'b', 'c', 'default']);
+  let state = grown(accountOf(2), 7, { logGroups });
+  for (const command of [
+    { ...IN_SHARD, shard: 2 },
+    { kind: 'takeOffline', region: 'C' },
+  ])
+    state = applyCommand(state, command).state;
+  expect(logGroupsOf(state)).toEqual(['default', 'default', ...logGroups]);
+});
+
+test('a log group takes 64 shards, and no shard has a further group before the upgrade', () => {
+  expect(() => grown(accountOf(64), 65)).toThrow("'default' would have 65 shards");
+  expect(() => grown(accountOf(2), 67, { logGroups: Array(65).fill('b') })).toThrow("'b' would have 65");
+  expect(() => grown(accountOf(2, ['shardGrowth']), 3, { logGroups: ['b'] })).toThrow('upgraded');
 });

@@ -9,6 +9,7 @@ import { hasFeature } from '../features.ts';
 import type { AccountState } from '../state.ts';
 import { wholeQuorum } from '../topology/quorum.ts';
 import { findRegion, hasAllAnswered, servingRegions } from '../topology/region-roles.ts';
+import { DEFAULT_LOG_GROUP, demandRoomInGroups, logGroupsOf } from './log-groups.ts';
 import { SHARDS_MAX, shardNumbers, shardRecord, shardState } from './shard-state.ts';
 
 type Decide = (view: AccountView, command: Command) => Decision;
@@ -29,9 +30,10 @@ export const SHARD_COMMANDS: Kinds = [
 /** Adds empty shards, up to `count`. */
 export function addShards(
   state: AccountState,
-  { count, isOnline }: Extract<Command, { kind: 'addShards' }>,
+  { count, isOnline, logGroups = [] }: Extract<Command, { kind: 'addShards' }>,
 ): Decision<undefined> {
-  if (isOnline && !hasFeature(state, 'shardGrowth'))
+  const namesGroups = logGroups.some((name) => name !== DEFAULT_LOG_GROUP);
+  if ((isOnline && !hasFeature(state, 'shardGrowth')) || (namesGroups && !hasFeature(state, 'logGroups')))
     throw new DatabaseError('Conflict', 'Shards can be added only when every node has been upgraded.');
   if (isOnline && state.handover !== null) throw moving();
   const present = state.shards ?? [shardRecord(state, state.regions)];
@@ -42,7 +44,15 @@ export function addShards(
     );
   const quorum = wholeQuorum(state.regions, state.quorum.epoch);
   const empty = shardRecord({ ...state, quorum, fencing: NO_FENCING }, state.regions);
-  const shards = Array.from({ length: count }, (_, shard) => present[shard] ?? empty);
+  const groups = Array.from(
+    { length: count - present.length },
+    (_, index) => logGroups[index] ?? DEFAULT_LOG_GROUP,
+  );
+  demandRoomInGroups([...logGroupsOf(state), ...groups]);
+  const shards = [
+    ...present,
+    ...groups.map((logGroup) => (logGroup === DEFAULT_LOG_GROUP ? empty : { ...empty, logGroup })),
+  ];
   return { change: { ...step(state), fields: { shards } }, result: undefined };
 }
 

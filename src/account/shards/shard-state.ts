@@ -12,6 +12,8 @@ export const SHARDS_MAX = 4_096;
 
 /** What each shard has of its own. */
 export interface ShardRecord extends Pick<AccountState, 'quorum' | 'fencing' | 'handover'> {
+  /** The PostgreSQL group of the shard's log in every region, unless it is the default. Never changes. */
+  readonly logGroup?: string;
   /** The shard's write region, if that is not the account's. */
   readonly writer?: string | undefined;
   /** The regions that serve the account, but not this shard. */
@@ -94,12 +96,19 @@ function containersIn(containers: AccountState['containers'], shard: number): Ac
 
 /** The inverse of `shardState`: how `seen` differs from the account's `regions`. */
 export function shardRecord(seen: AccountState, regions: AccountState['regions']): ShardRecord {
-  const { quorum, fencing, handover } = seen;
+  const { quorum, fencing, handover, logGroup } = seen;
   const writer = seen.regions[0]?.name;
   const serving = regions.filter(({ phase }) => phase === undefined).map(({ name }) => name);
   const absent = seen.regions.filter(({ name, phase }) => phase !== undefined && serving.includes(name));
   const phases = Object.fromEntries(absent.map(({ origin, phase }) => [origin, phase]));
-  return { quorum, fencing, handover, phases, ...(writer !== regions[0]?.name && { writer }) };
+  return {
+    quorum,
+    fencing,
+    handover,
+    phases,
+    ...(writer !== regions[0]?.name && { writer }),
+    ...(logGroup && { logGroup }),
+  };
 }
 
 /**

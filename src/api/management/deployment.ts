@@ -71,11 +71,22 @@ export interface RegionChanges {
 
 /** The shards of a cluster. */
 export interface Growth {
-  /** Resolves with the new shards' numbers once the account has them. @throws DatabaseError */
-  add(count: number): Promise<number[]>;
+  /**
+   * Resolves with the new shards' numbers and log groups once the account has them. Without a `group`, each
+   * goes to the group with the fewest. @throws DatabaseError
+   */
+  add(count: number, group: string | undefined): Promise<{ added: number[]; logGroups: string[] }>;
+  logGroups(): LogGroupStatus[];
   /** Whether a node leads the shard in every serving region. */
   isLed(shard: number): boolean;
 }
+
+export type LogGroupStatus = {
+  readonly name: string;
+  readonly shards: number[];
+  /** `missedBy`: the running nodes that lack the group's URL, or do not reach its logs. */
+  readonly regions: { readonly region: string; readonly leaderless: number[]; readonly missedBy: string[] }[];
+};
 
 /** The active injected faults, each removable by its id. */
 export interface Faults {

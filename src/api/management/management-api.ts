@@ -93,6 +93,7 @@ export const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/failovers$/, isFault: false, run: listFailovers },
   { method: 'GET', pattern: /^\/shards$/, isFault: false, run: listShards },
   { method: 'POST', pattern: /^\/shards\/add$/, isFault: false, run: grow },
+  { method: 'GET', pattern: /^\/log-groups$/, isFault: false, run: listLogGroups },
   {
     method: 'POST',
     pattern: /^\/regions\/(add|remove|offline|online|failover)$/,
@@ -288,6 +289,10 @@ async function listFailovers({ deployment }: ManagementOptions): Promise<HttpRes
 
 async function listShards({ deployment }: ManagementOptions): Promise<HttpResponse> {
   return json(200, shardRows(deployment));
+}
+
+async function listLogGroups({ deployment }: ManagementOptions): Promise<HttpResponse> {
+  return json(200, deployment.growth?.logGroups() ?? []);
 }
 
 async function grow(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {

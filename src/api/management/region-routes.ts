@@ -1,6 +1,7 @@
 /** Regions that come and go, and the write region that moves: what the management listener offers for it. */
 import {
   type ContainerRecord,
+  DEFAULT_LOG_GROUP,
   displayedRegionName,
   type FailoverReport,
   findRegion,
@@ -85,7 +86,7 @@ export async function failoverRows(deployment: Deployment): Promise<JsonObject[]
 }
 
 /** Each shard with its containers, and its regions by priority. */
-export function shardRows({ directory: { state } }: Deployment): JsonObject[] {
+export function shardRows({ directory: { state }, growth }: Deployment): JsonObject[] {
   const { databases } = state;
   const nameOf = ({ databaseRid, definition }: ContainerRecord) =>
     `${databases[databaseRid]?.id}/${definition.id}`;
@@ -109,7 +110,14 @@ export function shardRows({ directory: { state } }: Deployment): JsonObject[] {
       status: phase,
       role: takesWrites(seen, name) ? 'readWrite' : 'read',
     }));
-    return { shard, containers: Object.keys(ranges), ranges, regions, ...(incoming && { incoming }) };
+    return {
+      shard,
+      containers: Object.keys(ranges),
+      ranges,
+      regions,
+      ...(growth && { logGroup: seen.logGroup ?? DEFAULT_LOG_GROUP }),
+      ...(incoming && { incoming }),
+    };
   });
 }
 

@@ -6,7 +6,7 @@ import type { Deployment } from './deployment.ts';
 import { outlast } from './range-routes.ts';
 
 /**
- * Adds the body's `count` of shards, and waits until they have leaders.
+ * Adds the body's `count` of shards, in its `logGroup` if it names one, and waits until they have leaders.
  * @throws DatabaseError `BadRequest`, and `Conflict` when that is not possible now.
  */
 export async function addShards(
@@ -18,11 +18,17 @@ export async function addShards(
       'BadRequest',
       'Only a cluster gains shards while it runs; restart this server with more --workers.',
     );
-  const { count, ...others } = isJsonObject(body) ? body : {};
+  const { count, logGroup, ...others } = isJsonObject(body) ? body : {};
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) throw new DatabaseError('BadRequest', `There is no field '${unknown}'.`);
   if (typeof count !== 'number' || !Number.isInteger(count) || count < 1 || count >= SHARDS_MAX)
     throw new DatabaseError('BadRequest', `count must be a whole number from 1 to ${SHARDS_MAX - 1}.`);
-  const added = await growth.add(count);
-  return { added, isDone: await outlast(runtime, () => !added.every((shard) => growth.isLed(shard))) };
+  if (logGroup !== undefined && typeof logGroup !== 'string')
+    throw new DatabaseError('BadRequest', 'logGroup must be the name of a log group.');
+  const { added, logGroups } = await growth.add(count, logGroup);
+  return {
+    added,
+    logGroups,
+    isDone: await outlast(runtime, () => !added.every((shard) => growth.isLed(shard))),
+  };
 }

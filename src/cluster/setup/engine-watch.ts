@@ -13,12 +13,13 @@ export interface EngineWatch {
 /** Nothing shows the directory's figures, and its problems grow over days. */
 const PAUSE_MS = { log: 5_000, directory: 60_000 };
 
-/** Logs each warning when it first appears. Undefined for a log on a node's own disk. */
+/** Logs each warning, after `prefix`, when it first appears. Undefined for a log on a node's own disk. */
 export async function watchEngine(
   { runtime, logger }: { readonly runtime: Runtime; readonly logger: Logger },
   url: string,
   durability: Durability,
   subject: keyof typeof PAUSE_MS,
+  prefix = '',
 ): Promise<EngineWatch | undefined> {
   const engine = await openEngine(runtime, url, durability);
   if (engine === undefined) return undefined;
@@ -26,7 +27,8 @@ export async function watchEngine(
   let logged: readonly string[] = [];
   const check = async () => {
     // The shards and the coordinator report an engine that they cannot reach.
-    latest = await engine.health?.().catch(() => undefined);
+    const health = await engine.health?.().catch(() => undefined);
+    latest = health && { ...health, warnings: health.warnings.map((warning) => prefix + warning) };
     if (latest === undefined) return;
     for (const warning of latest.warnings)
       if (!logged.includes(warning)) logger.warn(`${subject}: ${warning}`);

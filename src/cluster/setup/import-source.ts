@@ -11,7 +11,7 @@ import {
   slug,
 } from '../../region/index.ts';
 import { ClusterError } from '../cluster-error.ts';
-import type { Bindings } from '../coordinator.ts';
+import type { Bindings } from '../log-bindings.ts';
 import { type Leadership, streamOf } from '../log-home.ts';
 import { fillLog, type HomeContext, logHomes } from './homes.ts';
 

@@ -13,7 +13,7 @@ import type { Durability } from '../../log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
 import { checkNewRegions, checkSameAccount, newAccount } from '../../server/index.ts';
 import { ClusterError } from '../cluster-error.ts';
-import type { Bindings } from '../coordinator.ts';
+import type { Bindings } from '../log-bindings.ts';
 import { LoggedValue } from '../logged-value.ts';
 import { ADMIN, type ClusterDescription, writeCredentials } from './credentials.ts';
 import { directoryHome, fillLog, fixedCoordinator, type HomeContext } from './homes.ts';

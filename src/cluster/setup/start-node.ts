@@ -27,8 +27,9 @@ import {
   tenantFronts,
 } from './client-listeners.ts';
 import { type Credentials, readCredentials } from './credentials.ts';
-import { type EngineWatch, watchEngine } from './engine-watch.ts';
-import { directoryHome, type HomeContext, logHomes } from './homes.ts';
+import { watchEngine } from './engine-watch.ts';
+import { directoryHome, type HomeContext } from './homes.ts';
+import { type OpenLogGroups, openLogGroups } from './open-log-groups.ts';
 
 type NodeFlags = ClusterFlags<typeof NODE_OPTIONS>;
 
@@ -84,14 +85,19 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   );
   const reserve = new DiskReserve(disk, context.data);
   await reserve.spend('start');
-  const logWatch = await watchEngine(context, `${flags.values.log}`, flags.values.logDurability, 'log');
+  const logs = await openLogGroups(
+    context,
+    `${flags.values.log}`,
+    flags.logGroups,
+    flags.values.logDurability,
+  );
   const directoryWatch = await watchEngine(
     context,
     cluster.directory,
     cluster.directoryDurability,
     'directory',
   );
-  const options = await nodeOptions(context, listening, clients, logWatch);
+  const options = await nodeOptions(context, listening, clients, logs);
   const stopReserve = reserve.keep(runtime);
   const node = await ClusterNode.open(options);
   opened = node;
@@ -121,7 +127,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
     ready: awaitReady(),
     async close() {
       await Promise.all([clients.close(), management.close(), stopReserve()]);
-      for (const watch of [logWatch, directoryWatch]) watch?.close();
+      for (const watch of [logs, directoryWatch]) watch?.close();
       // First, so that no shard's last flush waits for an upload.
       context.objects?.close();
       await node.close();
@@ -163,7 +169,7 @@ async function nodeOptions(
   context: NodeContext,
   listening: ClientListenOptions,
   clients: ClientListeners,
-  logWatch: EngineWatch | undefined,
+  logs: OpenLogGroups,
 ): Promise<ClusterNodeOptions> {
   const { runtime, disk, cluster, logger, region, host, owner: address, data } = context;
   const { values, start } = context.flags;
@@ -178,7 +184,6 @@ async function nodeOptions(
       keys: { primary: cluster.key },
       settings: { ...start.settings, rateLimit: values.rateLimit ?? true },
       operationTimeoutMs: start.operationTimeoutMs,
-      logHealth: logWatch?.latest,
     },
     clusterId: cluster.clusterId,
     endpoints: cluster.endpoints,
@@ -188,7 +193,7 @@ async function nodeOptions(
     data,
     log: await openFileLog({ runtime, disk, directory: await ownFolder(context) }),
     directoryHome: await directoryHome(context),
-    shardHome: await logHomes(context, `${values.log}`, values.logDurability),
+    ...logs.options,
     canGrow: true,
     bindings: cluster.bindings,
     management: {

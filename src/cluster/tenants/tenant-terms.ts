@@ -1,9 +1,11 @@
 import {
   type AccountState,
   applyCommand,
+  type Command,
   hasFeature,
   initialAccountState,
   logAccount,
+  logGroupsOf,
   shardCountOf,
 } from '../../account/index.ts';
 import type { HostedAccount, TenantHost, TenantPlan } from '../../api/provider/index.ts';
@@ -13,7 +15,7 @@ import type { Runtime } from '../../runtime/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import { AccountTerm } from '../control/account-term.ts';
 import type { LoggedDocuments } from '../control/logged-documents.ts';
-import type { Bindings } from '../coordinator.ts';
+import type { Bindings } from '../log-bindings.ts';
 import type { LoggedValue } from '../logged-value.ts';
 import { Loop } from '../loop.ts';
 import type { Members } from '../members.ts';
@@ -118,10 +120,9 @@ export class TenantTerms {
   /** Gives the tenants the default account's shards. One that refuses, as in a failover, is asked again. */
   #grow(): void {
     for (const term of this.#running) {
-      const count = shardCountOf(this.#options.state());
+      const command = catchingUp(term.directory.state, this.#options.state());
       if (term.hasEnded) this.#running.delete(term);
-      else if (shardCountOf(term.directory.state) < count)
-        term.directory.execute({ kind: 'addShards', count, isOnline: true }).catch(() => undefined);
+      else if (command) term.directory.execute({ ...command, isOnline: true }).catch(() => undefined);
     }
   }
 
@@ -156,12 +157,12 @@ export class TenantTerms {
       throw new DatabaseError('Conflict', "The account's id collides with another's; create it again.");
     const fresh = initialAccountState({ ...plan, id: plan.name, tokenSecret: runtime.uuid() });
     const account = { ...fresh, features: state().features ?? [] };
-    const count = shardCountOf(state());
+    const command = catchingUp(account, state());
     // The roster first, so that an interrupted creation is found and deleted.
     await this.#change((roster) => ({ ...roster, plans: [...roster.plans, plan] }));
     await logAccount(
       tenantLog(log, plan.instanceId),
-      count === 1 ? account : applyCommand(account, { kind: 'addShards', count }).state,
+      command === undefined ? account : applyCommand(account, command).state,
     );
   }
 
@@ -193,4 +194,14 @@ export class TenantTerms {
     await this.#roster.update((roster) => ({ ...edit(roster), version: next(roster.version) }));
     await nodes.adopt(this.roster);
   }
+}
+
+/** The command that gives a tenant the default account's shards in their log groups, if it lacks any. */
+function catchingUp(
+  tenant: AccountState,
+  main: AccountState,
+): Extract<Command, { kind: 'addShards' }> | undefined {
+  const count = shardCountOf(main);
+  if (shardCountOf(tenant) >= count) return undefined;
+  return { kind: 'addShards', count, logGroups: logGroupsOf(main).slice(shardCountOf(tenant)) };
 }

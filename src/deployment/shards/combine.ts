@@ -1,5 +1,11 @@
 /** The status and metrics of a region from those of its shards. */
-import type { PeerMetrics, RegionMetrics, RegionStatus, StorageStatus } from '../../api/management/index.ts';
+import type {
+  LogDatabaseStatus,
+  PeerMetrics,
+  RegionMetrics,
+  RegionStatus,
+  StorageStatus,
+} from '../../api/management/index.ts';
 import { addCounts, type HistogramSnapshot } from '../../base/index.ts';
 import type { ContainerConsumption, OperationCounts, RegionUsage } from '../../engine/index.ts';
 
@@ -100,12 +106,22 @@ function addStorage(a: StorageStatus, b: StorageStatus): StorageStatus {
     hasBackup: a.hasBackup || b.hasBackup,
     isDiskFull: a.isDiskFull || b.isDiskFull,
     seeding: either(a.seeding, b.seeding, addFields),
-    // The shards of a region share one database.
-    logDatabase: a.logDatabase ?? b.logDatabase,
+    logDatabase: either(a.logDatabase, b.logDatabase, worseOf),
     objects: either(a.objects, b.objects, (one, other) => ({
       ...(one.outageMs >= other.outageMs ? one : other),
       waitingBytes: one.waitingBytes + other.waitingBytes,
     })),
+  };
+}
+
+/** The shards may have their logs in different groups. */
+function worseOf(a: LogDatabaseStatus, b: LogDatabaseStatus): LogDatabaseStatus {
+  const streamingStandbys = either(a.streamingStandbys, b.streamingStandbys, Math.min);
+  const snapshotAge = either(a.snapshotAge, b.snapshotAge, Math.max);
+  return {
+    ...(streamingStandbys !== undefined && { streamingStandbys }),
+    ...(snapshotAge !== undefined && { snapshotAge }),
+    warnings: [...new Set([...a.warnings, ...b.warnings])],
   };
 }
 

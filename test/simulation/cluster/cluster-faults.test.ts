@@ -86,6 +86,13 @@ function shardFailover(cluster: SimulatedCluster, node: string) {
   return () => ordered.then(() => order('online'));
 }
 
+/** A fault of the region's log group `b` alone. */
+function groupFault({ groups, directory, random }: SimulatedCluster, node: string) {
+  const kind = random.pick(['cutFromLog', 'noQuorum', 'noQuorum', 'unknownOutcomes', 'down']);
+  if (kind === 'down') return FAULTS.lostDirectory({ directory: groups.b[node[0]] }, node);
+  return FAULTS[kind]({ logs: groups.b, directory, random }, node);
+}
+
 /** Crashes the leader and the standby of a shard in region A, at times for so long that they lose their places. */
 function loseHolders(cluster: SimulatedCluster, _node: string, busy: Set<string>) {
   const shard = cluster.random.pick([0, 1, 2]);
@@ -117,7 +124,11 @@ async function injectFaults(cluster: SimulatedCluster, kinds: string[]): Promise
       if (busy.has(node)) continue;
       busy.add(node);
       cluster.note(`${kind} at ${node}`);
-      const end = { ...FAULTS, ...OBJECT_FAULTS, shardFailover, loseHolders }[kind](cluster, node, busy);
+      const end = { ...FAULTS, ...OBJECT_FAULTS, shardFailover, loseHolders, groupFault }[kind](
+        cluster,
+        node,
+        busy,
+      );
       await cluster.sleep(random.between(1_000, 12_000));
       await end();
       cluster.note(`end of ${kind} at ${node}`);
@@ -218,25 +229,33 @@ test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed === 2)
 );
 
 test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed === 1))(
-  'seed %i loses nothing while shards are added',
+  'seed %i loses nothing while shards are added in two log groups',
   async (seed) => {
     const isStrong = seed % 2 === 0;
-    const cluster = new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session', { nodes: [...NODES, 'A3'] });
-    const { random } = cluster;
-    await playWorld(cluster, isStrong, [...Object.keys(FAULTS), 'split', 'crash'], async (isOver) => {
-      await cluster.manage('A1', 'POST', '/split', { container: 'c' });
-      while (!isOver()) {
-        await cluster.sleep(random.between(100, 3_000));
-        const [count, ranges] = [account(cluster).shards?.length ?? 1, placement(cluster).length];
-        if (count < 4 && random.next() < 0.3) await addShards(cluster, { count: 1 });
-        const order = {
-          container: 'c',
-          range: `${Math.ceil(random.next() * ranges)}`,
-          shard: Math.floor(random.next() * count),
-        };
-        void cluster.manage(random.pick(NODES), 'POST', '/move', order);
-      }
+    const cluster = new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session', {
+      nodes: [...NODES, 'A3'],
+      logGroups: ['b'],
     });
+    const { random } = cluster;
+    await playWorld(
+      cluster,
+      isStrong,
+      [...Object.keys(FAULTS), 'split', 'crash', ...Array(6).fill('groupFault')],
+      async (isOver) => {
+        await cluster.manage('A1', 'POST', '/split', { container: 'c' });
+        while (!isOver()) {
+          await cluster.sleep(random.between(100, 3_000));
+          const [count, ranges] = [account(cluster).shards?.length ?? 1, placement(cluster).length];
+          if (count < 4 && random.next() < 0.3) await addShards(cluster, { count: 1 });
+          const order = {
+            container: 'c',
+            range: `${Math.ceil(random.next() * ranges)}`,
+            shard: Math.floor(random.next() * count),
+          };
+          void cluster.manage(random.pick(NODES), 'POST', '/move', order);
+        }
+      },
+    );
     expect(account(cluster).shards.length).toBeGreaterThan(1);
   },
 );

@@ -15,7 +15,7 @@ test.each(['Session', 'Strong'])('at %s an account grows from one shard to two u
     await prepare(cluster, 2);
     const { acknowledged } = await underLoad(cluster, async () => {
       await cluster.sleep(1_000);
-      expect(await addShards(cluster, { count: 1 })).toEqual({ status: 200, added: [1], isDone: true });
+      expect(await addShards(cluster, { count: 1 })).toMatchObject({ added: [1], isDone: true });
       await spread(cluster);
     });
     const ends = acknowledged.map(({ endMs }) => endMs);
@@ -75,7 +75,7 @@ test('a region that is cut off while the account grows catches up', () =>
       await cluster.until(async () => (await cluster.manage('A1', 'GET', '/account')).status === 200);
       await cluster.sleep(6_000);
       const { body } = await cluster.manage('A1', 'POST', '/shards/add', { count: 1 });
-      expect(body).toEqual({ added: [1], isDone: false });
+      expect(body).toMatchObject({ added: [1], isDone: false });
       heal();
       await spread(cluster);
     });

@@ -40,6 +40,8 @@ export class SimulatedCluster {
   readonly network: SimulatedNetwork;
   readonly directory: SimulatedEngine;
   readonly logs: Record<string, SimulatedEngine>;
+  /** The further log groups: by name, then by region. */
+  readonly groups: Record<string, Record<string, SimulatedEngine>>;
   /** The nodes that `play` starts. */
   readonly nodes: string[];
   readonly running = new Map();
@@ -65,12 +67,14 @@ export class SimulatedCluster {
       nodes = NODES,
       features,
       names = {},
+      logGroups = [],
       ...plan
     }: Partial<AccountPlan> & {
       shards?: number;
       nodes?: string[];
       features?: string[];
       names?: Record<string, string>;
+      logGroups?: string[];
     } = {},
   ) {
     this.nodes = nodes;
@@ -82,6 +86,12 @@ export class SimulatedCluster {
     const engine = (name: string) => new SimulatedEngine(this.runtime, this.random.split(`engine ${name}`));
     this.directory = engine('directory');
     this.logs = Object.fromEntries([...REGIONS, 'D'].map((region) => [region, engine(region)]));
+    this.groups = Object.fromEntries(
+      logGroups.map((group) => [
+        group,
+        Object.fromEntries(REGIONS.map((region) => [region, engine(`${region} ${group}`)])),
+      ]),
+    );
     const consistency = { level, stalenessOperations: 100_000, stalenessSeconds: 300 };
     this.#account = initialAccountState({
       id: 'tested',
@@ -156,9 +166,16 @@ export class SimulatedCluster {
     return this.runtime.elapsedMs - startMs;
   }
 
+  /** What a node is started with unless the story says otherwise. */
+  groupsOf(name: string): Record<string, SimulatedEngine> {
+    return Object.fromEntries(
+      Object.entries(this.groups).map(([group, engines]) => [group, engines[name[0]]]),
+    );
+  }
+
   async start(
     name: string,
-    { seed = (_copy) => undefined, engine = this.logs[name[0]] } = {},
+    { seed = (_copy) => undefined, engine = this.logs[name[0]], groups = this.groupsOf(name) } = {},
   ): Promise<void> {
     const runtime = this.runtime.forRegion(name, { life: ++this.#lives });
     runtime.setDrift(this.random.between(-10_000, 10_000));
@@ -212,6 +229,9 @@ export class SimulatedCluster {
       management: { ...this.management },
       directoryHome: homeIn(this.directory, 'directory', COORDINATOR_LEASE_MS),
       shardHome: (stream) => this.tamper(homeIn(engine, stream, 2_000), stream),
+      logGroups: new Map(
+        Object.entries(groups).map(([group, server]) => [group, (stream) => homeIn(server, stream, 2_000)]),
+      ),
       canGrow: true,
       openStore: async (path, memory) => {
         storeMemory.set(path, memory);

@@ -198,7 +198,7 @@ story('tenants restart without the directory, and return with a restored one', {
 
 story(
   'a tenant gains the shards of the default account, also when the coordinator dies',
-  {},
+  { logGroups: ['b'] },
   async (cluster) => {
     const shop = await createTenant(cluster, 'shop', 'A', 'B');
     expect(await shop.write('A')).toBe(201);
@@ -207,8 +207,13 @@ story(
     void cluster.manage('A1', 'POST', '/shards/add', { count: 2 });
     while (!cluster.running.get('A1').node.account.shards) await cluster.sleep(1);
     await killCoordinator(cluster);
-    await cluster.until(() => streamsOf(cluster, 'B', shop).length === 3);
+    const inGroup = ({ instanceId }) => streamsOf({ logs: cluster.groups.b }, 'B', { instanceId });
+    await cluster.until(() => streamsOf(cluster, 'B', shop).length === 2 && inGroup(shop).length === 1);
     await succeeds(cluster, () => shop.write('A', 'b'));
     await succeeds(cluster, () => shop.read('B'));
+    const later = await createTenant(cluster, 'later', 'B');
+    expect([streamsOf(cluster, 'B', later).length, inGroup(later).length]).toEqual([2, 1]);
+    await provide(cluster, 'DELETE', later.id);
+    await cluster.until(() => inGroup(later)[0].batches.length === 0);
   },
 );

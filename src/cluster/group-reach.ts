@@ -1,0 +1,49 @@
+import type { Holdings } from './members.ts';
+
+/** Which nodes of a region get no shards of a log group, because others reach that group and they do not. */
+export class GroupReach {
+  readonly #patienceMs: number;
+  /** By node and group. */
+  #missedSinceMs = new Map<string, Map<string, number>>();
+
+  /** A node keeps its shards of a group that it misses for less than `patienceMs`. */
+  constructor(patienceMs: number) {
+    this.#patienceMs = patienceMs;
+  }
+
+  /**
+   * Takes the holdings of those of the placed `nodes` that answer, and the group of each shard. Returns
+   * `exclusionOf` each node and group that the placement must keep apart.
+   */
+  update(
+    nodes: readonly string[],
+    available: ReadonlyMap<string, Holdings>,
+    groups: readonly string[],
+    nowMs: number,
+  ): Set<string> {
+    const reached = new Set(
+      [...available.values()].flatMap(({ warm }) => warm.map((shard) => groups[shard])),
+    );
+    const known = this.#missedSinceMs;
+    const exclusions = new Set<string>();
+    this.#missedSinceMs = new Map();
+    for (const node of nodes) {
+      const before = known.get(node);
+      const holdings = available.get(node);
+      const missed = new Map<string, number>();
+      for (const group of holdings === undefined ? (before?.keys() ?? []) : (holdings.missedGroups ?? [])) {
+        const sinceMs = before?.get(group) ?? nowMs;
+        const isOverdue = nowMs - sinceMs >= this.#patienceMs;
+        // An outage of the group says nothing about any node.
+        missed.set(group, isOverdue || reached.has(group) ? sinceMs : nowMs);
+        if (isOverdue) exclusions.add(exclusionOf(node, group));
+      }
+      this.#missedSinceMs.set(node, missed);
+    }
+    return exclusions;
+  }
+}
+
+export function exclusionOf(node: string, group: string | undefined): string {
+  return `${node} ${group}`;
+}

@@ -1,0 +1,33 @@
+import { ClusterError } from './cluster-error.ts';
+import { MISPLACED } from './log-groups.ts';
+import type { LoggedValue } from './logged-value.ts';
+
+/** The identity of each shard's log, by stream. */
+export type Bindings = Readonly<Record<string, string>>;
+
+/** Binds streams to their logs. Each write has all bindings, so the calls that wait share the next one. */
+export class Binder {
+  readonly #bindings: LoggedValue<Bindings>;
+  readonly #waiting = new Map<string, string>();
+
+  constructor(bindings: LoggedValue<Bindings>) {
+    this.#bindings = bindings;
+  }
+
+  /** The first identity counts. @throws ClusterError for any other. */
+  async bind(stream: string, identity: string): Promise<void> {
+    if (!this.#waiting.has(stream)) this.#waiting.set(stream, identity);
+    await this.#bindings.update((bindings) => {
+      const added = [...this.#waiting].filter(([name]) => bindings[name] === undefined);
+      this.#waiting.clear();
+      return { ...bindings, ...Object.fromEntries(added) };
+    });
+    const bound = this.#bindings.value[stream];
+    if (bound === undefined) throw new ClusterError('the directory could not record the log');
+    if (bound !== identity)
+      throw new ClusterError(
+        `${MISPLACED}; give all of its nodes the same --log and --log-group, ` +
+          'or remove the region by force and add it again if its log is lost',
+      );
+  }
+}
