@@ -1,6 +1,7 @@
 // Queries that one sorted index answers, beside mongod (on PATH):
 // `node bench/apis/mongo-indexes.mjs [SECONDS] [DOCUMENTS]`.
 // The driver comes from `npm ci --prefix conformance`.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { startMongod, startOrrery } from '../../conformance/mongo-judges/servers.mjs';
 import { compareOperations } from '../lib/api-bench.mjs';
 import { settled } from '../lib/process-figures.mjs';
@@ -22,6 +23,17 @@ const orderOf = (n) => ({
   note: `${n}`.padEnd(700, ' filler'),
 });
 
+/** On a busy machine, Orrery refuses writes with 16500 until its store has caught up. */
+async function insertAll(orders, batch) {
+  try {
+    await orders.insertMany(batch);
+  } catch (error) {
+    if (error.code !== 16500) throw error;
+    await sleep(1000);
+    await insertAll(orders, batch.slice(error.insertedCount));
+  }
+}
+
 const targets = [];
 for (const [name, start] of Object.entries({ Orrery: startOrrery, mongod: startMongod })) {
   const server = await start();
@@ -30,7 +42,10 @@ for (const [name, start] of Object.entries({ Orrery: startOrrery, mongod: startM
   await client.createIndex({ state: 1, priority: -1, at: 1 });
   await client.createIndex({ tenant: 1, at: -1 });
   for (let n = 0; n < documents; n += LOAD_BATCH)
-    await client.insertMany(Array.from({ length: LOAD_BATCH }, (_, at) => orderOf(n + at)));
+    await insertAll(
+      client,
+      Array.from({ length: LOAD_BATCH }, (_, at) => orderOf(n + at)),
+    );
   await settled(server.pid);
   targets.push({ name, pid: server.pid, client });
 }
