@@ -59,6 +59,9 @@ postgresql:
   connect_address: pg1.internal:5432
   bin_dir: /usr/lib/postgresql/15/bin
   data_dir: /var/lib/postgresql/orrery
+  # Otherwise a new or reinitialized member waits for a checkpoint that is spread over minutes.
+  basebackup:
+    - checkpoint: fast
   authentication:
     superuser:
       username: postgres
