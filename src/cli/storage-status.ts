@@ -9,6 +9,7 @@ interface StorageRow {
   readonly trimHeldBy?: readonly string[];
   readonly logHolders?: readonly { readonly kind: string; readonly name: string }[];
   readonly fullRanges?: readonly string[];
+  readonly incompleteRanges?: readonly string[];
   readonly hasBackup?: boolean;
   readonly isDiskFull?: boolean;
   readonly seeding?: { readonly copiedBytes: number; readonly totalBytes: number };
@@ -45,6 +46,7 @@ export function describeStorage(rows: readonly StorageRow[]): string[] {
       trimHeldBy = [],
       logHolders = [],
       fullRanges = [],
+      incompleteRanges = [],
       hasBackup,
       isDiskFull,
       seeding,
@@ -54,6 +56,8 @@ export function describeStorage(rows: readonly StorageRow[]): string[] {
     const parts = [region.padEnd(width), `checkpoints ${megabytes(checkpointBytes)}`];
     if (isDiskFull) parts.push('DISK FULL: writes are refused');
     if (fullRanges.length > 0) parts.push(`LOG FULL: writes are refused in ${fullRanges.join(', ')}`);
+    if (incompleteRanges.length > 0)
+      parts.push(`UNAVAILABLE until the rest of a transaction arrives: ${incompleteRanges.join(', ')}`);
     if (trimHeldBy.length > 0) parts.push(`trimming held back by ${trimHeldBy.join(', ')}`);
     if (hasBackup) parts.push('log kept for a backup');
     for (const [kind, text] of Object.entries(HOLDS)) {

@@ -26,6 +26,7 @@ import { TokenSeal } from './requests/token-seal.ts';
 import { Governor } from './throughput/governor.ts';
 import type { RegionUsage } from './throughput/usage.ts';
 import { OpenTransactions } from './transactions/open-transactions.ts';
+import { awaitWholeParts } from './transactions/whole-parts.ts';
 
 export interface EngineParts {
   readonly engine: Engine;
@@ -126,7 +127,9 @@ export function createEngine(options: EngineOptions): EngineParts {
 
 function createSharedParts(options: EngineOptions, partitions: RegionPartitions): SharedParts {
   const { runtime, region, directory, host, forwarder, operationTimeoutMs } = options;
-  const containers = new Containers(directory, partitions, options.settings?.strict);
+  const containers = new Containers(directory, partitions, options.settings?.strict, (number) =>
+    awaitWholeParts(options, number),
+  );
   return {
     containers,
     attempts: new AttemptFences(runtime),

@@ -94,7 +94,7 @@ interface ItemContext
 }
 
 function coreReads(
-  { settings, origin, gate, runner, otherShards, onFailed, lacksParts }: EngineOptions,
+  { settings, origin, gate, runner, otherShards, onFailed }: EngineOptions,
   { seal, news, snapshots, transactions, openSource }: SharedParts,
   context: ItemContext,
   forwarder: Forwarder | undefined,
@@ -102,7 +102,7 @@ function coreReads(
   const { items } = context;
   const feeds = new Feeds({ ...context, settings, otherShards, runner, seal, openSource });
   const changes = new ChangeFeed({ ...context, origin, otherShards, gate, seal, news, onFailed });
-  const reads = new ModelReads({ ...context, otherShards, forwarder, seal, transactions, lacksParts });
+  const reads = new ModelReads({ ...context, otherShards, forwarder, seal, transactions });
   return {
     read: (target) => items.read(target),
     list: (scope) => feeds.list(scope),

@@ -38,7 +38,7 @@ export interface EngineOptions {
   readonly backpressureTimeoutMs: number;
   /** Resolves when fenced writes have been rolled back; undefined when none has to be. */
   readonly rolledBack?: (() => Promise<void> | undefined) | undefined;
-  /** Whether the partition, or without one any, may lack a part of a transaction that a seed has brought. */
+  /** Whether the partition, or without one any, lacks a part of a transaction that another one has. */
   readonly lacksParts?: ((partition?: number) => boolean) | undefined;
   /** Resolves when the region has checked its clock and finished a takeover; undefined when it has. */
   readonly readyToWrite?: () => Promise<void> | undefined;

@@ -29,7 +29,7 @@ export {
   withoutOthers,
 } from './codec/entry.ts';
 export { epkOf, type ItemKey, idIn, itemKey } from './codec/item-key.ts';
-export type { JointPart, WriteStep } from './codec/joint-record.ts';
+export type { JointPart, OtherPart, WriteStep } from './codec/joint-record.ts';
 export type { RetryKey } from './codec/retry-record.ts';
 export { STORE_FORMAT } from './codec/store-key.ts';
 export { ViewsForgetfulError } from './gc/horizon.ts';

@@ -335,13 +335,14 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   }
 
   /** All changes of an entry, in the step in which the partition takes its position. */
-  #applyEntry({ changes, retry }: Entry): void {
+  #applyEntry({ changes, retry, joint }: Entry): void {
     const [first] = changes;
     assert(first !== undefined, 'an entry changes something');
     const { dot, time } = first.operation;
     const isOwn = dot.origin === this.#options.origin;
     // What is too far ahead is not followed after a restart either.
     this.#advance(first.operation, isOwn || this.#options.clock.observe(time));
+    if (joint?.parts.length) this.#applied.noteParts(dot.origin, joint.parts);
     for (const { itemKey, operation } of changes) {
       if (!this.holds(itemKey)) this.#applied.noteItem(operation);
       else this.#apply(itemKey, this.lookup(itemKey), operation);

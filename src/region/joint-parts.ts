@@ -20,26 +20,17 @@ export function holdsPart(record: PartitionRecord, { family, first, last }: Keys
   return familyOf(record) === family && record.range.min <= last && first < record.range.max;
 }
 
-/** See `JointDeliveryOptions.partitionsOf`. */
+/** See `JointDeliveryOptions.partitionsOf`. `state` is the shard's view of the account. */
 export function partitionsOfPart(
   state: AccountState,
   table: Table,
   part: Keys,
 ): PartitionNumber[] | undefined {
-  return partitionsWhere(state, table, part.family, (record) => holdsPart(record, part));
-}
-
-/** The same for the partitions of a family that `isMeant`. `state` is the shard's view of the account. */
-export function partitionsWhere(
-  state: AccountState,
-  table: Table,
-  family: PartitionNumber,
-  isMeant: (record: PartitionRecord) => boolean,
-): PartitionNumber[] | undefined {
+  const { family } = part;
   // The region that wrote the part may have heard sooner of a new container, or of the end of a move.
   const { next, shard } = state;
   const move = moveOf(state);
-  const isOne = (record: PartitionRecord) => familyOf(record) === family && isMeant(record);
+  const isOne = (record: PartitionRecord) => holdsPart(record, part);
   if (family >= next.partition) return undefined;
   if (move && move.to === shard && move.step === 'draining' && isOne(move.copy)) return undefined;
   const container = containerOf(state, family);

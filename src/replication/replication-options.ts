@@ -33,7 +33,10 @@ export interface ReplicationOptions extends Pick<JointDeliveryOptions, 'partitio
   readonly seeding?:
     | (Pick<FeedOptions, 'onTransfer'> &
         Pick<PullLinkOptions, 'onUnavailable'> &
-        Pick<JointDeliveryOptions, 'skipsPart'>)
+        Pick<JointDeliveryOptions, 'onSkipping'> & {
+          /** Whether the region applies parts of a transaction while another waits for a seed. */
+          readonly skipsParts: () => boolean;
+        })
     | undefined;
   /** Hears the other regions' wall clocks here. */
   readonly clocks?: PeerClocks;

@@ -74,9 +74,10 @@ export class Replication {
       onWaiting: (partition, dot) => this.#reports.hear(partition, dot, this.#nowMs()),
       onFailure: (error) => this.#receiveFailed(error),
       partitionsOf: options.partitionsOf,
-      skipsPart: (number, dot) =>
+      skipsPart: (number) =>
         [...this.#links.values()].some((link) => link.unavailable.has(number)) &&
-        options.seeding?.skipsPart(number, dot) === true,
+        options.seeding?.skipsParts() === true,
+      onSkipping: (receiving) => options.seeding?.onSkipping(receiving),
       onStarved: (number) => {
         for (const link of this.#links.values()) link.askBeyondWindow(number);
       },

@@ -19,6 +19,11 @@ test.each([
     adjust: smallLogWorld('isolate', 'powerLoss'),
     regions,
   })),
+  {
+    name: 'seeds that bring half a transaction',
+    events: ['regions opened with half a transaction', 'snapshots of the bank judged'],
+    adjust: (swarm) => ({ ...smallLogWorld('isolate', 'takeOffline')(swarm), hasBank: true }),
+  },
 ])('every promise holds through $name', async ({ events, adjust, regions = 2 }) => {
   let missing = events;
   // With two regions, a seed has writes that its source never replicated.

@@ -41,6 +41,8 @@ export interface StorageStatus {
   readonly logHolders?: readonly LogHolder[];
   /** The ranges that refuse writes, because their logs are at twice `--log-keep`. Older nodes omit it. */
   readonly fullRanges?: readonly string[];
+  /** The ranges that are not served, because they lack a part of a transaction. Older nodes omit it. */
+  readonly incompleteRanges?: readonly string[];
   /** Whether entries are kept until a running backup has copied them. */
   readonly hasBackup: boolean;
   readonly isDiskFull: boolean;

@@ -103,6 +103,7 @@ function addStorage(a: StorageStatus, b: StorageStatus): StorageStatus {
     trimHeldBy: [...new Set([...a.trimHeldBy, ...b.trimHeldBy])],
     logHolders: [...new Map(holders.map((one) => [one.kind + one.name, one])).values()],
     fullRanges: [...(a.fullRanges ?? []), ...(b.fullRanges ?? [])],
+    incompleteRanges: [...(a.incompleteRanges ?? []), ...(b.incompleteRanges ?? [])],
     hasBackup: a.hasBackup || b.hasBackup,
     isDiskFull: a.isDiskFull || b.isDiskFull,
     seeding: either(a.seeding, b.seeding, addFields),

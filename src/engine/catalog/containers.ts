@@ -14,18 +14,22 @@ import { type ContainerHandle, prepareContainer } from './container-handle.ts';
 import { ownerNotFound, type PartitionPolicies, type RegionPartitions } from './region-partitions.ts';
 
 type PartitionAccess = Pick<RegionPartitions, 'get' | 'requireOpen'>;
+/** See `awaitWholeParts`. */
+type AwaitWhole = (partition: number) => Promise<void> | undefined;
 
 /** From the paths that callers name to prepared containers and their partitions. */
 export class Containers {
   readonly #directory: Directory;
   readonly #partitions: PartitionAccess;
   readonly #isStrict: boolean;
+  readonly #awaitWhole: AwaitWhole | undefined;
   /** By container rid; replaced when the record changes. */
   readonly #handles = new Map<string, ContainerHandle>();
   /** The write mode that the handles were prepared for. */
   #isMultiWrite = false;
 
-  constructor(directory: Directory, partitions: PartitionAccess, isStrict = false) {
+  constructor(directory: Directory, partitions: PartitionAccess, isStrict = false, awaitWhole?: AwaitWhole) {
+    this.#awaitWhole = awaitWhole;
     this.#isStrict = isStrict;
     this.#directory = directory;
     this.#partitions = partitions;
@@ -102,10 +106,12 @@ export class Containers {
 
   /**
    * @throws DatabaseError `OwnerNotFound` when the container is gone, `PartitionKeyRangeGone` when the
-   * partition was split.
+   * partition was split, `ServiceUnavailable` when it keeps lacking a part of a transaction.
    */
   partition(handle: ContainerHandle, record: PartitionRecord): PartitionWriter | Promise<PartitionWriter> {
-    return this.#partitions.get(handle.record, record, handle.indexer);
+    const partition = this.#partitions.get(handle.record, record, handle.indexer);
+    const waiting = partition instanceof Promise ? partition : this.#awaitWhole?.(record.number);
+    return waiting === undefined ? partition : waiting.then(() => this.partition(handle, record));
   }
 
   /** To be asked again after every wait. @throws DatabaseError as `partition`. */

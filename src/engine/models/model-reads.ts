@@ -29,7 +29,6 @@ import { scanCharge } from '../requests/charge.ts';
 import { beginPace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
-import { awaitWholeParts, type WholePartsOptions } from '../transactions/whole-parts.ts';
 import type { AttemptFences } from './attempt-fences.ts';
 import { compileRegex } from './filter-regex.ts';
 import { scanInKeyOrder } from './key-order-scan.ts';
@@ -46,7 +45,7 @@ import {
 import { type SortedPosition, SortedScan } from './sorted-scan.ts';
 import { scanUnordered } from './unordered-scan.ts';
 
-export interface ModelReadsOptions extends Pick<WholePartsOptions, 'lacksParts'> {
+export interface ModelReadsOptions {
   readonly runtime: Runtime;
   readonly attempts: AttemptFences;
   readonly transactions: OpenTransactions;
@@ -321,8 +320,6 @@ export class ModelReads {
     for (const record of records) {
       const partition = await containers.partition(handle, record);
       parts.push({ record, partition });
-      const catchingUp = awaitWholeParts(this.#options, partition.number);
-      if (catchingUp !== undefined) await catchingUp;
       const demand = sessionDemand(record, request);
       if (demand === undefined || partition.vector.coversAll(demand)) continue;
       const outcome = await items.reach({ partition, demand, request, call });

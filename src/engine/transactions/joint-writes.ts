@@ -44,11 +44,11 @@ export function transactMany(
     const joint = new JointCommit();
     try {
       const parts = places.map(
-        ({ handle, partition, epk, scope: { partitionKey } }) =>
+        ({ handle, record, partition, epk, scope: { partitionKey } }) =>
           new ModelTransaction(
             handle,
             { partitionKey, retry },
-            joint.join(partition, epk),
+            joint.join(partition, epk, record.range),
             directory.state,
             (step) => joint.noteStep(partition, step),
           ),

@@ -33,8 +33,10 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
       throughSplits(async () => {
         demandJointCommits(directory);
         const { head } = await open(undefined, items.owner(request.path, request));
-        await awaitWholeParts(options);
-        await rolledBack?.();
+        do {
+          await awaitWholeParts(options);
+          await rolledBack?.();
+        } while (options.lacksParts?.());
         transactions.begin(request.transaction, request.lifetimeMs);
         return { ...head(), rows: [], continuation: undefined, metrics: undefined };
       }),

@@ -12,8 +12,8 @@ export type WholePartsOptions = Pick<
 >;
 
 /**
- * Resolves when the partition, or without one the shard, has all parts of the transactions that seeds have
- * brought; undefined if it has. Rejects with `ServiceUnavailable` if that takes long.
+ * Resolves when the partition, or without one the shard, has all parts of the transactions that other
+ * partitions show; undefined if it has. Rejects with `ServiceUnavailable` if that takes long.
  */
 export function awaitWholeParts(options: WholePartsOptions, partition?: number): Promise<void> | undefined {
   const { runtime, region, lacksParts, operationTimeoutMs } = options;
@@ -24,7 +24,7 @@ export function awaitWholeParts(options: WholePartsOptions, partition?: number):
       if (runtime.monotonicMs() >= endMs)
         throw new DatabaseError(
           'ServiceUnavailable',
-          `The region '${region}' was seeded, and is catching up.`,
+          `The region '${region}' has a part of a transaction, and waits for another region to send the rest.`,
         );
       await sleep(runtime, POLL_MS);
     }

@@ -1,5 +1,6 @@
 /** What the entries of a transaction over several logical partitions say about it (decision 133). */
 import type { ByteReader, ByteWriter } from '../../base/index.ts';
+import type { Origin } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { decodePaths, type EffectivePartitionKey, encodePaths } from '../../resource/index.ts';
 import type { ItemKey } from './item-key.ts';
@@ -8,11 +9,16 @@ import type { ItemKey } from './item-key.ts';
 export interface JointPart {
   /** See `Partition.family`. */
   readonly family: PartitionNumber;
-  /** The lowest and the highest of the logical partitions that the entry changes. */
+  /** Inclusive bounds of the logical partitions that the entry changes: those of its partition's range. */
   readonly first: EffectivePartitionKey;
   readonly last: EffectivePartitionKey;
   /** Of the entry's dot. */
   readonly n: number;
+}
+
+/** A part that some partition must have, because a transaction has written to another. */
+export interface OtherPart extends JointPart {
+  readonly origin: Origin;
 }
 
 /** One write of a transaction that wrote some item more than once. Only change streams read it. */
@@ -37,7 +43,7 @@ const FLAG_ASSIGNED = 128;
 
 export function encodeJointRecord(writer: ByteWriter, { parts, steps }: JointRecord): void {
   writer.uint(parts.length);
-  for (const { family, first, last, n } of parts) writer.uint(family).string(first).string(last).uint(n);
+  for (const part of parts) encodePart(writer, part);
   writer.uint(steps.length);
   for (const { itemKey, kind, body, assigned } of steps) {
     writer.string(itemKey).u8(STEP_KINDS.indexOf(kind) | (assigned ? FLAG_ASSIGNED : 0));
@@ -49,8 +55,7 @@ export function encodeJointRecord(writer: ByteWriter, { parts, steps }: JointRec
 /** The bodies are views of the reader's bytes. */
 export function decodeJointRecord(reader: ByteReader): JointRecord {
   const parts: JointPart[] = [];
-  for (let left = reader.uint(); left > 0; left--)
-    parts.push({ family: reader.uint(), first: reader.string(), last: reader.string(), n: reader.uint() });
+  for (let left = reader.uint(); left > 0; left--) parts.push(decodePart(reader));
   const steps: WriteStep[] = [];
   for (let left = reader.uint(); left > 0; left--) {
     const [itemKey, code] = [reader.string(), reader.u8()];
@@ -60,4 +65,21 @@ export function decodeJointRecord(reader: ByteReader): JointRecord {
     steps.push(code & FLAG_ASSIGNED ? { ...step, assigned: decodePaths(reader) } : step);
   }
   return { parts, steps };
+}
+
+export function encodeOtherParts(writer: ByteWriter, parts: readonly OtherPart[]): void {
+  writer.uint(parts.length);
+  for (const part of parts) encodePart(writer.uint(part.origin), part);
+}
+
+export function decodeOtherParts(reader: ByteReader): OtherPart[] {
+  return Array.from({ length: reader.uint() }, () => ({ origin: reader.uint(), ...decodePart(reader) }));
+}
+
+function encodePart(writer: ByteWriter, { family, first, last, n }: JointPart): void {
+  writer.uint(family).string(first).string(last).uint(n);
+}
+
+function decodePart(reader: ByteReader): JointPart {
+  return { family: reader.uint(), first: reader.string(), last: reader.string(), n: reader.uint() };
 }

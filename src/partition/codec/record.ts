@@ -12,6 +12,7 @@ import {
 } from '../../merge/index.ts';
 import { type HeldItem, isSuppressed } from '../cache/item-cache.ts';
 import type { ItemKey } from './item-key.ts';
+import { decodeOtherParts, encodeOtherParts, type OtherPart } from './joint-record.ts';
 import { readPut } from './put-record.ts';
 
 /**
@@ -32,6 +33,8 @@ export interface Position {
   readonly unsettled: number;
   /** The items show no write that the fences of this generation cancel; see rollback.ts. */
   readonly fenceGeneration: number;
+  /** What the transactions so far need in the shard's partitions; see other-parts.ts. */
+  readonly otherParts: readonly OtherPart[];
 }
 
 export const START: Position = {
@@ -43,6 +46,7 @@ export const START: Position = {
   itemBytes: 0,
   unsettled: 0,
   fenceGeneration: 0,
+  otherParts: [],
 };
 
 const FORMAT = 1;
@@ -52,7 +56,9 @@ export function encodePosition(position: Position): Buffer {
   position.vector.encode(writer);
   writer.f64(position.time).uint(position.sequence);
   writer.uint(position.itemCount).uint(position.itemBytes).uint(position.unsettled);
-  if (position.fenceGeneration > 0) writer.uint(position.fenceGeneration);
+  const { fenceGeneration, otherParts } = position;
+  if (fenceGeneration > 0 || otherParts.length > 0) writer.uint(fenceGeneration);
+  if (otherParts.length > 0) encodeOtherParts(writer, otherParts);
   return writer.finish();
 }
 
@@ -68,6 +74,7 @@ export function decodePosition(bytes: Uint8Array): Position {
     itemBytes: reader.uint(),
     unsettled: reader.uint(),
     fenceGeneration: reader.remaining === 0 ? 0 : reader.uint(),
+    otherParts: reader.remaining === 0 ? [] : decodeOtherParts(reader),
   };
 }
 

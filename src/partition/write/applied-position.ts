@@ -1,8 +1,10 @@
 import { ORIGIN_MAX, type Origin, type VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import type { Incarnation, ItemOperation } from '../../merge/index.ts';
+import type { JointPart, OtherPart } from '../codec/joint-record.ts';
 import type { Position } from '../codec/record.ts';
 import type { SplitLineage } from '../host/split-lineage.ts';
+import { OtherParts } from './other-parts.ts';
 
 /**
  * Incarnations are insertion sequence times this, plus the origin: unique in the world, rising with
@@ -20,6 +22,7 @@ export class AppliedPosition implements Position {
   itemBytes: number;
   unsettled: number;
   fenceGeneration: number;
+  readonly #otherParts: OtherParts;
   readonly #origin: Origin;
   /** New items take every so many-th number of the sequence, and which of those. */
   readonly #stride: number;
@@ -40,9 +43,19 @@ export class AppliedPosition implements Position {
     this.itemBytes = start.itemBytes;
     this.unsettled = start.unsettled;
     this.fenceGeneration = start.fenceGeneration;
+    this.#otherParts = new OtherParts(start.otherParts);
     this.#origin = origin;
     this.#stride = 2 ** (descent?.moved?.splits ?? descent?.ancestors.length ?? 0);
     this.#share = descent?.share ?? 0;
+  }
+
+  get otherParts(): readonly OtherPart[] {
+    return this.#otherParts.list;
+  }
+
+  /** The entry that has just taken its place is one of these parts of a transaction. */
+  noteParts(origin: Origin, parts: readonly JointPart[]): void {
+    this.#otherParts.note(origin, parts);
   }
 
   /** The next entry takes its place. `isFollowed`: whether its time is believed. */
@@ -67,6 +80,6 @@ export class AppliedPosition implements Position {
 
   /** As it is now. */
   copy(): Position {
-    return { ...this, vector: this.vector.clone() };
+    return { ...this, vector: this.vector.clone(), otherParts: this.otherParts };
   }
 }

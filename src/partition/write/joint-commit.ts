@@ -4,7 +4,7 @@
  */
 import { assert } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
-import type { EffectivePartitionKey } from '../../resource/index.ts';
+import type { EffectivePartitionKey, EpkRange } from '../../resource/index.ts';
 import { recorded } from '../changes/history.ts';
 import { encodeEntry } from '../codec/entry.ts';
 import type { JointPart, WriteStep } from '../codec/joint-record.ts';
@@ -18,6 +18,7 @@ const NO_BODY = new Uint8Array();
 
 interface Share {
   readonly at: CommitPoint;
+  readonly range: EpkRange;
   readonly transactions: Map<EffectivePartitionKey, Transaction>;
   readonly steps: WriteStep[];
 }
@@ -33,13 +34,14 @@ export class JointCommit {
   readonly #shares = new Map<PartitionWriter, Share>();
   #time: HybridTime | undefined;
 
-  /** The transaction of one logical partition. Do not commit it by itself. */
-  join(partition: PartitionWriter, epk: EffectivePartitionKey): Transaction {
+  /** The transaction of one logical partition; `range` is that of `partition`. Do not commit it by itself. */
+  join(partition: PartitionWriter, epk: EffectivePartitionKey, range: EpkRange): Transaction {
     let share = this.#shares.get(partition);
     if (share === undefined) {
       const at = partition.commitPoint();
       this.#time ??= at.stamp.time;
-      share = { at: { ...at, stamp: { ...at.stamp, time: this.#time } }, transactions: new Map(), steps: [] };
+      const stamp = { ...at.stamp, time: this.#time };
+      share = { at: { ...at, stamp }, range, transactions: new Map(), steps: [] };
       this.#shares.set(partition, share);
     }
     const transaction = share.transactions.get(epk) ?? partition.begin(epk, share.at);
@@ -89,7 +91,8 @@ export class JointCommit {
     const encode = (steps: readonly WriteStep[]) =>
       encodeEntry({ changes, replaced, retry, joint: { parts, steps } });
     const bytes = encode(stepsToLog(share.steps));
-    return { changes, retry, bytes: bytes.length > bytesMaxOf(written) / 2 ? encode([]) : bytes };
+    const joint = { parts, steps: [] };
+    return { changes, retry, joint, bytes: bytes.length > bytesMaxOf(written) / 2 ? encode([]) : bytes };
   }
 }
 
@@ -97,9 +100,11 @@ function bytesMaxOf({ drafted }: Written): number {
   return drafted[0]?.transaction.entryBytesMax ?? 0;
 }
 
-function partOf({ partition, share, drafted }: Written): JointPart {
-  const epks = drafted.map(({ transaction }) => transaction.epk).sort();
-  return { family: partition.family, first: epks[0] ?? '', last: epks.at(-1) ?? '', n: share.at.stamp.n };
+/** Names the whole range, so that a later part with the same bounds stands for this one; see OtherParts. */
+function partOf({ partition, share: { range, at } }: Written): JointPart {
+  // Below `max`, and above every key that is: keys have only hexadecimal digits.
+  const last = range.max.replace(/.$/, (digit) => `${String.fromCharCode(digit.charCodeAt(0) - 1)}~`);
+  return { family: partition.family, first: range.min, last, n: at.stamp.n };
 }
 
 function stepsToLog(steps: readonly WriteStep[]): readonly WriteStep[] {

@@ -1,6 +1,5 @@
 import type { BackupRequest, StorageStatus } from '../../api/management/index.ts';
 import { AssertionError, assert } from '../../base/index.ts';
-import type { Dot } from '../../causality/index.ts';
 import type { EngineParts } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
@@ -20,7 +19,7 @@ import { BackupHold } from './backup-hold.ts';
 import { answerBackup } from './backup-source.ts';
 import { Checkpointer } from './checkpointer.ts';
 import { diskAdmission } from './disk-admission.ts';
-import { SeedGoals } from './seed-goals.ts';
+import { LackingParts } from './lacking-parts.ts';
 import { type SeedRequest, SeedSource } from './seed-source.ts';
 import { Seeder, SeedsReadyError } from './seeder.ts';
 import { SkewHistory } from './skew-history.ts';
@@ -51,6 +50,7 @@ interface Jobs {
   readonly trimmer: Trimmer;
   readonly source: SeedSource;
   readonly seeder: Seeder;
+  readonly parts: LackingParts;
 }
 
 /** Runs a region's checkpoints, trimming and seeding, and serves its backups. See decision 140. */
@@ -64,7 +64,6 @@ export class RegionStorage {
   readonly #storage: StorageOptions;
   readonly #catalog: CheckpointCatalog;
   readonly #hold: BackupHold;
-  readonly #goals: SeedGoals;
   readonly #pacer: TrimPacer;
   /** The log of earlier processes, until a pass has worked through it. */
   #inheritedBytes: number;
@@ -87,7 +86,6 @@ export class RegionStorage {
       this.#hasLostCheckpoint = true;
     });
     this.#hold = new BackupHold(options.runtime, storage.blobs);
-    this.#goals = new SeedGoals(storage.blobs);
     this.skews = new SkewHistory(storage.blobs);
     this.#inheritedBytes = storage.initialLogBytes ?? 0;
     const onDue = () => {
@@ -133,7 +131,6 @@ export class RegionStorage {
   async load(): Promise<this> {
     await this.#catalog.load();
     await this.#hold.load();
-    await this.#goals.load();
     await this.skews.load();
     return this;
   }
@@ -145,7 +142,6 @@ export class RegionStorage {
       ...this.#storage,
       ...parts,
       catalog: this.#catalog,
-      goals: this.#goals,
       reports: (partition: PartitionNumber) => parts.replication()?.reports(partition),
       onSent: (partition, writes) => parts.replication()?.told.note(partition, writes.get(parts.origin)),
       warn: (line: string) => this.#options.warn?.(`region ${this.#options.region}: ${line}`),
@@ -165,6 +161,7 @@ export class RegionStorage {
       trimmer,
       source,
       seeder: new Seeder(context, this.#options.network, announcer),
+      parts: new LackingParts(context.directory, context.host),
     };
     this.#schedule(TICK_MS);
   }
@@ -289,21 +286,20 @@ export class RegionStorage {
     seeder.want(partition, address);
   };
 
-  /** Whether the partition, or without one any, may lack a part of a transaction that a seed has brought. */
-  readonly lacksParts = (partition?: PartitionNumber): boolean =>
-    this.#goals.lacksParts(this.#jobs.context, partition);
+  /** Whether the partition, or without one any, lacks a part of a transaction that another one has. */
+  readonly lacksParts = (partition?: PartitionNumber): boolean => this.#jobs.parts.lacks(partition);
 
   /**
    * A source offers a seed only once it has the receiver's writes. Two regions that need seeds from each
    * other would therefore wait for ever, so one that has trimmed past a peer holds no part back.
    */
-  readonly skipsPart = (partition: PartitionNumber, dot: Dot): boolean => {
-    const { context } = this.#jobs;
-    const records = Object.values(context.directory.state.containers).flatMap(({ partitions }) => partitions);
-    if (!records.some(({ trims }) => trims?.some(({ region }) => region === context.region))) return false;
-    this.#goals.expectPart(context, partition, dot);
-    return true;
+  readonly skipsParts = (): boolean => {
+    const { directory, region } = this.#jobs.context;
+    const records = Object.values(directory.state.containers).flatMap(({ partitions }) => partitions);
+    return records.some(({ trims }) => trims?.some((trim) => trim.region === region));
   };
+
+  readonly onSkipping = (receiving: Promise<void>): void => this.#jobs.parts.expectSkip(receiving);
 
   /** Answers a region that is being seeded. */
   readonly onTransfer = async (body: unknown): Promise<Uint8Array> => {
@@ -351,7 +347,7 @@ export class RegionStorage {
   }
 
   status(): StorageStatus {
-    const { trimmer, seeder } = this.#jobs;
+    const { context, trimmer, seeder, parts } = this.#jobs;
     const checkpoints = this.#catalog.partitions().flatMap((number) => this.#catalog.of(number));
     const { offloader } = this.#storage;
     const logDatabase = this.#storage.logHealth?.();
@@ -360,6 +356,7 @@ export class RegionStorage {
       trimHeldBy: trimmer.holders.reported.flatMap(({ kind, name }) => (kind === 'region' ? name : [])),
       logHolders: trimmer.holders.reported,
       fullRanges: trimmer.limit.fullRanges(),
+      incompleteRanges: context.replication() === undefined ? [] : parts.ranges(),
       hasBackup: this.#hold.isActive,
       isDiskFull: this.#storage.space?.isFull ?? false,
       seeding: seeder.progress,
@@ -380,7 +377,6 @@ export class RegionStorage {
   /** After `stop`: resolves when no job touches the disk any more. */
   async settled(): Promise<void> {
     await Promise.all([this.#running, this.#compacting, this.#openJobs?.checkpointer.settled()]);
-    await this.#goals.settled();
   }
 
   /** As `settled`, for a clean stop. */

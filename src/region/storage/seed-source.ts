@@ -5,7 +5,7 @@ import { historyMinutes } from '../../resource/index.ts';
 import { sleep } from '../../runtime/index.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import { PIECE_BYTES } from './copy-blob.ts';
-import type { SeedGoal, StorageContext } from './storage-options.ts';
+import type { StorageContext } from './storage-options.ts';
 import { isFenced, listed, type TrimAnnouncer } from './trim-announcer.ts';
 import type { Trimmer } from './trimmer.ts';
 
@@ -31,8 +31,6 @@ export type Offer =
       readonly sizeBytes: number;
       /** Another region may lack its writes, so the receiver announces the seed like a trim. */
       readonly mustAnnounce?: boolean;
-      /** Absent from the offers of older releases. */
-      readonly goals?: readonly SeedGoal[];
     }
   /** A checkpoint is being prepared: ask again. */
   | { readonly kind: 'wait' }
@@ -116,8 +114,7 @@ export class SeedSource {
     this.#context.onSent(partition.number, chosen.position.vector);
     const { name, sizeBytes } = chosen;
     const mustAnnounce = this.#hasAnnounced(partition);
-    const goals = this.#context.goals.offer(this.#context, partition.number);
-    const offer = { kind: 'checkpoint', name, sizeBytes, mustAnnounce, goals } as const;
+    const offer = { kind: 'checkpoint', name, sizeBytes, mustAnnounce } as const;
     return (await catalog.verify(chosen)) ? offer : undefined;
   }
 

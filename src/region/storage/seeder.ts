@@ -148,7 +148,7 @@ export class Seeder {
   async #download(
     client: TransferClient<SeedRequest>,
     partition: PartitionNumber,
-    { name, sizeBytes, mustAnnounce, goals = [] }: Extract<Offer, { kind: 'checkpoint' }>,
+    { name, sizeBytes, mustAnnounce }: Extract<Offer, { kind: 'checkpoint' }>,
   ): Promise<void> {
     const { blobs } = this.#context;
     const download = renamedCheckpoint(name, { partition, stage: 'download' });
@@ -165,7 +165,6 @@ export class Seeder {
     });
     if (!isCopied || this.#isOvertaken(partition, lsn)) return;
     if (mustAnnounce && !(await this.#announce(partition, download))) return;
-    await this.#context.goals.expect(goals);
     await blobs.rename(download, renamedCheckpoint(download, { stage: 'seed' }));
     this.#seeded.add(partition);
   }

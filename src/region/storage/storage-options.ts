@@ -2,7 +2,6 @@ import type { Directory } from '../../account/index.ts';
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import type { BlobStore, EngineHealth, Log, Offloader, PartitionNumber } from '../../log/index.ts';
 import type { CheckpointCatalog, PartitionHost, PartitionReader } from '../../partition/index.ts';
-import type { EpkRange } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { DiskSpace } from './disk-space.ts';
@@ -25,22 +24,6 @@ export interface StorageOptions {
   readonly offloader?: Pick<Offloader, 'status' | 'stage' | 'stagesAt'> | undefined;
 }
 
-/** A position that a seeded region has to reach; see seed-goals.ts. */
-export interface SeedGoal {
-  /** A region that has these writes. Once it is lost, they may never come. */
-  readonly source: Origin;
-  readonly family: PartitionNumber;
-  readonly range: EpkRange;
-  readonly vector: readonly (readonly [Origin, number])[];
-}
-
-export interface SeedGoalBook {
-  /** In a source: the goals that go with a checkpoint of the partition. */
-  offer(context: StorageContext, partition: PartitionNumber): SeedGoal[];
-  /** Call it before the seed becomes installable. */
-  expect(goals: readonly SeedGoal[]): Promise<void>;
-}
-
 /** The parts of an open region that its storage jobs share. */
 export interface StorageContext extends StorageOptions {
   readonly runtime: Runtime;
@@ -51,7 +34,6 @@ export interface StorageContext extends StorageOptions {
   readonly store: Store;
   readonly host: PartitionHost;
   readonly catalog: CheckpointCatalog;
-  readonly goals: SeedGoalBook;
   /** The causally stable writes: every region has them. */
   readonly stableIn: (partition: PartitionReader) => VersionVector;
   /** At Strong, the writes that no failover cancels; undefined at the other levels. */

@@ -3,7 +3,6 @@
  * until all are deliverable; then their partitions receive them in one step and one group of the log.
  */
 import { assert } from '../../base/index.ts';
-import type { Dot } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { JointPart, PartitionTable } from '../../partition/index.ts';
 import type { ArrivingHead } from './causal-buffer.ts';
@@ -19,8 +18,10 @@ export interface JointDeliveryOptions {
    * after a split. Undefined while that is not known, or one of them is not open yet.
    */
   readonly partitionsOf: (part: JointPart) => readonly PartitionNumber[] | undefined;
-  /** Whether the others are applied without this part, which only a seed can bring. */
-  readonly skipsPart: (partition: PartitionNumber, dot: Dot) => boolean;
+  /** Whether the others are applied without this partition's part, which only a seed can bring. */
+  readonly skipsPart: (partition: PartitionNumber) => boolean;
+  /** `receiving` applies parts without such a one. */
+  readonly onSkipping: (receiving: Promise<void>) => void;
   /** Held parts may fill the windows, so the sources must send more of this partition regardless. */
   readonly onStarved: (partition: PartitionNumber) => void;
   /** A partition ended before it received its part. All lanes and sessions must begin anew. */
@@ -36,6 +37,8 @@ export class JointDelivery {
   /** The lanes of the next step, and the number of transactions in it. */
   readonly #joined = new Set<PartitionLane>();
   #count = 0;
+  /** Whether the next step may leave out a part. */
+  #isSkipping = false;
 
   constructor(
     options: JointDeliveryOptions,
@@ -103,8 +106,9 @@ export class JointDelivery {
         const dot = { origin, n: part.n };
         const state = lane.buffer.stateOf(dot);
         if (state === 'held') group.add(lane);
-        else if (state !== 'received' && !this.#options.skipsPart(lane.partition.number, dot))
-          isComplete = false;
+        else if (state === 'received') continue;
+        else if (this.#options.skipsPart(lane.partition.number)) this.#isSkipping = true;
+        else isComplete = false;
         if (state === 'absent') awaited.add(lane);
       }
     }
@@ -130,6 +134,8 @@ export class JointDelivery {
         // The other lanes count their batches as received.
         this.#options.onInterrupted();
       });
+    if (this.#isSkipping) this.#options.onSkipping(receiving);
+    this.#isSkipping = false;
     for (const { lane, batch } of batches) lane.follow(batch, receiving);
   }
 

@@ -34,6 +34,7 @@ export class SimulatedStorage {
 
   enter(region: Region): void {
     this.#regions.set(region.name, region);
+    if (region.storage?.lacksParts()) this.count('regions opened with half a transaction');
   }
 
   leave(name: string): void {

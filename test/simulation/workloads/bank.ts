@@ -92,9 +92,14 @@ export class Bank {
     const deadlineMs = runtime.elapsedMs + AGREE_MS_MAX;
     for (;;) {
       const lives = this.#driver.open();
+      let lacksPart = false;
+      const onRefused = (error: Error) => {
+        lacksPart ||= error.message.includes('has a part of a transaction');
+        return ignoreRefusal(error);
+      };
       const views = await Promise.all(
         lives.map(({ region, ended }) =>
-          Promise.race([readAll(region.items, LOCALLY).catch(ignoreRefusal), ended]),
+          Promise.race([readAll(region.items, LOCALLY).catch(onRefused), ended]),
         ),
       );
       const [rows] = views;
@@ -105,6 +110,9 @@ export class Bank {
           violations.report('I19 acknowledged is durable', `the bank lacks the transfers [${lost}]`);
         return;
       }
+      // The only region that had the other part is lost, so the refusal is final.
+      if (runtime.elapsedMs >= deadlineMs && lacksPart && Number.isFinite(this.#driver.firstLossAtMs))
+        return this.#count('banks that lost half a transfer');
       if (runtime.elapsedMs >= deadlineMs)
         return violations.report('I2 quiet regions have equal vectors', 'the regions show different banks');
       await runtime.sleep(500, 'bank');

@@ -1,0 +1,67 @@
+/**
+ * A seed, or a part that was applied ahead of a seed, can give a region half of a transaction (decision 133).
+ * Each partition knows the other parts of its transactions, so the region can tell which it lacks. It does
+ * not serve their partitions until they come, from whichever region.
+ */
+import type { AccountState } from '../../account/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
+import type { OtherPart, PartitionHost } from '../../partition/index.ts';
+import { holdsPart, partitionsOfPart } from '../joint-parts.ts';
+
+export class LackingParts {
+  readonly #directory: { readonly state: AccountState };
+  readonly #host: Pick<PartitionHost, 'get' | 'numbers'>;
+  /** False once the region is known to be whole. It stays so until it skips a part: seeds need a restart. */
+  #mayLack = true;
+  /** The batches that are about to be applied without some parts. */
+  #skipping = 0;
+
+  constructor(directory: { readonly state: AccountState }, host: Pick<PartitionHost, 'get' | 'numbers'>) {
+    this.#directory = directory;
+    this.#host = host;
+  }
+
+  /** `receiving` applies a part of a transaction without another. */
+  expectSkip(receiving: Promise<unknown>): void {
+    this.#mayLack = true;
+    this.#skipping++;
+    const end = () => void this.#skipping--;
+    receiving.then(end, end);
+  }
+
+  /** Whether the partition, or without one any, lacks a part. Call it only once all partitions are open. */
+  lacks(number?: PartitionNumber): boolean {
+    if (!this.#mayLack) return false;
+    const lacking = this.#lacking();
+    if (number === undefined) return lacking.length > 0;
+    const family = this.#host.get(number)?.family;
+    return lacking.some((part) => part.family === family && this.#lackers(part)?.includes(number) !== false);
+  }
+
+  /** The ranges that lack a part, by name. */
+  ranges(): string[] {
+    const lacking = this.#mayLack ? this.#lacking() : [];
+    if (lacking.length === 0) return [];
+    const { containers, databases } = this.#directory.state;
+    return Object.values(containers).flatMap(({ databaseRid, definition, partitions }) =>
+      partitions
+        .filter((record) => lacking.some((part) => holdsPart(record, part)) && this.lacks(record.number))
+        .map(({ id }) => `range ${id} of ${databases[databaseRid]?.id}/${definition.id}`),
+    );
+  }
+
+  #lacking(): OtherPart[] {
+    const lacking = [...this.#host.numbers()]
+      .flatMap((number) => this.#host.get(number)?.applied.otherParts ?? [])
+      .filter((part) => this.#lackers(part)?.length !== 0);
+    this.#mayLack = lacking.length > 0 || this.#skipping > 0;
+    return lacking;
+  }
+
+  /** Undefined while that is not known. */
+  #lackers(part: OtherPart): PartitionNumber[] | undefined {
+    return partitionsOfPart(this.#directory.state, this.#host, part)?.filter(
+      (number) => this.#host.get(number)?.applied.vector.covers(part) !== true,
+    );
+  }
+}
