@@ -108,8 +108,12 @@ export class AccountView implements AccountLookups {
     }
     for (const database of change.databases?.put ?? []) this.#databases.set(database.id, database);
     for (const container of change.containers?.put ?? []) {
-      const oldId = own(before.containers, container.rid)?.definition.id;
-      if (oldId !== undefined && oldId !== container.definition.id) this.#rename(container);
+      const old = own(before.containers, container.rid) ?? container;
+      const isMoved = old.databaseRid !== container.databaseRid;
+      const siblings = this.#containers.get(old.databaseRid);
+      // Another container of this change may have taken the name already.
+      if (isMoved && siblings?.get(old.definition.id)?.rid === old.rid) siblings.delete(old.definition.id);
+      if (!isMoved && old.definition.id !== container.definition.id) this.#rename(container);
       else this.#putContainer(container);
     }
     for (const offer of change.offers?.put ?? []) this.#offers.set(offer.resourceRid, offer);

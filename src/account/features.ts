@@ -23,6 +23,7 @@ export const FEATURES: readonly Feature[] = [
   'shardGrowth',
   'objectRows',
   'logGroups',
+  'hiddenCollections',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

@@ -7,6 +7,7 @@ export { applyCommand } from './commands/apply-command.ts';
 export type { Command, CommandResult, RangePosition } from './commands/command.ts';
 export type { FailoverReport } from './commands/failover-reports.ts';
 export { mustTakeOver } from './commands/fencing.ts';
+export { purgeTimeOf } from './commands/former-names.ts';
 export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
 export { demandWithinThroughputLimit, NO_THROUGHPUT_LIMIT } from './commands/throughput-limit.ts';
 export { regionsTrimmedPast, type TrimCommand } from './commands/trims.ts';
@@ -27,9 +28,10 @@ export {
 export { DirectoryReplica, logAccount, loggedAccount } from './directory/directory-replica.ts';
 export { type EmbeddedDirectoryOptions, openEmbeddedDirectory } from './directory/embedded-directory.ts';
 export { type ConnectOptions, connectDirectory, serveDirectory } from './directory/remote-directory.ts';
+export { DROPPED_DATABASE, DROPPED_KEEP_MS, DROPPED_KEEP_MS_MAX, writesUnder } from './dropped-containers.ts';
 export { enableFeatures, FEATURES, hasFeature, lackedFeatures } from './features.ts';
 export { type AccountPlan, initialAccountState } from './initial-state.ts';
-export { isProbeContainer, PROBE_DATABASE_RID, PROBE_PATH, userContainers } from './probe-container.ts';
+export { isHiddenDatabase, isProbeContainer, PROBE_PATH, userContainers } from './probe-container.ts';
 export {
   changeOf,
   familyOf,
@@ -85,9 +87,11 @@ export type {
   ContainerRecord,
   DatabaseRecord,
   Feature,
+  FormerName,
   MergeRecord,
   OfferRecord,
   PartitionRecord,
+  Positions,
   RegionPhase,
   RegionRecord,
   ScriptRecord,

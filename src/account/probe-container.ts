@@ -1,6 +1,7 @@
 /** The prober's containers, one in each shard. They replicate like any other, and are hidden from users. */
 import { containerRid, databaseRid, normalizeContainer, RID_NUMBER_MAX } from '../resource/index.ts';
 import { type Decision, nameTaken, stamp, step } from './commands/decision.ts';
+import { DROPPED_DATABASE } from './dropped-containers.ts';
 import type { AccountState, ContainerRecord } from './state.ts';
 
 /** Users cannot create an id that contains '#'. */
@@ -13,9 +14,14 @@ export function isProbeContainer(container: ContainerRecord | undefined): boolea
   return container?.databaseRid === PROBE_DATABASE_RID;
 }
 
-/** All containers except the prober's. */
+/** Whether the database is the prober's, or that of the dropped containers. */
+export function isHiddenDatabase(rid: string | undefined): boolean {
+  return rid === PROBE_DATABASE_RID || rid === DROPPED_DATABASE.rid;
+}
+
+/** All containers except the prober's and the dropped ones. */
 export function userContainers({ containers }: AccountState): ContainerRecord[] {
-  return Object.values(containers).filter((container) => !isProbeContainer(container));
+  return Object.values(containers).filter(({ databaseRid }) => !isHiddenDatabase(databaseRid));
 }
 
 /** Creates the database and a shard's container, without an offer. @throws DatabaseError `Conflict` */

@@ -171,6 +171,28 @@ export interface ContainerRecord {
   readonly shards?: readonly number[];
   /** Where partitions have moved to, by their ids. Undefined until the first move begins. */
   readonly placements?: Readonly<Record<string, { readonly shard: number; readonly isPinned: boolean }>>;
+  /** Of a MongoDB collection: the names that renames and its drop have ended lately, oldest first. */
+  readonly formerNames?: readonly FormerName[];
+  /** Set while the container is dropped, and kept for its change streams. See dropped-containers.ts. */
+  readonly dropped?: { readonly database: string; readonly keptUntilMs: number };
+}
+
+/** A name that a container had, and the writes that it got under that name. */
+export interface FormerName {
+  readonly id: string;
+  /** When the name ended. Rises within the account, so it also identifies the rename or drop. */
+  readonly untilMs: number;
+  /** The origins that could write then, and those of them that have not reported their last write. */
+  readonly writers: readonly Origin[];
+  readonly awaited: readonly Origin[];
+  /** Complete once no origin is awaited. */
+  readonly writes: Positions;
+}
+
+/** A former name of a container whose data is deleted. */
+export interface PurgedName extends Pick<FormerName, 'id' | 'untilMs'> {
+  readonly rid: string;
+  readonly database: string;
 }
 
 export interface OfferRecord {
@@ -271,6 +293,10 @@ export interface AccountState {
   readonly totalThroughputLimit?: number;
   /** In a cluster: the regions that were wiped, and serve no client until they have caught up. */
   readonly wiped?: readonly string[];
+  /** The latest `FormerName.untilMs`. */
+  readonly lastNameEndMs?: number;
+  /** Tells a change stream what it has missed. Names that ended up to `forgottenMs` may be left out. */
+  readonly purged?: { readonly names: readonly PurgedName[]; readonly forgottenMs: number };
   /** Origins no longer in use. Their writes remain in the logs of other regions. */
   readonly retiredOrigins: readonly Origin[];
   /** The next unused database, partition, offer, origin and script numbers. */
@@ -313,6 +339,7 @@ export type Feature =
   | 'shardGrowth'
   | 'objectRows'
   | 'logGroups'
+  | 'hiddenCollections'
   | 'logLimit'
   | 'sortedIndexes'
   | 'elementEdits'

@@ -62,6 +62,8 @@ export async function planRestore(
   const joint: PartitionPlan[] = [];
   const newest = chains.findLast((one) => !damages.has(one.account.name)) ?? chain;
   let state = { ...account.state, ...(await latestPolicies(blobs, newest)) };
+  if (Object.values(state.containers).some(({ dropped }) => dropped))
+    state = applyCommand(state, { kind: 'purgeDropped', isUrgent: true, timeMs: momentMs }).state;
   for (const container of Object.values(state.containers)) {
     const name = `${state.databases[container.databaseRid]?.id}/${container.definition.id}`;
     const copiedMs = account.deleted.has(container.rid) ? copiedUntilMs(chain, container) : momentMs;

@@ -1,4 +1,10 @@
-import type { AccountState, ConsistencyLevel, ContainerRecord, DatabaseRecord } from '../account/index.ts';
+import type {
+  AccountState,
+  ConsistencyLevel,
+  ContainerRecord,
+  DatabaseRecord,
+  Positions,
+} from '../account/index.ts';
 import type { Json, JsonObject } from '../base/index.ts';
 import type { DatabaseError } from '../errors/index.ts';
 import type { ContainerModel, EpkRange, Filter, Model, PartitionKey, Throughput } from '../resource/index.ts';
@@ -195,8 +201,8 @@ export interface ChangeRequest extends FeedScope {
   readonly mode: 'latest' | 'all';
   readonly start: ChangeStart;
   /**
-   * In mode `all`: rows get `previous`, and `isPatch`, `assigned`, `timeMs` and `time`; `start` may be a
-   * time.
+   * In mode `all`: rows get `previous`, and `isPatch`, `assigned`, `timeMs`, `time` and `entry`; `start` may
+   * be a time, and `path` that of a dropped container.
    */
   readonly withDetails?: boolean;
   /** Long polling: how long to wait for a change if there is none. Ends before the request's deadline. */
@@ -210,6 +216,8 @@ export interface ChangeResult extends FeedResult {
   readonly etag: string;
   /** True if there are changes or more may follow; false once the reader has caught up. */
   readonly isModified: boolean;
+  /** With `withDetails`: the writes that the reader has had by now. Older nodes leave it out. */
+  readonly seen?: Positions;
 }
 
 /**
@@ -254,7 +262,8 @@ export interface Resources {
   replaceDatabase(database: string, model: Model, ifMatch?: string): Promise<JsonObject>;
   /** The record, with its model and etag. @throws `NotFound` */
   databaseOf(database: string): DatabaseRecord;
-  deleteDatabase(database: string, ifMatch?: string): Promise<void>;
+  /** `ifEmpty`: fails with `PreconditionFailed` if the database has a container. */
+  deleteDatabase(database: string, ifMatch?: string, ifEmpty?: boolean): Promise<void>;
   listContainers(database: string): JsonObject[];
   readContainer(path: ContainerPath): JsonObject;
   /** With a model, the body may omit the partition key: the container is then one logical partition. */
@@ -273,7 +282,10 @@ export interface Resources {
   ): Promise<JsonObject>;
   /** Gives a container another id, and deletes the containers `deletedRids` in the same step. */
   renameContainer(rid: string, id: string, deletedRids: readonly string[]): Promise<void>;
-  deleteContainer(path: ContainerPath, ifMatch?: string): Promise<void>;
+  /** A MongoDB collection is kept a while for its change streams, unless it `isUnwatched`. */
+  deleteContainer(path: ContainerPath, ifMatch?: string, isUnwatched?: boolean): Promise<void>;
+  /** Puts off the deletion of such a collection. A read region may ask too. */
+  keepDropped(containerRid: string): Promise<void>;
   listPartitionKeyRanges(path: ContainerPath): JsonObject[];
   listOffers(): JsonObject[];
   readOffer(rid: string): JsonObject;

@@ -8,7 +8,12 @@ import {
 } from '../account/index.ts';
 import { assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
-import type { LevelDemand } from '../replication/index.ts';
+import type { Peer } from '../engine/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import type { LevelDemand, Replication } from '../replication/index.ts';
+
+/** Long enough for a round trip round the globe. */
+const BOUND_RETRY_MS = 250;
 
 /** Those that this region replicates with directly. */
 export function neighboursOf(state: AccountState, region: string): ReadonlySet<string> {
@@ -66,4 +71,34 @@ export function membersOf(
   return regions
     .map(({ name, origin }) => ({ region: name, origin, address: addressesOf(name)?.replication ?? '' }))
     .filter(({ address }) => address !== '');
+}
+
+/** The refusal of a write that would put a region further behind than BoundedStaleness allows. */
+export function boundReached(
+  { regions }: AccountState,
+  backlog: { readonly origin: Origin; readonly operations: number; readonly ms: number },
+): DatabaseError {
+  const slowest = regions.find(({ origin }) => origin === backlog.origin)?.name;
+  return new DatabaseError(
+    'StalenessBoundReached',
+    `The region '${slowest}' lacks ${backlog.operations} operations, the oldest for ` +
+      `${Math.round(backlog.ms)} ms: more would break the account's staleness bound.`,
+    { retryAfterMs: BOUND_RETRY_MS },
+  );
+}
+
+/** The other regions, with what they have reported of a partition. */
+export function peersOf(
+  { regions }: AccountState,
+  self: Origin,
+  replication: Replication | undefined,
+  partition: number,
+): ReadonlyMap<Origin, Peer> {
+  const reports = replication?.reports(partition);
+  const peers = new Map<Origin, Peer>();
+  for (const { name, origin } of regions) {
+    const isConnected = replication?.isConnected(name) === true;
+    if (origin !== self) peers.set(origin, { reported: reports?.get(origin), isConnected });
+  }
+  return peers;
 }

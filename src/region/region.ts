@@ -20,7 +20,6 @@ import {
   type Engine,
   type EngineParts,
   type Forwarder,
-  type Peer,
   rangeGone,
   serveForwarding,
 } from '../engine/index.ts';
@@ -28,9 +27,18 @@ import { DatabaseError } from '../errors/index.ts';
 import { PartitionHost, type PartitionReader, type PartitionTable } from '../partition/index.ts';
 import { Levels, type Replication, startReplication } from '../replication/index.ts';
 import type { NetworkListener, Runtime } from '../runtime/index.ts';
-import { endsItemsOf, levelDemand, membersOf, neighboursOf, originOf } from './account-facts.ts';
+import {
+  boundReached,
+  endsItemsOf,
+  levelDemand,
+  membersOf,
+  neighboursOf,
+  originOf,
+  peersOf,
+} from './account-facts.ts';
 import { dropForgotten } from './forgotten-partitions.ts';
 import { ExpiryRounds } from './jobs/expiry-rounds.ts';
+import { FormerNames } from './jobs/former-names.ts';
 import { Merges } from './jobs/merges.ts';
 import { RANGE_BYTES_MAX, Splits } from './jobs/splits.ts';
 import { partitionsOfPart } from './joint-parts.ts';
@@ -58,8 +66,6 @@ const SESSION_DEADLINE_SHARE = 0.98;
 const FORWARD_TIMEOUT_MS = 2000;
 const BACKPRESSURE_TIMEOUT_MS = 5000;
 const OPERATION_TIMEOUT_MS = 5000;
-/** Long enough for a round trip round the globe. */
-const BOUND_RETRY_MS = 250;
 
 /** Resolves when its partitions are open and replication has begun, not when it has caught up. */
 export async function openRegion(options: RegionOptions): Promise<Region> {
@@ -80,6 +86,7 @@ class RegionNode implements Region {
   readonly #forwarder: Forwarder;
   readonly #splits: Splits;
   readonly #merges: Merges;
+  readonly #formerNames: FormerNames;
   readonly #expiryRounds: ExpiryRounds;
   readonly #book: StabilityTable;
   readonly #levels: Levels;
@@ -135,7 +142,7 @@ class RegionNode implements Region {
       gate: this.#levels,
       operationTimeoutMs: options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS,
       decidesConflicts: (partition) => this.#decidesConflicts(partition),
-      peersOf: (partition) => this.#peersOf(partition),
+      peersOf: ({ number }) => peersOf(directory.state, this.origin, this.#replication, number),
       onFailed: (reason) => {
         if (!this.#isStopped) onFailed(reason);
       },
@@ -155,6 +162,7 @@ class RegionNode implements Region {
     this.#splits = this.#createSplits();
     const vectorOf = (number: number) => this.#host.get(number)?.vector;
     this.#merges = new Merges({ directory, origin: this.origin, vectorOf });
+    this.#formerNames = this.#createFormerNames();
     this.#book = new StabilityTable(this.origin, directory.state);
     this.#neighbours = neighboursOf(directory.state, region);
   }
@@ -211,6 +219,13 @@ class RegionNode implements Region {
       rangeBytesMax: rangeBytesMax ?? RANGE_BYTES_MAX,
       onFailed,
     });
+  }
+
+  #createFormerNames(): FormerNames {
+    const { directory, storage } = this.#options;
+    const [isDiskFull, isStopped] = [() => storage?.space?.isFull === true, () => this.#isStopped];
+    const { runtime, origin } = this;
+    return new FormerNames({ runtime, directory, origin, host: this.#host, isDiskFull, isStopped });
   }
 
   get engine(): Engine {
@@ -302,6 +317,7 @@ class RegionNode implements Region {
       this.#replication?.membersChanged();
     }
     void this.#takeover.advance();
+    void this.#attempt(this.#formerNames.look(change.containers?.put ?? []));
     for (const record of change.containers?.put ?? []) void this.#attempt(this.#openContainer(record));
     for (const rid of change.containers?.removed ?? []) {
       const record = previous.containers[rid];
@@ -334,15 +350,7 @@ class RegionNode implements Region {
     if (!this.#takeover.allowsWrites)
       throw new DatabaseError('WriteForbidden', `The region '${this.name}' is still taking over.`);
     const backlog = this.#levels.staleness.backlog(partition, head);
-    if (backlog === undefined) return;
-    const { regions } = this.#options.directory.state;
-    const slowest = regions.find(({ origin }) => origin === backlog.origin)?.name;
-    throw new DatabaseError(
-      'StalenessBoundReached',
-      `The region '${slowest}' lacks ${backlog.operations} operations, the oldest for ` +
-        `${Math.round(backlog.ms)} ms: more would break the account's staleness bound.`,
-      { retryAfterMs: BOUND_RETRY_MS },
-    );
+    if (backlog !== undefined) throw boundReached(this.#options.directory.state, backlog);
   }
 
   /**
@@ -361,16 +369,6 @@ class RegionNode implements Region {
     return this.#book.hasHeardAll(partition.number, partition.vector);
   }
 
-  #peersOf({ number }: PartitionReader): ReadonlyMap<Origin, Peer> {
-    const reports = this.#replication?.reports(number);
-    const peers = new Map<Origin, Peer>();
-    for (const { name, origin } of this.#options.directory.state.regions) {
-      const isConnected = this.#replication?.isConnected(name) === true;
-      if (origin !== this.origin) peers.set(origin, { reported: reports?.get(origin), isConnected });
-    }
-    return peers;
-  }
-
   #scheduleCollection(): void {
     this.#cancelCollection = this.#options.runtime.after(COLLECT_EVERY_MS, () => {
       this.#exposure.sample(this.#replication);
@@ -380,6 +378,7 @@ class RegionNode implements Region {
       this.#parts.decideConflicts();
       void this.#attempt(this.#splits.tick());
       void this.#attempt(this.#merges.look());
+      void this.#attempt(this.#formerNames.tick());
       if (this.#isAdmitted && !this.#isPaused) void this.#attempt(this.#parts.probe());
       // A round may take a while when a region comes back: nothing else waits for its end.
       this.#collecting ??= this.#attempt(this.collect()).finally(() => {

@@ -39,10 +39,11 @@ import { accessRemovedWith, deleteAccess, putAccess } from './access.ts';
 import type { Command, CommandResult, RegionCommand } from './command.ts';
 import { allot, checkMatch, type Decision, find, nameTaken, stamp, step } from './decision.ts';
 import { reportFailover } from './failover-reports.ts';
+import { decideFormerName, endNames, type FormerNameCommand, findLive } from './former-names.ts';
 import { beginMerge, reportMerge } from './merges.ts';
 import { decidePolicy } from './policies.ts';
 import { decideRegions, markWiped, renewAllOrigins, renewOrigin } from './region-commands.ts';
-import { removalOf, renameContainer } from './rename-container.ts';
+import { renameContainer } from './rename-container.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
 import { checkThroughputLimit } from './throughput-limit.ts';
 import { decideTrim } from './trims.ts';
@@ -137,13 +138,13 @@ function decideAny(view: AccountView, command: Command): Decision {
     case 'retractTrim':
       return decideTrim(view.state, command);
     default:
-      return decideShards(view, command);
+      return decideUpkeep(view, command);
   }
 }
 
-function decideShards(
+function decideUpkeep(
   view: AccountView,
-  command: Of<'addShards' | 'inShard' | 'changeBalancing'> | MoveCommand | RegionCommand,
+  command: Of<'addShards' | 'inShard' | 'changeBalancing'> | FormerNameCommand | MoveCommand | RegionCommand,
 ): Decision {
   switch (command.kind) {
     case 'addShards':
@@ -152,6 +153,10 @@ function decideShards(
       return decideInShard(view.state, command, decideAny);
     case 'changeBalancing':
       return { change: { ...step(view.state), fields: { balancing: command.isOn } }, result: undefined };
+    case 'reportFormerName':
+    case 'keepDropped':
+    case 'purgeDropped':
+      return decideFormerName(view, command);
     case 'beginMove':
     case 'reportMove':
     case 'extendMove':
@@ -223,11 +228,14 @@ function deleteDatabase(view: AccountView, command: Of<'deleteDatabase'>): Decis
   const database = find(state.databases, command.rid);
   checkMatch(database, command.ifMatch);
   const containers = view.containersOf(database.rid).map(({ rid }) => rid);
+  if (command.ifEmpty && containers.length > 0)
+    throw new DatabaseError('PreconditionFailed', 'The database has containers.');
   const offers = [database.rid, ...containers].flatMap((rid) => view.offerFor(rid)?.rid ?? []);
+  const edits = endNames(view, containers, command.timeMs);
   const change = {
     ...step(state),
-    databases: { removed: [database.rid] },
-    ...removalOf(view, containers),
+    ...edits,
+    databases: { ...edits.databases, removed: [database.rid] },
     offers: { removed: offers },
     ...accessRemovedWith(state, database.rid),
   };
@@ -307,7 +315,7 @@ function checkShared(view: AccountView, database: string): void {
 }
 
 function replaceContainer(state: AccountState, command: Of<'replaceContainer'>): Decision<ContainerRecord> {
-  const old = find(state.containers, command.rid);
+  const old = findLive(state, command.rid);
   checkMatch(old, command.ifMatch);
   // Inherited here and not by the caller, whose copy of the model may be stale.
   const model = command.definition.model ?? old.definition.model;
@@ -321,7 +329,10 @@ function deleteContainer(view: AccountView, command: Of<'deleteContainer'>): Dec
   const { state } = view;
   const container = find(state.containers, command.rid);
   checkMatch(container, command.ifMatch);
-  return { change: { ...step(state), ...removalOf(view, [container.rid]) }, result: undefined };
+  return {
+    change: { ...step(state), ...endNames(view, [container.rid], command.timeMs) },
+    result: undefined,
+  };
 }
 
 function replaceOffer(view: AccountView, command: Of<'replaceOffer'>): Decision<OfferRecord> {

@@ -24,6 +24,7 @@ import type {
 import type { DrainedPartition } from '../topology/writer-terms.ts';
 import type { AccessCommand } from './access.ts';
 import type { FailoverReport } from './failover-reports.ts';
+import type { FormerNameCommand } from './former-names.ts';
 import type { MergeReport } from './merges.ts';
 import type { PolicyCommand } from './policies.ts';
 import type { TrimCommand } from './trims.ts';
@@ -66,6 +67,10 @@ export type Command =
       readonly kind: 'deleteDatabase';
       readonly rid: string;
       readonly ifMatch?: string | undefined;
+      /** Refuses a database that has containers. Needs the feature `hiddenCollections`. */
+      readonly ifEmpty?: boolean | undefined;
+      /** As in `deleteContainer`. */
+      readonly timeMs?: number | undefined;
     }
   | {
       readonly kind: 'createContainer';
@@ -90,7 +95,13 @@ export type Command =
       readonly deletedRids: readonly string[];
       readonly timeMs: number;
     }
-  | { readonly kind: 'deleteContainer'; readonly rid: string; readonly ifMatch?: string | undefined }
+  | {
+      readonly kind: 'deleteContainer';
+      readonly rid: string;
+      readonly ifMatch?: string | undefined;
+      /** With a time, a MongoDB collection is kept for its change streams; see dropped-containers.ts. */
+      readonly timeMs?: number | undefined;
+    }
   | {
       /** Leaves ranges unchanged: splitting is a separate command. */
       readonly kind: 'replaceOffer';
@@ -189,6 +200,7 @@ export type Command =
   | { readonly kind: 'changeBalancing'; readonly isOn: boolean }
   | MoveCommand
   | TrimCommand
+  | FormerNameCommand
   | AccessCommand
   | PolicyCommand
   | RegionCommand;
@@ -300,6 +312,9 @@ export interface CommandResults {
   readonly finishSplit: ContainerRecord;
   readonly beginMerge: MergeRecord;
   readonly reportMerge: undefined;
+  readonly reportFormerName: undefined;
+  readonly keepDropped: undefined;
+  readonly purgeDropped: undefined;
   readonly announceTrim: undefined;
   readonly retractTrim: undefined;
   readonly beginMove: MoveRecord;

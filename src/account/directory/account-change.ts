@@ -51,6 +51,8 @@ export interface AccountChange {
       | 'moves'
       | 'balancing'
       | 'failovers'
+      | 'lastNameEndMs'
+      | 'purged'
       | 'automaticFailover'
     >
   >;

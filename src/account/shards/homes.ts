@@ -11,8 +11,11 @@ export function hasJointCommits({ definition: { model } }: ContainerRecord): boo
   return model?.api === 'mongo' || model?.api === 'cassandra';
 }
 
-export function isUnshardedCollection({ definition }: Pick<ContainerRecord, 'definition'>): boolean {
-  return definition.model?.api === 'mongo' && definition.partitionKey.systemKey === true;
+export function isUnshardedCollection({
+  definition,
+  dropped,
+}: Pick<ContainerRecord, 'definition' | 'dropped'>): boolean {
+  return !dropped && definition.model?.api === 'mongo' && definition.partitionKey.systemKey === true;
 }
 
 /** The unsharded collections of each database that has any, by its rid. Oldest first. */

@@ -109,7 +109,7 @@ export function moveObstacle(
 ): string | undefined {
   const container = state.containers[containerRid];
   const partition = container?.partitions.find(({ number }) => number === source);
-  if (container === undefined || partition === undefined) return 'it is gone';
+  if (container === undefined || container.dropped || partition === undefined) return 'it is gone';
   const change = changeOf(container, rangeById(container, rangeIdOf(partition)));
   if (change !== undefined) return `it is being ${change}`;
   const views = [shardState(state, from), shardState(state, to)] as const;

@@ -3,8 +3,7 @@
 import {
   applyCommand,
   hubOf,
-  isProbeContainer,
-  PROBE_DATABASE_RID,
+  isHiddenDatabase,
   servingRegions,
   userContainers,
 } from '../../account/index.ts';
@@ -245,7 +244,7 @@ async function showAccount({ deployment }: ManagementOptions): Promise<HttpRespo
 async function overview({ deployment, globalPort }: ManagementOptions): Promise<HttpResponse> {
   const { state } = deployment.directory;
   const databases = new Map(Object.values(state.databases).map(({ rid, id }) => [rid, id]));
-  databases.delete(PROBE_DATABASE_RID);
+  for (const rid of databases.keys()) if (isHiddenDatabase(rid)) databases.delete(rid);
   const containers = userContainers(state).map(({ rid, databaseRid, definition, partitions }) => ({
     database: databases.get(databaseRid) ?? '',
     container: definition.id,
@@ -368,7 +367,7 @@ async function statuses(deployment: Deployment): Promise<RegionStatus[]> {
     .map((status) => ({
       ...status,
       partitions: status.partitions.filter(
-        ({ container }) => !isProbeContainer(deployment.directory.state.containers[container]),
+        ({ container }) => !isHiddenDatabase(deployment.directory.state.containers[container]?.databaseRid),
       ),
     }));
 }

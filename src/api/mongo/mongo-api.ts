@@ -66,7 +66,8 @@ function startExpiry(services: Services): Cancel {
   const sweep = async () => {
     isSweeping = true;
     // Reports faults. After an expected error the next round continues.
-    await services.temporaries.sweep().catch((error: unknown) => toMongoError(error, services));
+    const report = (error: unknown) => toMongoError(error, services);
+    await services.temporaries.sweep().catch(report);
     await upgradeIndexes(services);
     isSweeping = false;
   };
@@ -77,6 +78,7 @@ function startExpiry(services: Services): Cancel {
     services.activity.forgetDropped(services);
     cancel = runtime.after(EXPIRY_INTERVAL_MS, expire);
     if (!isSweeping) void sweep();
+    services.catalog.keepDropped().catch((error: unknown) => toMongoError(error, services));
     if (isDeleting) return;
     isDeleting = true;
     void deleteExpired(services)

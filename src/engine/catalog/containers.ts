@@ -3,8 +3,8 @@ import {
   type DatabaseRecord,
   type Directory,
   hasFeature,
+  isHiddenDatabase,
   type PartitionRecord,
-  PROBE_DATABASE_RID,
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader, PartitionWriter } from '../../partition/index.ts';
@@ -38,7 +38,7 @@ export class Containers {
   /** @throws DatabaseError `NotFound` */
   database(reference: string): DatabaseRecord {
     const database = this.#directory.findDatabase(reference);
-    if (database === undefined || database.rid === PROBE_DATABASE_RID) {
+    if (database === undefined || isHiddenDatabase(database.rid)) {
       throw new DatabaseError('NotFound', 'Owner resource does not exist');
     }
     return database;
@@ -46,11 +46,11 @@ export class Containers {
 
   /**
    * @throws DatabaseError `OwnerNotFound` when database or container is missing: for requests on what is
-   * inside.
+   * inside. Only a change stream `readsDropped`.
    */
-  owner(path: ContainerPath): ContainerHandle {
+  owner(path: ContainerPath, readsDropped = false): ContainerHandle {
     const record = this.#directory.findContainer(path.database, path.container);
-    if (record === undefined) throw ownerNotFound();
+    if (record === undefined || (record.dropped !== undefined && !readsDropped)) throw ownerNotFound();
     return this.handle(record);
   }
 
@@ -120,13 +120,20 @@ export class Containers {
     record: PartitionRecord,
     partition: PartitionReader,
   ): void {
+    if (container.definition.model?.api === 'mongo') this.#underSameName(container);
     this.#partitions.requireOpen(container, record, partition);
+  }
+
+  /** A region takes no write under a name once it has reported its last one; see dropped-containers.ts. */
+  #underSameName({ rid, formerNames }: ContainerRecord): ContainerRecord {
+    const now = this.#directory.state.containers[rid];
+    if (now === undefined || now.formerNames?.at(-1)?.untilMs !== formerNames?.at(-1)?.untilMs)
+      throw ownerNotFound();
+    return now;
   }
 
   /** The container as it is now. @throws DatabaseError `OwnerNotFound` */
   present({ record }: ContainerHandle): ContainerHandle {
-    const now = this.#directory.state.containers[record.rid];
-    if (now === undefined) throw ownerNotFound();
-    return this.handle(now);
+    return this.handle(this.#underSameName(record));
   }
 }

@@ -9,8 +9,8 @@ import {
   type DatabaseRecord,
   type Directory,
   demandWriteRole,
+  isHiddenDatabase,
   type OfferRecord,
-  PROBE_DATABASE_RID,
   rangeById,
   rangesOf,
   writeRegionFor,
@@ -86,7 +86,7 @@ class AccountResources implements Resources {
 
   listDatabases(): JsonObject[] {
     return Object.values(this.#state.databases)
-      .filter(({ rid }) => rid !== PROBE_DATABASE_RID)
+      .filter(({ rid }) => !isHiddenDatabase(rid))
       .map(databaseBody);
   }
 
@@ -124,9 +124,9 @@ class AccountResources implements Resources {
     return this.#containers.database(database);
   }
 
-  async deleteDatabase(database: string, ifMatch?: string): Promise<void> {
+  async deleteDatabase(database: string, ifMatch?: string, ifEmpty?: boolean): Promise<void> {
     const { rid } = this.#containers.database(database);
-    await this.#execute({ kind: 'deleteDatabase', rid, ifMatch });
+    await this.#execute({ kind: 'deleteDatabase', rid, ifMatch, ifEmpty, timeMs: this.#runtime.nowMs() });
   }
 
   databaseRid(database: string): string {
@@ -216,9 +216,14 @@ class AccountResources implements Resources {
     await this.#execute({ kind: 'renameContainer', rid, id, deletedRids, timeMs });
   }
 
-  async deleteContainer(path: ContainerPath, ifMatch?: string): Promise<void> {
+  async deleteContainer(path: ContainerPath, ifMatch?: string, isUnwatched = false): Promise<void> {
     const { rid, definition } = this.#containers.container(path);
-    await this.#execute({ kind: 'deleteContainer', rid, ifMatch }, definition.model);
+    const timeMs = isUnwatched ? undefined : this.#runtime.nowMs();
+    await this.#execute({ kind: 'deleteContainer', rid, ifMatch, timeMs }, definition.model);
+  }
+
+  keepDropped(containerRid: string): Promise<void> {
+    return this.#directory.execute({ kind: 'keepDropped', containerRid, timeMs: this.#runtime.nowMs() });
   }
 
   listPartitionKeyRanges(path: ContainerPath): JsonObject[] {
@@ -263,7 +268,7 @@ class AccountResources implements Resources {
 
   #owner(database: string): DatabaseRecord {
     const record = this.#directory.findDatabase(database);
-    if (record === undefined || record.rid === PROBE_DATABASE_RID) throw ownerNotFound();
+    if (record === undefined || isHiddenDatabase(record.rid)) throw ownerNotFound();
     return record;
   }
 

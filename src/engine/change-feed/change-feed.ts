@@ -123,7 +123,7 @@ export class ChangeFeed {
 
   async #read(request: ChangeRequest): Promise<ChangeResult> {
     const { directory, containers, runtime, seal } = this.#options;
-    const handle = containers.owner(request.path);
+    const handle = containers.owner(request.path, request.withDetails);
     checkConsistency(directory.state, request.consistency);
     checkIntendedContainer(handle, request);
     const { confine = EVERYTHING, asked, records } = scopeOf(handle, request);
@@ -154,7 +154,10 @@ export class ChangeFeed {
     const isModified = page.rows.length > 0 || left.length > 0 || !page.isAll;
     const { rows } = page;
     const head = this.#headOf(read, changesCharge(rows.length, page.bytes));
-    return { ...head, rows, continuation: undefined, metrics: undefined, etag, isModified };
+    const result = { ...head, rows, continuation: undefined, metrics: undefined, etag, isModified };
+    if (!request.withDetails) return result;
+    const seen = places.map((place) => [place.rangeId, [...place.seen.entries()]]);
+    return { ...result, seen: Object.fromEntries(seen) };
   }
 
   /** The step after reading, or another region's answer to the whole request. */
@@ -359,7 +362,7 @@ export class ChangeFeed {
     const { versions, ...scanned } = await host.readVersions(partition, request);
     return {
       ...scanned,
-      rows: versions.map((version) => versionRow(handle, version, page.request.withDetails)),
+      rows: versions.map((version) => versionRow(handle, record.id, version, page.request.withDetails)),
     };
   }
 

@@ -13,7 +13,12 @@ export function withLsn(body: Uint8Array, lsn: number): Buffer {
 }
 
 /** A version as the mode of all versions and deletes tells it: `{"current":…,"metadata":…}`. */
-export function versionRow(handle: ContainerHandle, version: ItemVersion, withDetails = false): Buffer {
+export function versionRow(
+  handle: ContainerHandle,
+  rangeId: string,
+  version: ItemVersion,
+  withDetails = false,
+): Buffer {
   const { kind, lsn, time, body, previous, isExpired, key } = version;
   const metadata: JsonObject = { lsn, crts: Math.floor(unixMs(time) / 1000), operationType: kind };
   if (previous?.lsn !== undefined) metadata.previousImageLSN = previous.lsn;
@@ -23,6 +28,7 @@ export function versionRow(handle: ContainerHandle, version: ItemVersion, withDe
     if (previous?.body !== undefined) metadata.partitionKey = keyOf(handle, previous.body);
   }
   if (withDetails) Object.assign(metadata, { isPatch: version.isPatch === true, timeMs: unixMs(time), time });
+  if (withDetails) metadata.entry = { rangeId, origin: version.dot.origin, n: version.dot.n };
   if (withDetails && version.assigned !== undefined)
     metadata.assigned = version.assigned.map((path) => [...path]);
   if (withDetails && version.commit !== undefined) {

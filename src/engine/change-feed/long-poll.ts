@@ -1,4 +1,5 @@
 /** Long polling of the change feed: see `ChangeRequest.waitMs`. */
+import type { Directory } from '../../account/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { Containers } from '../catalog/containers.ts';
@@ -7,6 +8,7 @@ import type { ChangeRequest, ChangeResult } from '../engine.ts';
 
 export interface LongPollOptions {
   readonly runtime: Runtime;
+  readonly directory: Pick<Directory, 'onChange'>;
   readonly containers: Containers;
   readonly host: Pick<PartitionHost, 'onDurable' | 'onDropped'>;
   readonly operationTimeoutMs: number;
@@ -22,11 +24,12 @@ export async function pollChanges(
   read: (request: ChangeRequest) => Promise<ChangeResult>,
 ): Promise<ChangeResult> {
   if (!(waitMs > 0)) return read(request);
-  const { runtime, host, containers, operationTimeoutMs } = options;
+  const { runtime, directory, host, containers, operationTimeoutMs } = options;
   const endMs =
     (request.requestedAtMs ?? runtime.monotonicMs()) + Math.min(waitMs, operationTimeoutMs * WAIT_SHARE);
   for (let { start } = request; ; ) {
-    const watched = numbersOf(containers.owner(request.path).record);
+    const { record } = containers.owner(request.path, request.withDetails);
+    const watched = numbersOf(record);
     const cancels: (() => void)[] = [];
     // Subscribes before reading, so that a write during the read is not missed.
     const hasNews = new Promise<boolean>((resolve) => {
@@ -37,6 +40,9 @@ export async function pollChanges(
       cancels.push(
         timer,
         host.onDurable(wake),
+        directory.onChange(({ containers: now }) => {
+          if (now[record.rid]?.definition.id !== record.definition.id) resolve(true);
+        }),
         host.onDropped((number) => wake([number])),
       );
     });

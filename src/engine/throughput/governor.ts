@@ -101,7 +101,7 @@ export class Governor {
   /** Undefined if the container does not exist. @throws DatabaseError `TooManyRequests` */
   admit(operation: string, request: ChargedRequest, nowMs: number): Ticket | undefined {
     const record = this.#options.directory.findContainer(request.path.database, request.path.container);
-    if (record === undefined) return undefined;
+    if (record === undefined || record.dropped !== undefined) return undefined;
     if (isProbeContainer(record)) throw ownerNotFound();
     const container = this.#ledgerOf(record, nowMs);
     const ledger = container.operations.get(operation) ?? this.#addOperation(container, operation);
@@ -126,7 +126,7 @@ export class Governor {
   waitMs(request: ChargedRequest): number {
     const { directory, runtime } = this.#options;
     const record = directory.findContainer(request.path.database, request.path.container);
-    if (record === undefined) return 0;
+    if (record === undefined || record.dropped !== undefined) return 0;
     const nowMs = runtime.monotonicMs();
     const budgets = budgetsFor(request, record, this.#ledgerOf(record, nowMs).budgets);
     return Math.max(...budgets.map((budget) => budget.waitMs(nowMs, false)));

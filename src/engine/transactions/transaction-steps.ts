@@ -84,7 +84,7 @@ function validate(options: StepOptions, transaction: OpenTransaction, { containe
 
 function handleOf({ directory, containers }: StepOptions, containerRid: string): ContainerHandle {
   const container = directory.state.containers[containerRid];
-  if (container === undefined) throw writeConflict();
+  if (container === undefined || container.dropped !== undefined) throw writeConflict();
   return containers.handle(container);
 }
 

@@ -28,6 +28,8 @@ export interface ItemVersion {
   readonly key: ItemKey;
   /** Of the entry, in this region: the same for all items of a transaction. */
   readonly lsn: Lsn;
+  /** Of the entry. */
+  readonly dot: Dot;
   readonly time: HybridTime;
   /** The item's text; undefined for its end. */
   readonly body: Uint8Array | undefined;
@@ -143,7 +145,7 @@ class AllVersions implements ChangeScan {
         const doubt = shown === undefined ? doubtIn(itemKey, operation, this.#request.seen) : undefined;
         const told = toldOf(operation, isNew);
         const edits = this.#request.withPrevious && told.isPatch && editsIn(operation);
-        this.#tell({ ...told, ...edits, key: itemKey, lsn, replaced: replaced?.[place], doubt });
+        this.#tell({ ...told, ...edits, key: itemKey, lsn, dot, replaced: replaced?.[place], doubt });
       }
       if (shown === undefined || isAhead(shown, this.#request.seen) || isMadeBy(shown, operation)) continue;
       // What the item shows is due to others.
@@ -155,6 +157,7 @@ class AllVersions implements ChangeScan {
         isExpired: false,
         key: itemKey,
         lsn,
+        dot,
         replaced: undefined,
         isEcho: true,
       });
@@ -179,7 +182,8 @@ class AllVersions implements ChangeScan {
       if (!holds(range, key) || time < since || isFenced(this.#partition.rollback.fences, key, dot)) continue;
       if (!isLast) this.bytes += body?.length ?? 0;
       this.told.push({
-        ...{ kind, key, lsn, time, body, commit, isExpired: false, ...(isPatch && { isPatch, assigned }) },
+        ...{ kind, key, lsn, dot, time, body, commit, isExpired: false },
+        ...(isPatch && { isPatch, assigned }),
         replaced: earlier === undefined ? first.get(key)?.replaced : undefined,
         previous: earlier?.body && { lsn, body: earlier.body },
         doubt: isLast ? last.get(key)?.doubt : undefined,

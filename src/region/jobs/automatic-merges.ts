@@ -50,7 +50,7 @@ export class AutomaticMerges {
     const merging = Object.values(state.containers).map(async (container) => {
       const { rid, splits = [], merges = [] } = container;
       const offer = directory.offerFor(rid);
-      if (rangesOf(container).length <= initialRangeCount(offer?.throughput)) return;
+      if (container.dropped || rangesOf(container).length <= initialRangeCount(offer?.throughput)) return;
       const rangeId = this.#smallestPair(container);
       if (rangeId === undefined) return;
       const sinceMs = before.get(rid) ?? nowMs;

@@ -200,6 +200,7 @@ export class Splits {
   #overloaded(container: ContainerRecord): readonly Overloaded[] {
     const { directory, bytesOf, rangeBytesMax } = this.#options;
     const { rid, splits = NONE } = container;
+    if (container.dropped !== undefined) return NONE;
     const ranges = rangesOf(container);
     const offer = directory.offerFor(rid);
     const needed = offer === undefined ? 1 : rangesNeeded(throughputRate(offer.throughput));

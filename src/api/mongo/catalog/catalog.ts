@@ -1,4 +1,4 @@
-import { type AccountState, hasFeature } from '../../../account/index.ts';
+import { type AccountState, DROPPED_KEEP_MS, hasFeature } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import type { ErrorCode } from '../../../errors/index.ts';
 import type { Throughput } from '../../../resource/index.ts';
@@ -8,7 +8,6 @@ import { isEngineError } from '../error-reply.ts';
 import { Collection, DEFAULT_SCHEMA, type Namespace, nameOf, type Schema } from './collection.ts';
 import { containerBodyOf, containerModelOf, type ModelOptions } from './container-definition.ts';
 import { changeOfRename, changesBetween, changesOfCreation, extended } from './definition-history.ts';
-import { type Drop, DroppedCollections } from './dropped-collections.ts';
 import { checkNewName, collectionNameOf, containerIdOf } from './namespace.ts';
 import { completeSchema } from './option-indexes.ts';
 import { requireKnownLanguages } from './text-language-gate.ts';
@@ -19,19 +18,18 @@ const GATED_OPTIONS = ['viewOn', 'capped', 'timeseries', 'clusteredIndex'];
 
 /** The account's MongoDB collections and views. Containers of other APIs are invisible. */
 export class Catalog {
-  /** Called before this region drops a collection, while its changes can still be read. */
-  readonly beforeDrop = new Set<(drop: Drop) => Promise<void>>();
-  readonly dropped: DroppedCollections;
+  /** One for each open change stream: whether it has yet to read a dropped collection. */
+  readonly streams = new Set<(dropped: Collection) => boolean>();
   readonly #engine: Engine;
   readonly #runtime: Runtime;
   #account: AccountState | undefined;
   #byRid = new Map<string, Collection>();
+  #dropped = new Map<string, Collection>();
   #byDatabase = new Map<string, Map<string, Collection>>();
 
   constructor(engine: Engine, runtime: Runtime) {
     this.#runtime = runtime;
     this.#engine = engine;
-    this.dropped = new DroppedCollections(engine);
   }
 
   /** Refuses a view, so that only the callers of `findAny` have to know of views. */
@@ -152,8 +150,8 @@ export class Catalog {
     const to = { database, container: name };
     const id = checkNewName(to);
     for (let attempt = 0; attempt < ALTER_ATTEMPTS_MAX; attempt++) {
-      const { account, resources } = this.#engine;
-      if ([record, replaced?.record].some((one) => one && !Object.hasOwn(account.containers, one.rid)))
+      const { resources } = this.#engine;
+      if ([record, replaced?.record].some((one) => one && this.byRid(one.rid) === undefined))
         throw new MongoError('NamespaceNotFound', 'The source collection was dropped');
       // A concurrent rename has given it the name.
       if (this.findAny(to)?.record.rid === record.rid) return;
@@ -166,7 +164,6 @@ export class Catalog {
           this.#runtime.nowMs(),
         ),
       }));
-      for (const one of [dropped, replaced]) if (one !== undefined) await this.#announceDrop(one);
       if (await succeeds(resources.renameContainer(record.rid, id, deleted), 'Conflict', 'NotFound')) return;
       if (this.findAny(to) === undefined && resources.listContainers(database).some((one) => one.id === id))
         throw new MongoError('NamespaceExists', `${nameOf(to)} is a container of another API`);
@@ -184,15 +181,25 @@ export class Catalog {
     return target;
   }
 
-  async drop(collection: Collection): Promise<void> {
-    await this.#announceDrop(collection);
-    await succeeds(this.#engine.resources.deleteContainer(collection.path), 'NotFound', 'OwnerNotFound');
+  async drop({ path, view }: Collection): Promise<void> {
+    const deletion = this.#engine.resources.deleteContainer(path, undefined, view !== undefined);
+    await succeeds(deletion, 'NotFound', 'OwnerNotFound');
   }
 
-  async #announceDrop(collection: Collection): Promise<void> {
-    if (collection.view !== undefined) return;
-    const drop = await this.dropped.note(collection, this.#runtime.nowMs());
-    await Promise.all([...this.beforeDrop].map((call) => call(drop)));
+  /** The collections that are dropped, and kept for change streams. They have the paths that they had. */
+  get dropped(): ReadonlyMap<string, Collection> {
+    this.#refresh();
+    return this.#dropped;
+  }
+
+  /** Puts off the deletion of the dropped collections that open streams need. Call it every few seconds. */
+  async keepDropped(): Promise<void> {
+    for (const collection of this.dropped.values()) {
+      const { rid, dropped } = collection.record;
+      const leftMs = (dropped?.keptUntilMs ?? 0) - this.#runtime.nowMs();
+      if (leftMs < DROPPED_KEEP_MS / 2 && [...this.streams].some((needs) => needs(collection)))
+        await succeeds(this.#engine.resources.keepDropped(rid), 'NotFound');
+    }
   }
 
   /** Keeps a database that has containers of another API. */
@@ -208,15 +215,20 @@ export class Catalog {
     const { account } = this.#engine;
     if (account === this.#account) return;
     const names = new Map(Object.values(account.databases).map(({ rid, id }) => [rid, id]));
-    const before = this.#byRid;
+    const before = new Map([...this.#byRid, ...this.#dropped]);
+    this.#dropped = new Map();
     this.#byRid = new Map();
     this.#byDatabase = new Map();
     for (const record of Object.values(account.containers)) {
-      const database = names.get(record.databaseRid);
+      const database = record.dropped?.database ?? names.get(record.databaseRid);
       if (record.definition.model?.api !== 'mongo' || database === undefined) continue;
-      const container = record.definition.id;
+      const container = (record.dropped && record.formerNames?.at(-1)?.id) ?? record.definition.id;
       const known = before.get(record.rid);
       const collection = known?.record === record ? known : new Collection({ database, container }, record);
+      if (record.dropped !== undefined) {
+        if (collection.view === undefined) this.#dropped.set(record.rid, collection);
+        continue;
+      }
       this.#byRid.set(record.rid, collection);
       this.#byDatabase.set(
         database,

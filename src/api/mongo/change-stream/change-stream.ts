@@ -1,9 +1,9 @@
 /** Change streams on a collection, a database or the account, over the engine's change feed. */
+import type { FormerName } from '../../../account/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import { type Doc, firstName, keyOf, MongoError, Timestamp } from '../bson/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';
 import { type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
-import type { Drop } from '../catalog/dropped-collections.ts';
 import { collectionNameOf } from '../catalog/namespace.ts';
 import { Fields } from '../fields.ts';
 import type { Operation } from '../operation.ts';
@@ -37,6 +37,8 @@ const OPTIONS = [
 ];
 /** A stream on several collections polls; a stream on one waits in the engine. */
 const POLL_MS = 100;
+/** While a drop or a rename waits for the writes of other regions. */
+const STALL_POLL_MS = 20;
 const WAIT_MS_MAX = 30_000;
 const READS_AT_ONCE = 16;
 /** Of one step of a stream. */
@@ -109,7 +111,7 @@ async function startPosition(
   const time = options.value('startAtOperationTime');
   if (time instanceof Timestamp) return { ...emptyPosition(), sinceMs: unixMsOf(time) };
   if (time !== undefined) options.wrongType('startAtOperationTime', 'timestamp');
-  const position = { ...emptyPosition(), droppedMs: Math.floor(operation.services.runtime.nowMs()) };
+  const position = { ...emptyPosition(), droppedMs: operation.services.engine.account.lastNameEndMs ?? 0 };
   for (const collection of collections) {
     const { path, record } = collection;
     // A write that lands during this read is concurrent with opening the stream.
@@ -140,10 +142,8 @@ class ChangeStream implements CursorSource {
     this.#position = position;
     for (const rid of [...position.etags.keys(), ...position.defined.keys(), ...position.delivered.keys()])
       this.#feeds.set(rid, new CollectionFeed(rid, position));
-    // These were created and dropped after the position.
-    const { droppedMs, sinceMs } = position;
-    const knownMs = sinceMs === undefined ? (droppedMs ?? Infinity) : Math.max(droppedMs ?? 0, sinceMs - 1);
-    for (const { collection } of operation.services.catalog.dropped.after(knownMs)) this.#admit(collection);
+    const { lastNameEndMs = 0 } = operation.services.engine.account;
+    if (position.sinceMs === undefined) position.droppedMs ??= lastNameEndMs;
     this.#follow();
     const { database, name } = options;
     const isForeign = (feed: CollectionFeed): boolean =>
@@ -153,28 +153,42 @@ class ChangeStream implements CursorSource {
           (position.etags.has(feed.rid) && (name ?? feed.name) !== feed.name);
     if ([...this.#feeds.values()].some(isForeign))
       throw new MongoError('InvalidResumeToken', 'The resume token belongs to another namespace');
-    operation.services.catalog.beforeDrop.add(this.#saveRest);
+    operation.services.catalog.streams.add(this.#needs);
   }
 
   async close(): Promise<void> {
-    this.#operation.services.catalog.beforeDrop.delete(this.#saveRest);
+    this.#operation.services.catalog.streams.delete(this.#needs);
   }
 
-  readonly #saveRest = async (drop: Drop): Promise<void> => {
-    this.#admit(drop.collection);
-    await this.#feeds.get(drop.collection.record.rid)?.saveRest(this.#operation, drop);
+  readonly #needs = (dropped: Collection): boolean => {
+    const feed = this.#feeds.get(dropped.record.rid);
+    return feed === undefined
+      ? this.#isOpenToOthers && this.#missedEndOf(dropped) < Infinity
+      : !feed.isExhausted;
   };
 
-  /** Adds the feed of a collection that is going or gone, if the stream watches it and has not met it. */
-  #admit(collection: Collection): void {
-    const { rid } = collection.record;
-    const { database = collection.path.database, name } = this.#options;
-    const isNew = !this.#feeds.has(rid) && (name === undefined || this.#feeds.size === 0);
-    if (isNew && database === collection.path.database && (name ?? collection.name) === collection.name) {
-      const feed = new CollectionFeed(rid, this.#position);
-      feed.follow(collection, this.#round + 1, this.#operation.services.runtime.nowMs());
-      this.#feeds.set(rid, feed);
-    }
+  /** A stream on one collection has one feed at a time. */
+  get #isOpenToOthers(): boolean {
+    return this.#options.name === undefined || this.#feeds.size === 0;
+  }
+
+  /** The time up to which the stream has accounted for all drops and renames. */
+  get #knownMs(): number {
+    const { droppedMs = 0, sinceMs = 0 } = this.#position;
+    return Math.max(droppedMs, sinceMs - 1);
+  }
+
+  /** Whether a name that the stream watches has ended after its position. */
+  #isMissed(database: string, { id, untilMs }: Pick<FormerName, 'id' | 'untilMs'>): boolean {
+    const { database: watched = database, name } = this.#options;
+    return (
+      untilMs > this.#knownMs && watched === database && (name === undefined || name === collectionNameOf(id))
+    );
+  }
+
+  /** When the first such name of the collection ended; Infinity if it has none. */
+  #missedEndOf({ path, record }: Collection): number {
+    return record.formerNames?.find((name) => this.#isMissed(path.database, name))?.untilMs ?? Infinity;
   }
 
   resumeToken(): Doc {
@@ -207,7 +221,8 @@ class ChangeStream implements CursorSource {
     for (let isFirst = true; ; isFirst = false) {
       this.#follow();
       const round = ++this.#round;
-      const waits = isFirst && this.#options.name !== undefined && this.#feeds.size > 0 && !hasPending();
+      const isSingle = this.#options.name !== undefined && this.#feeds.size > 0;
+      const waits = isFirst && isSingle && !hasPending() && !this.#hasEnding;
       const due = [...this.#feeds.values()].filter(({ needsRead }) => needsRead);
       for (let at = 0; at < due.length; at += READS_AT_ONCE)
         await settleAll(
@@ -216,23 +231,48 @@ class ChangeStream implements CursorSource {
       this.#follow();
       const events = this.#merge();
       if (events.length > 0) return events;
-      if (!hasPending()) {
-        if (isFirst && !waits) await sleep(operation.services.runtime, Math.min(waitMs, POLL_MS));
+      const isStalled = [...this.#feeds.values()].some((feed) => feed.isStalled(round));
+      if (isStalled || (!hasPending() && !this.#hasEnding)) {
+        const pollMs = isStalled ? STALL_POLL_MS : POLL_MS;
+        if (isStalled || (isFirst && !waits))
+          await sleep(operation.services.runtime, Math.min(waitMs, pollMs));
         return [];
       }
       await operation.pause();
     }
   }
 
-  /** Brings the feeds up to date with the catalog. A stream on one collection has one at a time. */
+  get #hasEnding(): boolean {
+    return [...this.#feeds.values()].some(({ ending }) => ending !== undefined);
+  }
+
+  /** Brings the feeds up to date with the catalog. */
   #follow(): void {
-    const { catalog, runtime } = this.#operation.services;
-    if (this.#options.name === undefined || this.#feeds.size === 0)
-      for (const { record } of collectionsOf(this.#operation, this.#options))
+    const { catalog, engine } = this.#operation.services;
+    const { lastNameEndMs = 0 } = engine.account;
+    const isBehind = lastNameEndMs > this.#knownMs;
+    if (this.#isOpenToOthers) {
+      const missed = isBehind ? this.#missedCollections() : [];
+      const found = [...missed, ...collectionsOf(this.#operation, this.#options)];
+      for (const { record } of this.#options.name === undefined ? found : found.slice(0, 1))
         if (!this.#feeds.has(record.rid))
           this.#feeds.set(record.rid, new CollectionFeed(record.rid, this.#position));
+    }
     for (const feed of this.#feeds.values())
-      feed.follow(catalog.byRid(feed.rid), this.#round + 1, runtime.nowMs(), catalog.dropped.get(feed.rid));
+      feed.follow(catalog.byRid(feed.rid) ?? catalog.dropped.get(feed.rid), this.#round + 1);
+    if (isBehind && !this.#hasEnding) this.#position.droppedMs = lastNameEndMs;
+  }
+
+  /** The collections that have lost a watched name since the stream's position, in that order. */
+  #missedCollections(): Collection[] {
+    const { catalog, engine } = this.#operation.services;
+    const { names = [], forgottenMs = 0 } = engine.account.purged ?? {};
+    const purged = names.find((one) => this.#isMissed(one.database, one) && !this.#feeds.has(one.rid));
+    if (purged !== undefined || forgottenMs > this.#knownMs)
+      throw historyLost(purged && collectionNameOf(purged.id));
+    return [...catalog.list(this.#options.database), ...catalog.dropped.values()]
+      .filter((one) => this.#missedEndOf(one) < Infinity)
+      .sort((a, b) => this.#missedEndOf(a) - this.#missedEndOf(b));
   }
 
   /**
@@ -241,6 +281,7 @@ class ChangeStream implements CursorSource {
    */
   #merge(): Doc[] {
     const events: Doc[] = [];
+    const nowMs = this.#operation.services.runtime.nowMs();
     while (!this.#isInvalidated && events.length < EVENTS_MAX) {
       const feeds = [...this.#feeds.values()];
       let first: { feed: CollectionFeed; pending: Pending } | undefined;
@@ -248,28 +289,26 @@ class ChangeStream implements CursorSource {
         const pending = feed.next;
         if (pending && (first === undefined || precedes(pending, first.pending))) first = { feed, pending };
       }
-      if (first === undefined) break;
-      const { round } = first.pending;
-      if (feeds.some(({ needsRead, emptyRound }) => needsRead && emptyRound < round)) break;
       // The lost writes may precede any change that is still pending in another feed.
-      const lost = feeds.find(({ hasLostWrites, next }) => hasLostWrites && next?.kind !== 'write');
-      if (lost !== undefined && events.length > 0) break;
-      if (lost !== undefined)
-        throw new MongoError(
-          'ChangeStreamHistoryLost',
-          `The collection ${lost.name ?? lost.rid} was dropped, and its last changes may be unread`,
-        );
+      const lost = feeds.find((feed) => feed.hasLostWrites(this.#round, nowMs));
+      if (lost !== undefined && events.length === 0) throw historyLost(lost.name);
+      if (lost !== undefined || first === undefined) break;
+      const { round, timeMs } = first.pending;
+      if (feeds.some(({ needsRead, emptyRound }) => needsRead && emptyRound < round)) break;
+      if (feeds.some((feed) => feed.next === undefined && (feed.ending?.untilMs ?? Infinity) <= timeMs))
+        break;
       events.push(...this.#deliver(first.feed, first.pending));
     }
     return events;
   }
 
   #deliver(feed: CollectionFeed, pending: Pending): Doc[] {
-    const { collection, name = this.#options.name } = feed;
+    const { collection } = feed;
+    const name = pending.kind === 'write' ? feed.nameOf(pending.row) : feed.name;
     const { database = collection?.path.database, name: watched, shown } = this.#options;
     const subject = { database, name, uuid: shown.isExpanded ? collection?.uuid : undefined };
     // The watched name may be one that the collection got later.
-    const isWatched = (watched ?? name) === name;
+    const isWatched = watched === undefined || (watched === name && watched === feed.name);
     feed.deliver(pending);
     if (pending.kind === 'write')
       return isWatched
@@ -278,11 +317,13 @@ class ChangeStream implements CursorSource {
     const { change } = pending;
     if (change.type === 'drop') {
       this.#feeds.delete(feed.rid);
-      const isReplaced = collectionsOf(this.#operation, this.#options).some((one) =>
-        historyOf(one).some(({ droppedRid }) => droppedRid === feed.rid),
-      );
-      if (!isReplaced) return this.#ending(subject, change);
-      // The rename that has dropped it is the event.
+      const { catalog } = this.#operation.services;
+      const replacement = [...catalog.list(collection?.path.database), ...catalog.dropped.values()]
+        .flatMap(historyOf)
+        .find(({ droppedRid }) => droppedRid === feed.rid);
+      if (replacement === undefined) return this.#ending(subject, change);
+      // The rename that has dropped it is the event. What its source did before is of no interest.
+      if (watched !== undefined) this.#position.sinceMs = replacement.timeMs;
       this.#follow();
       return [];
     }
@@ -307,4 +348,11 @@ class ChangeStream implements CursorSource {
       ? [event, eventHead(this.resumeToken(), 'invalidate', change.timeMs)]
       : [event];
   }
+}
+
+function historyLost(name: string | undefined): MongoError {
+  return new MongoError(
+    'ChangeStreamHistoryLost',
+    `The last changes of ${name ?? 'a collection'} before its drop or rename are not available`,
+  );
 }

@@ -1,11 +1,18 @@
 /** The changes of one collection that a stream has read and not yet delivered. */
 import { createHash } from 'node:crypto';
+import {
+  DROPPED_DATABASE,
+  DROPPED_KEEP_MS_MAX,
+  type FormerName,
+  type Positions,
+  writesUnder,
+} from '../../../account/index.ts';
+import { VersionVector } from '../../../causality/index.ts';
 import type { ChangeResult, ChangeStart } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { type Doc, decodeDocument, doc, keyOf, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { creationOf, type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
-import type { Drop } from '../catalog/dropped-collections.ts';
 import type { Operation } from '../operation.ts';
 import { turnOf } from '../session/turns.ts';
 import type { ChangeRow } from './change-event.ts';
@@ -13,22 +20,6 @@ import type { StreamPosition } from './resume-token.ts';
 
 /** A write's clock may be behind the clock that dated the collection. */
 const CLOCK_SKEW_MS = 60_000;
-/** Of the changes that a stream saves when their collection is dropped. */
-const REST_BYTES_MAX = 16 << 20;
-/** A stream that found no change this shortly before a drop elsewhere counts as having read all. */
-const CAUGHT_UP_MS = 1000;
-/** The position before a collection's first write. */
-const FIRST_ETAG = '"0"';
-
-/** The last changes of a collection, from the start of the page that the stream was in. */
-interface Rest {
-  readonly rows: ChangeRow[];
-  /** The last change that the stream had read when the saving began. */
-  readonly lastRead: string | undefined;
-  /** Follows the last change of the collection; undefined if the rows stop short of it. */
-  readonly endEtag: string | undefined;
-  readonly timeMs: number;
-}
 
 const identityOf = ({ current, metadata: { id, timeMs } }: ChangeRow): string =>
   JSON.stringify([current.id ?? id, current._etag, timeMs]);
@@ -42,8 +33,15 @@ interface Step {
 /** `round`: the first round of reads that began after the stream knew of the change. */
 export type Pending = { readonly timeMs: number; readonly round: number } & (
   | { readonly kind: 'write'; readonly row: ChangeRow; readonly digest: string; readonly step?: Step }
-  | { readonly kind: 'definition'; readonly change: DefinitionChange }
+  | {
+      readonly kind: 'definition';
+      readonly change: DefinitionChange;
+      /** Of a drop or a rename, unless an older release made it: the writes that precede it. */
+      readonly ended?: FormerName | undefined;
+    }
 );
+
+type PendingDefinition = Pending & { readonly kind: 'definition' };
 
 /** Within a millisecond, writes are ordered by their hybrid time, and precede changes of a definition. */
 export function precedes(a: Pending, b: Pending): boolean {
@@ -55,22 +53,18 @@ export function precedes(a: Pending, b: Pending): boolean {
 
 export class CollectionFeed {
   readonly rid: string;
-  /** The last known definition; undefined if the collection was dropped before the stream resumed. */
+  /** The last known definition; undefined if the collection was deleted before the stream resumed. */
   collection: Collection | undefined;
-  isDropped = false;
-  /** Whether the collection is gone, and may have had writes that the stream has not read. */
-  hasLostWrites = false;
   /** The last round in which a read found nothing. */
   emptyRound = 0;
   readonly #position: StreamPosition;
-  #writes: Pending[] = [];
-  #definitions: (Pending & { readonly kind: 'definition' })[] = [];
-  /** Follows the last of `#writes`. */
+  /** Whether the collection's data is deleted, which happens some time after its drop. */
+  #isGone = false;
+  #writes: (Pending & { readonly kind: 'write' })[] = [];
+  #definitions: PendingDefinition[] = [];
+  /** Both follow the last of `#writes`. */
   #etag = '';
-  #lastRead: string | undefined;
-  #rest: Rest | undefined;
-  /** When a read last ended without a change. */
-  #caughtUpMs = -Infinity;
+  #seen: Positions | undefined;
   /** The transaction of the last write that was read, and how many of its writes were. */
   #commit: { readonly name: string; readonly result: Doc; writes: number } | undefined;
 
@@ -80,7 +74,7 @@ export class CollectionFeed {
   }
 
   get needsRead(): boolean {
-    return this.#writes.length === 0 && !this.isDropped;
+    return this.#writes.length === 0 && !this.#isGone;
   }
 
   /** The name that the collection had at the stream's position. */
@@ -88,43 +82,109 @@ export class CollectionFeed {
     return this.#definitions.find(({ change }) => change.from)?.change.from ?? this.collection?.name;
   }
 
-  get next(): Pending | undefined {
-    const [[write], [definition]] = [this.#writes, this.#definitions];
-    if (write === undefined || definition === undefined) return write ?? definition;
-    const { type } = definition.change;
-    return type !== 'create' && (type === 'drop' || precedes(write, definition)) ? write : definition;
+  /** The first drop or rename that is still to be delivered. */
+  get ending(): FormerName | undefined {
+    return this.#definitions.find(({ ended }) => ended)?.ended;
   }
 
-  /**
-   * Takes note of the present definition, or with undefined that the collection is gone.
-   * `drop` is known only in the region that dropped it.
-   */
-  follow(collection: Collection | undefined, round: number, nowMs: number, drop?: Drop): void {
-    if (this.isDropped || (collection !== undefined && collection === this.collection)) return;
-    const pendingOf = (change: DefinitionChange) =>
-      ({ kind: 'definition', change, timeMs: change.timeMs, round }) as const;
-    if (collection === undefined) {
-      if (drop !== undefined) this.follow(drop.collection, round, nowMs);
-      this.isDropped = true;
-      const timeMs = this.#rest?.timeMs ?? drop?.timeMs ?? nowMs;
-      const etag = this.#writes.length > 0 ? this.#etag : this.#position.etags.get(this.rid);
-      const isAtEnd = drop?.ends.has(etag ?? FIRST_ETAG) ?? nowMs - this.#caughtUpMs <= CAUGHT_UP_MS;
-      this.hasLostWrites = !this.#takeRest(round) && !isAtEnd;
-      this.#definitions.push(pendingOf({ type: 'drop', timeMs, description: doc() }));
-      return;
-    }
+  /** Whether the collection is dropped, and the stream has read all its writes. */
+  get isExhausted(): boolean {
+    const last = this.#definitions.at(-1);
+    return last?.change.type === 'drop' && last.ended !== undefined && this.#hasRead(last.ended);
+  }
+
+  /** Undefined also while the `ending` waits for writes. */
+  get next(): Pending | undefined {
+    const next = this.#first();
+    // Some regions write under a name after it has ended, but before any write under the next one.
+    const untilMs = this.ending?.untilMs ?? Infinity;
+    return next && next.kind === 'write' && next.timeMs >= untilMs ? { ...next, timeMs: untilMs } : next;
+  }
+
+  #first(): Pending | undefined {
+    const [[write], [definition]] = [this.#writes, this.#definitions];
+    if (definition === undefined) return write;
+    const { ended, change } = definition;
+    if (ended === undefined)
+      return write !== undefined && change.type !== 'create' && precedes(write, definition)
+        ? write
+        : definition;
+    if (change.type === 'drop') return write ?? (this.#hasRead(ended) ? definition : undefined);
+    // Until all regions have reported, only its time shows that a write was made before the rename.
+    if (ended.awaited.length > 0)
+      return write !== undefined && write.timeMs < change.timeMs ? write : undefined;
+    const isDue = this.#hasRead(ended) && !this.#writes.some(({ row }) => this.#isUnder(ended, row));
+    return isDue ? definition : write;
+  }
+
+  /** Whether the `ending` waits for writes that have not reached this region. */
+  isStalled(round: number): boolean {
+    const hasLooked = this.#writes.length > 0 || this.emptyRound >= round;
+    return hasLooked && this.ending !== undefined && this.next === undefined;
+  }
+
+  /** Whether the stream can never get the rest of the collection's writes. */
+  hasLostWrites(round: number, nowMs: number): boolean {
+    if (this.#isGone) return !this.isExhausted && this.next === undefined;
+    return this.isStalled(round) && nowMs > (this.ending?.untilMs ?? nowMs) + DROPPED_KEEP_MS_MAX;
+  }
+
+  /** The name under which a write was made. One under a later name may arrive before the last of the earlier. */
+  nameOf(row: ChangeRow): string | undefined {
+    const follows = ({ change, ended }: PendingDefinition) =>
+      change.from !== undefined && (!ended || ended.awaited.length > 0 || this.#isUnder(ended, row));
+    return this.#definitions.find(follows)?.change.from ?? this.collection?.name;
+  }
+
+  #isUnder(name: FormerName, { metadata: { entry } }: ChangeRow): boolean {
+    if (entry === undefined) return true;
+    const { rangeId: id } = entry;
+    const heir = this.collection?.record.partitions.find((one) => one.id === id || one.parents.includes(id));
+    const lineage = [...(heir?.parents ?? []), heir?.id];
+    return writesUnder(name, { id, parents: heir?.parents.slice(0, lineage.indexOf(id)) ?? [] }).covers(
+      entry,
+    );
+  }
+
+  /** Whether the stream has read every write that was made under the name. */
+  #hasRead(name: FormerName): boolean {
+    if (this.#seen === undefined || name.awaited.length > 0) return false;
+    return Object.entries(this.#seen).every(([id, seen]) => {
+      const record = this.collection?.record.partitions.find((one) => one.id === id);
+      return record !== undefined && new VersionVector(seen).coversAll(writesUnder(name, record));
+    });
+  }
+
+  /** Takes note of the present definition, or with undefined that the collection's data is deleted. */
+  follow(collection: Collection | undefined, round: number): void {
+    this.#isGone = collection === undefined;
+    if (collection === undefined || collection === this.collection) return;
     this.collection = collection;
     const { etags, defined, sinceMs = 0 } = this.#position;
     const creation = { type: 'create', timeMs: collection.createdMs, description: creationOf(collection) };
-    const changes = historyOf(collection).filter(({ timeMs }) => timeMs > (defined.get(this.rid) ?? 0));
-    this.#definitions = [...(etags.has(this.rid) || defined.has(this.rid) ? [] : [creation]), ...changes]
-      .filter(({ timeMs }) => timeMs >= sinceMs)
-      .map(pendingOf);
+    const names = [...(collection.record.formerNames ?? [])];
+    const pendingOf = (change: DefinitionChange, ended?: FormerName): PendingDefinition => ({
+      ...{ kind: 'definition', change, ended, round },
+      timeMs: ended?.untilMs ?? change.timeMs,
+    });
+    const last = collection.record.dropped && names.pop();
+    const drop = last ? [pendingOf({ type: 'drop', timeMs: last.untilMs, description: doc() }, last)] : [];
+    // Both lists end with the latest rename.
+    const changes = historyOf(collection)
+      .toReversed()
+      .map((change) => pendingOf(change, change.type === 'rename' ? names.pop() : undefined))
+      .filter(({ change }) => change.timeMs > (defined.get(this.rid) ?? 0))
+      .reverse();
+    const created = etags.has(this.rid) || defined.has(this.rid) ? [] : [pendingOf(creation)];
+    this.#definitions = [
+      ...[...created, ...changes].filter(({ change }) => change.timeMs >= sinceMs),
+      ...drop,
+    ];
   }
 
   /** Advances the stream's position past `next`. */
   deliver(pending: Pending): void {
-    const { etags, defined, delivered } = this.#position;
+    const { etags, defined, delivered, droppedMs = 0 } = this.#position;
     if (pending.kind === 'write') {
       this.#writes.shift();
       delivered.set(this.rid, pending.digest);
@@ -134,16 +194,12 @@ export class CollectionFeed {
     const { type, timeMs } = pending.change;
     this.#definitions.shift();
     defined.set(this.rid, type === 'create' ? 0 : timeMs);
-    if (type !== 'drop') return;
-    for (const byRid of [etags, defined, delivered]) byRid.delete(this.rid);
-    this.#position.droppedMs = Math.max(this.#position.droppedMs ?? 0, Math.floor(timeMs));
+    if (pending.ended !== undefined) this.#position.droppedMs = Math.max(droppedMs, pending.ended.untilMs);
+    if (type === 'drop') for (const byRid of [etags, defined, delivered]) byRid.delete(this.rid);
   }
 
   async read(operation: Operation, round: number, waitMs: number): Promise<void> {
     const page = await this.#page(operation, this.#position.etags.get(this.rid), waitMs);
-    // A drop ends a read that waits for changes.
-    if (page === undefined ? waitMs > 0 : page.rows.length === 0)
-      this.#caughtUpMs = operation.services.runtime.nowMs();
     if (page === undefined) return;
     operation.charge += page.charge;
     const resumedDigest = this.#position.delivered.get(this.rid);
@@ -151,8 +207,7 @@ export class CollectionFeed {
     for (const text of page.rows) {
       const row = JSON.parse(text.toString()) as ChangeRow;
       const { timeMs } = row.metadata;
-      this.#lastRead = identityOf(row);
-      hash.update(this.#lastRead);
+      hash.update(identityOf(row));
       const digest = hash.copy().digest('base64url');
       const step = this.#stepOf(row);
       if (digest === resumedDigest) this.#writes = [];
@@ -160,6 +215,7 @@ export class CollectionFeed {
       operation.matchedBytes += text.length;
     }
     this.#etag = page.etag;
+    this.#seen = page.seen;
     if (page.rows.length > 0) {
       if (this.#writes.length === 0) this.#endPage();
       return;
@@ -168,58 +224,6 @@ export class CollectionFeed {
     // A region that is behind returns no rows: the delivered events are still to come. And a token with an
     // etag would say that the creation was delivered.
     if (resumedDigest === undefined && this.#definitions[0]?.change.type !== 'create') this.#endPage();
-  }
-
-  /** Reads ahead to the end, because the collection is about to be dropped. A `read` may be under way. */
-  async saveRest(operation: Operation, { ends }: Drop): Promise<void> {
-    const lastRead = this.#lastRead;
-    const startedMs = operation.services.runtime.nowMs();
-    const rows: ChangeRow[] = [];
-    let etag = this.#position.etags.get(this.rid);
-    let isWhole = false;
-    try {
-      for (let bytes = 0; !isWhole && bytes <= REST_BYTES_MAX; ) {
-        const page = await this.#page(operation, etag, 0);
-        if (page === undefined) return;
-        for (const text of page.rows) {
-          rows.push(JSON.parse(text.toString()) as ChangeRow);
-          bytes += text.length;
-        }
-        if (page.rows.length === 0 && etag !== undefined) ends.add(etag);
-        etag = page.etag;
-        // Under constant writes no page is empty.
-        isWhole = page.rows.length === 0 || (rows.at(-1)?.metadata.timeMs ?? 0) > startedMs;
-      }
-    } catch (error) {
-      // The drop goes on, and the stream reports the loss.
-      if (!(error instanceof DatabaseError || error instanceof MongoError)) throw error;
-    }
-    const endEtag = isWhole ? etag : undefined;
-    if (endEtag !== undefined) ends.add(endEtag);
-    this.#rest = { rows, lastRead, endEtag, timeMs: operation.services.runtime.nowMs() };
-  }
-
-  /** Queues the saved changes that `read` has not. Returns whether the stream now has all changes. */
-  #takeRest(round: number): boolean {
-    if (this.#rest === undefined) return false;
-    const { rows, lastRead, endEtag } = this.#rest;
-    this.#rest = undefined;
-    const at = rows.findLastIndex((row) => identityOf(row) === this.#lastRead);
-    // The stream has read beyond what was saved.
-    if (at < 0 && lastRead !== this.#lastRead) return endEtag !== undefined;
-    for (const row of rows.slice(at + 1)) {
-      const digest = createHash('sha1').update(identityOf(row)).digest('base64url');
-      this.#writes.push({
-        kind: 'write',
-        row,
-        digest,
-        timeMs: row.metadata.timeMs,
-        round,
-        ...this.#stepOf(row),
-      });
-    }
-    this.#etag = endEtag ?? this.#etag;
-    return endEtag !== undefined;
   }
 
   #stepOf({ metadata: { commit } }: ChangeRow): { readonly step?: Step } {
@@ -237,13 +241,19 @@ export class CollectionFeed {
     this.#position.delivered.delete(this.rid);
   }
 
-  /** Undefined if the collection was dropped or renamed meanwhile. */
+  /** Undefined if the collection was dropped, renamed or deleted meanwhile. */
   async #page(
     { services: { engine, catalog } }: Operation,
     etag: string | undefined,
     waitMs: number,
   ): Promise<ChangeResult | undefined> {
-    const { path, createdMs } = catalog.byRid(this.rid) ?? (this.collection as Collection);
+    const { createdMs } = this.collection as Collection;
+    const pathNow = () =>
+      catalog.dropped.has(this.rid)
+        ? { database: DROPPED_DATABASE.id, container: this.rid }
+        : catalog.byRid(this.rid)?.path;
+    const path = pathNow();
+    if (path === undefined) return undefined;
     const { range, sinceMs = 0 } = this.#position;
     const ms = Math.max(sinceMs, createdMs - CLOCK_SKEW_MS);
     const start: ChangeStart = etag === undefined ? { kind: 'time', ms } : { kind: 'etag', etag };
@@ -257,7 +267,7 @@ export class CollectionFeed {
     try {
       return await engine.items.changes({ ...request, mode: 'all', withDetails: true });
     } catch (error) {
-      if (catalog.findAny(path)?.record.rid !== this.rid) return undefined;
+      if (pathNow()?.container !== path.container) return undefined;
       const isLost = error instanceof DatabaseError && error.code === 'BadRequest';
       throw isLost ? new MongoError('ChangeStreamHistoryLost', error.message) : error;
     }

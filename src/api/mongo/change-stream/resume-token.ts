@@ -10,7 +10,7 @@ export interface StreamPosition {
   readonly defined: Map<string, number>;
   /** Skips earlier changes of collections without an etag. */
   sinceMs?: number | undefined;
-  /** The stream has reported the drops up to this time, or began after them. Older tokens lack it. */
+  /** The stream has reported the drops and renames up to this time, or began later. Older tokens lack it. */
   droppedMs?: number | undefined;
   /** Confines the stream to one physical partition. */
   readonly range?: EpkRange | undefined;

@@ -33,7 +33,7 @@ export function noteUse(
   let own = all.get(collection.record.rid);
   if (own === undefined) {
     if (all.size % COUNTERS_SWEPT === 0)
-      for (const rid of all.keys()) if (!(rid in services.engine.account.containers)) all.delete(rid);
+      for (const rid of all.keys()) if (services.catalog.byRid(rid) === undefined) all.delete(rid);
     own = new Map();
     counters.set(services, all.set(collection.record.rid, own));
   }

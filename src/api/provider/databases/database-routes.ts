@@ -1,6 +1,6 @@
 /** The databases and containers of all five APIs. Changes are quick, so they complete before the response. */
 import { isDeepStrictEqual } from 'node:util';
-import { type ContainerRecord, type DatabaseRecord, PROBE_DATABASE_RID } from '../../../account/index.ts';
+import { type ContainerRecord, type DatabaseRecord, isHiddenDatabase } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { badRequest, found } from '../http/errors.ts';
@@ -138,14 +138,15 @@ class Catalog {
     kind: 'deleteDatabase' | 'deleteContainer',
     record: { readonly rid: string } | undefined,
   ): Promise<HttpResponse> {
-    if (record !== undefined) await this.#target.hosted.directory.execute({ kind, rid: record.rid });
+    const timeMs = this.#call.provider.options.runtime.nowMs();
+    if (record !== undefined) await this.#target.hosted.directory.execute({ kind, rid: record.rid, timeMs });
     return empty();
   }
 
   #databases(): DatabaseRecord[] {
     const { api, fixedDatabase } = this.#family;
     const all = Object.values(this.#target.hosted.directory.state.databases).filter(
-      ({ rid }) => rid !== PROBE_DATABASE_RID,
+      ({ rid }) => !isHiddenDatabase(rid),
     );
     return all.filter(({ id, model }) => model?.api === api || id === fixedDatabase);
   }

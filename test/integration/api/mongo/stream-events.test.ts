@@ -148,11 +148,7 @@ test('a stream reports the writes before a drop, and the drop before later write
   expect((await ofCollection()).map(brief)).toEqual(['insert a 1', 'drop a', 'invalidate']);
   const events = await ofDatabase();
   expect(events.map(brief).join()).toBe('insert a 0,insert a 1,drop a,insert a 2,drop a,insert a 3');
-  const resume = async (at) => (await (await watch(1, { resumeAfter: events[at]._id }))()).map(brief);
-  expect(await resume(3)).toEqual(['drop a', 'insert a 3']);
-  expect(await resume(4)).toEqual(['insert a 3']);
-  // The second of these tokens is from before the collection was created again.
-  for (const at of [0, 2]) await expect(resume(at)).rejects.toMatchObject({ code: 286 });
+  await expectResumable(events);
 });
 
 test('a stream reports the last writes to a collection that a rename replaces', async () => {
@@ -163,12 +159,12 @@ test('a stream reports the last writes to a collection that a rename replaces', 
   expect((await read()).map(brief)).toEqual(['insert to 1', 'rename from', 'invalidate']);
 });
 
-test('a stream that is too far behind a drop fails instead of skipping writes', async () => {
+test('a stream that is far behind a drop gets every write', async () => {
   await run({ create: 'a' });
   const read = await watch('a');
   for (let _id = 0; _id < 24; _id++) await run({ insert: 'a', documents: [{ _id, s: 'x'.repeat(1 << 20) }] });
   await run({ drop: 'a' });
-  await expect(read()).rejects.toMatchObject({ code: 286 });
+  expect((await read()).map(brief).slice(23)).toEqual(['insert a 23', 'drop a', 'invalidate']);
 });
 
 test('the events of a transaction have the order of its statements across collections', async () => {
@@ -188,46 +184,6 @@ test('the events of a transaction have the order of its statements across collec
   const events = await read();
   expect(events.map(brief)).toEqual(names.map((name, _id) => `insert ${name} ${_id}`));
   await expectResumable(events);
-});
-
-test.each([
-  ['drop', () => run({ drop: 'a' })],
-  ['rename', () => rename('b', 'a', { dropTarget: true })],
-  ['$out', () => run({ aggregate: 'b', pipeline: [{ $out: 'a' }], cursor: {} })],
-])(
-  'after a %s, a stream that resumes or lags in another region fails instead of skipping',
-  async (_, end) => {
-    for (const name of 'ab') await run({ create: name });
-    await regions.run(2000);
-    const remote = await regions.until(connectMongo(endpoint('B')));
-    const local = await watch('a');
-    await run({ insert: 'a', documents: [{ _id: 0 }] });
-    const [{ _id: resumeAfter }] = await local();
-    const streams = [await watch('a', {}, remote), await watch(1, {}, remote)];
-    await run({ insert: 'a', documents: [{ _id: 1 }] });
-    await end();
-    await regions.run(2000);
-    for (const read of [...streams, async () => (await watch('a', { resumeAfter }))()])
-      await expect(read()).rejects.toMatchObject({ code: 286 });
-  },
-);
-
-test.each([
-  ['a', ['drop a', 'invalidate']],
-  [1, ['drop a', 'insert b 1']],
-])('in another region, a stream on %s that keeps reading gets the drop', async (name, expected) => {
-  for (const name of 'ab') await run({ create: name });
-  await regions.run(2000);
-  const read = await watch(name, {}, await regions.until(connectMongo(endpoint('B'))));
-  await run({ insert: 'a', documents: [{ _id: 0 }] });
-  await regions.run(2000);
-  expect((await read()).map(brief)).toEqual(['insert a 0']);
-  await run({ drop: 'a' });
-  const events = await read();
-  await run({ insert: 'b', documents: [{ _id: 1 }] });
-  await regions.run(2000);
-  if (name === 1) events.push(...(await read()));
-  expect(events.map(brief)).toEqual(expected);
 });
 
 test('a stream goes on after a rename into another database', async () => {
@@ -315,6 +271,7 @@ test('with one write region, a closed stream that had read every write resumes t
   const { id, postBatchResumeToken } = await open({});
   await send({ killCursors: 'a', cursors: [{ $numberLong: `${id.$numberLong ?? id}` }] });
   await send({ drop: 'a' });
+  await single.regions.run(100);
   const { firstBatch } = await open({ resumeAfter: postBatchResumeToken });
   await single.regions.close();
   expect(firstBatch.map(brief)).toEqual(['drop a', 'invalidate']);

@@ -1,0 +1,164 @@
+/** The commands that end the name of a container, and delete a dropped one; see dropped-containers.ts. */
+import { type Origin, VersionVector } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { historyMinutes, SCRIPTS_MAX, type ScriptDefinition } from '../../resource/index.ts';
+import type { AccountView } from '../account-view.ts';
+import type { AccountChange } from '../directory/account-change.ts';
+import { DROPPED_DATABASE, DROPPED_KEEP_MS, DROPPED_KEEP_MS_MAX } from '../dropped-containers.ts';
+import { hasFeature } from '../features.ts';
+import { shardState, shardsOf } from '../shards/shard-state.ts';
+import type { AccountState, ContainerRecord, FormerName, Positions } from '../state.ts';
+import { type Decision, find, stamp, step } from './decision.ts';
+
+const SCRIPT_KINDS = Object.keys(SCRIPTS_MAX) as ScriptDefinition['kind'][];
+/** As long as a change stream can resume. */
+const NAME_KEEP_MS = 60 * 60_000;
+const FORMER_NAMES_MAX = 128;
+const PURGED_NAMES_MAX = 512;
+
+export type FormerNameCommand = { readonly timeMs: number } & (
+  | {
+      /** What a region had durably when it learned that the name had ended. */
+      readonly kind: 'reportFormerName';
+      readonly containerRid: string;
+      readonly untilMs: number;
+      readonly origin: Origin;
+      readonly writes: Positions;
+    }
+  /** A change stream has yet to read the container. */
+  | { readonly kind: 'keepDropped'; readonly containerRid: string }
+  /** Deletes the dropped containers whose time is up, or with `isUrgent` all. */
+  | { readonly kind: 'purgeDropped'; readonly isUrgent: boolean }
+);
+
+type Edits = Pick<AccountChange, 'fields' | 'databases' | 'containers' | 'offers' | 'scripts'>;
+
+/**
+ * The edits that delete containers with their offers and scripts, and then rename one. Without `timeMs`, no
+ * container is kept for its change streams.
+ */
+export function endNames(
+  view: AccountView,
+  rids: readonly string[],
+  timeMs: number | undefined,
+  renamed?: { readonly record: ContainerRecord; readonly id: string },
+): Edits {
+  const { state } = view;
+  const isKept = ({ definition }: ContainerRecord) =>
+    timeMs !== undefined &&
+    definition.model?.api === 'mongo' &&
+    historyMinutes(definition) > 0 &&
+    hasFeature(state, 'hiddenCollections');
+  let lastMs = state.lastNameEndMs ?? 0;
+  const withId = (record: ContainerRecord, id: string): ContainerRecord => {
+    const definition = { ...record.definition, id };
+    if (!isKept(record)) return { ...record, definition };
+    lastMs = Math.max(Math.floor(timeMs ?? 0), lastMs + 1);
+    return { ...record, definition, formerNames: withEndedName(state, record, lastMs) };
+  };
+  const deleted = rids.map((rid) => findLive(state, rid));
+  const dropped = deleted.filter(isKept).map((record) => {
+    const hidden = { ...withId(record, record.rid), databaseRid: DROPPED_DATABASE.rid };
+    const { id: database } = find(state.databases, record.databaseRid);
+    return { ...hidden, dropped: { database, keptUntilMs: lastMs + DROPPED_KEEP_MS } };
+  });
+  const put = renamed === undefined ? dropped : [...dropped, withId(renamed.record, renamed.id)];
+  const isFirst = dropped.length > 0 && !Object.hasOwn(state.databases, DROPPED_DATABASE.rid);
+  const scripts = rids.flatMap((rid) => SCRIPT_KINDS.flatMap((kind) => view.scriptsOf(rid, kind)));
+  return {
+    ...(put.some(isKept) && { fields: { lastNameEndMs: lastMs } }),
+    ...(isFirst && {
+      databases: { put: [{ ...DROPPED_DATABASE, ...stamp(state, { timeMs: lastMs }), containersMade: 0 }] },
+    }),
+    containers: {
+      removed: deleted.filter((one) => !isKept(one)).map(({ rid }) => rid),
+      ...(put.length > 0 && { put }),
+    },
+    offers: { removed: rids.flatMap((rid) => view.offerFor(rid)?.rid ?? []) },
+    scripts: { removed: scripts.map(({ rid }) => rid) },
+  };
+}
+
+/** @throws DatabaseError `NotFound`, also for a dropped container. */
+export function findLive({ containers }: AccountState, rid: string): ContainerRecord {
+  const record = find(containers, rid);
+  if (record.dropped === undefined) return record;
+  throw new DatabaseError('NotFound', 'Entity with the specified id does not exist in the system.');
+}
+
+function withEndedName(state: AccountState, record: ContainerRecord, untilMs: number): FormerName[] {
+  const { regions } = shardState(state, shardsOf(record)[0] ?? 0);
+  const writers = (state.multipleWriteRegions ? regions : regions.slice(0, 1))
+    .filter(({ phase, isInterrupted }) => phase === undefined || phase === 'leaving' || isInterrupted)
+    .map(({ origin }) => origin);
+  const recent = (record.formerNames ?? []).filter((name) => name.untilMs > untilMs - NAME_KEEP_MS);
+  const ended = { id: record.definition.id, untilMs, writers, awaited: writers, writes: {} };
+  return [...recent, ended].slice(-FORMER_NAMES_MAX);
+}
+
+/** When a dropped container is due for deletion. It waits longer for a region that has not reported. */
+export function purgeTimeOf({ dropped, formerNames = [] }: ContainerRecord): number {
+  const last = formerNames.at(-1);
+  if (dropped === undefined || last === undefined) return Infinity;
+  const latestMs = last.untilMs + DROPPED_KEEP_MS_MAX;
+  return last.awaited.length > 0 ? latestMs : Math.min(dropped.keptUntilMs, latestMs);
+}
+
+export function decideFormerName(view: AccountView, command: FormerNameCommand): Decision<undefined> {
+  const { state } = view;
+  if (command.kind === 'purgeDropped') return { change: purge(view, command), result: undefined };
+  const old = find(state.containers, command.containerRid);
+  const { dropped, formerNames = [] } = old;
+  const keptUntilMs = Math.max(dropped?.keptUntilMs ?? 0, Math.floor(command.timeMs) + DROPPED_KEEP_MS);
+  const record = {
+    ...old,
+    ...(dropped && { dropped: { ...dropped, keptUntilMs } }),
+    formerNames: formerNames.map((name) =>
+      command.kind === 'reportFormerName' && command.untilMs === name.untilMs
+        ? reported(name, command)
+        : name,
+    ),
+  };
+  return { change: { ...step(state), containers: { put: [record] } }, result: undefined };
+}
+
+/** A region may already have writes that another made under the next name, so each speaks only for itself. */
+function reported(
+  name: FormerName,
+  report: { readonly origin: Origin; readonly writes: Positions },
+): FormerName {
+  if (!name.awaited.includes(report.origin)) return name;
+  const writes = { ...name.writes };
+  for (const [id, entries] of Object.entries(report.writes)) {
+    const vector = new VersionVector(writes[id] ?? []);
+    vector.join(
+      new VersionVector(
+        entries.filter(([origin]) => origin === report.origin || !name.writers.includes(origin)),
+      ),
+    );
+    writes[id] = [...vector.entries()];
+  }
+  return { ...name, writes, awaited: name.awaited.filter((origin) => origin !== report.origin) };
+}
+
+function purge(
+  view: AccountView,
+  { timeMs, isUrgent }: Extract<FormerNameCommand, { kind: 'purgeDropped' }>,
+): AccountChange {
+  const { state } = view;
+  const all = view.containersOf(DROPPED_DATABASE.rid);
+  const due = all.filter((record) => isUrgent || purgeTimeOf(record) <= timeMs);
+  if (due.length === 0) throw new DatabaseError('Conflict', 'No dropped container is due for deletion.');
+  const added = due.flatMap(({ rid, dropped, formerNames = [] }) =>
+    formerNames.map(({ id, untilMs }) => ({ rid, database: dropped?.database ?? '', id, untilMs })),
+  );
+  const known = [...(state.purged?.names ?? []), ...added].sort((a, b) => a.untilMs - b.untilMs);
+  const names = known.filter(({ untilMs }) => untilMs > timeMs - NAME_KEEP_MS).slice(-PURGED_NAMES_MAX);
+  const forgottenMs = Math.max(state.purged?.forgottenMs ?? 0, known.at(-1 - names.length)?.untilMs ?? 0);
+  return {
+    ...step(state),
+    fields: { purged: { names, forgottenMs } },
+    containers: { removed: due.map(({ rid }) => rid) },
+    ...(due.length === all.length && { databases: { removed: [DROPPED_DATABASE.rid] } }),
+  };
+}
