@@ -121,14 +121,17 @@ export class RegionApis {
     return api.runStatement(statement).finally(() => api.close());
   }
 
-  /** Loads the MongoDB API, which sweeps TTL indexes and temporary collections, once there is one. */
+  /** Loads the MongoDB API, which sweeps TTL indexes and unfinished collections, once there is one. */
   watchTtlIndexes(): void {
     const { engine, runtime, onFault } = this.#options;
     this.#cancelTtlCheck = runtime.after(TTL_CHECK_MS, () => {
       if (this.#apis.has('mongo')) return;
       const isNeeded = Object.values(engine.account.containers).some(
         ({ definition: { id, model } }) =>
-          model?.api === 'mongo' && (model.schema?.hasTtlIndex === true || TEMPORARY_COLLECTION.test(id)),
+          model?.api === 'mongo' &&
+          (model.schema?.hasTtlIndex === true ||
+            model.schema?.creation !== undefined ||
+            TEMPORARY_COLLECTION.test(id)),
       );
       if (isNeeded && this.#options.admits() === true) this.#load('mongo')?.catch(onFault);
       else this.watchTtlIndexes();

@@ -4,11 +4,13 @@ import { Activity } from './activity.ts';
 import { ObjectId } from './bson/index.ts';
 import { CappedTrimmer } from './capped/capped-trimmer.ts';
 import { Catalog } from './catalog/catalog.ts';
+import { CatalogIndex } from './catalog/catalog-index.ts';
 import { upgradeIndexes } from './catalog/index-upgrade.ts';
 import { Temporaries } from './catalog/temporaries.ts';
 import { toMongoError } from './error-reply.ts';
 import type { Services } from './operation.ts';
 import { Cursors } from './session/cursors.ts';
+import { Provisionals } from './session/provisionals.ts';
 import { Sessions } from './session/sessions.ts';
 import { runStatement } from './statement.ts';
 import { Scram } from './wire/scram.ts';
@@ -24,10 +26,13 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
   const { runtime } = context;
   const newObjectId = objectIdGenerator(runtime);
   const processId = newObjectId();
-  const catalog = new Catalog(context.engine, runtime);
+  const index = new CatalogIndex(context.engine);
+  const provisionals = new Provisionals(() => services, index, processId.hex);
+  const catalog = new Catalog({ ...context, index, vacate: (holder, by) => provisionals.vacate(holder, by) });
   const services: Services = {
     ...context,
     catalog,
+    provisionals,
     temporaries: new Temporaries(catalog, runtime),
     activity: new Activity(Number.parseInt(processId.hex.slice(8, 15), 16)),
     capped: new CappedTrimmer(),
@@ -68,6 +73,7 @@ function startExpiry(services: Services): Cancel {
     // Reports faults. After an expected error the next round continues.
     const report = (error: unknown) => toMongoError(error, services);
     await services.temporaries.sweep().catch(report);
+    await services.provisionals.sweep().catch(report);
     await upgradeIndexes(services);
     isSweeping = false;
   };

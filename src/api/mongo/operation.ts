@@ -15,6 +15,7 @@ import type { Query } from './query/query.ts';
 import type { BufferedTransaction } from './session/buffered-transaction.ts';
 import { timestampAt } from './session/cluster-time.ts';
 import type { Cursors } from './session/cursors.ts';
+import type { Provisionals } from './session/provisionals.ts';
 import type { Sessions } from './session/sessions.ts';
 import type { Snapshot } from './session/snapshot.ts';
 import type { Transaction } from './session/transaction.ts';
@@ -30,6 +31,7 @@ export interface Services extends ApiContext {
   readonly catalog: Catalog;
   readonly cursors: Cursors;
   readonly temporaries: Temporaries;
+  readonly provisionals: Provisionals;
   readonly sessions: Sessions;
   readonly scram: Scram;
   readonly topology: Topology;
@@ -75,7 +77,7 @@ export interface WritePosition {
 
 /** One run of a command: its fields, timeout and charge. A cursor keeps the operation that opened it. */
 export class Operation extends Fields {
-  /** Only `madePatient` replaces them. */
+  /** Only `madePatient` and a transaction replace them. */
   services: Services;
   readonly client: Client;
   readonly database: string;

@@ -1,11 +1,19 @@
-import { type AccountState, DROPPED_KEEP_MS, hasFeature } from '../../../account/index.ts';
+import { type DatabaseRecord, DROPPED_KEEP_MS, hasFeature } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import type { ErrorCode } from '../../../errors/index.ts';
 import type { Throughput } from '../../../resource/index.ts';
 import type { Runtime } from '../../../runtime/index.ts';
 import { MongoError, unsupported } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
-import { Collection, DEFAULT_SCHEMA, type Namespace, nameOf, type Schema } from './collection.ts';
+import type { CatalogIndex } from './catalog-index.ts';
+import {
+  type Collection,
+  type Creation,
+  DEFAULT_SCHEMA,
+  type Namespace,
+  nameOf,
+  type Schema,
+} from './collection.ts';
 import { containerBodyOf, containerModelOf, type ModelOptions } from './container-definition.ts';
 import { changeOfRename, changesBetween, changesOfCreation, extended } from './definition-history.ts';
 import { checkNewName, collectionNameOf, containerIdOf } from './namespace.ts';
@@ -16,20 +24,57 @@ const ALTER_ATTEMPTS_MAX = 64;
 /** An older node would take a collection with one of these for an ordinary one. */
 const GATED_OPTIONS = ['viewOn', 'capped', 'timeseries', 'clusteredIndex'];
 
-/** The account's MongoDB collections and views. Containers of other APIs are invisible. */
+export interface CatalogParts {
+  readonly engine: Engine;
+  readonly runtime: Runtime;
+  readonly index: CatalogIndex;
+  /** Frees the name of a provisional collection, or makes it a visible one; see `Provisionals.vacate`. */
+  readonly vacate: (holder: Collection, by: Creation | undefined) => Promise<void>;
+}
+
+/** The transaction whose view a catalog is. */
+export interface Creator {
+  readonly creation: Creation;
+  readonly onCreated: (collection: Collection) => void;
+}
+
+/**
+ * The account's MongoDB collections and views. Containers of other APIs are invisible, and so are the
+ * provisional collections of other transactions.
+ */
 export class Catalog {
-  /** One for each open change stream: whether it has yet to read a dropped collection. */
-  readonly streams = new Set<(dropped: Collection) => boolean>();
+  readonly streams: CatalogIndex['streams'];
+  readonly #parts: CatalogParts;
   readonly #engine: Engine;
   readonly #runtime: Runtime;
-  #account: AccountState | undefined;
-  #byRid = new Map<string, Collection>();
-  #dropped = new Map<string, Collection>();
-  #byDatabase = new Map<string, Map<string, Collection>>();
+  readonly #creator: Creator | undefined;
 
-  constructor(engine: Engine, runtime: Runtime) {
-    this.#runtime = runtime;
-    this.#engine = engine;
+  constructor(parts: CatalogParts, creator?: Creator) {
+    this.streams = parts.index.streams;
+    this.#parts = parts;
+    this.#runtime = parts.runtime;
+    this.#engine = parts.engine;
+    this.#creator = creator;
+  }
+
+  /** The view of a transaction: what it creates is provisional, and only this view shows it. */
+  seenBy(creator: Creator): Catalog {
+    return new Catalog(this.#parts, creator);
+  }
+
+  readonly #isVisible = ({ creation, record }: Collection): boolean =>
+    creation === undefined ||
+    creation.owner === this.#creator?.creation.owner ||
+    this.#parts.index.committed.has(record.rid);
+
+  /** The collections whose creating transaction is not settled, visible or not. */
+  get provisional(): readonly Collection[] {
+    return this.#parts.index.tables.provisional;
+  }
+
+  /** Whatever has the name, visible or not. */
+  #holder({ database, container }: Namespace): Collection | undefined {
+    return this.#parts.index.tables.byDatabase.get(database)?.get(containerIdOf(container));
   }
 
   /** Refuses a view, so that only the callers of `findAny` have to know of views. */
@@ -42,15 +87,15 @@ export class Catalog {
     );
   }
 
+  /** Also finds a provisional collection. */
   byRid(rid: string): Collection | undefined {
-    this.#refresh();
-    return this.#byRid.get(rid);
+    return this.#parts.index.tables.byRid.get(rid);
   }
 
   /** Finds a collection or a view. */
-  findAny({ database, container }: Namespace): Collection | undefined {
-    this.#refresh();
-    return this.#byDatabase.get(database)?.get(containerIdOf(container));
+  findAny(namespace: Namespace): Collection | undefined {
+    const holder = this.#holder(namespace);
+    return holder !== undefined && this.#isVisible(holder) ? holder : undefined;
   }
 
   require(namespace: Namespace): Collection {
@@ -66,16 +111,53 @@ export class Catalog {
 
   /** The same with views. */
   listAll(database?: string): Collection[] {
-    this.#refresh();
-    return [...((database === undefined ? this.#byRid : this.#byDatabase.get(database))?.values() ?? [])];
+    const { byRid, byDatabase } = this.#parts.index.tables;
+    return [...((database === undefined ? byRid : byDatabase.get(database))?.values() ?? [])].filter(
+      this.#isVisible,
+    );
+  }
+
+  /** Whether a transaction has created the database, and no collection in it is visible. */
+  isHiddenDatabase(id: string): boolean {
+    return this.#databaseOf(id)?.model?.schema?.isImplicit === true && this.listAll(id).length === 0;
+  }
+
+  #databaseOf(id: string): DatabaseRecord | undefined {
+    return Object.values(this.#engine.account.databases).find((database) => database.id === id);
   }
 
   /** Returns false if the database exists. */
   async createDatabase(id: string, throughput?: Throughput): Promise<boolean> {
+    if (this.isHiddenDatabase(id)) {
+      await this.#vacateDatabase(id);
+      await this.discardDatabase(id);
+    }
+    return this.#addDatabase(id, throughput);
+  }
+
+  async #addDatabase(id: string, throughput?: Throughput): Promise<boolean> {
     if (!/^[^/\\. "$*<>:|?#\0]{1,63}$/.test(id))
       throw new MongoError('InvalidNamespace', `Invalid database name: '${id}'`);
-    if (Object.values(this.#engine.account.databases).some((database) => database.id === id)) return false;
-    return succeeds(this.#engine.resources.createDatabase({ id }, throughput, { api: 'mongo' }), 'Conflict');
+    if (this.#databaseOf(id) !== undefined) return false;
+    const model = { api: 'mongo', ...(this.#creator && { schema: { isImplicit: true } }) } as const;
+    return succeeds(this.#engine.resources.createDatabase({ id }, throughput, model), 'Conflict');
+  }
+
+  /** Deletes a database that a transaction has created, unless it has a container. */
+  async discardDatabase(id: string): Promise<void> {
+    const { resources } = this.#engine;
+    if (this.isHiddenDatabase(id) && resources.listContainers(id).length === 0)
+      await succeeds(
+        resources.deleteDatabase(id, this.#databaseOf(id)?.etag, true),
+        'NotFound',
+        'PreconditionFailed',
+      );
+  }
+
+  async #vacateDatabase(id: string): Promise<void> {
+    for (const holder of this.provisional)
+      if (holder.path.database === id && !this.#isVisible(holder))
+        await this.#parts.vacate(holder, undefined);
   }
 
   /** Returns the collection, creating it and its database if needed. An existing one keeps its schema. */
@@ -94,15 +176,41 @@ export class Catalog {
     requireKnownLanguages(given, this.#engine.account);
     const createdMs = Math.floor(this.#runtime.nowMs());
     const history = extended([], changesOfCreation(given), createdMs);
-    const schema = completeSchema({ ...given, createdMs, history });
+    const creation = this.#creator?.creation;
+    const schema = completeSchema({ ...given, createdMs, history, creation });
     const sorts = hasFeature(this.#engine.account, 'sortedIndexes');
     const body = containerBodyOf(id, schema, sorts);
     const model = containerModelOf(schema, { sorts });
-    await this.createDatabase(database);
-    await succeeds(this.#engine.resources.createContainer(database, body, throughput, model), 'Conflict');
-    const created = this.findAny(namespace);
-    if (created !== undefined) return created;
-    throw new MongoError('NamespaceExists', `${nameOf(namespace)} is a container of another API`);
+    const { resources } = this.#engine;
+    for (let attempt = 0; attempt < ALTER_ATTEMPTS_MAX; attempt++) {
+      const holder = this.#holder(namespace);
+      if (holder !== undefined && this.#isVisible(holder)) return holder;
+      if (holder !== undefined) {
+        await this.#parts.vacate(holder, creation);
+        continue;
+      }
+      await this.#addDatabase(database);
+      // An aborted transaction may take its database away just now.
+      await succeeds(
+        resources.createContainer(database, body, throughput, model),
+        'Conflict',
+        'OwnerNotFound',
+      );
+      const created = this.#holder(namespace);
+      if (creation !== undefined && created?.creation?.owner === creation.owner)
+        this.#creator?.onCreated(created);
+      if (created === undefined) this.#refuseOtherApi(database, id);
+    }
+    throw changedConcurrently(namespace);
+  }
+
+  #refuseOtherApi(database: string, container: string): void {
+    const isTaken = () => this.#engine.resources.listContainers(database).some(({ id }) => id === container);
+    if (this.#databaseOf(database) !== undefined && isTaken())
+      throw new MongoError(
+        'NamespaceExists',
+        `${nameOf({ database, container })} is a container of another API`,
+      );
   }
 
   /** Changes a schema by compare-and-swap, so `change` may run more than once. */
@@ -117,7 +225,9 @@ export class Catalog {
       const changed = completeSchema({ ...current, ...change(current) });
       const { indexes, options, history = [] } = changed;
       if (current.view !== undefined && indexes !== current.indexes) this.require(namespace);
-      if (indexes === current.indexes && options === current.options && history === current.history) return;
+      const isSame =
+        indexes === current.indexes && options === current.options && history === current.history;
+      if (isSame && changed.creation === current.creation) return;
       requireKnownLanguages(changed, this.#engine.account);
       const changes = changesBetween(current, changed);
       const schema = { ...changed, history: extended(history, changes, this.#runtime.nowMs()) };
@@ -132,10 +242,7 @@ export class Catalog {
       );
       if (await succeeds(replacement, 'PreconditionFailed')) return;
     }
-    throw new MongoError(
-      'ConflictingOperationInProgress',
-      `${nameOf(namespace)} is being changed concurrently`,
-    );
+    throw changedConcurrently(namespace);
   }
 
   /**
@@ -155,6 +262,8 @@ export class Catalog {
         throw new MongoError('NamespaceNotFound', 'The source collection was dropped');
       // A concurrent rename has given it the name.
       if (this.findAny(to)?.record.rid === record.rid) return;
+      const holder = this.#holder(to);
+      if (holder !== undefined && !this.#isVisible(holder)) await this.#parts.vacate(holder, undefined);
       const dropped = this.checkRenameTarget(to, dropsTarget);
       const deleted = [dropped, replaced].flatMap((one) => one?.record.rid ?? []);
       await this.alter((this.byRid(record.rid) as Collection).path, (current) => ({
@@ -165,10 +274,9 @@ export class Catalog {
         ),
       }));
       if (await succeeds(resources.renameContainer(record.rid, id, deleted), 'Conflict', 'NotFound')) return;
-      if (this.findAny(to) === undefined && resources.listContainers(database).some((one) => one.id === id))
-        throw new MongoError('NamespaceExists', `${nameOf(to)} is a container of another API`);
+      if (this.#holder(to) === undefined) this.#refuseOtherApi(database, id);
     }
-    throw new MongoError('ConflictingOperationInProgress', `${nameOf(to)} is being changed concurrently`);
+    throw changedConcurrently(to);
   }
 
   /** Returns the collection that a rename to this name would drop. */
@@ -188,8 +296,7 @@ export class Catalog {
 
   /** The collections that are dropped, and kept for change streams. They have the paths that they had. */
   get dropped(): ReadonlyMap<string, Collection> {
-    this.#refresh();
-    return this.#dropped;
+    return this.#parts.index.tables.dropped;
   }
 
   /** Puts off the deletion of the dropped collections that open streams need. Call it every few seconds. */
@@ -204,43 +311,23 @@ export class Catalog {
 
   /** Keeps a database that has containers of another API. */
   async dropDatabase(id: string): Promise<void> {
+    await this.#vacateDatabase(id);
     for (const collection of this.listAll(id)) await this.drop(collection);
-    const { account, resources } = this.#engine;
-    const database = Object.values(account.databases).find((one) => one.id === id);
-    if (database?.model?.api === 'mongo' && resources.listContainers(id).length === 0)
+    const { resources } = this.#engine;
+    if (this.#databaseOf(id)?.model?.api === 'mongo' && resources.listContainers(id).length === 0)
       await succeeds(resources.deleteDatabase(id), 'NotFound');
-  }
-
-  #refresh(): void {
-    const { account } = this.#engine;
-    if (account === this.#account) return;
-    const names = new Map(Object.values(account.databases).map(({ rid, id }) => [rid, id]));
-    const before = new Map([...this.#byRid, ...this.#dropped]);
-    this.#dropped = new Map();
-    this.#byRid = new Map();
-    this.#byDatabase = new Map();
-    for (const record of Object.values(account.containers)) {
-      const database = record.dropped?.database ?? names.get(record.databaseRid);
-      if (record.definition.model?.api !== 'mongo' || database === undefined) continue;
-      const container = (record.dropped && record.formerNames?.at(-1)?.id) ?? record.definition.id;
-      const known = before.get(record.rid);
-      const collection = known?.record === record ? known : new Collection({ database, container }, record);
-      if (record.dropped !== undefined) {
-        if (collection.view === undefined) this.#dropped.set(record.rid, collection);
-        continue;
-      }
-      this.#byRid.set(record.rid, collection);
-      this.#byDatabase.set(
-        database,
-        (this.#byDatabase.get(database) ?? new Map()).set(container, collection),
-      );
-    }
-    this.#account = account;
   }
 }
 
+function changedConcurrently(namespace: Namespace): MongoError {
+  return new MongoError(
+    'ConflictingOperationInProgress',
+    `${nameOf(namespace)} is being changed concurrently`,
+  );
+}
+
 /** Resolves to false if the change lost a race with one of the expected errors. */
-async function succeeds(change: Promise<unknown>, ...expected: ErrorCode[]): Promise<boolean> {
+export async function succeeds(change: Promise<unknown>, ...expected: ErrorCode[]): Promise<boolean> {
   try {
     await change;
     return true;

@@ -37,6 +37,19 @@ export interface Schema {
   /** The catalog sets these two. Older releases stored the time only with the first change. */
   readonly createdMs?: number;
   readonly history?: readonly DefinitionChange[];
+  /** Set while the collection is provisional; see session/provisionals.ts. */
+  readonly creation?: Creation | undefined;
+}
+
+/** The transaction that has created a collection, and how far it has come. */
+export interface Creation {
+  /** Names the transaction and the process that runs it. */
+  readonly owner: string;
+  /** The key of its commit's retry record. */
+  readonly session: string;
+  readonly sequence: number;
+  /** `writing`: the commit of its writes decides. `committed`: it has none, and has begun to commit. */
+  readonly stage: 'open' | 'writing' | 'committed';
 }
 
 /** The limits of a capped collection. */
@@ -55,7 +68,8 @@ export const DEFAULT_SCHEMA: Schema = { options: new Map(), indexes: [ID_INDEX],
 export const UNSHARDED: PartitionKey = [undefined];
 
 /** Stored as BSON, because validators and key patterns depend on types and field order. */
-export function encodeSchema({ options, indexes, shardKey, createdMs, history = [] }: Schema): JsonObject {
+export function encodeSchema(schema: Schema): JsonObject {
+  const { options, indexes, shardKey, createdMs, history = [], creation } = schema;
   const stored = doc({ options, indexes: indexes.map(({ spec }) => spec), shardKey, createdMs });
   if (history.length > 0)
     stored.set(
@@ -67,7 +81,11 @@ export function encodeSchema({ options, indexes, shardKey, createdMs, history = 
     options.has('capped') ||
     options.has('expireAfterSeconds') ||
     indexes.some(({ expireAfterSeconds }) => expireAfterSeconds !== undefined);
-  return { bson: encodeDocument(stored).toString('base64'), hasTtlIndex };
+  return {
+    bson: encodeDocument(stored).toString('base64'),
+    hasTtlIndex,
+    ...(creation && { creation: { ...creation } }),
+  };
 }
 
 export function viewDefinitionOf(options: Doc): ViewDefinition | undefined {
@@ -85,6 +103,7 @@ export class Collection implements Schema {
   readonly shardKey: string | undefined;
   readonly createdMs: number;
   readonly history: readonly DefinitionChange[];
+  readonly creation: Creation | undefined;
   readonly collation: Doc | undefined;
   readonly textIndex: Index | undefined;
   readonly view: ViewDefinition | undefined;
@@ -103,6 +122,7 @@ export class Collection implements Schema {
     this.shardKey = stored.string('shardKey');
     this.createdMs = stored.count('createdMs') ?? record.ts * 1000;
     this.history = decodeHistory(stored.documents('history') ?? []);
+    this.creation = record.definition.model?.schema?.creation as Creation | undefined;
     this.collation = stored.nested('options')?.document('collation');
     this.textIndex = this.indexes.find(({ weights }) => weights !== undefined);
     const options = new Fields('options', this.options);

@@ -228,6 +228,7 @@ class ChangeStream implements CursorSource {
         await settleAll(
           due.slice(at, at + READS_AT_ONCE).map((feed) => feed.read(operation, round, waits ? waitMs : 0)),
         );
+      await operation.services.provisionals.reveal(this.#options.database);
       this.#follow();
       const events = this.#merge();
       if (events.length > 0) return events;

@@ -43,8 +43,10 @@ async function create(operation: Operation): Promise<Doc> {
   const { services, namespace } = operation;
   const options = withViewChecked(operation, createdOptions(operation));
   const schema = { options, indexes: initialIndexes(options), shardKey: undefined };
-  const collection =
-    services.catalog.findAny(namespace) ?? (await services.catalog.create(namespace, schema));
+  const existing = services.catalog.findAny(namespace);
+  if (existing !== undefined && operation.transaction !== undefined)
+    throw new MongoError('NamespaceExists', `Collection ${nameOf(namespace)} already exists.`);
+  const collection = existing ?? (await services.catalog.create(namespace, schema));
   if (keyOfOptions(collection.options) !== keyOfOptions(options))
     throw new MongoError(
       'NamespaceExists',
@@ -100,7 +102,7 @@ async function listDatabases(operation: Operation): Promise<Doc> {
   const { catalog, engine } = operation.services;
   const entries = Object.values(engine.account.databases).map(async ({ id, model }) => {
     const collections = catalog.list(id);
-    if (collections.length === 0 && model?.api !== 'mongo') return [];
+    if (collections.length === 0 && (model?.api !== 'mongo' || catalog.isHiddenDatabase(id))) return [];
     const usages = await Promise.all(collections.map(({ path }) => engine.resources.usage(path)));
     const bytes = usages.reduce((sum, { itemBytes }) => sum + itemBytes, 0);
     return doc({ name: id, sizeOnDisk: BigInt(bytes), empty: collections.length === 0 });

@@ -108,6 +108,13 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
 
 /** Checks and runs the command of an authenticated client. */
 export function execute(operation: Operation): Doc | Promise<Doc> {
+  const { name, database, services } = operation;
+  const revealing =
+    COMMANDS.get(name)?.access === 'open' ? undefined : services.provisionals.reveal(database);
+  return revealing === undefined ? executeNow(operation) : revealing.then(() => executeNow(operation));
+}
+
+function executeNow(operation: Operation): Doc | Promise<Doc> {
   const { name, body, services } = operation;
   const action = name === 'customAction' ? operation.string(name) : undefined;
   const listed = action === undefined ? COMMANDS.get(name) : ACTIONS.get(action);

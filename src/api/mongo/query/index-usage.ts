@@ -17,7 +17,7 @@ const NUMBER_BYTES = 4;
 const COUNTERS_SWEPT = 1_024;
 
 /** For each region, the commands that have used an index, by collection rid and index name. */
-const counters = new WeakMap<Services, Map<string, Map<string, number>>>();
+const counters = new WeakMap<Services['activity'], Map<string, Map<string, number>>>();
 const counted = new WeakMap<Operation, Set<Index>>();
 
 /** Counts an index once for each command. */
@@ -29,26 +29,26 @@ export function noteUse(
   if (collection === undefined || noted.has(index) || operation.isExplained) return;
   counted.set(operation, noted.add(index));
   const { services } = operation;
-  const all = counters.get(services) ?? new Map<string, Map<string, number>>();
+  const all = counters.get(services.activity) ?? new Map<string, Map<string, number>>();
   let own = all.get(collection.record.rid);
   if (own === undefined) {
     if (all.size % COUNTERS_SWEPT === 0)
       for (const rid of all.keys()) if (services.catalog.byRid(rid) === undefined) all.delete(rid);
     own = new Map();
-    counters.set(services, all.set(collection.record.rid, own));
+    counters.set(services.activity, all.set(collection.record.rid, own));
   }
   own.set(index.name, (own.get(index.name) ?? 0) + 1);
 }
 
 /** A new index of the same name starts at zero. */
 export function forgetUses(services: Services, { record, indexes }: Collection): void {
-  const own = counters.get(services)?.get(record.rid);
+  const own = counters.get(services.activity)?.get(record.rid);
   for (const name of own?.keys() ?? []) if (!indexes.some((index) => index.name === name)) own?.delete(name);
 }
 
 /** The rows of `$indexStats`. */
 export function indexStats({ services, client }: Operation, collection: Collection): Doc[] {
-  const own = counters.get(services)?.get(collection.record.rid);
+  const own = counters.get(services.activity)?.get(collection.record.rid);
   const since = new DateTime(Math.floor(Math.max(services.startedMs, collection.createdMs)));
   return collection.indexes.map(({ name, key, spec }) =>
     doc({ name, key, host: client.host, accesses: { ops: BigInt(own?.get(name) ?? 0), since }, spec }),

@@ -82,6 +82,12 @@ export class BufferedTransaction extends Transaction {
     this.#writes.push({ entry, change, document });
   }
 
+  hasWritten(collection?: Collection): boolean {
+    return this.#writes.some(
+      ({ entry }) => (collection ?? entry.collection).record.rid === entry.collection.record.rid,
+    );
+  }
+
   protected async apply(operation: Operation): Promise<void> {
     const writes = this.#writes;
     const entries = [...this.#entries.values()];

@@ -5,16 +5,23 @@
 import { hasFeature } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import { MongoError } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { earlierAttempt, RetryableStatement } from '../write/retry.ts';
 import { endEarlierAttempts } from './earlier-attempts.ts';
 
+/** The collections that the commit may have written to. */
+function candidatesOf({ services: { catalog } }: Operation): Collection[] {
+  const created = catalog.provisional.filter(({ creation }) => creation?.stage === 'writing');
+  return [...new Set([...catalog.list(), ...created])];
+}
+
 /** Searches all collections for the commit's retry record. */
 export async function isCommitted(operation: Operation): Promise<boolean> {
   const retry = RetryableStatement.of(operation, 0);
   try {
-    for (const collection of operation.services.catalog.list()) await retry?.requireFirstAttempt(collection);
+    for (const collection of candidatesOf(operation)) await retry?.requireFirstAttempt(collection);
     return false;
   } catch (error) {
     // After HostUnreachable, the driver repeats only the commit.
@@ -31,13 +38,13 @@ export async function isCommitted(operation: Operation): Promise<boolean> {
  */
 export async function settleCommit(operation: Operation, sinceMs: number): Promise<boolean> {
   if (await isCommitted(operation)) return true;
-  const { catalog, engine } = operation.services;
+  const { engine } = operation.services;
   if (operation.retry === undefined || !hasFeature(engine.account, 'attemptFences')) throw unknownOutcome();
   const regions = isOnlyWriter(engine, sinceMs)
     ? [undefined]
     : engine.account.regions.map(({ name }) => name);
   const silent = await endEarlierAttempts(operation, {
-    collections: catalog.list(),
+    collections: candidatesOf(operation),
     regions,
     isPersistent: true,
   });

@@ -1,5 +1,5 @@
 /** A snapshot keeps earlier versions of documents, but not the collections that are dropped or renamed. */
-import type { AccountState } from '../../../account/index.ts';
+import type { AccountState, ContainerRecord } from '../../../account/index.ts';
 import { MongoError } from '../bson/index.ts';
 import { containerIdOf, type Namespace, nameOf, namespaceOf } from '../catalog/namespace.ts';
 import type { Operation } from '../operation.ts';
@@ -18,7 +18,7 @@ export function requireSameCollections(operation: Operation, start: AccountState
     seen.add(nameOf(path));
     const present = services.catalog.findAny(path);
     const [before, now] = [ridIn(start, path), present?.record.rid];
-    const isNew = before === undefined && (now === undefined || !Object.hasOwn(start.containers, now));
+    const isNew = before === undefined && (now === undefined || !isSettled(start.containers[now]));
     if (before !== now && !isNew)
       throw new MongoError(
         'SnapshotUnavailable',
@@ -38,7 +38,13 @@ function ridIn(
 ): string | undefined {
   const id = containerIdOf(container);
   return Object.values(containers).find(
-    ({ definition, databaseRid }) =>
-      definition.id === id && definition.model?.api === 'mongo' && databases[databaseRid]?.id === database,
+    (record) =>
+      record.definition.id === id && isSettled(record) && databases[record.databaseRid]?.id === database,
   )?.rid;
+}
+
+/** Whether the container is a collection, and not a provisional one. */
+function isSettled(record: ContainerRecord | undefined): boolean {
+  const model = record?.definition.model;
+  return model?.api === 'mongo' && model.schema?.creation === undefined;
 }

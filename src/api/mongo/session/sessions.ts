@@ -10,7 +10,7 @@ import { isCommitted, settleCommit } from './commit-outcome.ts';
 import { MovedSessions } from './moved-sessions.ts';
 import { SnapshotReads } from './snapshot-reads.ts';
 import { SnapshotTransaction } from './snapshot-transaction.ts';
-import { noSuchTransaction, type Transaction } from './transaction.ts';
+import { noSuchTransaction, type Transaction, writeConflict } from './transaction.ts';
 
 export const SESSION_TIMEOUT_MINUTES = 30;
 const SESSIONS_MAX = 100_000;
@@ -43,6 +43,7 @@ export class Sessions {
     const isRecorded = !isTransaction || operation.name === 'commitTransaction';
     if (isRecorded && hasFeature(operation.services.engine.account, 'retryRecords'))
       operation.retry = { session: session.id, sequence: session.txnNumber };
+    if (operation.name === 'commitTransaction' && isTransaction) return commit(operation, command, session);
     if (isTransaction) return runInTransaction(operation, command, session.transaction);
     operation.completed = session.completed;
     const attempt = async () => {
@@ -87,7 +88,7 @@ export class Sessions {
     known?.transaction?.abort();
     const { startedMs, written } = operation;
     const isStart = operation.flag('startTransaction');
-    const transaction = isStart ? this.#newTransaction(operation) : undefined;
+    const transaction = isStart ? this.#newTransaction(operation, id, txnNumber) : undefined;
     const session = {
       id,
       txnNumber,
@@ -102,9 +103,9 @@ export class Sessions {
     return session;
   }
 
-  #newTransaction(operation: Operation): Transaction {
+  #newTransaction(operation: Operation, session: string, sequence: number): Transaction {
     return hasFeature(operation.services.engine.account, 'jointCommits')
-      ? new SnapshotTransaction(operation, this.#transactionMemory)
+      ? new SnapshotTransaction(operation, this.#transactionMemory, { session, sequence })
       : new BufferedTransaction(operation.startedMs, this.#transactionMemory);
   }
 }
@@ -121,21 +122,40 @@ function idOf(lsid: Doc): string {
   return id;
 }
 
-/** A transaction may create a collection, and the indexes of an empty one. Both take effect at once. */
-async function mayCreate(operation: Operation): Promise<boolean> {
+/** A transaction may create a collection, and indexes on one that it has created and left empty. */
+function mayCreate(operation: Operation, transaction: Transaction): boolean {
   const { name, services } = operation;
-  if (services.strict || (name !== 'create' && name !== 'createIndexes')) return false;
+  const { creations } = transaction;
+  if (services.strict || creations === undefined || (name !== 'create' && name !== 'createIndexes'))
+    return false;
   // MongoDB creates only ordinary collections in a transaction.
   if (name === 'create') return !['viewOn', 'timeseries', 'capped'].some((option) => operation.value(option));
   const collection = services.catalog.find(operation.namespace);
   if (collection === undefined) return true;
   const names = (operation.documents('indexes') ?? []).map((spec) => spec.get('name'));
   if (names.every((one) => collection.indexes.some((index) => index.name === one))) return true;
-  if ((await services.engine.resources.usage(collection.path)).itemCount === 0) return true;
+  if (creations.has(collection) && !transaction.hasWritten(collection)) return true;
+  const kind = creations.has(collection) ? 'non-empty' : 'existing';
   throw new MongoError(
     'OperationNotSupportedInTransaction',
-    `Cannot create new indexes on existing collection ${nameOf(collection.path)} in a transaction.`,
+    `Cannot create new indexes on ${kind} collection ${nameOf(collection.path)} in a transaction.`,
   );
+}
+
+/** Any attempt that succeeds shows the collections that the transaction has created. */
+async function commit(operation: Operation, command: Command, session: Session): Promise<Doc> {
+  const { id, txnNumber, transaction } = session;
+  if (transaction === undefined) {
+    // Drivers send every repeated commit with a write concern, so one without is the first attempt.
+    const outcome = operation.body.has('writeConcern')
+      ? settleCommit(operation, operation.startedMs - SESSION_TIMEOUT_MINUTES * 60_000)
+      : isCommitted(operation);
+    if (!(await outcome)) throw noSuchTransaction();
+  }
+  const reply =
+    transaction === undefined ? new Map() : await runInTransaction(operation, command, transaction);
+  await operation.services.provisionals.publish(id, txnNumber);
+  return reply;
 }
 
 /** Any error aborts the transaction. */
@@ -144,18 +164,13 @@ async function runInTransaction(
   command: Command,
   transaction: Transaction | undefined,
 ): Promise<Doc> {
-  const isCommit = operation.name === 'commitTransaction';
-  if (transaction === undefined && isCommit) {
-    // Drivers send every repeated commit with a write concern, so one without is the first attempt.
-    const outcome = operation.body.has('writeConcern')
-      ? settleCommit(operation, operation.startedMs - SESSION_TIMEOUT_MINUTES * 60_000)
-      : isCommitted(operation);
-    if (await outcome) return new Map();
-  }
   if (transaction === undefined) throw noSuchTransaction();
+  const { creations } = transaction;
+  const isCommit = operation.name === 'commitTransaction';
   operation.transaction = transaction;
+  if (creations !== undefined && !isCommit) operation.services = creations.services;
   try {
-    if (!command.isTransactional && !(await mayCreate(operation)))
+    if (!command.isTransactional && !mayCreate(operation, transaction))
       throw new MongoError(
         'OperationNotSupportedInTransaction',
         `Cannot run '${operation.name}' in a transaction.`,
@@ -163,10 +178,15 @@ async function runInTransaction(
     if (!isCommit) transaction.requireActive();
     if (command.access === 'write' || command.followsReadPreference) await transaction.enter(operation);
     const reply = await command.run(operation);
+    if (reply.has('writeErrors') && creations?.isOvertaken) throw writeConflict();
     if (reply.has('writeErrors')) transaction.abort();
     return reply;
   } catch (error) {
+    const isOvertaken = !isCommit && transaction.isActive && creations?.isOvertaken;
     transaction.abort();
-    throw asRetryable(operation, error);
+    throw isOvertaken ? writeConflict() : asRetryable(operation, error);
+  } finally {
+    // So that the client's next transaction finds the names free, also in another process.
+    if (creations?.discarded !== undefined) await creations.discarded;
   }
 }

@@ -3,15 +3,16 @@
  * indexes serve the transaction's queries. This side keeps what was read, for the commit to validate.
  */
 
-import { isGathering } from '../../../account/index.ts';
+import { hasFeature, isGathering } from '../../../account/index.ts';
 import type { JointResult, PartitionScope } from '../../../engine/index.ts';
 import { doc, fromItemText, MongoError } from '../bson/index.ts';
-import { type Collection, nameOf } from '../catalog/collection.ts';
+import { type Collection, type Creation, nameOf } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { encodeResult, RetryableStatement } from '../write/retry.ts';
+import { Creations } from './creations.ts';
 import { Footprint } from './footprint.ts';
 import { Snapshot, shardOfCollection } from './snapshot.ts';
 import {
@@ -33,10 +34,20 @@ export class SnapshotTransaction extends Transaction {
   /** The monotonic time of the last write, at which its shard was open. */
   #preparedMs = 0;
 
-  constructor({ services, startedMs }: Operation, memory: { bytes: number }) {
+  constructor(
+    { services, startedMs }: Operation,
+    memory: { bytes: number },
+    commit: Pick<Creation, 'session' | 'sequence'>,
+  ) {
     super(startedMs, memory);
     const id = services.runtime.uuid();
-    this.#snapshot = new Snapshot(services, { id, lifetimeMs: LIFETIME_MS, lost: snapshotLost });
+    if (hasFeature(services.engine.account, 'hiddenCollections'))
+      this.creations = new Creations(services, id, commit);
+    this.#snapshot = new Snapshot(this.creations?.services ?? services, {
+      id,
+      lifetimeMs: LIFETIME_MS,
+      lost: snapshotLost,
+    });
   }
 
   enter(operation: Operation): Promise<void> {
@@ -70,6 +81,12 @@ export class SnapshotTransaction extends Transaction {
     }
     this.#footprint.writes.push({ ...place, change: staged });
     this.#preparedMs = runtime.monotonicMs();
+  }
+
+  hasWritten(collection?: Collection): boolean {
+    return this.#footprint.writes.some(
+      (one) => (collection ?? one.collection).record.rid === one.collection.record.rid,
+    );
   }
 
   protected async apply(operation: Operation): Promise<void> {

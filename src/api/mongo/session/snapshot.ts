@@ -57,6 +57,8 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
     const path = (own ?? catalog.list(database)[0])?.path;
     // The other collection may be dropped meanwhile.
     if (path !== undefined) await this.#begin(path).catch((error) => own && Promise.reject(error));
+    // The snapshot may have a commit that came after the command began.
+    await this.#services.provisionals.reveal(database);
   }
 
   readonly scan: Items['scan'] = (request) => this.#read(request, this.#services.engine.items.scan);

@@ -7,6 +7,7 @@ import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { settleCommit } from './commit-outcome.ts';
+import type { Creations } from './creations.ts';
 
 export const LIFETIME_MS = 60_000;
 const BYTES_MAX = 32 << 20;
@@ -44,6 +45,8 @@ export function onePartitionOnly(condition: string): MongoError {
 }
 
 export abstract class Transaction {
+  /** Undefined while older nodes remain: a write then creates its collection at once. */
+  creations: Creations | undefined;
   readonly #startedMs: number;
   /** Shared by all transactions of the region. */
   readonly #memory: { bytes: number };
@@ -64,11 +67,18 @@ export abstract class Transaction {
 
   abstract modify(operation: Operation, place: DocumentPlace, modification: Modification): Promise<void>;
 
+  /** Whether the transaction has written to the collection, or without one to any. */
+  abstract hasWritten(collection?: Collection): boolean;
+
   /** Runs at most once, and not after an abort. */
   protected abstract apply(operation: Operation): Promise<void>;
 
   /** Runs once: at the abort, or after the commit. */
   protected abstract release(): void;
+
+  get isActive(): boolean {
+    return this.#isActive;
+  }
 
   requireActive(): void {
     if (!this.#isActive) throw noSuchTransaction();
@@ -88,6 +98,7 @@ export abstract class Transaction {
     if (!this.#isActive) return;
     this.#deactivate();
     this.release();
+    this.creations?.end(false);
   }
 
   expire(nowMs: number): void {
@@ -109,10 +120,18 @@ export abstract class Transaction {
   async #commitOnce(operation: Operation): Promise<void> {
     this.requireActive();
     this.#deactivate();
+    let mayHaveCommitted = false;
     try {
+      const preparing = this.creations?.prepare(this.hasWritten());
+      if (preparing !== undefined) await preparing;
+      mayHaveCommitted = true;
       await this.apply(operation);
+    } catch (error) {
+      mayHaveCommitted &&= !isRefused(error);
+      throw error;
     } finally {
       this.release();
+      this.creations?.end(mayHaveCommitted);
     }
   }
 
@@ -127,4 +146,11 @@ function isUndecided(error: unknown): boolean {
   if (error instanceof MongoError)
     return ['HostUnreachable', 'IncompleteTransactionHistory'].includes(error.codeName);
   return isEngineError(error, 'RequestTimeout', 'ServiceUnavailable');
+}
+
+/** Whether the error of a commit shows that it has written nothing. */
+function isRefused(error: unknown): boolean {
+  return error instanceof MongoError
+    ? error.codeName === 'WriteConflict'
+    : isEngineError(error, 'PreconditionFailed');
 }

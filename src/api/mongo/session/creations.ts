@@ -1,0 +1,54 @@
+/** The collections that one transaction creates; see provisionals.ts. */
+import type { Collection, Creation } from '../catalog/collection.ts';
+import type { Services } from '../operation.ts';
+
+export class Creations {
+  /** The services of the transaction's statements, whose catalog shows these collections. */
+  readonly services: Services;
+  readonly #creation: Creation;
+  readonly #rids = new Set<string>();
+  #isEnded = false;
+  #discarding: Promise<void> | undefined;
+
+  /** `id` is unique to the transaction. */
+  constructor(services: Services, id: string, commit: Pick<Creation, 'session' | 'sequence'>) {
+    const { catalog, provisionals } = services;
+    const creation = { ...commit, owner: provisionals.ownerOf(id), stage: 'open' } as const;
+    const onCreated = ({ record }: Collection) => {
+      this.#rids.add(record.rid);
+      if (this.#isEnded) this.end(false);
+    };
+    this.#creation = creation;
+    this.services = { ...services, catalog: catalog.seenBy({ creation, onCreated }) };
+    provisionals.running.add(creation.owner);
+  }
+
+  has({ record }: Collection): boolean {
+    return this.#rids.has(record.rid);
+  }
+
+  /** Whether another client has taken the name of one. */
+  get isOvertaken(): boolean {
+    return [...this.#rids].some((rid) => this.services.catalog.byRid(rid) === undefined);
+  }
+
+  /** Resolves when the collections of an abort are deleted. */
+  get discarded(): Promise<void> | undefined {
+    return this.#discarding;
+  }
+
+  /** Call it before the commit of the writes. @throws MongoError `WriteConflict` */
+  prepare(hasWrites: boolean): Promise<void> | undefined {
+    if (this.#rids.size === 0) return undefined;
+    const stage = hasWrites ? 'writing' : 'committed';
+    return this.services.provisionals.prepare({ ...this.#creation, stage }, this.#rids);
+  }
+
+  end(mayHaveCommitted: boolean): void {
+    const { provisionals, onFault } = this.services;
+    const { owner } = this.#creation;
+    this.#isEnded = true;
+    provisionals.running.delete(owner);
+    if (!mayHaveCommitted && this.#rids.size > 0) this.#discarding = provisionals.abort(owner).catch(onFault);
+  }
+}
