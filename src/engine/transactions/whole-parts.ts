@@ -24,7 +24,7 @@ export function awaitWholeParts(options: WholePartsOptions, partition?: number):
       if (runtime.monotonicMs() >= endMs)
         throw new DatabaseError(
           'ServiceUnavailable',
-          `The region '${region}' has a part of a transaction, and waits for another region to send the rest.`,
+          `The region '${region}' has a part of a transaction, and waits for the rest from another.`,
         );
       await sleep(runtime, POLL_MS);
     }

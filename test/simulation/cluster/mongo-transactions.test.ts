@@ -149,3 +149,33 @@ test('a commit after a move validates what was read, and applies all writes', ()
     await intact({ commitTransaction: 1 });
     for (const name of ACCOUNTS) expect(await find(name)).toEqual([{ _id: 1, n: 1 }]);
   }));
+
+test.each([
+  [5, 'Session'],
+  [6, 'Strong'],
+])('a stream in another region has a created collection up to its drop (seed %i, %s)', (seed, level) =>
+  play(seed, level, async (cluster) => {
+    const [writer, reader] = [await connect(cluster), await connect(cluster, 'B')];
+    const $readPreference = { mode: 'nearest' };
+    const opening = { aggregate: 1, pipeline: [{ $changeStream: {} }], cursor: {}, $readPreference };
+    const { id } = (await reader.run(opening)).cursor;
+    for (const [_id, end] of ['abortTransaction', 'commitTransaction'].entries()) {
+      const statement = writer.begin();
+      await statement({ insert: 'x', documents: [{ _id }] });
+      await statement({ [end]: 1 });
+    }
+    await writer.run({ renameCollection: 'mongo.x', to: 'mongo.y', $db: 'admin' });
+    await writer.run({ insert: 'y', documents: [{ _id: 2 }] });
+    await writer.run({ dropDatabase: 1 });
+    const getMore = { getMore: { $numberLong: `${id.$numberLong ?? id}` }, collection: '$cmd.aggregate' };
+    const events = [];
+    while (events.at(-1)?.operationType !== 'drop')
+      events.push(...(await reader.run({ ...getMore, maxTimeMS: 500 })).cursor.nextBatch);
+    expect(events.map((one) => [one.operationType, one.ns.coll, one.documentKey?._id])).toEqual([
+      ['insert', 'x', 1],
+      ['rename', 'x', undefined],
+      ['insert', 'y', 2],
+      ['drop', 'y', undefined],
+    ]);
+  }),
+);

@@ -129,7 +129,7 @@ export class CollectionFeed {
     return this.isStalled(round) && nowMs > (this.ending?.untilMs ?? nowMs) + DROPPED_KEEP_MS_MAX;
   }
 
-  /** The name under which a write was made. One under a later name may arrive before the last of the earlier. */
+  /** The name under which a write was made. Writes under two names may arrive out of order. */
   nameOf(row: ChangeRow): string | undefined {
     const follows = ({ change, ended }: PendingDefinition) =>
       change.from !== undefined && (!ended || ended.awaited.length > 0 || this.#isUnder(ended, row));

@@ -1,4 +1,4 @@
-/** Collections that transactions create. The expected values are answers of MongoDB 7.0. */
+/** Collections that transactions create. As in MongoDB 7.0, they exist from the commit on. */
 import { afterEach, expect, test, vi } from 'vitest';
 import { DatabaseError } from '../../../../src/errors/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
