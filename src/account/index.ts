@@ -92,6 +92,7 @@ export type {
   OfferRecord,
   PartitionRecord,
   Positions,
+  PurgedName,
   RegionPhase,
   RegionRecord,
   ScriptRecord,

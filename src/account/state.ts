@@ -193,6 +193,8 @@ export interface FormerName {
 export interface PurgedName extends Pick<FormerName, 'id' | 'untilMs'> {
   readonly rid: string;
   readonly database: string;
+  /** Set for the name that the drop ended, if all regions had reported. */
+  readonly writes?: Positions;
 }
 
 export interface OfferRecord {

@@ -150,7 +150,10 @@ function purge(
   const due = all.filter((record) => isUrgent || purgeTimeOf(record) <= timeMs);
   if (due.length === 0) throw new DatabaseError('Conflict', 'No dropped container is due for deletion.');
   const added = due.flatMap(({ rid, dropped, formerNames = [] }) =>
-    formerNames.map(({ id, untilMs }) => ({ rid, database: dropped?.database ?? '', id, untilMs })),
+    formerNames.map(({ id, untilMs, awaited, writes }, at) => ({
+      ...{ rid, database: dropped?.database ?? '', id, untilMs },
+      ...(at === formerNames.length - 1 && awaited.length === 0 && { writes }),
+    })),
   );
   const known = [...(state.purged?.names ?? []), ...added].sort((a, b) => a.untilMs - b.untilMs);
   const names = known.filter(({ untilMs }) => untilMs > timeMs - NAME_KEEP_MS).slice(-PURGED_NAMES_MAX);

@@ -1,5 +1,5 @@
 /** Change streams on a collection, a database or the account, over the engine's change feed. */
-import type { FormerName } from '../../../account/index.ts';
+import type { FormerName, PurgedName } from '../../../account/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import { type Doc, firstName, keyOf, MongoError, Timestamp } from '../bson/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';
@@ -15,7 +15,7 @@ import type { CursorSource } from '../session/cursors.ts';
 import { settleAll } from '../write/write-batch.ts';
 import { changeEvent, definitionEvent, eventHead, type Shown, type Subject } from './change-event.ts';
 import { CollectionFeed, type Pending, precedes } from './collection-feed.ts';
-import { decodeToken, emptyPosition, encodeToken, type StreamPosition } from './resume-token.ts';
+import { decodeToken, emptyPosition, encodeToken, type StreamPosition, seenText } from './resume-token.ts';
 
 const STAGES = [
   '$match',
@@ -115,12 +115,14 @@ async function startPosition(
   for (const collection of collections) {
     const { path, record } = collection;
     // A write that lands during this read is concurrent with opening the stream.
-    const { etag } = await operation.services.engine.items.changes({
+    const { etag, seen } = await operation.services.engine.items.changes({
       path,
       mode: 'all',
       start: { kind: 'now' },
+      withDetails: true,
     });
     position.etags.set(record.rid, etag);
+    if (seen !== undefined) position.seen.set(record.rid, seenText(seen));
     const last = historyOf(collection).at(-1);
     if (last !== undefined) position.defined.set(record.rid, last.timeMs);
   }
@@ -147,9 +149,9 @@ class ChangeStream implements CursorSource {
     this.#follow();
     const { database, name } = options;
     const isForeign = (feed: CollectionFeed): boolean =>
-      feed.collection === undefined
+      feed.database === undefined
         ? Object.hasOwn(operation.services.engine.account.containers, feed.rid)
-        : (database ?? feed.collection.path.database) !== feed.collection.path.database ||
+        : (database ?? feed.database) !== feed.database ||
           (position.etags.has(feed.rid) && (name ?? feed.name) !== feed.name);
     if ([...this.#feeds.values()].some(isForeign))
       throw new MongoError('InvalidResumeToken', 'The resume token belongs to another namespace');
@@ -259,9 +261,19 @@ class ChangeStream implements CursorSource {
         if (!this.#feeds.has(record.rid))
           this.#feeds.set(record.rid, new CollectionFeed(record.rid, this.#position));
     }
-    for (const feed of this.#feeds.values())
-      feed.follow(catalog.byRid(feed.rid) ?? catalog.dropped.get(feed.rid), this.#round + 1);
+    for (const feed of this.#feeds.values()) {
+      const collection = catalog.byRid(feed.rid) ?? catalog.dropped.get(feed.rid);
+      if (collection === undefined) feed.end(this.#purgedNamesOf(feed.rid), this.#round + 1);
+      else feed.follow(collection, this.#round + 1);
+    }
     if (isBehind && !this.#hasEnding) this.#position.droppedMs = lastNameEndMs;
+  }
+
+  /** None for a stream of expanded events: the account does not keep a deleted collection's history. */
+  #purgedNamesOf(rid: string): PurgedName[] {
+    const { names = [], forgottenMs = 0 } = this.#operation.services.engine.account.purged ?? {};
+    if (this.#options.shown.isExpanded || forgottenMs > this.#knownMs) return [];
+    return names.filter((name) => name.rid === rid && name.untilMs > this.#knownMs);
   }
 
   /** The collections that have lost a watched name since the stream's position, in that order. */
@@ -306,7 +318,7 @@ class ChangeStream implements CursorSource {
   #deliver(feed: CollectionFeed, pending: Pending): Doc[] {
     const { collection } = feed;
     const name = pending.kind === 'write' ? feed.nameOf(pending.row) : feed.name;
-    const { database = collection?.path.database, name: watched, shown } = this.#options;
+    const { database = feed.database, name: watched, shown } = this.#options;
     const subject = { database, name, uuid: shown.isExpanded ? collection?.uuid : undefined };
     // The watched name may be one that the collection got later.
     const isWatched = watched === undefined || (watched === name && watched === feed.name);
@@ -319,7 +331,7 @@ class ChangeStream implements CursorSource {
     if (change.type === 'drop') {
       this.#feeds.delete(feed.rid);
       const { catalog } = this.#operation.services;
-      const replacement = [...catalog.list(collection?.path.database), ...catalog.dropped.values()]
+      const replacement = [...catalog.list(feed.database), ...catalog.dropped.values()]
         .flatMap(historyOf)
         .find(({ droppedRid }) => droppedRid === feed.rid);
       if (replacement === undefined) return this.#ending(subject, change);
@@ -341,7 +353,8 @@ class ChangeStream implements CursorSource {
     if (this.#isInvalidated) void this.close();
     if (this.#isInvalidated && change.type === 'rename') {
       // With `startAfter`, the stream goes on with whatever has the name next.
-      for (const byRid of [position.etags, position.defined, position.delivered]) byRid.clear();
+      for (const byRid of [position.etags, position.seen, position.defined, position.delivered])
+        byRid.clear();
       position.sinceMs = change.timeMs + 1;
     }
     const event = definitionEvent(subject, change, this.resumeToken(), shown.isExpanded);

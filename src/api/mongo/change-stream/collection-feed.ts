@@ -5,6 +5,7 @@ import {
   DROPPED_KEEP_MS_MAX,
   type FormerName,
   type Positions,
+  type PurgedName,
   writesUnder,
 } from '../../../account/index.ts';
 import { VersionVector } from '../../../causality/index.ts';
@@ -13,10 +14,11 @@ import { DatabaseError } from '../../../errors/index.ts';
 import { type Doc, decodeDocument, doc, keyOf, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { creationOf, type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
+import { collectionNameOf } from '../catalog/namespace.ts';
 import type { Operation } from '../operation.ts';
 import { turnOf } from '../session/turns.ts';
 import type { ChangeRow } from './change-event.ts';
-import type { StreamPosition } from './resume-token.ts';
+import { type StreamPosition, seenText } from './resume-token.ts';
 
 /** A write's clock may be behind the clock that dated the collection. */
 const CLOCK_SKEW_MS = 60_000;
@@ -60,6 +62,8 @@ export class CollectionFeed {
   readonly #position: StreamPosition;
   /** Whether the collection's data is deleted, which happens some time after its drop. */
   #isGone = false;
+  /** Set if the stream had all of the collection by then, except its drop. */
+  #purged: PurgedName | undefined;
   #writes: (Pending & { readonly kind: 'write' })[] = [];
   #definitions: PendingDefinition[] = [];
   /** Both follow the last of `#writes`. */
@@ -79,7 +83,12 @@ export class CollectionFeed {
 
   /** The name that the collection had at the stream's position. */
   get name(): string | undefined {
+    if (this.#purged !== undefined) return collectionNameOf(this.#purged.id);
     return this.#definitions.find(({ change }) => change.from)?.change.from ?? this.collection?.name;
+  }
+
+  get database(): string | undefined {
+    return this.collection?.path.database ?? this.#purged?.database;
   }
 
   /** The first drop or rename that is still to be delivered. */
@@ -148,6 +157,7 @@ export class CollectionFeed {
 
   /** Whether the stream has read every write that was made under the name. */
   #hasRead(name: FormerName): boolean {
+    if (this.#purged !== undefined) return true;
     if (this.#seen === undefined || name.awaited.length > 0) return false;
     return Object.entries(this.#seen).every(([id, seen]) => {
       const record = this.collection?.record.partitions.find((one) => one.id === id);
@@ -155,10 +165,24 @@ export class CollectionFeed {
     });
   }
 
-  /** Takes note of the present definition, or with undefined that the collection's data is deleted. */
-  follow(collection: Collection | undefined, round: number): void {
-    this.#isGone = collection === undefined;
-    if (collection === undefined || collection === this.collection) return;
+  /** Takes note that the collection's data is deleted. `missed`: its names that ended after the position. */
+  end(missed: readonly PurgedName[], round: number): void {
+    if (this.#isGone) return;
+    this.#isGone = true;
+    const [first] = missed;
+    const seen = this.#seen === undefined ? this.#position.seen.get(this.rid) : seenText(this.#seen);
+    if (first?.writes === undefined || seenText(first.writes) !== seen || this.isExhausted) return;
+    this.#purged = first;
+    const ended = { ...first, writes: first.writes, writers: [], awaited: [] };
+    const change = { type: 'drop', timeMs: first.untilMs, description: doc() };
+    this.#definitions = [{ kind: 'definition', change, ended, round, timeMs: first.untilMs }];
+  }
+
+  /** Takes note of the present definition. */
+  follow(collection: Collection, round: number): void {
+    // A region may hear of a collection only after a stream has resumed in it.
+    this.#isGone = false;
+    if (collection === this.collection) return;
     this.collection = collection;
     const { etags, defined, sinceMs = 0 } = this.#position;
     const creation = { type: 'create', timeMs: collection.createdMs, description: creationOf(collection) };
@@ -184,7 +208,7 @@ export class CollectionFeed {
 
   /** Advances the stream's position past `next`. */
   deliver(pending: Pending): void {
-    const { etags, defined, delivered, droppedMs = 0 } = this.#position;
+    const { etags, seen, defined, delivered, droppedMs = 0 } = this.#position;
     if (pending.kind === 'write') {
       this.#writes.shift();
       delivered.set(this.rid, pending.digest);
@@ -195,7 +219,7 @@ export class CollectionFeed {
     this.#definitions.shift();
     defined.set(this.rid, type === 'create' ? 0 : timeMs);
     if (pending.ended !== undefined) this.#position.droppedMs = Math.max(droppedMs, pending.ended.untilMs);
-    if (type === 'drop') for (const byRid of [etags, defined, delivered]) byRid.delete(this.rid);
+    if (type === 'drop') for (const byRid of [etags, seen, defined, delivered]) byRid.delete(this.rid);
   }
 
   async read(operation: Operation, round: number, waitMs: number): Promise<void> {
@@ -239,6 +263,7 @@ export class CollectionFeed {
   #endPage(): void {
     this.#position.etags.set(this.rid, this.#etag);
     this.#position.delivered.delete(this.rid);
+    if (this.#seen !== undefined) this.#position.seen.set(this.rid, seenText(this.#seen));
   }
 
   /** Undefined if the collection was dropped, renamed or deleted meanwhile. */

@@ -1,3 +1,4 @@
+import type { Positions } from '../../../account/index.ts';
 import type { EpkRange } from '../../../resource/index.ts';
 import { type Doc, decodeDocument, doc, encodeDocument, MongoError, toNumber } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
@@ -6,6 +7,8 @@ import { Fields } from '../fields.ts';
 export interface StreamPosition {
   /** Change feed etags by container rid. A collection without one is read from its creation. */
   readonly etags: Map<string, string>;
+  /** By rid: the writes before its etag; see `seenText`. They outlast the container. */
+  readonly seen: Map<string, string>;
   /** By rid: the time of the last change of the definition that was delivered; 0 after only the creation. */
   readonly defined: Map<string, number>;
   /** Skips earlier changes of collections without an etag. */
@@ -21,19 +24,31 @@ export interface StreamPosition {
   readonly delivered: Map<string, string>;
 }
 
+/** One text for equal positions, in whichever order their ranges and origins come. */
+export function seenText(positions: Positions): string {
+  const ranges = Object.entries(positions).map(([id, entries]) => {
+    const counts = entries.filter(([, n]) => n > 0).map(([origin, n]) => `${origin}.${n}`);
+    return `${id}:${counts.sort()}`;
+  });
+  return ranges.sort().join(' ');
+}
+
 export const emptyPosition = (): StreamPosition => ({
   etags: new Map(),
+  seen: new Map(),
   defined: new Map(),
   delivered: new Map(),
 });
 
-export function encodeToken({ etags, defined, sinceMs, droppedMs, range, delivered }: StreamPosition): Doc {
+export function encodeToken(position: StreamPosition): Doc {
+  const { etags, seen, defined, sinceMs, droppedMs, range, delivered } = position;
   // Older releases read one digest, under these two names.
   const [[rid, digest] = [], ...digests] = delivered;
   const more = {
     digests: digests.length > 0 ? new Map(digests) : undefined,
     defined: defined.size > 0 ? defined : undefined,
     droppedMs,
+    seen: seen.size > 0 ? seen : undefined,
   };
   return doc({
     _data: encodeDocument(doc({ etags, sinceMs, ...range, rid, digest, ...more })).toString('base64url'),
@@ -50,6 +65,7 @@ export function decodeToken(token: Fields): StreamPosition {
     const digests = new Map([...(fields.document('digests') ?? [])].map(([key, one]) => [key, String(one)]));
     return {
       etags: new Map([...etags].map(([container, etag]) => [container, String(etag)])),
+      seen: new Map([...(fields.document('seen') ?? [])].map(([key, text]) => [key, String(text)])),
       sinceMs: fields.count('sinceMs'),
       droppedMs: fields.count('droppedMs'),
       range: max === undefined ? undefined : { min, max },

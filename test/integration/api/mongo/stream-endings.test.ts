@@ -163,7 +163,7 @@ test('a dropped collection is hidden, and deleted after a minute unless an open 
     await b.watch('z'),
   ];
   for (const stream of [closed, ofDatabase, elsewhere]) await stream.close();
-  await a.insert('a', 1);
+  for (const name of 'ab') await a.insert(name, 1);
   await a.run({ dropDatabase: 1 });
   const { resources } = regions.region('A').engine;
   expect(resources.listDatabases().map(({ id }) => id)).toEqual(['d']);
@@ -188,6 +188,31 @@ test('a dropped collection is hidden, and deleted after a minute unless an open 
   await regions.run(70_000);
   expect(partitionCounts()).toEqual([1, 1, 1]);
   expect(Object.keys(regions.directory.state.databases)).toHaveLength(1);
+});
+
+test('a stream that had every write resumes to the drop after the collection is deleted', async () => {
+  const { a, b, regions } = await open();
+  for (const name of 'ab') await a.insert(name, 1);
+  await regions.run(2_000);
+  const [ofA, ofB, ofDatabase] = [await b.watch('a'), await b.watch('b'), await b.watch(1)];
+  for (const stream of [ofA, ofB, ofDatabase]) await stream.close();
+  await a.run({ drop: 'a' });
+  await regions.run(10);
+  await a.insert('b', 2);
+  await regions.run(70_000);
+  expect(partitionCounts()).toEqual([2, 2, 2]);
+  const resume = async (name, { token }) => {
+    const { read, close } = await b.watch(name, { resumeAfter: token });
+    return read().finally(close);
+  };
+  expect(await resume('a', ofA)).toEqual(['drop a', 'invalidate']);
+  expect(await resume(1, ofDatabase)).toEqual(['drop a', 'insert b 2']);
+  const current = await b.watch('b');
+  await current.close();
+  await a.run(renaming('b', 'c'));
+  await a.run({ drop: 'c' });
+  await regions.run(70_000);
+  for (const stream of [ofB, current]) await expect(resume('b', stream)).rejects.toMatchObject(LOST);
 });
 
 test('a stream that has missed a whole collection, which is deleted by now, gets an error', async () => {
