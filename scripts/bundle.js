@@ -13,6 +13,7 @@ const { output } = await build({
   input: {
     main: 'src/cli/main.ts',
     library: 'src/cli/library/start.ts',
+    'child-node': 'src/cluster/machine/child-node.ts',
     'script-thread': 'src/script/script-thread.ts',
   },
   platform: 'node',

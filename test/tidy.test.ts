@@ -109,7 +109,7 @@ const BANNED: readonly Ban[] = [
   { text: /\bprocess\.env\b/, only: ['config'], use: 'an option of src/config' },
   {
     text: /\bprocess\.exit\(/,
-    only: ['cli', 'server', 'cluster/setup', 'deployment/region-process.ts'],
+    only: ['cli', 'server', 'cluster/setup', 'cluster/machine/child-node.ts'],
     use: 'an error that reaches the composition root',
   },
   { text: /\bnew Error\(/, only: ['base', 'errors'], use: 'DatabaseError, assert, or a named class' },

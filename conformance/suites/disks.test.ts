@@ -94,11 +94,12 @@ async function populate(server: ServerProcess) {
   return apis;
 }
 
-test.runIf(CAN_MOUNT)(
-  'a server restarts on a full disk, serves reads and deletions, and recovers',
-  async () => {
+test.runIf(CAN_MOUNT).each(['none', 'process'])(
+  'a server restarts on a full disk, serves reads and deletions, and recovers (isolation %s)',
+  async (isolation) => {
     const disk = await mountSmallDisk(200);
-    const start = () => ServerProcess.start({ ...disk, flags: ['--regions', 'A,B'] });
+    const start = () =>
+      ServerProcess.start({ ...disk, flags: ['--regions', 'A,B', '--isolation', isolation] });
     const first = await start();
     const { sql } = await populate(first);
     for (const id of 'wxyz') await sql.put(id, randomBytes(MIB).toString('base64'));

@@ -167,8 +167,7 @@ describe('--workers 2', SLOW, () => {
     await fill(container);
     const childOf = (pid, name) => Number(execFileSync('pgrep', ['-P', `${pid}`, '-f', name]));
     // The tests of cluster/ kill a cluster's nodes.
-    if (!IS_CLUSTER)
-      process.kill(childOf(childOf(server.process.pid, 'region-process A'), 'shard-1'), 'SIGKILL');
+    if (!IS_CLUSTER) process.kill(childOf(server.process.pid, 'region-process A shard-1'), 'SIGKILL');
     await eventually(() => sorted(container)).toEqual(NUMBERS);
     await server.faults.add({ kind: 'pause', region: 'B' });
     await server.faults.kill('B');

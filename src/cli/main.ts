@@ -56,16 +56,9 @@ async function run(words: readonly string[]): Promise<number> {
   return 2;
 }
 
-const words = process.argv.slice(2);
-if (words[0] === 'region-process') {
-  // Hidden: how `start --isolation process` runs one region. It lives until its parent ends it.
-  const { runRegionProcess } = await import('../deployment/index.ts');
-  await runRegionProcess();
-} else {
-  try {
-    process.exit(await run(words));
-  } catch (error) {
-    terminal.err(`orrery: ${messageOf(error)}`);
-    process.exit(1);
-  }
+try {
+  process.exit(await run(process.argv.slice(2)));
+} catch (error) {
+  terminal.err(`orrery: ${messageOf(error)}`);
+  process.exit(1);
 }

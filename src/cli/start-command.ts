@@ -1,6 +1,5 @@
 import { existsSync } from 'node:fs';
 import type { Readable } from 'node:stream';
-import { fileURLToPath } from 'node:url';
 import { AssertionError, type Logger } from '../base/index.ts';
 import { environment, readOptions, type StartOptions } from '../config/index.ts';
 import type { RunningServer, ServerConsole } from '../server/index.ts';
@@ -26,11 +25,9 @@ export async function start(
   const stopped = firstStopSignal(supervisor);
   try {
     // Loaded only here: help and the client commands need none of the server's modules.
-    const { startServer } = await import('../server/index.ts');
-    const { createLogger } = await import('../deployment/index.ts');
-    const entry = fileURLToPath(new URL('main.js', import.meta.url));
+    const { createLogger, startServer } = await import('./server-modules.ts');
     const logger = createLogger(options, terminal.err);
-    const server = await startServer(options, { logger, entry, seed: seederOf(options, logger) });
+    const server = await startServer(options, { logger, supervise, seed: seederOf(options, logger) });
     announce(server, options, terminal);
     await stopped;
     await server.close();
@@ -41,6 +38,10 @@ export async function start(
     return 1;
   }
 }
+
+/** Only a server with child processes loads the cluster's code. */
+const supervise: Required<ServerConsole>['supervise'] = async (options) =>
+  (await import('./supervise.ts')).supervise(options);
 
 function seederOf({ seed: path }: StartOptions, logger: Logger): ServerConsole['seed'] {
   if (path === undefined) return undefined;

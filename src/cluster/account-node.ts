@@ -18,12 +18,11 @@ import { UnservedRequests } from '../engine/index.ts';
 import type { Log } from '../log/index.ts';
 import { SlowLog } from '../monitor/index.ts';
 import { AccountAccess, type ApiAddressOf } from '../region/index.ts';
-import type { Network, NetworkListener } from '../runtime/index.ts';
+import type { Channel, Network, NetworkListener } from '../runtime/index.ts';
 import { ClientRouter } from './client-router.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
 import type { AccountSeat, ManagementFlags } from './control/account-term.ts';
-import type { CoordinatorHandlers } from './coordinator.ts';
-import { CoordinatorLink, type CoordinatorLinkOptions } from './coordinator-link.ts';
+import { type AccountLink, CoordinatorLink, type CoordinatorLinkOptions } from './coordinator-link.ts';
 import { eraseWiped } from './erase-origin.ts';
 import { demandWitness, homeIn, type LogGroups, PROBE_TIMEOUT_MS, probeGroups } from './log-groups.ts';
 import { streamOf } from './log-home.ts';
@@ -31,7 +30,6 @@ import { LoggedValue } from './logged-value.ts';
 import { Loop } from './loop.ts';
 import { type Member, Members } from './members.ts';
 import { NodeFaults } from './node-faults.ts';
-import { describeCluster } from './node-management.ts';
 import { NodeShards } from './node-shards.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
 import { demandFeatures, readableAccount } from './release-gate.ts';
@@ -39,11 +37,12 @@ import { Shard, type ShardOptions, type SharedRegionOptions } from './shard.ts';
 import { ShardBalancer } from './shard-balancer.ts';
 import { ShardSelection } from './shard-selection.ts';
 import { collectedHorizons } from './standby.ts';
+import { FIXED_PLACEMENT } from './supervision.ts';
 import { TUNNEL_SERVICE } from './tunnel.ts';
 
 export interface AccountNodeOptions
   extends LogGroups,
-    Pick<ShardOptions, 'openStore' | 'dropStore' | 'onFatal' | 'memory'>,
+    Pick<ShardOptions, 'openStore' | 'dropStore' | 'onFatal' | 'memory' | 'supervision'>,
     Pick<CoordinatorLinkOptions, 'coordinator' | 'onRoster'> {
   /** Its `network` carries this account's services between nodes. */
   readonly shared: Omit<SharedRegionOptions, 'endpoints' | 'regionsInProcess'>;
@@ -82,7 +81,7 @@ export class AccountNode {
   readonly #slowLog: SlowLog;
   readonly #network: Network;
   readonly #listeners: NetworkListener[] = [];
-  readonly #link: CoordinatorLink;
+  readonly #link: AccountLink;
   readonly #faults: NodeFaults;
   readonly #loop: Loop;
   readonly #placement: NodeShards;
@@ -109,12 +108,12 @@ export class AccountNode {
     copy: AccountState | undefined,
     saved: LoggedValue<readonly Member[]>,
   ) {
-    const { address, management } = options;
+    const { address, management, supervision } = options;
     const { runtime, logger, region, network, keys, settings } = options.shared;
     this.#options = options;
     this.#slowLog = new SlowLog(runtime, settings);
     this.#network = network;
-    this.peers = new Peers(runtime, network);
+    this.peers = new Peers(runtime, network, supervision !== undefined);
     const common = { runtime, logger, network, peers: this.peers, self: () => this.#self() };
     const admits = (member: Member) => lackedFeatures(this.account ?? {}, member).length === 0;
     const members = new Members({
@@ -132,6 +131,7 @@ export class AccountNode {
       region,
       members,
       isAllowed,
+      ...(supervision && { latencyMs: supervision.latencyMs }),
       onChange: () => this.#faultsChanged(),
     });
     this.#faults = faults;
@@ -149,7 +149,8 @@ export class AccountNode {
       canGrow: options.canGrow,
     };
     const account = copy && new DirectoryReplica(options.log, copy);
-    this.#link = new CoordinatorLink({ ...options, ...common, members, faults, account });
+    this.#link =
+      supervision?.link ?? new CoordinatorLink({ ...options, ...common, members, faults, account });
     this.#placement = new NodeShards({
       ...common,
       region,
@@ -168,7 +169,8 @@ export class AccountNode {
       leader: () => this.#placement.firstLeader(),
       isGone: () => this.account !== undefined && isGone(this.account, region),
     });
-    this.#loop = new Loop(runtime, RECONCILE_MS, () => this.#reconcile(), problemReporter(logger, 'node'));
+    const report = supervision?.onProblem ?? problemReporter(logger, 'node');
+    this.#loop = new Loop(runtime, RECONCILE_MS, () => this.#reconcile(), report);
   }
 
   /** The node's copy; undefined until a new node has reached the coordinator. */
@@ -203,12 +205,13 @@ export class AccountNode {
     return record !== undefined && record.phase === undefined && this.router.apis() !== undefined;
   }
 
-  /** Answers the calls of other nodes, and the connections that they pass on. */
-  async listen(coordinating: CoordinatorHandlers): Promise<void> {
-    const { address } = this.#options;
-    const handlers = this.#handlers(coordinating);
+  /** Answers the calls of other nodes, and the connections that they pass on. `roles` adds further calls. */
+  async listen(roles: Partial<NodeHandlers>): Promise<void> {
+    const { address, shared } = this.#options;
+    const handlers = this.#handlers(roles);
+    const serve = (channel: Channel) => serveCalls(shared.runtime, channel, handlers);
     this.#listeners.push(
-      await this.#network.listen(`${address}/${CALLS_SERVICE}`, (channel) => serveCalls(channel, handlers)),
+      await this.#network.listen(`${address}/${CALLS_SERVICE}`, serve),
       await this.#network.listen(`${address}/${TUNNEL_SERVICE}`, this.router.serveConnection),
     );
   }
@@ -230,12 +233,10 @@ export class AccountNode {
     await Promise.all(this.#listeners.map((listener) => listener.close()));
   }
 
-  #handlers(coordinating: CoordinatorHandlers): NodeHandlers {
+  #handlers(roles: Partial<NodeHandlers>): Partial<NodeHandlers> {
     const leased = (shard: number) => this.shards.get(shard)?.leased;
     return {
-      ...coordinating,
-      manage: (request) =>
-        request.target === '/cluster' ? describeCluster(this) : coordinating.manage(request),
+      ...roles,
       backup: ({ shard, request }) => leased(shard)?.region?.storage?.backup(request),
       request: this.router.serveRequest,
       operate: this.#placement.serve,
@@ -318,7 +319,7 @@ export class AccountNode {
 
   /** Keeps the shards in step with the region's origin. */
   async #reconcile(): Promise<void> {
-    const { shared } = this.#options;
+    const { shared, supervision } = this.#options;
     const { account } = this.#link;
     if (account === undefined) return;
     await this.#closing;
@@ -328,6 +329,12 @@ export class AccountNode {
     if (origin === undefined && this.seat.isTenant) return;
     if (origin === undefined)
       throw new ClusterError(`the account has no region '${shared.region}'; see orrery regions add`);
+    if (supervision !== undefined) {
+      this.#openShard(supervision.shard, origin, account);
+      // The supervisor ends the process when the region is wiped or removed.
+      void this.#loop.stop();
+      return;
+    }
     if (this.shards.size === 0 && account.state.wiped?.includes(shared.region))
       await eraseWiped({ ...this.#options, isStopped: () => this.#loop.isStopped }, account.state);
     if (this.#faults.isKilled || shared.runtime.monotonicMs() < this.#retryAtMs) return;
@@ -354,7 +361,7 @@ export class AccountNode {
   }
 
   #openShard(number: number, origin: Origin, account: Directory): void {
-    const { data, logHealthOf, streamPrefix = '' } = this.#options;
+    const { data, logHealthOf, supervision, streamPrefix = '' } = this.#options;
     const stream = streamPrefix + streamOf(origin, number);
     const group = account.state.shards?.[number]?.logGroup ?? DEFAULT_LOG_GROUP;
     const shard = new Shard({
@@ -365,9 +372,9 @@ export class AccountNode {
       account,
       writeLease: this.#link.lease,
       transport: this.#placement,
-      policy: this.#balancer,
+      policy: supervision === undefined ? this.#balancer : FIXED_PLACEMENT,
       data,
-      root: `${data}/${stream}`,
+      root: supervision?.root ?? `${data}/${stream}`,
       home: homeIn(this.#options, group, stream),
       members: this.members,
       peers: this.peers,
@@ -431,6 +438,7 @@ export class AccountNode {
       endpoints,
       apiAddressOf,
       regionsInProcess: () => 1,
+      ...this.#options.supervision?.shared,
     };
   }
 }

@@ -12,6 +12,7 @@ import {
   combineStatus,
   MetricsSum,
   RegionChanges,
+  type RegionHosts,
   ShardBackup,
   waitAtMost,
 } from '../deployment/index.ts';
@@ -24,7 +25,7 @@ import { RELAY_TIMEOUT_MS } from './client-router.ts';
 import { problemReporter, reasonOf } from './cluster-error.ts';
 import type { ClusterFaults } from './control/cluster-faults.ts';
 import { Loop } from './loop.ts';
-import type { Member, Members } from './members.ts';
+import type { LiveMembers, Member } from './members.ts';
 import type { Peers } from './peers.ts';
 import { WRITE_FENCE_MS } from './write-lease.ts';
 
@@ -32,12 +33,16 @@ export interface ClusterDeploymentOptions {
   readonly runtime: Runtime;
   readonly logger: Logger;
   readonly directory: Directory;
-  readonly members: Members;
+  readonly members: LiveMembers;
   readonly peers: Peers;
   readonly faults: ClusterFaults;
   /** The latest moment at which a node of the region may have been granted the write lease. */
   readonly grantedAtMs: (region: string) => number;
   readonly growth?: Growth | undefined;
+  /** See RegionChangesOptions. */
+  readonly placesMax?: number | undefined;
+  /** The shards of a region run and end together, so none fails over alone. */
+  readonly failsOverWhole?: boolean;
   /** Set for the deployment of one shard, whose `directory` is its view of the account in `whole`. */
   readonly shard?: number;
   readonly whole?: ClusterDeployment;
@@ -70,23 +75,15 @@ export class ClusterDeployment implements Deployment {
     this.growth = options.growth;
     this.#followShards();
     if (options.whole === undefined) this.directory.onChange(() => this.#followShards());
-    const status = (region: string) => this.status(region);
     this.changes = new RegionChanges({
       ...options,
       observer: this,
       shards: this.#shardChanges,
-      hosts: {
-        status,
-        join: (region) => waitAtMost(options.runtime, this.#admit(region)),
-        fence: (region) => this.#fence(region),
-        // Nodes follow the account: they open new logs for a new origin, and stop when their region is gone.
-        clear: async () => undefined,
-        dismiss: (region) => this.faults.forget(region),
-      },
+      hosts: { ...this.hosts(), status: (region) => this.status(region) },
     });
     this.#failover = new AutomaticFailover({
       ...options,
-      status: (region) => this.#anyStatus(region),
+      status: (region) => (options.failsOverWhole ? this.status(region) : this.#anyStatus(region)),
       metrics: (region) => this.metrics(region),
       replace: (region, isLost) =>
         this.#scopeOfLoss(region).changes.takeOffline(
@@ -100,10 +97,37 @@ export class ClusterDeployment implements Deployment {
     return this.directory.state.regions.map(({ name }) => name);
   }
 
+  /** The constructor calls this, so an override may use its own fields only inside the functions. */
+  protected hosts(): Omit<RegionHosts, 'status'> {
+    return {
+      join: (region) => waitAtMost(this.#options.runtime, this.#admit(region)),
+      fence: (region) => this.#fence(region),
+      // Nodes follow the account: they open new logs for a new origin, and stop when their region is gone.
+      clear: async () => undefined,
+      dismiss: (region) => this.faults.forget(region),
+    };
+  }
+
+  protected watchWriteRegion(): void {
+    this.#failover.start();
+  }
+
+  /** For `awaitAdmission`: asks the region, and gives its last answer without waiting. */
+  protected latestStatus(region: string): RegionStatus | undefined {
+    void this.status(region);
+    return this.#latest.get(region);
+  }
+
+  /** The region's processes have ended, and its next ones count from zero. */
+  protected forgetReadings(region: string): void {
+    this.#latest.delete(region);
+    this.#metrics.delete(region);
+  }
+
   /** Continues the changes that the previous coordinator left unfinished. */
   resume(): void {
     this.#isResumed = true;
-    this.#failover.start();
+    this.watchWriteRegion();
     const { runtime, logger, whole, shard } = this.#options;
     for (const one of this.shards) one.resume();
     if (whole !== undefined) {
@@ -210,13 +234,13 @@ export class ClusterDeployment implements Deployment {
   }
 
   /** A damaged shard is reported by its node's log. */
-  damage(): undefined {
+  damage(_region: string): string | undefined {
     return undefined;
   }
 
   /** Gives each of the account's shards a deployment. */
   #followShards(): void {
-    const count = this.#isStopped ? 0 : (this.directory.state.shards?.length ?? 0);
+    const count = this.#isStopped || this.#options.failsOverWhole ? 0 : (this.directory.state.shards?.length ?? 0);
     for (let shard = this.shards.length; shard < count; shard++) {
       const directory = shardDirectory(this.directory, shard);
       const added = new ClusterDeployment({ ...this.#options, shard, whole: this, directory });
@@ -279,10 +303,7 @@ export class ClusterDeployment implements Deployment {
         get: async (name) => (isBehind(name) ? undefined : recordOf(name)?.origin),
         set: async () => undefined,
       },
-      latest: (name) => {
-        void this.status(name);
-        return this.#latest.get(name);
-      },
+      latest: (name) => this.latestStatus(name),
       ask: (name) => this.status(name),
     };
     this.#latest.delete(region);

@@ -34,8 +34,15 @@ export interface CoordinatorLinkOptions {
   readonly account: DirectoryReplica | undefined;
 }
 
+/** Where a node has its account and its write lease from. */
+export interface AccountLink {
+  readonly account: Directory | undefined;
+  readonly lease: Pick<WriteLease, 'isHeld'>;
+  close(): Promise<void>;
+}
+
 /** Keeps a node's copy of the account current and its write lease renewed, whichever node coordinates. */
-export class CoordinatorLink {
+export class CoordinatorLink implements AccountLink {
   readonly lease: WriteLease;
   readonly #options: CoordinatorLinkOptions;
   readonly #loop: Loop;

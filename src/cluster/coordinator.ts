@@ -11,6 +11,7 @@ import { Binder, type Bindings } from './log-bindings.ts';
 import { type Leadership, type LogHome, TermHistory } from './log-home.ts';
 import { LoggedValue } from './logged-value.ts';
 import { Loop } from './loop.ts';
+import { describeCluster } from './node-management.ts';
 import type { NodeHandlers } from './peers.ts';
 import { isTooOld, readableAccount } from './release-gate.ts';
 import type { TenantNodes } from './tenants/tenant-nodes.ts';
@@ -84,7 +85,10 @@ export class Coordinator {
         await accountTerm();
         await this.#leasedTerm().binder.bind(stream, identity);
       },
-      manage: async (request) => (await this.#leasedTerm().service).handle(request),
+      manage: async (request) =>
+        request.target === '/cluster'
+          ? describeCluster(this.#options.main)
+          : (await this.#leasedTerm().service).handle(request),
       roster: () => this.#leasedTerm().tenants.roster,
     };
   }

@@ -1,9 +1,10 @@
-/** Regions as independent nodes on PostgreSQL and etcd. `orrery start` never loads this module. */
+/** Regions as nodes: independent ones on PostgreSQL and etcd, or children of `orrery start` on files. */
 
 export { ClusterNode } from './cluster-node.ts';
 export { COORDINATOR_LEASE_MS } from './coordinator.ts';
 export { LocalCluster } from './local/local-cluster.ts';
 export { remoteHome } from './log-home.ts';
+export { MachineDeployment } from './machine/machine-deployment.ts';
 export { createNodeManagement } from './node-management.ts';
 export { askCoordinator } from './setup/admin-client.ts';
 export { renewCredentials } from './setup/credentials.ts';

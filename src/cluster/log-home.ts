@@ -1,7 +1,7 @@
 /** Where the log of a shard or of the directory lives, and how a node comes to lead it. */
 
 import { DIRECTORY_PARTITION } from '../account/index.ts';
-import { assert } from '../base/index.ts';
+import { assert, type Settings } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import {
   type BlobStore,
@@ -12,15 +12,20 @@ import {
   type LogEngine,
   ObjectEngine,
   Offloader,
-  openFileLog,
   StandbyLog,
 } from '../log/index.ts';
-import { checkpointFolder } from '../region/index.ts';
+import {
+  checkpointFolder,
+  type DiskSpace,
+  type LogIdentity,
+  openRegionLog,
+  type RegionMedia,
+} from '../region/index.ts';
 import { assumedMs } from '../replication/index.ts';
 import type { Disk, Runtime } from '../runtime/index.ts';
 
 /** One term as the leader of a log. Closing the log ends it. */
-export interface Leadership {
+export interface Leadership extends Pick<RegionMedia, 'watchSpace'> {
   readonly log: Log & Partial<Pick<FileLog, 'retention' | 'scrub'> & Pick<StandbyLog, 'limitRecent'>>;
   readonly blobs: BlobStore | undefined;
   /** With `--objects`. */
@@ -83,9 +88,19 @@ export function remoteHome(options: {
   };
 }
 
-/** The file log below `root`. Its lock is the lease. */
-export function fileHome(options: { runtime: Runtime; disk: Disk; owner: string; root: string }): LogHome {
-  const { runtime, disk, owner, root } = options;
+export interface FileHomeOptions {
+  readonly runtime: Runtime;
+  readonly disk: Disk;
+  readonly owner: string;
+  readonly root: string;
+  readonly settings?: Settings | undefined;
+  /** Set in a data directory of `orrery start`, which itself records the logs that must exist. */
+  readonly known?: LogIdentity;
+}
+
+/** The file log below `root`. Its lock is the lease. On a full disk it waits with the region that uses it. */
+export function fileHome(options: FileHomeOptions): LogHome {
+  const { runtime, disk, owner, root, known } = options;
   let term = 0;
   const identify = async () => {
     const found = (await disk.list(root)).find((name) => name.startsWith('identity-'));
@@ -96,12 +111,16 @@ export function fileHome(options: { runtime: Runtime; disk: Disk; owner: string;
   return {
     async poll(mayClaim) {
       if (mayClaim?.(Number.POSITIVE_INFINITY) === false) return undefined;
-      const identity = await identify();
-      const log = await openFileLog({ runtime, disk, directory: `${root}/log` });
+      const identity = known === undefined ? await identify() : streamOf(known.origin, known.shard);
+      let space: DiskSpace | undefined;
+      const log = await openRegionLog({ ...options, directory: `${root}/log`, space: () => space });
+      const watchSpace = (watch: DiskSpace) => {
+        space = watch;
+      };
       const blobs = createFileBlobStore(disk, checkpointFolder(root));
       // The wall clock may step backwards.
       term = Math.max(term + 1, runtime.nowMs());
-      return { log, blobs, identity, term, holdsLease: () => true };
+      return { log, blobs, identity, term, watchSpace, holdsLease: () => true };
     },
     leader: () => owner,
   };

@@ -57,11 +57,15 @@ export interface MembersOptions {
   readonly onChange: () => void;
 }
 
+/** The nodes that a coordinator can call. */
+export type LiveMembers = Pick<Members, 'live' | 'leaderOf'>;
+
 interface Contact {
   member: Member;
   isLive: boolean;
   heardAtMs: number;
-  readonly loop: Loop;
+  /** Absent for an adopted node. */
+  readonly loop?: Loop;
 }
 
 const GOSSIP_MS = 1_000;
@@ -146,15 +150,24 @@ export class Members {
     for (const member of members) this.#contact(member);
   }
 
+  /** Replaces the list by a supervisor's, which knows its nodes without gossip. */
+  adopt(members: readonly Member[]): void {
+    const { runtime, address } = this.#options;
+    this.#contacts.clear();
+    for (const member of members.filter((one) => one.address !== address))
+      this.#contacts.set(member.address, { member, isLive: true, heardAtMs: runtime.monotonicMs() });
+    this.#notify();
+  }
+
   /** Tells every node of a change here at once. */
   announce(): void {
-    for (const { loop } of this.#contacts.values()) loop.wake();
+    for (const { loop } of this.#contacts.values()) loop?.wake();
     this.#notify();
   }
 
   stop(): void {
     this.#isStopped = true;
-    for (const { loop } of this.#contacts.values()) void loop.stop();
+    for (const { loop } of this.#contacts.values()) void loop?.stop();
   }
 
   #contact(member: Member): Contact | undefined {
@@ -182,7 +195,7 @@ export class Members {
   }
 
   #forget(address: string): void {
-    void this.#contacts.get(address)?.loop.stop();
+    void this.#contacts.get(address)?.loop?.stop();
     if (this.#contacts.delete(address)) this.#changed();
   }
 

@@ -1,5 +1,5 @@
 import { FaultRegistry, type ListedFault } from '../deployment/index.ts';
-import { LinkConditions } from '../replication/index.ts';
+import { LinkConditions, type LinkConditionsOptions } from '../replication/index.ts';
 import {
   type AdjustableClocks,
   createAdjustableClocks,
@@ -21,8 +21,7 @@ export const NO_FAULTS: FaultPlan = { author: '', version: 0, faults: [], killed
 /** A channel that can have faults begins with its region's name, which a plain service would misread. */
 const FAULTY_SUFFIX = '/faulty';
 
-export interface NodeFaultsOptions {
-  readonly runtime: Runtime;
+export interface NodeFaultsOptions extends LinkConditionsOptions {
   readonly region: string;
   readonly members: Members;
   /** Without `--allow-faults` the node ignores every plan. */

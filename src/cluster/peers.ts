@@ -11,12 +11,14 @@ import {
   type HttpResponse,
   type Network,
   type Runtime,
+  UnsendableError,
 } from '../runtime/index.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
 import type { GroupProbes } from './log-groups.ts';
 import type { Member } from './members.ts';
 import type { FaultPlan } from './node-faults.ts';
 import type { CollectedHorizon } from './standby.ts';
+import type { SupervisionCalls } from './supervision.ts';
 import type { Roster } from './tenants/roster.ts';
 
 /** What a node answers. Arguments and results are structured clones. */
@@ -62,24 +64,28 @@ export interface NodeCalls {
   manage(request: HttpRequest): HttpResponse;
 }
 
-type Name = keyof NodeCalls;
-type Argument<N extends Name> = Parameters<NodeCalls[N]>[0];
-type Result<N extends Name> = ReturnType<NodeCalls[N]>;
+type Calls = NodeCalls & SupervisionCalls;
+type Name = keyof Calls;
+type Argument<N extends Name> = Parameters<Calls[N]>[0];
+type Result<N extends Name> = ReturnType<Calls[N]>;
 export type NodeHandlers = { [N in Name]: (argument: Argument<N>) => Result<N> | Promise<Result<N>> };
 
 export const CALLS_SERVICE = 'calls';
 const TIMEOUT_MS = 4_000;
 
-/** Answers the calls on a channel. */
-export function serveCalls(channel: Channel, handlers: NodeHandlers): void {
-  answerCalls(channel, async (question) => {
+/** Answers the calls on a channel, and refuses those without a handler. */
+export function serveCalls(runtime: Runtime, channel: Channel, handlers: Partial<NodeHandlers>): void {
+  const answer = async (question: unknown) => {
     try {
       const [name, argument] = question as [Name, never];
-      return { result: await handlers[name](argument) };
+      const handler = handlers[name];
+      if (handler === undefined) throw new ClusterError(`the node does not answer '${name}'`);
+      return { result: await handler(argument) };
     } catch (error) {
       return { refusal: reasonOf(error) };
     }
-  });
+  };
+  answerCalls(channel, answer, undefined, runtime);
 }
 
 /** One channel to each node that is called. */
@@ -87,8 +93,11 @@ export class Peers {
   readonly #runtime: Runtime;
   readonly #network: Network;
   readonly #callers = new Map<string, Promise<Caller>>();
+  readonly #isBatching: boolean;
 
-  constructor(runtime: Runtime, network: Network) {
+  /** See Caller for `isBatching`, which needs nodes of one release. */
+  constructor(runtime: Runtime, network: Network, isBatching = false) {
+    this.#isBatching = isBatching;
     this.#runtime = runtime;
     this.#network = network;
   }
@@ -106,6 +115,7 @@ export class Peers {
     const connecting = this.#callers.get(address) ?? this.#connect(address);
     const caller = await connecting;
     const answer = await caller.call([name, argument], timeoutMs).catch((error: unknown) => {
+      if (error instanceof UnsendableError) throw error;
       this.#forget(address, connecting);
       caller.close();
       throw error;
@@ -125,7 +135,7 @@ export class Peers {
     const forget = (): void => this.#forget(address, connecting);
     const connecting = this.#network
       .connect(`${address}/${CALLS_SERVICE}`)
-      .then((channel) => new Caller(this.#runtime, channel, forget));
+      .then((channel) => new Caller(this.#runtime, channel, forget, this.#isBatching));
     connecting.catch(forget);
     this.#callers.set(address, connecting);
     return connecting;

@@ -4,6 +4,7 @@ import type { Origin } from '../causality/index.ts';
 import { ShardRegion } from '../deployment/index.ts';
 import type { ShardTransport } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
+import { createMemoryLog } from '../log/index.ts';
 import {
   type LocalRegion,
   type LocalRegionOptions,
@@ -23,6 +24,7 @@ import { offload } from './offloading.ts';
 import type { Peers } from './peers.ts';
 import { readableAccount } from './release-gate.ts';
 import { Standby } from './standby.ts';
+import type { Supervision } from './supervision.ts';
 import type { WriteLease } from './write-lease.ts';
 
 /** What all shards of a node pass on to their regions. */
@@ -56,7 +58,7 @@ export interface ShardOptions {
   readonly home: LogHome;
   /** The node's copy of the account. */
   readonly account: Directory;
-  readonly writeLease: WriteLease;
+  readonly writeLease: Pick<WriteLease, 'isHeld'>;
   readonly members: Members;
   readonly peers: Peers;
   readonly faults: NodeFaults;
@@ -68,6 +70,8 @@ export interface ShardOptions {
   /** Deletes a closed store, if it exists. */
   readonly dropStore: (path: string) => Promise<void>;
   readonly policy: ShardPolicy;
+  /** Set for a node that `orrery start` runs. */
+  readonly supervision?: Supervision;
   /** An invariant is broken: the process must end. */
   readonly onFatal: (reason: unknown) => void;
 }
@@ -113,7 +117,8 @@ export class Shard {
     this.#options = options;
     this.#name = `region ${region}, shard ${options.number}`;
     const pauseMs = () => (this.#isLed() ? LED_POLL_MS : POLL_MS);
-    this.#loop = new Loop(runtime, pauseMs, () => this.#campaign(), problemReporter(logger, this.#name));
+    const report = options.supervision?.onProblem ?? problemReporter(logger, this.#name);
+    this.#loop = new Loop(runtime, pauseMs, () => this.#campaign(), report);
   }
 
   get term(): ShardTerm | undefined {
@@ -193,7 +198,7 @@ export class Shard {
       for (let isDue = true; isDue && !this.#loop.isStopped; ) isDue = await this.#lead(leadership);
     } catch (error) {
       this.#isMisplaced ||= isMisplaced(error);
-      this.#judge(error, leadership);
+      if (this.#options.supervision === undefined) this.#judge(error, leadership);
       throw error;
     } finally {
       await leadership.log.close();
@@ -284,6 +289,8 @@ export class Shard {
       await local.open();
       this.#begin({ leadership, account: shard.directory, local, shard });
       const failure = await ended;
+      // At once: the supervisor takes a region for running until its process has ended.
+      this.#options.supervision?.onProblem(failure);
       this.#term = undefined;
       this.#options.members.announce();
       this.#hasLostTerm = failure !== undefined;
@@ -304,7 +311,7 @@ export class Shard {
   }
 
   #begin(term: ShardTerm): void {
-    const { shared, members } = this.#options;
+    const { shared, members, supervision } = this.#options;
     assert(this.#term === undefined, 'a node leads a shard in one term at a time');
     assert(this.#standby === undefined, 'the standby has handed over its store before a term begins');
     const admitIfServing = () => {
@@ -313,27 +320,35 @@ export class Shard {
         findRegion(state, shared.region)?.phase !== undefined || state.wiped?.includes(shared.region);
       if (!term.local.isServing && !isBehind) term.local.admit();
     };
+    this.#term = term;
+    if (supervision !== undefined) {
+      members.announce();
+      supervision.onTerm(term.local);
+      return;
+    }
     admitIfServing();
     term.account.onChange(admitIfServing);
-    this.#term = term;
     if (this.#options.faults.isPaused) term.local.pause();
     members.announce();
     shared.logger.info(`${this.#name}: this node leads in term ${term.leadership.term}`);
   }
 
   async #openAccount({ log, identity }: Leadership): Promise<DirectoryReplica> {
+    const { shared, supervision, account } = this.#options;
+    // A supervised node ends with the directory, so it never restarts from a copy.
+    if (supervision !== undefined) return new DirectoryReplica(createMemoryLog(shared), account.state);
     let state = await readableAccount(log);
     if (state === undefined) {
       // A second log under the same origin would number its writes from 1 again.
       await this.#options.bind(identity);
-      state = this.#options.account.state;
+      state = account.state;
       await logAccount(log, state);
     }
     return new DirectoryReplica(log, state);
   }
 
   #createRegion(leadership: Leadership, account: Directory, onFatal: (reason: unknown) => void): ShardRegion {
-    const { shared, number, address, root, members, writeLease, openStore, memory } = this.#options;
+    const { shared, number, address, root, members, writeLease, openStore, memory, supervision } = this.#options;
     const paths = { root, log: `${root}/log`, store: `${root}/store`, data: this.#options.data };
     const mayWrite = () => {
       const { multipleWriteRegions, regions, revision } = shard.directory.state;
@@ -345,16 +360,19 @@ export class Shard {
       // The shard reports the end of a term in one line.
       logger: {
         ...shared.logger,
-        error: (line) => shared.logger[leadership.holdsLease() ? 'error' : 'debug'](line),
+        error: (...entry) => shared.logger[leadership.holdsLease() ? 'error' : 'debug'](...entry),
       },
       shard: number,
       transport: this.#options.transport,
       mayBalance: () => members.allKnowMoves(),
-      isServed: (other) => account.state.regions.every(({ origin }) => members.leaderOf(origin, other)),
+      // A supervisor starts all shards of a region together, and names only a node's own peers.
+      isServed: (other) =>
+        supervision !== undefined ||
+        account.state.regions.every(({ origin }) => members.leaderOf(origin, other)),
       holdsLease: () => leadership.holdsLease(),
       offloader: leadership.offloader,
       directory: account,
-      cacheShares: () => this.#options.policy.heldCount(),
+      cacheShares: shared.cacheShares ?? (() => this.#options.policy.heldCount()),
       dirtyBytesMax: memory.dirtyBytesMax,
       paths,
       onFatal,
@@ -368,6 +386,7 @@ export class Shard {
       media: {
         log: lend(leadership),
         blobs: leadership.blobs,
+        watchSpace: leadership.watchSpace,
         openStore: async () => this.#takeWarmStore() ?? openStore(paths.store, memory.store),
       },
       listenAddresses: shardAddresses(address, number),

@@ -20,7 +20,7 @@ import { BODY_BYTES_MAX } from './limits.ts';
 
 export type ApiPorts = Readonly<Partial<Record<ApiName, number>>>;
 
-/** Plain data: a region's process receives it as JSON. */
+/** Plain data: a child node receives it in a call. */
 export interface ApiListenOptions {
   readonly host: string;
   readonly tls: { readonly key: string; readonly cert: string };

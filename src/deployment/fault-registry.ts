@@ -1,15 +1,15 @@
 import type { ClockFault, Fault, Faults } from '../api/management/index.ts';
 import type { LinkFault, ListedLinkFault } from '../replication/index.ts';
 
-/** How faults take effect, wherever the regions run. */
+/** How faults take effect. Where nodes get the whole list, only a pause needs more. */
 export interface FaultEffects {
   /** Resolve when the regions that can hear of it have heard. */
-  addLinkFault(fault: LinkFault, id: string): Promise<void>;
-  removeLinkFault(id: string): Promise<void>;
+  addLinkFault?(fault: LinkFault, id: string): Promise<void>;
+  removeLinkFault?(id: string): Promise<void>;
   pause(region: string): void;
   resume(region: string): void;
   /** All clock faults of the region together. */
-  setClock(region: string, error: ClockError): Promise<void>;
+  setClock?(region: string, error: ClockError): Promise<void>;
 }
 
 /** See AdjustableClocks. */
@@ -47,8 +47,8 @@ export class FaultRegistry implements Faults {
     // First, because a platform may refuse it.
     if (fault.kind === 'pause') this.#effects?.pause(fault.region);
     this.#faults.set(id, fault);
-    if (isClockFault(fault)) await this.#effects?.setClock(fault.region, this.clockErrorOf(fault.region));
-    else if (fault.kind !== 'pause') await this.#effects?.addLinkFault(fault, id);
+    if (isClockFault(fault)) await this.#effects?.setClock?.(fault.region, this.clockErrorOf(fault.region));
+    else if (fault.kind !== 'pause') await this.#effects?.addLinkFault?.(fault, id);
     return id;
   }
 
@@ -56,8 +56,8 @@ export class FaultRegistry implements Faults {
     const fault = this.#faults.get(id);
     if (fault === undefined) return false;
     this.#faults.delete(id);
-    if (isClockFault(fault)) await this.#effects?.setClock(fault.region, this.clockErrorOf(fault.region));
-    else if (fault.kind !== 'pause') await this.#effects?.removeLinkFault(id);
+    if (isClockFault(fault)) await this.#effects?.setClock?.(fault.region, this.clockErrorOf(fault.region));
+    else if (fault.kind !== 'pause') await this.#effects?.removeLinkFault?.(id);
     else if (!this.isPaused(fault.region)) this.#effects?.resume(fault.region);
     return true;
   }

@@ -104,7 +104,7 @@ export interface MemoryLogOptions {
   readonly medium?: MemoryMedium;
 }
 
-/** The engine for simulations and tests: not on any disk, but what is not synced can be lost all the same. */
+/** For simulations, and for copies that need not outlive a process. What is not synced can be lost. */
 export interface MemoryLog extends Log {
   /** For the next log, after `powerLoss` or `close`. */
   readonly medium: MemoryMedium;

@@ -11,7 +11,7 @@ export { API_LOADERS } from './protocols.ts';
 export { openRegion } from './region.ts';
 export { type ApiAddressOf, RegionApis, UNAVAILABLE } from './region-apis.ts';
 export { damageReport, openUndamaged, RegionDamagedError, regionDamage } from './region-damage.ts';
-export { checkpointFolder, openRegionStore, type StoreMemory } from './region-disk.ts';
+export { checkpointFolder, openRegionLog, openRegionStore, type RegionMedia, type StoreMemory } from './region-disk.ts';
 export { caughtUpOrigin, markCaughtUp, wipeRegion } from './region-files.ts';
 export type { Region, RegionAddresses, RegionOptions } from './region-interface.ts';
 export { DIRTY_BYTES } from './region-memory.ts';
@@ -25,4 +25,6 @@ export {
   slug,
 } from './storage/data-directory.ts';
 export { DiskReserve } from './storage/disk-reserve.ts';
-export { demandKnownLog } from './storage/known-logs.ts';
+export type { DiskSpace } from './storage/disk-space.ts';
+export { demandKnownLog, type LogIdentity } from './storage/known-logs.ts';
+export { stackOf } from './store-recovery.ts';

@@ -1,13 +1,14 @@
 /** Opens what a region keeps in its folder: its log, its store and its checkpoints. */
+import type { Settings } from '../base/index.ts';
 import { type BlobStore, createFileBlobStore, type FileLog, openFileLog } from '../log/index.ts';
 import { STORE_FORMAT } from '../partition/index.ts';
-import { retryWhenFull } from '../runtime/index.ts';
+import { type Disk, type Runtime, retryWhenFull } from '../runtime/index.ts';
 import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../store/index.ts';
 import { originOf } from './account-facts.ts';
 import type { LocalRegionOptions } from './local-region.ts';
 import { DiskReserve } from './storage/disk-reserve.ts';
 import { DiskSpace } from './storage/disk-space.ts';
-import { demandKnownLog, noteKnownLog } from './storage/known-logs.ts';
+import { demandKnownLog, type LogIdentity, noteKnownLog } from './storage/known-logs.ts';
 import type { StorageOptions } from './storage/storage-options.ts';
 
 const CHECKPOINT_BYTES = 16 << 20;
@@ -22,6 +23,8 @@ export interface RegionMedia {
   readonly log: FileLog;
   readonly blobs: BlobStore | undefined;
   openStore(): Promise<Store>;
+  /** Gets the region's watch of the disk at each opening, for a log that lies on that disk. */
+  readonly watchSpace?: ((space: DiskSpace) => void) | undefined;
 }
 
 /** What LevelDB may keep in memory for one store. */
@@ -48,7 +51,8 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
   const reserve = paths.data === undefined ? undefined : new DiskReserve(disk, paths.data);
   await reserve?.spend('start');
   const space = new DiskSpace({ ...options, reserve, directory: paths.root });
-  const log = options.media?.log ?? (await openOwnLog(options, space, checkpointBytes));
+  options.media?.watchSpace?.(space);
+  const log = options.media?.log ?? (await openOwnLog(options, space));
   await space.watch();
   const storage = {
     blobs: options.media?.blobs ?? createFileBlobStore(disk, checkpointFolder(paths.root)),
@@ -62,22 +66,35 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
   return { log, storage };
 }
 
-async function openOwnLog(
-  { runtime, disk, paths, directory: { state }, region }: LocalRegionOptions,
-  space: DiskSpace,
-  checkpointBytes: number,
-): Promise<FileLog> {
-  const identity = { paths, origin: originOf(state, region), shard: state.shard ?? 0 };
-  await demandKnownLog(disk, identity);
+function openOwnLog(options: LocalRegionOptions, space: DiskSpace): Promise<FileLog> {
+  const { paths, directory, region } = options;
+  const known = { paths, origin: originOf(directory.state, region), shard: directory.state.shard ?? 0 };
+  return openRegionLog({ ...options, directory: paths.log, known, space: () => space });
+}
+
+interface RegionLogOptions {
+  readonly runtime: Runtime;
+  readonly disk: Disk;
+  readonly directory: string;
+  readonly settings?: Settings | undefined;
+  readonly known?: LogIdentity | undefined;
+  /** Writes wait for room while there is a watch of the disk, and fail otherwise. */
+  readonly space: () => DiskSpace | undefined;
+}
+
+/** @throws as `openFileLog`, and for a `known` log as `demandKnownLog`. */
+export async function openRegionLog(options: RegionLogOptions): Promise<FileLog> {
+  const { runtime, disk, directory, settings, known, space } = options;
+  if (known !== undefined) await demandKnownLog(disk, known);
   const log = await openFileLog({
     runtime,
-    disk: retryWhenFull(disk, () => space.awaitRetry()),
-    isDiskFull: () => space.isFull,
-    directory: paths.log,
-    segmentBytes: Math.min(checkpointBytes, SEGMENT_BYTES_MAX),
+    disk: retryWhenFull(disk, () => space()?.awaitRetry()),
+    isDiskFull: () => space()?.isFull === true,
+    directory,
+    segmentBytes: Math.min(settings?.checkpointBytes ?? CHECKPOINT_BYTES, SEGMENT_BYTES_MAX),
   });
   try {
-    await noteKnownLog(disk, identity);
+    if (known !== undefined) await noteKnownLog(disk, known);
   } catch (error) {
     await log.close();
     throw error;

@@ -15,3 +15,4 @@ export { OWNER } from './service/sign-in.ts';
 export { tenantKey, tenantLogger, tenantPorts } from './service/tenants.ts';
 export { type ServerConsole, startServer } from './start-server.ts';
 export { ACCOUNT_ID, checkNewRegions, checkSameAccount, newAccount } from './stored-account.ts';
+export type { SupervisedRegions, SupervisedRegionsOptions } from './supervised-regions.ts';

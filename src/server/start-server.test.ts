@@ -17,7 +17,7 @@ async function start(flags: readonly string[] = ['--ephemeral']) {
   assert(read.kind === 'options', 'the flags are right');
   const lines: string[] = [];
   const exit = vi.spyOn(process, 'exit').mockReturnValue(undefined as never);
-  const server = await startServer(read.options, { logger: loggerOf((line) => lines.push(line)), entry: '' });
+  const server = await startServer(read.options, { logger: loggerOf((line) => lines.push(line)) });
   return { server, lines, exit };
 }
 

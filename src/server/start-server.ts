@@ -15,14 +15,7 @@ import { accountResourceId } from '../api/protocol/index.ts';
 import { directMode } from '../api/sql/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
-import {
-  BODY_BYTES_MAX,
-  endpointsFor,
-  LocalDeployment,
-  latencyOf,
-  ProcessDeployment,
-  urlHost,
-} from '../deployment/index.ts';
+import { BODY_BYTES_MAX, endpointsFor, LocalDeployment, latencyOf, urlHost } from '../deployment/index.ts';
 import type { Log } from '../log/index.ts';
 import { AccountAccess, AccountSpace, DataDirectory, DiskReserve } from '../region/index.ts';
 import {
@@ -54,11 +47,12 @@ import {
   ignoredFlags,
   newAccount,
 } from './stored-account.ts';
+import type { SupervisedRegions, SupervisedRegionsOptions } from './supervised-regions.ts';
 
 export interface ServerConsole {
   readonly logger: Logger;
-  /** The script that, given the argument `region-process`, calls `runRegionProcess`. */
-  readonly entry: string;
+  /** Runs regions as child nodes, for `--isolation process` and `--workers`. */
+  readonly supervise?: (options: SupervisedRegionsOptions) => Promise<SupervisedRegions>;
   /** Loads data through the global endpoint. The server reports ready once all regions have it. */
   readonly seed?: ((endpoint: string, key: string) => Promise<void>) | undefined;
 }
@@ -207,7 +201,7 @@ class Server {
   /** Starts the default account, its tenants and the management listener. */
   async start(): Promise<RunningServer> {
     const { runtime, disk, data } = this.#around;
-    const { logger, entry } = this.#around.terminal;
+    const { logger } = this.#around.terminal;
     const { port, allowPublicKey, publicUrl } = this.#options;
     const { plane, store, access, deployment, certificates, endpoints } = await this.#openAccount();
     const tenants = createTenantHost({
@@ -217,7 +211,7 @@ class Server {
       access,
       async open(options, name) {
         const context = {
-          terminal: { logger: tenantLogger(logger, name), entry },
+          terminal: { logger: tenantLogger(logger, name) },
           tenant: { name, certificates, isKeyPublic: access.isKeyPublic },
         };
         return (await launch(options, context, (server) => server.#openAccount())).plane.hosted;
@@ -298,31 +292,17 @@ class Server {
     access: AccountAccess,
   ): Promise<OpenRegions> {
     const { runtime, disk, data, terminal } = this.#around;
-    const { host, port, key, latency, operationTimeoutMs } = this.#options;
-    const deployment = new ProcessDeployment({
-      runtime,
-      disk,
-      directory,
+    const { host, port } = this.#options;
+    assert(terminal.supervise !== undefined, 'whoever allows processes says how to run them');
+    const deployment = await terminal.supervise({
+      ...{ runtime, disk, directory, data, tls },
+      flags: this.#options,
+      logger: terminal.logger,
       placesMax: this.#placesMax,
       portOf: (region) => this.#portOf(region),
-      onListening: ({ region, apiPorts, globalApiPorts }) => apis.setPorts(region, apiPorts, globalApiPorts),
+      apisOf: (region) => apis.listenOptionsOf(region),
+      onListening: (region, apiPorts, globalApiPorts) => apis.setPorts(region, apiPorts, globalApiPorts),
       listenAt: (own, handle) => listenHttp({ host, port: own, handler: handle, tls, ...this.#httpOptions }),
-      processConfigOf: (region, own) => ({
-        region,
-        entry: terminal.entry,
-        shards: directory.state.shards?.length ?? 1,
-        paths: data.region(region),
-        host,
-        port: own,
-        tls,
-        apis: apis.listenOptionsOf(region),
-        keys: { primary: key },
-        operationTimeoutMs,
-        latency,
-        settings: { ...this.#options.settings, isBehindProxy: true },
-        logging: { logLevel: this.#options.logLevel, json: this.#options.json, key },
-      }),
-      logger: terminal.logger,
     });
     const endpoint = createGlobalEndpoint({
       runtime,

@@ -26,7 +26,7 @@ const TIMEOUT_MS = 400_000;
 async function withServer(data: string, flags: string[], use) {
   const read = readOptions(['--data', data, '--port', '0', ...flags], {});
   if (read.kind === 'problems') throw new Error(String(read.problems));
-  const server = await startServer(read.options, { logger: loggerOf(() => undefined), entry: '' });
+  const server = await startServer(read.options, { logger: loggerOf(() => undefined) });
   const client = new SqlClient(server.endpoint);
   try {
     return await use(client, server);

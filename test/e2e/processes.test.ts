@@ -84,8 +84,8 @@ test.runIf(process.platform === 'linux')(
   async () => {
     const announced = JSON.stringify(ready).match(/(?<=127\.0\.0\.1:)\d+/g) ?? [];
     const inner = server.ports().filter((port) => !announced.includes(`${port}`));
-    // The directory, and of each region control, replication and forwarding.
-    expect(inner).toHaveLength(1 + 3 * 3);
+    // The supervisor's, and one for each node.
+    expect(inner).toHaveLength(1 + 3);
     const visits = inner.map(async (port) => {
       let heard = '';
       const socket = connect(port, '127.0.0.1').on('error', () => undefined);

@@ -1,15 +1,17 @@
 import type { Fault, Faults } from '../../api/management/index.ts';
-import { FaultRegistry, type ListedFault } from '../../deployment/index.ts';
+import { type FaultEffects, FaultRegistry, type ListedFault } from '../../deployment/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import type { Members } from '../members.ts';
+import type { LiveMembers, Member } from '../members.ts';
 import type { FaultPlan } from '../node-faults.ts';
 import type { Peers } from '../peers.ts';
 
 export interface ClusterFaultsOptions {
   readonly runtime: Runtime;
-  readonly members: Members;
+  readonly members: LiveMembers;
   readonly peers: Peers;
+  /** A supervisor pauses processes itself, and brings each new plan to its nodes with `spread`. */
+  readonly supervisor?: Pick<FaultEffects, 'pause' | 'resume'> & { spread(): Promise<void> };
 }
 
 /** The coordinator's list of faults. Live nodes get each change at once, the others with a heartbeat. */
@@ -22,7 +24,7 @@ export class ClusterFaults implements Faults {
   /** `inherited` is the last plan that this node got from the previous coordinator. */
   constructor(options: ClusterFaultsOptions, inherited: FaultPlan) {
     this.#options = options;
-    this.#registry = new FaultRegistry(undefined, inherited.faults);
+    this.#registry = new FaultRegistry(options.supervisor, inherited.faults);
     this.#killed = new Set(inherited.killed);
     this.#plan = { ...inherited, author: options.runtime.uuid(), version: 0 };
   }
@@ -55,6 +57,10 @@ export class ClusterFaults implements Faults {
     return this.#publish(await this.#registry.forget(region));
   }
 
+  isPaused(region: string): boolean {
+    return this.#registry.isPaused(region);
+  }
+
   isKilled(region: string): boolean {
     return this.#killed.has(region);
   }
@@ -80,12 +86,11 @@ export class ClusterFaults implements Faults {
   }
 
   async #publish<T>(result: T): Promise<T> {
-    const { members, peers } = this.#options;
+    const { members, peers, supervisor } = this.#options;
     const { author, version } = this.#plan;
     this.#plan = { author, version: version + 1, faults: this.list(), killed: [...this.#killed] };
-    await Promise.allSettled(
-      members.live().map(({ address }) => peers.call(address, 'applyFaults', this.#plan)),
-    );
+    const apply = ({ address }: Member) => peers.call(address, 'applyFaults', this.#plan);
+    await (supervisor?.spread() ?? Promise.allSettled(members.live().map(apply)));
     return result;
   }
 }

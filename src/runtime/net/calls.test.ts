@@ -1,8 +1,7 @@
-import { serialize } from 'node:v8';
-import { expect, test } from 'vitest';
+import { deserialize, serialize } from 'node:v8';
+import { expect, test, vi } from 'vitest';
 import { createNodeRuntime } from '../node-runtime.ts';
-import { CallLink } from './call-link.ts';
-import { answerCalls, Caller, NoResponseError } from './calls.ts';
+import { answerCalls, Caller, NoResponseError, UnsendableError } from './calls.ts';
 import { createLocalNetwork } from './local-network.ts';
 import type { Channel } from './network.ts';
 
@@ -64,19 +63,29 @@ test('closing fails the calls that wait, and those that come later, at once', as
   await expect.poll(() => failures).toEqual([expect.any(NoResponseError), expect.any(NoResponseError)]);
 });
 
-test('a link calls both ways, and fails only the calls that it cannot deliver', async () => {
-  const channels = await ends();
-  const serve = (question) =>
-    question === 'wait' ? new Promise(() => undefined) : Promise.resolve(question + 1);
-  const [near, far] = channels.map((channel) => new CallLink({ runtime, channel, serve, noAnswer: 'none' }));
-  const waiting = near.call('wait');
-  expect(await Promise.all([near.call(1), near.call(Symbol('no clone')), far.call(2)])).toEqual([
-    2,
-    'none',
-    3,
-  ]);
-  channels[1].close();
-  expect([await waiting, await near.call(1)]).toEqual(['none', 'none']);
+test('a batching caller sends one frame a turn, and fails only the calls that cannot be sent', async () => {
+  const [near, far] = await ends();
+  const sent = [near, far].map((channel) => vi.spyOn(channel, 'send'));
+  answerCalls(
+    far,
+    async (question) => (question === 0 ? Symbol('no clone') : question + 1),
+    undefined,
+    runtime,
+  );
+  const caller = new Caller(runtime, near, () => undefined, true);
+  const call = (question) => caller.call(question, 600_000).catch((error) => error);
+  expect(await Promise.all([1, 2, 3].map(call))).toEqual([2, 3, 4]);
+  expect(sent.map(({ mock }) => mock.calls.length)).toEqual([1, 1]);
+  const unsendable = expect.any(UnsendableError);
+  expect(await Promise.all([1, Symbol('no clone'), 0, 2].map(call))).toEqual([2, unsendable, unsendable, 3]);
+});
+
+test('a caller that does not batch gets single answers, which older releases read', async () => {
+  const [near, far] = await ends();
+  answerCalls(far, async (question) => question, undefined, runtime);
+  const answer = new Promise((resolve) => near.onFrame((frame) => resolve(deserialize(frame))));
+  near.send(serialize({ id: 1, question: 'echo' }));
+  expect(await answer).toEqual({ id: 1, answer: 'echo' });
 });
 
 test('an answer that the channel refuses fails the call, and not the process that answers', async () => {

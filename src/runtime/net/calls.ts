@@ -1,10 +1,11 @@
 /**
  * Questions and answers over a channel: numbered frames, so that answers may overtake each other. Values are
- * structured clones; buffers arrive as plain byte arrays.
+ * structured clones; buffers arrive as plain byte arrays. A frame holds one message, or an array of them.
  */
 import { deserialize, serialize } from 'node:v8';
 import type { Runtime } from '../runtime.ts';
 import type { Channel } from './network.ts';
+import { Outbox } from './outbox.ts';
 
 interface Question {
   readonly id: number;
@@ -13,7 +14,9 @@ interface Question {
 
 interface Reply {
   readonly id: number;
-  readonly answer: unknown;
+  readonly answer?: unknown;
+  /** In place of an answer that could not be sent. */
+  readonly isUnsendable?: true;
 }
 
 /** No answer came: the channel closed, or the time was up. The other side may have acted or not. */
@@ -21,28 +24,43 @@ export class NoResponseError extends Error {
   override name = 'NoAnswerError';
 }
 
+/** The question or its answer does not fit into a frame. The channel still works. */
+export class UnsendableError extends NoResponseError {}
+
+interface PendingCall {
+  settle(answer: unknown): void;
+  fail(error?: NoResponseError): void;
+}
+
 export class Caller {
   readonly #runtime: Runtime;
   readonly #channel: Channel;
-  readonly #pending = new Map<number, { settle: (answer: unknown) => void; fail: () => void }>();
+  readonly #pending = new Map<number, PendingCall>();
+  readonly #outbox: Outbox<Question> | undefined;
   #lastId = 0;
   #isClosed = false;
 
-  /** Takes over the channel's handlers. `onClosed`: the channel is gone. */
-  constructor(runtime: Runtime, channel: Channel, onClosed: () => void) {
+  /**
+   * Takes over the channel's handlers. `onClosed`: the channel is gone. `isBatching`: the calls of one turn
+   * of the event loop share a frame, which older releases cannot read.
+   */
+  constructor(runtime: Runtime, channel: Channel, onClosed: () => void, isBatching = false) {
     this.#runtime = runtime;
     this.#channel = channel;
+    this.#outbox = isBatching
+      ? new Outbox(runtime, channel, ({ id }) => this.#failUnsendable(id))
+      : undefined;
     const closed = (): void => {
       this.#failAll();
       onClosed();
     };
     channel.onFrame((frame) => {
-      const message = read<Reply>(frame);
-      if (message !== undefined) this.#pending.get(message.id)?.settle(message.answer);
-      else {
+      const content = read<Reply>(frame);
+      if (content === undefined) {
         channel.close();
         closed();
-      }
+      } else if (Array.isArray(content)) for (const reply of content) this.#receive(reply);
+      else this.#receive(content);
     });
     channel.onClose(closed);
   }
@@ -63,12 +81,13 @@ export class Caller {
           end();
           resolve(answer);
         },
-        fail: () => {
+        fail: (error) => {
           end();
-          reject(new NoResponseError(`no answer within ${timeoutMs} ms`));
+          reject(error ?? new NoResponseError(`no answer within ${timeoutMs} ms`));
         },
       });
-      this.#channel.send(serialize({ id, question } satisfies Question));
+      if (this.#outbox !== undefined) this.#outbox.post({ id, question });
+      else this.#channel.send(serialize({ id, question } satisfies Question));
     });
   }
 
@@ -78,17 +97,30 @@ export class Caller {
     this.#failAll();
   }
 
+  #receive({ id, answer, isUnsendable }: Reply): void {
+    if (isUnsendable) this.#failUnsendable(id);
+    else this.#pending.get(id)?.settle(answer);
+  }
+
+  #failUnsendable(id: number): void {
+    this.#pending.get(id)?.fail(new UnsendableError('the call or its answer does not fit into a frame'));
+  }
+
   #failAll(): void {
     this.#isClosed = true;
     for (const { fail } of [...this.#pending.values()]) fail();
   }
 }
 
-/** Answers the questions of a Caller at the other end. `answer` must not reject: failures are answers. */
+/**
+ * Answers the questions of a Caller at the other end. `answer` must not reject: failures are answers. With a
+ * `runtime`, a Caller that batches gets its answers in batches too.
+ */
 export function answerCalls(
   channel: Channel,
   answer: (question: unknown) => Promise<unknown>,
   onClosed: () => void = () => undefined,
+  runtime?: Pick<Runtime, 'soon'>,
 ): void {
   const close = (): void => {
     channel.close();
@@ -102,23 +134,33 @@ export function answerCalls(
       close();
     }
   };
+  const outbox: Outbox<Reply> | undefined =
+    runtime && new Outbox(runtime, channel, ({ id }) => outbox?.post({ id, isUnsendable: true }));
+  const replyInBatch = outbox?.post.bind(outbox) ?? reply;
+  const serve = ({ id, question }: Question, send: (message: Reply) => void): void =>
+    void answer(question).then((given) => send({ id, answer: given }));
   channel.onFrame((frame) => {
-    const message = read<Question>(frame);
-    if (message === undefined) return close();
-    const { id, question } = message;
-    void answer(question).then((given) => reply({ id, answer: given }));
+    const content = read<Question>(frame);
+    if (content === undefined) close();
+    else if (Array.isArray(content)) for (const message of content) serve(message, replyInBatch);
+    else serve(content, reply);
   });
   channel.onClose(onClosed);
 }
 
 /** Undefined for what is no message: whoever sends that gets no answer, and nothing else comes of it. */
-function read<T extends Question | Reply>(frame: Buffer): T | undefined {
+function read<T extends Question | Reply>(frame: Buffer): T | T[] | undefined {
   try {
-    const message: unknown = deserialize(frame);
-    const isMessage = typeof message === 'object' && message !== null && 'id' in message;
-    // The id is sent back: any other value could make the answer longer than a frame may be.
-    return isMessage && typeof message.id === 'number' ? (message as T) : undefined;
+    const content: unknown = deserialize(frame);
+    if (!Array.isArray(content)) return isMessage(content) ? (content as T) : undefined;
+    // Unlike `every`, this visits the holes of a sparse array.
+    return content.findIndex((one) => !isMessage(one)) < 0 ? (content as T[]) : undefined;
   } catch {
     return undefined;
   }
+}
+
+/** The id is sent back: any other value than a number could make the answer longer than a frame may be. */
+function isMessage(value: unknown): boolean {
+  return typeof value === 'object' && value !== null && 'id' in value && typeof value.id === 'number';
 }

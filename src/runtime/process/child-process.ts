@@ -13,19 +13,12 @@ export interface Child {
 /**
  * Starts Node.js on `entry` with `args`, with the flags that this process has, but for a debugger's port.
  * What it prints appears among our own output; it must end itself when the given `input` line's sender is
- * gone: its standard input closes with this process. With `hasChildren`, signals also reach its children.
+ * gone: its standard input closes with this process.
  */
-export function startChild(
-  entry: string,
-  args: readonly string[],
-  input: string,
-  hasChildren = false,
-): Child {
-  const isGroup = hasChildren && process.platform !== 'win32';
+export function startChild(entry: string, args: readonly string[], input: string): Child {
   const flags = process.execArgv.filter((flag) => !flag.startsWith('--inspect'));
   const child: ChildProcess = spawn(process.execPath, [...flags, entry, ...args], {
     stdio: ['pipe', 'inherit', 'inherit'],
-    detached: isGroup,
   });
   child.stdin?.write(`${input}\n`);
   // A child that dies early must not take us with it through a broken pipe.
@@ -42,18 +35,10 @@ export function startChild(
       throw new DatabaseError('BadRequest', 'Windows cannot pause a process; use --isolation none.');
     }
     waker?.kill('SIGKILL');
-    waker = name === 'SIGSTOP' ? wakeWhenAlone(isGroup ? -pid : pid) : undefined;
-    if (child.kill(name) && isGroup) signalGroup(pid, name);
+    waker = name === 'SIGSTOP' ? wakeWhenAlone(pid) : undefined;
+    child.kill(name);
   };
   return { pid, signal, exited };
-}
-
-function signalGroup(leader: number, name: string): void {
-  try {
-    process.kill(-leader, name);
-  } catch {
-    // All of its processes have ended.
-  }
 }
 
 /**

@@ -7,12 +7,12 @@ import {
   type ApiListenOptions,
   type ApiPorts,
   listenApis,
-  type ProcessDeployment,
   proxyApis,
   type RegionListening,
   urlHost,
 } from '../../deployment/index.ts';
 import type { ApiAddressOf, LocalRegion } from '../../region/index.ts';
+import type { SupervisedRegions } from '../supervised-regions.ts';
 import { type ApiConnections, apiConnections } from './connection-strings.ts';
 
 /** The SQL endpoints and the management listener take this many ports from `--port` on. */
@@ -104,7 +104,7 @@ export class ApiEndpoints {
   }
 
   /** Opens the global ports in front of regions that run in processes of their own. */
-  async proxyGlobal(admits: (address: string) => boolean, deployment: ProcessDeployment): Promise<void> {
+  async proxyGlobal(admits: (address: string) => boolean, deployment: SupervisedRegions): Promise<void> {
     const first = (): string | undefined => {
       const port = deployment.foremostPort();
       return deployment.places().find((place) => place.port === port)?.name;

@@ -42,7 +42,7 @@ function start(...flags) {
 
 function startWith(...flags) {
   const argv = ['--port', '0', ...flags];
-  return startServer(readOptions(argv, {}).options, { logger: loggerOf(() => undefined), entry: '' });
+  return startServer(readOptions(argv, {}).options, { logger: loggerOf(() => undefined) });
 }
 
 async function manage(line, { token = KEY, body = '', peer = REMOTE, headers = {}, on = server } = {}) {

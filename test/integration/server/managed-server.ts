@@ -31,7 +31,7 @@ export async function run(command, ...argv) {
 export async function serve(...flags) {
   const logged = [];
   const { options } = readOptions(['--port', '0', '--probe-seconds', '0', ...flags], {});
-  const server = await startServer(options, { logger: loggerOf((line) => logged.push(line)), entry: '' });
+  const server = await startServer(options, { logger: loggerOf((line) => logged.push(line)) });
   onTestFinished(() => server.close());
 
   function connect(endpoint) {

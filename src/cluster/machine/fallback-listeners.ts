@@ -1,9 +1,9 @@
-import { type Directory, findRegion, isGone, regionGone } from '../account/index.ts';
-import { createRefusal, sqlRequestKind } from '../api/sql/index.ts';
-import { UnservedRequests } from '../engine/index.ts';
-import { DatabaseError } from '../errors/index.ts';
-import type { HttpHandler, HttpListener, Runtime } from '../runtime/index.ts';
-import { type ApiListeners, type ApiListenOptions, listenApis } from './api-listeners.ts';
+import { type Directory, findRegion, isGone, regionGone } from '../../account/index.ts';
+import { createRefusal, sqlRequestKind } from '../../api/sql/index.ts';
+import { type ApiListeners, type ApiListenOptions, listenApis } from '../../deployment/index.ts';
+import { UnservedRequests } from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { HttpHandler, HttpListener, Runtime } from '../../runtime/index.ts';
 
 export interface FallbackListenersOptions {
   readonly runtime: Runtime;

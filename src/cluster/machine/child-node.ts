@@ -1,0 +1,212 @@
+/** The program of a node that `orrery start` runs: one shard of one region, on the server's files. */
+import { connectDirectory, type Directory, findRegion } from '../../account/index.ts';
+import { createHttpRefusal, directMode } from '../../api/sql/index.ts';
+import { assert, type Logger } from '../../base/index.ts';
+import {
+  BODY_BYTES_MAX,
+  behindGlobalPorts,
+  createLogger,
+  endpointsFor,
+  latencyOf,
+  listenApis,
+} from '../../deployment/index.ts';
+import type { UnservedKind } from '../../engine/index.ts';
+import { createMemoryLog } from '../../log/index.ts';
+import { DiskReserve, type LocalRegion, openRegionStore, regionDamage, stackOf } from '../../region/index.ts';
+import {
+  createNodeDisk,
+  createNodeRuntime,
+  isDiskFull,
+  listenHttp,
+  type Network,
+  onParentGone,
+  readFirstInputLine,
+  unproxied,
+} from '../../runtime/index.ts';
+import { createScriptPool } from '../../script/index.ts';
+import { destroyLevelStore } from '../../store/index.ts';
+import { AccountNode, type AccountNodeOptions } from '../account-node.ts';
+import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
+import { fileHome } from '../log-home.ts';
+import { NodeMemory } from '../node-memory.ts';
+import type {
+  Briefing,
+  Listening,
+  ListenOrder,
+  NodeFailure,
+  OpenOutcome,
+  Supervision,
+} from '../supervision.ts';
+import { ANY_LOOPBACK_PORT, machineNetwork, type NodeLaunch, OPEN_TIMEOUT_MS } from './node-launch.ts';
+
+/** Shards that open together on a full disk compete for the reserve, so a node tries for this long. */
+const SHORT_OF_SPACE_MS = 4_000;
+
+class ChildNode {
+  readonly #launch: NodeLaunch;
+  readonly #runtime = createNodeRuntime();
+  readonly #disk = createNodeDisk();
+  readonly #logger: Logger;
+  readonly #listeners: { close(): Promise<void> }[] = [];
+  #node: AccountNode | undefined;
+  #briefing: Briefing | undefined;
+  #state: 'opening' | 'open' | 'failed' = 'opening';
+  #shortSinceMs: number | undefined;
+
+  constructor(launch: NodeLaunch) {
+    this.#launch = launch;
+    this.#logger = createLogger(launch.logging, (line) => process.stderr.write(`${line}\n`));
+  }
+
+  async open(): Promise<void> {
+    const runtime = this.#runtime;
+    const { secret, supervisor, data, faults } = this.#launch;
+    const network = machineNetwork(runtime, secret);
+    const [channel, { address }] = await Promise.all([
+      network.connect(`${supervisor}/${DIRECTORY_SERVICE}`),
+      network.open(ANY_LOOPBACK_PORT),
+      new DiskReserve(this.#disk, data).spend('start'),
+    ]);
+    const account = await connectDirectory({ runtime, channel });
+    // Without the directory, the node would miss new containers and failovers.
+    void account.closed.then(() => process.exit(1));
+    const node = await AccountNode.open(this.#nodeOptions(network, address, account));
+    this.#node = node;
+    node.seat.faults.apply(faults);
+    await node.listen({
+      brief: (briefing) => this.#follow(node, briefing),
+      listen: (order) => this.#listen(node, order).catch((error: unknown) => this.#failureOf(error)),
+      stop: () => this.#stop(node).finally(() => process.exit(0)),
+    });
+  }
+
+  #nodeOptions(network: Network, address: string, account: Directory): AccountNodeOptions {
+    const { region, shard, paths, data, keys, settings, operationTimeoutMs, supervisor } = this.#launch;
+    const machine = { runtime: this.#runtime, disk: this.#disk, logger: this.#logger, region, settings };
+    return {
+      shared: { ...machine, network, keys, operationTimeoutMs, runner: createScriptPool(machine) },
+      supervision: this.#supervision(account),
+      ...{ address, data },
+      // Clients learn of the regions' ports from the briefing.
+      endpoints: [],
+      apiPorts: {},
+      log: createMemoryLog(machine),
+      // The supervisor's management API decides whether faults are allowed.
+      management: { requireSignIn: false, allowFaults: true },
+      coordinator: () => supervisor,
+      shardHome() {
+        const origin = findRegion(account.state, region)?.origin;
+        assert(origin !== undefined, 'a node opens a shard only for a region of the account');
+        return fileHome({ ...machine, owner: address, root: paths.root, known: { paths, origin, shard } });
+      },
+      memory: new NodeMemory(),
+      openStore: (store, memory) =>
+        openRegionStore({ ...machine, paths: { store }, memory, regionsInProcess: () => 1 }),
+      dropStore: destroyLevelStore,
+      onFatal: this.#onProblem,
+    };
+  }
+
+  #supervision(account: Directory): Supervision {
+    const { shard, paths, host, latency } = this.#launch;
+    const ports = () => this.#briefing?.ports ?? [];
+    return {
+      shard,
+      root: paths.root,
+      // The supervisor fences a region by ending its processes.
+      link: { account, lease: { isHeld: () => true }, close: async () => undefined },
+      latencyMs: latencyOf(latency),
+      shared: {
+        endpoints: (origin) => endpointsFor(ports(), origin, host),
+        apiAddressOf: (api, region) => ({ port: ports().find(({ name }) => name === region)?.apiPorts[api] }),
+        cacheShares: () => account.state.regions.length * (account.state.shards?.length ?? 1),
+      },
+      onTerm: (region) => this.#onTerm(region),
+      onProblem: this.#onProblem,
+    };
+  }
+
+  #onTerm(region: LocalRegion): void {
+    if (this.#briefing?.isAdmitted) region.admit();
+    if (this.#state !== 'opening') return;
+    this.#state = 'open';
+    const [member] = this.#node?.members.live() ?? [];
+    assert(member !== undefined, 'a node is the first of its own members');
+    this.#report({ kind: 'open', member });
+  }
+
+  readonly #onProblem = (error: unknown): void => {
+    if (error === undefined || this.#state === 'failed' || this.#mayRetry(error)) return;
+    if (this.#state === 'opening') {
+      this.#state = 'failed';
+      this.#report(this.#failureOf(error));
+      return;
+    }
+    // After a failed sync or a broken invariant, nothing in this process can be trusted.
+    const { region } = this.#launch;
+    this.#logger.error(`region ${region} stops: ${stackOf(error)}`, { region });
+    process.exit(1);
+  };
+
+  /** A shard that has been open waits for room as long as it takes. */
+  #mayRetry(error: unknown): boolean {
+    if (!isDiskFull(error)) return false;
+    this.#shortSinceMs ??= this.#runtime.monotonicMs();
+    return this.#state === 'open' || this.#runtime.monotonicMs() - this.#shortSinceMs < SHORT_OF_SPACE_MS;
+  }
+
+  #report(outcome: OpenOutcome): void {
+    const { supervisor, ticket } = this.#launch;
+    // The supervisor may be busy for long, with a tenant for example.
+    const reporting = this.#node?.peers.call(supervisor, 'report', { ticket, outcome }, OPEN_TIMEOUT_MS);
+    reporting?.catch(() => process.exit(1));
+  }
+
+  #follow(node: AccountNode, briefing: Briefing): void {
+    if (briefing.version <= (this.#briefing?.version ?? 0)) return;
+    this.#briefing = briefing;
+    // The faults come first, so that no link to a new node is without them.
+    node.seat.faults.apply(briefing.faults);
+    node.members.adopt(briefing.members);
+    const region = node.shards.get(this.#launch.shard)?.leased;
+    if (briefing.isAdmitted && region?.isServing === false) region.admit();
+  }
+
+  async #listen({ router, unserved }: AccountNode, { port, apis }: ListenOrder): Promise<Listening> {
+    const sql = await listenHttp({
+      ...{ host: apis.host, port, tls: apis.tls, fastPath: apis.fastPath },
+      bodyBytesMax: BODY_BYTES_MAX,
+      handler: (request) => router.handle(unproxied(request)),
+      refuse: createHttpRefusal(this.#runtime),
+      secondProtocol: directMode(this.#runtime, this.#logger),
+    });
+    const onUnserved = (kind: UnservedKind | undefined) => unserved.count(kind);
+    const regional = await listenApis(apis, router.apis, onUnserved);
+    const global = await listenApis(behindGlobalPorts(apis), router.apis, onUnserved);
+    this.#listeners.push(sql, regional, global);
+    const globalApiPorts = { ...regional.ports, ...global.ports };
+    return { kind: 'listening', port: sql.port, apiPorts: regional.ports, globalApiPorts };
+  }
+
+  async #stop(node: AccountNode): Promise<void> {
+    await Promise.all(this.#listeners.map((listener) => listener.close()));
+    await node.stop();
+  }
+
+  #failureOf(error: unknown): NodeFailure {
+    const damage = regionDamage(this.#launch.region, error);
+    if (damage !== undefined) return { kind: 'damaged', finding: damage.finding };
+    const { code, port } = Object(error) as { code?: string; port?: number };
+    const hasCause = code !== undefined && port !== undefined;
+    return { kind: 'failed', message: stackOf(error), ...(hasCause && { cause: { code, port } }) };
+  }
+}
+
+// A terminal signals the whole process group. The supervisor stops its nodes in order.
+process.on('SIGINT', () => undefined);
+process.on('SIGTERM', () => undefined);
+// A closed terminal or pipe must not end a node.
+process.stderr.on('error', () => undefined);
+const launch = JSON.parse(await readFirstInputLine()) as NodeLaunch;
+onParentGone(() => process.exit(0));
+await new ChildNode(launch).open();

@@ -1,0 +1,297 @@
+import { servingRegions } from '../../account/index.ts';
+import { SerialQueue } from '../../base/index.ts';
+import { latencyOf, type RegionHosts, SERVER_TIMEOUT_MS, waitAtMost } from '../../deployment/index.ts';
+import type { UnservedCounts, UnservedRequests } from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import {
+  type AdmissionOptions,
+  awaitAdmission,
+  damageReport,
+  marksOn,
+  openUndamaged,
+  RegionDamagedError,
+  wipeRegion,
+} from '../../region/index.ts';
+import { sleep } from '../../runtime/index.ts';
+import type { SupervisedRegions, SupervisedRegionsOptions } from '../../server/index.ts';
+import { ClusterDeployment } from '../cluster-deployment.ts';
+import { FallbackListeners } from './fallback-listeners.ts';
+import type { RegionNodes } from './region-nodes.ts';
+import { Supervisor } from './supervisor.ts';
+
+/** How long a region may take to confirm that it writes no more, before it is killed. */
+const FENCE_MS = 1_000;
+const FENCE_POLL_MS = 20;
+/** How long a removed region still answers the requests that it has, and redirects its clients itself. */
+const FAREWELL_MS = 1_000;
+
+/** A cluster whose coordinator also starts and ends the nodes: `--isolation process` and `--workers`. */
+export class MachineDeployment extends ClusterDeployment implements SupervisedRegions {
+  readonly #options: SupervisedRegionsOptions;
+  readonly #supervisor: Supervisor;
+  readonly #fallbacks: FallbackListeners;
+  readonly #admission: AdmissionOptions;
+  /** Every start of a region whose processes may still run. */
+  readonly #started = new Set<RegionNodes>();
+  /** Those whose nodes have confirmed their admission. */
+  readonly #serving = new WeakSet<RegionNodes>();
+  /** A region keeps the port of its NoSQL API while it is down. */
+  readonly #ports = new Map<string, number>();
+  /** What was found on the disks of the regions that could not open. */
+  readonly #damages = new Map<string, string>();
+  /** Each region is started, killed and wiped by one caller at a time. */
+  readonly #turns = new Map<string, SerialQueue>();
+  #isClosing = false;
+
+  constructor(options: SupervisedRegionsOptions) {
+    const supervisor = new Supervisor(options);
+    const { peers, faults } = supervisor;
+    // It fences by killing, and grants no lease.
+    const grantedAtMs = () => Number.NEGATIVE_INFINITY;
+    super({ ...options, peers, faults, grantedAtMs, members: supervisor, failsOverWhole: true });
+    this.#options = options;
+    this.#supervisor = supervisor;
+    this.#fallbacks = new FallbackListeners(options);
+    this.#admission = {
+      ...options,
+      marks: marksOn(options.disk, (region) => this.#rootOf(region)),
+      latest: (region) => this.latestStatus(region),
+      ask: (region) => this.status(region),
+    };
+  }
+
+  protected override hosts(): Omit<RegionHosts, 'status'> {
+    return {
+      clear: async (region) => {
+        // Refuses a region whose latency is unknown.
+        latencyOf(this.#options.flags.latency)(region, region);
+        await this.#options.disk.removeTree(this.#rootOf(region));
+      },
+      join: async (region) => {
+        if (!this.#supervisor.running.has(region)) await this.#begin(region);
+        await waitAtMost(this.#options.runtime, this.#admit(region));
+      },
+      fence: (region) => this.#fence(region),
+      dismiss: (region) => this.#dismiss(region),
+    };
+  }
+
+  async open(): Promise<void> {
+    await this.#supervisor.open();
+    const damages = await openUndamaged(this.regions, (region) =>
+      this.#inTurn(region, () => this.#launch(region)),
+    );
+    for (const [region, { finding }] of damages) this.#options.logger.error(damageReport(region, finding));
+    // Regions that have to catch up need the addresses of the others.
+    void this.#supervisor.spread();
+    // A region that has to catch up with a damaged one must not keep the others from serving.
+    const timeoutMs = damages.size === 0 ? SERVER_TIMEOUT_MS : undefined;
+    const up = this.directory.state.regions.filter(({ name }) => this.#supervisor.running.has(name));
+    const admissions = up.map(({ name, phase }) => {
+      const admission = waitAtMost(this.#options.runtime, this.#admit(name), timeoutMs);
+      return admission.catch((error: unknown) => {
+        // A region that learns from the others that its disk is an old copy ends, and says so itself.
+        if (phase === undefined && this.#supervisor.running.has(name)) throw error;
+      });
+    });
+    // The server does not wait for a region that is joining, leaving or offline.
+    await Promise.all(admissions.filter((_, place) => up[place]?.phase === undefined));
+    await this.changes.resume();
+    this.watchWriteRegion();
+  }
+
+  places(): { readonly name: string; readonly port: number }[] {
+    return this.regions.map((name) => ({ name, port: this.#portOf(name) })).filter(({ port }) => port !== 0);
+  }
+
+  foremostPort(): number | undefined {
+    const first = servingRegions(this.directory.state).find(({ name }) => {
+      const nodes = this.#supervisor.running.get(name);
+      return nodes !== undefined && this.#serving.has(nodes) && !nodes.isPaused;
+    });
+    return first && this.#ports.get(first.name);
+  }
+
+  unservedAt(port: number | undefined): UnservedRequests {
+    const region = this.places().find((place) => place.port === port)?.name;
+    return this.#fallbacks.unservedOf(region ?? this.regions[0] ?? '');
+  }
+
+  override async takeUnserved(region: string): Promise<UnservedCounts[]> {
+    const ofNodes = await super.takeUnserved(region);
+    return [this.#fallbacks.unservedOf(region).take(), ...ofNodes];
+  }
+
+  override kill(region: string): Promise<void> {
+    return this.#inTurn(region, async () => {
+      const nodes = this.#runningOf(region);
+      this.#drop(region);
+      await this.#bury(region, nodes);
+    });
+  }
+
+  override async start(region: string): Promise<void> {
+    await this.#begin(region);
+    await waitAtMost(this.#options.runtime, this.#admit(region));
+  }
+
+  override wipe(region: string): Promise<void> {
+    return this.#inTurn(region, async () => {
+      if (this.#supervisor.running.has(region))
+        throw new DatabaseError('Conflict', `The region '${region}' is running; kill it before you wipe it.`);
+      const renew = () => this.directory.execute({ kind: 'renewOrigin', region });
+      await wipeRegion(this.#options.disk, this.#rootOf(region), renew);
+      this.#damages.delete(region);
+    });
+  }
+
+  override async collect(region: string): Promise<void> {
+    if (this.faults.isPaused(region))
+      throw new DatabaseError('Conflict', `The region '${region}' is paused.`);
+    await super.collect(region);
+  }
+
+  override damage(region: string): string | undefined {
+    return this.#damages.get(region);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    this.stop();
+    await this.#fallbacks.close();
+    // A paused process could not flush.
+    await this.faults.clear();
+    await Promise.all([...this.#supervisor.running.values()].map((nodes) => nodes.stop()));
+    await Promise.all([...this.#started].map((nodes) => nodes.kill()));
+    await this.#supervisor.close();
+  }
+
+  #begin(region: string): Promise<void> {
+    return this.#inTurn(region, async () => {
+      if (this.#supervisor.running.has(region))
+        throw new DatabaseError('Conflict', `The region '${region}' is already running.`);
+      await this.#launch(region);
+      await this.#supervisor.spread();
+    });
+  }
+
+  async #launch(region: string): Promise<void> {
+    if (this.#isClosing) throw new DatabaseError('ServiceUnavailable', 'The server is stopping.');
+    const { apisOf, onListening } = this.#options;
+    const nodes = this.#supervisor.createNodes(region);
+    const wanted = this.#portOf(region);
+    if (wanted !== 0) this.#ports.set(region, wanted);
+    this.#started.add(nodes);
+    this.forgetReadings(region);
+    try {
+      await nodes.open();
+      this.#damages.delete(region);
+      // The fallback sends clients elsewhere for as long as the region cannot answer.
+      await this.#fallbacks.release(wanted);
+      const { port, apiPorts, globalApiPorts } = await nodes.listen({ port: wanted, apis: apisOf(region) });
+      this.#ports.set(region, port);
+      onListening(region, apiPorts, globalApiPorts);
+      this.#supervisor.add(nodes, { name: region, port, apiPorts });
+    } catch (error) {
+      if (error instanceof RegionDamagedError) this.#damages.set(region, error.finding);
+      await this.#bury(region, nodes).catch(() => undefined);
+      throw error;
+    }
+    void nodes.ended.then((how) => this.#noteEnd(region, nodes, how));
+  }
+
+  async #admit(region: string): Promise<void> {
+    const nodes = this.#runningOf(region);
+    const isWanted = () => this.#supervisor.running.get(region) === nodes;
+    await awaitAdmission(this.#admission, region, isWanted);
+    nodes.isAdmitted = true;
+    await nodes.brief();
+    if (!isWanted()) return;
+    this.#serving.add(nodes);
+    // A pause outlasts the processes that it began with.
+    if (this.faults.isPaused(region)) nodes.pause();
+  }
+
+  #noteEnd(region: string, nodes: RegionNodes, how: string): void {
+    if (this.#supervisor.running.get(region) !== nodes) return;
+    this.#drop(region);
+    if (this.#isClosing) return;
+    this.#options.logger.error(
+      `region ${region}: its process ended (${how}); POST /faults/start starts it again`,
+    );
+    this.#inTurn(region, () => this.#bury(region, nodes)).catch(() => undefined);
+  }
+
+  /** The region no longer counts as running, so the end of its processes is not reported. */
+  #drop(region: string): void {
+    this.#supervisor.running.delete(region);
+    this.forgetReadings(region);
+  }
+
+  /** Kills what is left of a region's processes, and answers its clients in their place. */
+  async #bury(region: string, nodes: RegionNodes): Promise<void> {
+    await nodes.kill();
+    this.#started.delete(nodes);
+    await this.#turnAway(region);
+  }
+
+  async #turnAway(region: string): Promise<void> {
+    const port = this.#ports.get(region);
+    if (port === undefined || this.#supervisor.running.has(region) || this.#isClosing) return;
+    await this.#fallbacks.open(region, port, this.#options.apisOf(region));
+  }
+
+  /** Kills a region that does not confirm the current account in time. */
+  async #fence(region: string): Promise<void> {
+    const { runtime, logger } = this.#options;
+    const { revision } = this.directory.state;
+    const deadlineMs = runtime.monotonicMs() + FENCE_MS;
+    while (this.#supervisor.running.has(region)) {
+      const late = sleep(runtime, FENCE_MS).then(() => undefined);
+      const status = await Promise.race([this.status(region), late]);
+      if (status !== undefined && status.revision >= revision) return;
+      if (runtime.monotonicMs() < deadlineMs) {
+        await sleep(runtime, FENCE_POLL_MS);
+        continue;
+      }
+      logger.error(`region ${region}: it did not confirm going offline, so the server kills its process`);
+      await this.kill(region).catch(() => undefined);
+    }
+    // No region writes meanwhile, so a slow start or a taken port must not hold up the failover.
+    this.#inTurn(region, () => this.#turnAway(region)).catch(() => undefined);
+  }
+
+  async #dismiss(region: string): Promise<void> {
+    const { runtime, disk } = this.#options;
+    const { running } = this.#supervisor;
+    if (running.get(region)?.isPaused === false) await sleep(runtime, FAREWELL_MS);
+    if (running.has(region)) await this.kill(region).catch(() => undefined);
+    await this.faults.forget(region);
+    await disk.removeTree(this.#rootOf(region));
+    await this.#inTurn(region, () => this.#turnAway(region));
+    this.#ports.delete(region);
+    this.#supervisor.forget(region);
+    this.#damages.delete(region);
+  }
+
+  #inTurn<T>(region: string, work: () => Promise<T>): Promise<T> {
+    const turns = this.#turns.get(region) ?? new SerialQueue();
+    this.#turns.set(region, turns);
+    return turns.take(work);
+  }
+
+  /** 0 for any free one. */
+  #portOf(region: string): number {
+    return this.#ports.get(region) ?? this.#options.portOf(region);
+  }
+
+  #rootOf(region: string): string {
+    return this.#options.data.region(region).root;
+  }
+
+  #runningOf(region: string): RegionNodes {
+    const nodes = this.#supervisor.running.get(region);
+    if (nodes === undefined) throw new DatabaseError('Conflict', `The region '${region}' is not running.`);
+    return nodes;
+  }
+}

@@ -1,0 +1,36 @@
+/** What a supervisor and the nodes that it starts agree on before they can call each other. */
+import type { Settings } from '../../base/index.ts';
+import type { StartOptions } from '../../config/index.ts';
+import type { LoggingOptions } from '../../deployment/index.ts';
+import type { LocalRegionOptions, RegionPaths } from '../../region/index.ts';
+import { createTcpNetwork, type Runtime } from '../../runtime/index.ts';
+import type { FaultPlan } from '../node-faults.ts';
+import { ServiceNetwork } from '../service-network.ts';
+
+/** One line of JSON on the node's standard input. Every user could read the secrets in an argument. */
+export interface NodeLaunch extends Pick<StartOptions, 'host' | 'latency' | 'operationTimeoutMs'> {
+  /** The supervisor's address, and the number by which it knows this process. */
+  readonly supervisor: string;
+  readonly ticket: number;
+  /** Only processes that have it reach each other. */
+  readonly secret: string;
+  readonly region: string;
+  readonly shard: number;
+  /** The data directory, and the shard's folders in it. */
+  readonly data: string;
+  readonly paths: RegionPaths;
+  readonly keys: LocalRegionOptions['keys'];
+  readonly settings: Settings;
+  readonly logging: LoggingOptions;
+  /** A skewed clock must be skewed before the shard opens. */
+  readonly faults: FaultPlan;
+}
+
+export const ANY_LOOPBACK_PORT = '127.0.0.1:0';
+/** Opening a shard may rebuild its store. */
+export const OPEN_TIMEOUT_MS = 600_000;
+
+/** The network between the processes of one server. They prove the secret, and need no TLS on loopback. */
+export function machineNetwork(runtime: Runtime, secret: string): ServiceNetwork {
+  return new ServiceNetwork({ runtime, network: createTcpNetwork(secret), clusterId: 'machine' });
+}

@@ -1,0 +1,44 @@
+import { serialize } from 'node:v8';
+import type { Runtime } from '../runtime.ts';
+import type { Channel } from './network.ts';
+
+/** Below the limit of a channel. */
+const FRAME_BYTES_MAX = 1000 << 20;
+/** Several messages share a frame only up to this size. */
+const SHARED_BYTES_MAX = 60 << 20;
+
+/** Sends the messages of one turn of the event loop as one array, and so with one system call. */
+export class Outbox<M> {
+  readonly #runtime: Pick<Runtime, 'soon'>;
+  readonly #channel: Channel;
+  readonly #onUnsendable: (message: M) => void;
+  readonly #messages: M[] = [];
+
+  /** `onUnsendable` gets each message that exceeds a frame, or that cannot be cloned. */
+  constructor(runtime: Pick<Runtime, 'soon'>, channel: Channel, onUnsendable: (message: M) => void) {
+    this.#runtime = runtime;
+    this.#channel = channel;
+    this.#onUnsendable = onUnsendable;
+  }
+
+  post(message: M): void {
+    if (this.#messages.push(message) === 1) this.#runtime.soon(() => this.#send(this.#messages.splice(0)));
+  }
+
+  #send(messages: readonly M[]): void {
+    const frame = frameOf(messages);
+    if (frame !== undefined) this.#channel.send(frame);
+    else if (messages.length > 1) for (const message of messages) this.#send([message]);
+    else this.#onUnsendable(messages[0] as M);
+  }
+}
+
+/** Undefined if the messages are too large, or nested too deeply. */
+function frameOf(messages: readonly unknown[]): Buffer | undefined {
+  try {
+    const frame = serialize(messages);
+    return frame.length <= (messages.length > 1 ? SHARED_BYTES_MAX : FRAME_BYTES_MAX) ? frame : undefined;
+  } catch {
+    return undefined;
+  }
+}
