@@ -6,8 +6,17 @@ import { isAbsolute, relative } from 'node:path';
 import { build } from 'rolldown';
 
 const BUNDLED = ['@peculiar/x509', 'asn1js'];
+/** A process loads these files only if it uses their exports, and not because an index.ts names them. */
+const ONLY_IF_USED = /src[\\/](script|cluster)[\\/]/;
 const isPackage = (id) => !id.startsWith('.') && !isAbsolute(id);
 const isInPackage = (file = '.') => relative('.', file).includes('node_modules');
+
+/** One character beyond ASCII makes Node.js decode and parse the whole file with two bytes for each. */
+function escapeWideCharacters(_options, files) {
+  const escaped = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  for (const file of Object.values(files))
+    if (file.type === 'chunk') file.code = file.code.replace(/[\u0080-\uffff]/g, escaped);
+}
 
 const { output } = await build({
   input: {
@@ -20,6 +29,8 @@ const { output } = await build({
   // Packages stay what they are: some bring files of their own. The certificate library is the exception:
   // every first start needs it, and it has hundreds of files.
   external: (id, importer) => isPackage(id) && !BUNDLED.includes(id) && !isInPackage(importer),
+  treeshake: { moduleSideEffects: (id) => !ONLY_IF_USED.test(id) },
+  plugins: [{ name: 'ascii', generateBundle: escapeWideCharacters }],
   output: {
     dir: 'dist/cli',
     chunkFileNames: '[name].js',

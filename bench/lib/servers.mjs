@@ -10,7 +10,7 @@ import { call } from './wire.mjs';
 
 const PACKAGE = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
 /** The server runs with the flags of Node.js that `npm start` gives it. */
-const NODE_FLAGS = PACKAGE.scripts.start.split(' ').filter((word) => word.startsWith('--'));
+export const NODE_FLAGS = PACKAGE.scripts.start.split(' ').filter((word) => word.startsWith('--'));
 const MAIN = fileURLToPath(new URL('../../dist/cli/launch.cjs', import.meta.url));
 const PROBE = fileURLToPath(new URL('./turn-probe.mjs', import.meta.url));
 const TARGETS = fileURLToPath(new URL('../targets/', import.meta.url));

@@ -28,6 +28,7 @@ export {
   spells,
   valueIn,
 } from './json-text.ts';
+export { lazyPackage } from './lazy-package.ts';
 export { type Logger, type LogLevel, loggerOf } from './logger.ts';
 export {
   compareNumeric,

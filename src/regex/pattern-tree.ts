@@ -3,7 +3,8 @@
  * give nothing back. What has to be known of single characters is asked of the library that searches for all
  * other patterns, so that `\w` or `[[:alpha:]]` mean the same in both.
  */
-import { RE2JS, RE2JSException } from 're2js';
+import type { RE2JS } from 're2js';
+import { re2 } from './re2.ts';
 import { translatePattern } from './pcre-pattern.ts';
 
 export type PatternNode =
@@ -205,7 +206,7 @@ class PatternParser {
     const code = character.codePointAt(0);
     const isPlain = !isPattern || !/^[\\[.]/.test(character);
     if (isPlain && !i) return { kind: 'character', matches: (one) => one === code };
-    return { kind: 'character', matches: classOf(isPlain ? RE2JS.quote(character) : character, i, s) };
+    return { kind: 'character', matches: classOf(isPlain ? re2().RE2JS.quote(character) : character, i, s) };
   }
 
   #reference([, number, relative, ...names]: RegExpExecArray): PatternNode {
@@ -267,10 +268,11 @@ function classOf(source: string, ignoresCase: boolean, hasLineFeeds: boolean): (
   if (translated === undefined) throw new InvalidPattern(`'${source}' is no character`);
   let regex: RE2JS;
   try {
-    const flags = (ignoresCase ? RE2JS.CASE_INSENSITIVE : 0) | (hasLineFeeds ? RE2JS.DOTALL : 0);
-    regex = RE2JS.compile(translated, flags);
+    const { CASE_INSENSITIVE, DOTALL } = re2().RE2JS;
+    const flags = (ignoresCase ? CASE_INSENSITIVE : 0) | (hasLineFeeds ? DOTALL : 0);
+    regex = re2().RE2JS.compile(translated, flags);
   } catch (error) {
-    if (error instanceof RE2JSException) throw new InvalidPattern(error.message);
+    if (error instanceof re2().RE2JSException) throw new InvalidPattern(error.message);
     throw error;
   }
   const known = new Map<number, boolean>();

@@ -1,11 +1,12 @@
 /** Compiles a PCRE pattern, chooses its matcher, and bounds the cost of a search. */
 
-import { RE2JS, RE2JSException } from 're2js';
+import type { RE2JS } from 're2js';
 import { BacktrackingMatcher } from './backtracking-matcher.ts';
 import { estimatedSize } from './pattern-size.ts';
 import { InvalidPattern, UnknownConstruct } from './pattern-tree.ts';
 import { refusePattern, translatePattern } from './pcre-pattern.ts';
 import { RegexSearch } from './regex-search.ts';
+import { re2 } from './re2.ts';
 import { type BacktrackingPattern, compileBacktracking } from './tried-program.ts';
 
 export interface PatternLimits {
@@ -24,11 +25,12 @@ const SIZE_MARGIN = 4;
  */
 const STEPS_MAX = 20_000_000;
 
-const MODIFIERS: Readonly<Record<string, number>> = {
-  m: RE2JS.MULTILINE,
-  s: RE2JS.DOTALL,
-  i: RE2JS.CASE_INSENSITIVE,
-  x: 0,
+/** The names of RE2's flags. The translation of the pattern applies `x`. */
+const MODIFIERS: Readonly<Record<string, 'MULTILINE' | 'DOTALL' | 'CASE_INSENSITIVE' | undefined>> = {
+  m: 'MULTILINE',
+  s: 'DOTALL',
+  i: 'CASE_INSENSITIVE',
+  x: undefined,
 };
 
 /** A pattern made ready. */
@@ -45,10 +47,11 @@ export function compileRegex(
   limits = SQL_LIMITS,
 ): Regex | undefined {
   if (pattern.length > limits.length) throw refusePattern(pattern, 'it is too long');
-  let flags = RE2JS.LOOKBEHINDS;
+  let flags = re2().RE2JS.LOOKBEHINDS;
   for (const modifier of modifiers) {
     if (!Object.hasOwn(MODIFIERS, modifier)) return undefined;
-    flags |= MODIFIERS[modifier] ?? 0;
+    const name = MODIFIERS[modifier];
+    if (name !== undefined) flags |= re2().RE2JS[name];
   }
   const translated = translatePattern(pattern, {
     isExtended: modifiers.includes('x'),
@@ -68,9 +71,9 @@ export function compileRegex(
 
 function compileTranslated(pattern: string, source: string, flags: number): RE2JS | undefined {
   try {
-    return RE2JS.compile(source, flags);
+    return re2().RE2JS.compile(source, flags);
   } catch (error) {
-    if (!(error instanceof RE2JSException)) throw error;
+    if (!(error instanceof re2().RE2JSException)) throw error;
     if (/repeat|too large|too deep|nest/.test(error.message))
       throw refusePattern(pattern, 'it repeats too much');
     return undefined;
@@ -94,7 +97,7 @@ function compileBeyond(
 }
 
 export function isAutomaton(regex: Regex): regex is RE2JS {
-  return regex instanceof RE2JS;
+  return regex instanceof re2().RE2JS;
 }
 
 export function groupCountOf(regex: Regex): number {

@@ -5,7 +5,7 @@
  * GeographicLib; its geodesics stray from great ellipses by less than the figures of use here.
  */
 // It is CommonJS, and Node finds no names in it but the default.
-import geographiclib from 'geographiclib-geodesic';
+import { lazyPackage } from '../../base/index.ts';
 import { finish, StepCounter, type Steps } from '../../base/index.ts';
 import {
   type Box,
@@ -18,12 +18,13 @@ import {
   type Vector,
 } from './surface.ts';
 
-const { Geodesic } = geographiclib;
-const GEODESIC = Geodesic.WGS84;
-const RADIUS = GEODESIC.a;
-const POLAR_RADIUS = RADIUS * (1 - GEODESIC.f);
+const geographiclib = lazyPackage<typeof import('geographiclib-geodesic')>('geographiclib-geodesic');
+/** These two define the WGS 84 ellipsoid. */
+const RADIUS = 6_378_137;
+const ELLIPTICITY = 1 / 298.257223563;
+const POLAR_RADIUS = RADIUS * (1 - ELLIPTICITY);
 /** Of geocentric to geodetic latitude, as tangents. */
-const FLATTENING = (1 - GEODESIC.f) ** 2;
+const FLATTENING = (1 - ELLIPTICITY) ** 2;
 const MEAN_RADIUS = 6_371_008.8;
 /**
  * An arc of a great ellipse is no longer than its angle at the centre times this: the slope of the ellipsoid
@@ -91,7 +92,10 @@ export const EARTH: Surface = {
     return middle && (yield* earthRingSteps(segments, middle));
   },
 
-  distance: (p, q) => GEODESIC.Inverse(p.y, p.x, q.y, q.x, Geodesic.DISTANCE).s12 ?? 0,
+  distance(p, q) {
+    const { Geodesic } = geographiclib();
+    return Geodesic.WGS84.Inverse(p.y, p.x, q.y, q.x, Geodesic.DISTANCE).s12 ?? 0;
+  },
 
   // Every way on the ground is at least as far from the centre as the poles are.
   leastDistance: (gap) => POLAR_RADIUS * angleOf(gap),
@@ -176,7 +180,7 @@ class EarthSegment implements Segment {
     for (let step = 0; ; step++) {
       const direction = this.#directionAt(fraction);
       const foot = positionOf(direction);
-      const { s12 = 0, azi2 = 0 } = GEODESIC.Inverse(to.y, to.x, foot.y, foot.x);
+      const { s12 = 0, azi2 = 0 } = geographiclib().Geodesic.WGS84.Inverse(to.y, to.x, foot.y, foot.x);
       const heading = headingAt(foot, direction, cross(this.#normal, direction));
       const turn = (azi2 + 180) * DEGREE - heading.azimuth;
       const arc = s12 / MEAN_RADIUS;
@@ -219,7 +223,7 @@ class EarthRing implements Ring {
 
   /** Few ask for it, and each side is a geodesic. */
   *measureSteps(): Steps<void> {
-    const polygon = GEODESIC.Polygon(false);
+    const polygon = geographiclib().Geodesic.WGS84.Polygon(false);
     const counter = new StepCounter(GEODESICS_BETWEEN_TURNS);
     for (const { x, y } of this.positions) {
       polygon.AddPoint(y, x);

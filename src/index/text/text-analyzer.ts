@@ -3,12 +3,7 @@
  * stems. The same analyser must read what is stored and what is looked for; indexes hold its output, so a
  * change of any step here needs them to be built anew.
  */
-import { stemmer as stemEnglish } from '@orama/stemmers/english';
-import { stemmer as stemFrench } from '@orama/stemmers/french';
-import { stemmer as stemGerman } from '@orama/stemmers/german';
-import { stemmer as stemItalian } from '@orama/stemmers/italian';
-import { stemmer as stemPortuguese } from '@orama/stemmers/portuguese';
-import { stemmer as stemSpanish } from '@orama/stemmers/spanish';
+import { lazyPackage } from '../../base/index.ts';
 import { finish, StepCounter, type Steps } from '../../base/index.ts';
 import type { FullTextLanguage } from '../../resource/index.ts';
 import { type StopList, stopWordsOf } from './stop-words.ts';
@@ -17,13 +12,16 @@ import { WORD_LENGTH_MAX, wordsByPieces } from './words.ts';
 /** A text's terms by position; undefined where a stop word stood, so that phrases keep their distances. */
 export type AnalyzedText = readonly (string | undefined)[];
 
-const STEMMERS: Readonly<Record<FullTextLanguage, (word: string) => string>> = {
-  en: stemEnglish,
-  de: stemGerman,
-  es: stemSpanish,
-  fr: stemFrench,
-  it: stemItalian,
-  pt: stemPortuguese,
+const stemmerOf = (language: string) =>
+  lazyPackage<{ stemmer(word: string): string }>(`@orama/stemmers/${language}`);
+
+const STEMMERS: Readonly<Record<FullTextLanguage, ReturnType<typeof stemmerOf>>> = {
+  en: stemmerOf('english'),
+  de: stemmerOf('german'),
+  es: stemmerOf('spanish'),
+  fr: stemmerOf('french'),
+  it: stemmerOf('italian'),
+  pt: stemmerOf('portuguese'),
 };
 
 const HAS_LETTER = /\p{L}/u;
@@ -47,7 +45,7 @@ export class TextAnalyzer {
 
   constructor(language: FullTextLanguage, stopList: StopList = language) {
     this.#stopWords = stopWordsOf(stopList);
-    this.#stem = STEMMERS[language];
+    this.#stem = STEMMERS[language]().stemmer;
     this.#elision = ELISIONS[language];
   }
 

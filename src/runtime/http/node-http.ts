@@ -38,10 +38,13 @@ export function listenHttp(options: HttpListenOptions): Promise<HttpListener> {
   return new NodeHttpListener(options).listen();
 }
 
+/** Certificates that OpenSSL has accepted. Further listeners load them at their first TLS connection. */
+const accepted = new WeakSet<object>();
+
 class NodeHttpListener {
   readonly #options: HttpListenOptions;
   readonly #server: Server;
-  readonly #tls: TlsServer | undefined;
+  #tls: TlsServer | undefined;
   readonly #plain: PlainConnections;
   readonly #second: SecondConnections;
   readonly #accept: (socket: Socket) => void;
@@ -90,7 +93,14 @@ class NodeHttpListener {
       'connection',
       behindProxies(options.proxies, (socket) => this.#greet(socket)),
     );
-    if (options.tls === undefined) return;
+    if (options.tls === undefined || accepted.has(options.tls)) return;
+    this.#tlsServer();
+    accepted.add(options.tls);
+  }
+
+  #tlsServer(): TlsServer {
+    if (this.#tls !== undefined) return this.#tls;
+    const options = this.#options;
     this.#tls = createTlsServer({ ...options.tls, ALPNProtocols: ['http/1.1'] }, (socket) => {
       inheritClient(socket, this.#greeting.get(peerOf(socket)));
       this.#greeting.delete(peerOf(socket));
@@ -100,6 +110,7 @@ class NodeHttpListener {
       else this.#accept(socket);
     });
     this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
+    return this.#tls;
   }
 
   listen(): Promise<HttpListener> {
@@ -175,8 +186,8 @@ class NodeHttpListener {
       socket.off('end', give);
       socket.pause();
       socket.unshift(chunk);
-      if (chunk[0] === TLS_HANDSHAKE && this.#tls !== undefined && !('encrypted' in socket)) {
-        this.#tls.emit('connection', socket);
+      if (chunk[0] === TLS_HANDSHAKE && this.#options.tls !== undefined && !('encrypted' in socket)) {
+        this.#tlsServer().emit('connection', socket);
       } else {
         forget();
         socket.off('close', forget);
