@@ -240,7 +240,8 @@ export class ClusterDeployment implements Deployment {
 
   /** Gives each of the account's shards a deployment. */
   #followShards(): void {
-    const count = this.#isStopped || this.#options.failsOverWhole ? 0 : (this.directory.state.shards?.length ?? 0);
+    const count =
+      this.#isStopped || this.#options.failsOverWhole ? 0 : (this.directory.state.shards?.length ?? 0);
     for (let shard = this.shards.length; shard < count; shard++) {
       const directory = shardDirectory(this.directory, shard);
       const added = new ClusterDeployment({ ...this.#options, shard, whole: this, directory });

@@ -348,7 +348,8 @@ export class Shard {
   }
 
   #createRegion(leadership: Leadership, account: Directory, onFatal: (reason: unknown) => void): ShardRegion {
-    const { shared, number, address, root, members, writeLease, openStore, memory, supervision } = this.#options;
+    const { shared, number, address, root, members, writeLease, openStore, memory, supervision } =
+      this.#options;
     const paths = { root, log: `${root}/log`, store: `${root}/store`, data: this.#options.data };
     const mayWrite = () => {
       const { multipleWriteRegions, regions, revision } = shard.directory.state;

@@ -4,8 +4,8 @@
  * other patterns, so that `\w` or `[[:alpha:]]` mean the same in both.
  */
 import type { RE2JS } from 're2js';
-import { re2 } from './re2.ts';
 import { translatePattern } from './pcre-pattern.ts';
+import { re2 } from './re2.ts';
 
 export type PatternNode =
   | { readonly kind: 'character'; readonly matches: (code: number) => boolean }

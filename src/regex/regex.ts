@@ -5,8 +5,8 @@ import { BacktrackingMatcher } from './backtracking-matcher.ts';
 import { estimatedSize } from './pattern-size.ts';
 import { InvalidPattern, UnknownConstruct } from './pattern-tree.ts';
 import { refusePattern, translatePattern } from './pcre-pattern.ts';
-import { RegexSearch } from './regex-search.ts';
 import { re2 } from './re2.ts';
+import { RegexSearch } from './regex-search.ts';
 import { type BacktrackingPattern, compileBacktracking } from './tried-program.ts';
 
 export interface PatternLimits {

@@ -11,7 +11,13 @@ export { API_LOADERS } from './protocols.ts';
 export { openRegion } from './region.ts';
 export { type ApiAddressOf, RegionApis, UNAVAILABLE } from './region-apis.ts';
 export { damageReport, openUndamaged, RegionDamagedError, regionDamage } from './region-damage.ts';
-export { checkpointFolder, openRegionLog, openRegionStore, type RegionMedia, type StoreMemory } from './region-disk.ts';
+export {
+  checkpointFolder,
+  openRegionLog,
+  openRegionStore,
+  type RegionMedia,
+  type StoreMemory,
+} from './region-disk.ts';
 export { caughtUpOrigin, markCaughtUp, wipeRegion } from './region-files.ts';
 export type { Region, RegionAddresses, RegionOptions } from './region-interface.ts';
 export { DIRTY_BYTES } from './region-memory.ts';

@@ -5,8 +5,7 @@
  * GeographicLib; its geodesics stray from great ellipses by less than the figures of use here.
  */
 // It is CommonJS, and Node finds no names in it but the default.
-import { lazyPackage } from '../../base/index.ts';
-import { finish, StepCounter, type Steps } from '../../base/index.ts';
+import { finish, lazyPackage, StepCounter, type Steps } from '../../base/index.ts';
 import {
   type Box,
   boxAround,

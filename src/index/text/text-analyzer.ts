@@ -3,8 +3,7 @@
  * stems. The same analyser must read what is stored and what is looked for; indexes hold its output, so a
  * change of any step here needs them to be built anew.
  */
-import { lazyPackage } from '../../base/index.ts';
-import { finish, StepCounter, type Steps } from '../../base/index.ts';
+import { finish, lazyPackage, StepCounter, type Steps } from '../../base/index.ts';
 import type { FullTextLanguage } from '../../resource/index.ts';
 import { type StopList, stopWordsOf } from './stop-words.ts';
 import { WORD_LENGTH_MAX, wordsByPieces } from './words.ts';
