@@ -75,6 +75,10 @@ test('default clients count each increment once while their region is killed and
     }
   };
   const counting = Promise.all(tally.map(count));
+  // After a failure, the loops would spin on their closed clients.
+  onTestFinished(() => {
+    isDone = true;
+  });
   const progress = (goals = tally.map(({ n }) => n + 20)) =>
     expect.poll(() => tally.every(({ _id, n }) => n > goals[_id])).toBe(true);
   await progress();
