@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { registerLines, saveHistory } from '../../test/checkers/history-file.ts';
 import { REGIONS, RealCluster, until } from './real-cluster.ts';
 import { RegisterLoad } from './register-load.ts';
@@ -114,9 +114,10 @@ describe.each(ROUNDS)(
       await vi.waitFor(() => load.setUp(), { timeout: 60_000, interval: 500 });
       if (level === 'Strong') registers = new RegisterLoad(cluster.local.nodes.all);
     });
-    afterAll(async () => {
-      await cluster.close({ keepsFiles: unfinished > 0 });
-      const lines = [...registerLines(load?.history.registers ?? []), ...(registers?.lines ?? [])];
+    afterAll(() => cluster.close({ keepsFiles: unfinished > 0 }));
+    // After each fault, so that an interrupted run leaves its history too.
+    afterEach(() => {
+      const lines = [...registerLines(load.history.registers), ...(registers?.lines ?? [])];
       saveHistory(`cluster-${round}-${level}`, lines);
     });
 
