@@ -220,7 +220,9 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk, module }) => {
         indexingPolicy: { includedPaths: [{ path: '/*' }], compositeIndexes: [composite] },
       },
     });
-    await Promise.all(ROWS.map((row) => container.items.create(row)));
+    // One row of each key at a time, because some cases expect a key's rows in the order of insertion.
+    for (let start = 0; start < ROWS.length; start += 25)
+      await Promise.all(ROWS.slice(start, start + 25).map((row) => container.items.create(row)));
     expect((await container.readPartitionKeyRanges().fetchAll()).resources).toHaveLength(5);
   });
 
