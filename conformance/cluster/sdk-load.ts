@@ -68,10 +68,10 @@ export class SdkLoad {
     }
   }
 
-  /** Resolves when every range, and so every shard, has acknowledged a new write in one of the regions. */
-  async writeEverywhere(regions: string[]): Promise<void> {
+  /** Resolves when each of the ranges, by default all, has acknowledged a new write in one of the regions. */
+  async writeEverywhere(regions: string[], ranges = [...this.#probes.keys()]): Promise<void> {
     const targets = this.#targets.filter(({ region }) => regions.includes(region));
-    const waiting = new Set(this.#probes.values());
+    const waiting = new Set(ranges.map((range) => this.#probes.get(range)));
     const probe = () => {
       for (const { container } of targets)
         for (const id of waiting)

@@ -60,11 +60,11 @@ export class SingleServers {
   }
 
   /** The role and database `orrery` need TLS, as under deploy/patroni.yml. The role `plain` may not use it. */
-  async postgres(): Promise<{ port: number; admin: () => Promise<pg.Client> }> {
+  async postgres(name = 'postgres') {
     const user = process.getuid() === 0 ? findUser(['postgres', 'nobody']) : undefined;
-    const [folder, port] = [`${this.path}/postgres`, await freePort()];
+    const [folder, port] = [`${this.path}/${name}`, await freePort()];
     mkdirSync(folder);
-    this.certificate('postgres');
+    this.certificate(name);
     if (user) for (const path of [folder, `${folder}.key`]) chownSync(path, user.uid, user.gid);
     execFileSync(`${postgresPrograms()}/initdb`, ['--no-sync', '-U', 'postgres', folder], {
       ...user,
@@ -75,7 +75,9 @@ export class SingleServers {
     writeFileSync(`${folder}/pg_hba.conf`, access.map((line) => `${line} 127.0.0.1/32 trust\n`).join(''));
     const tls = ['--ssl=on', `--ssl_cert_file=${folder}.pem`, `--ssl_key_file=${folder}.key`];
     const args = ['-D', folder, '-h', '127.0.0.1', '-p', `${port}`, '-k', '', ...tls];
-    this.run(`${postgresPrograms()}/postgres`, args, user, 'SIGQUIT');
+    const start = () => this.run(`${postgresPrograms()}/postgres`, args, user, 'SIGQUIT');
+    /** Ends the server without a checkpoint, so that `start` recovers it from its WAL. */
+    const crash = start();
     const admin = async (database = 'orrery') => {
       const client = new pg.Client({ host: '127.0.0.1', port, user: 'postgres', database });
       await client.on('error', () => undefined).connect();
@@ -85,7 +87,7 @@ export class SingleServers {
     await first.query('CREATE ROLE orrery LOGIN; CREATE ROLE plain LOGIN IN ROLE orrery');
     await first.query('CREATE DATABASE orrery OWNER orrery');
     await first.end();
-    return { port, admin };
+    return { port, admin, crash, start };
   }
 
   async close(): Promise<void> {

@@ -11,7 +11,9 @@ export default defineConfig({
       ? []
       : [
           UPGRADE,
-          ...(CLUSTER_SHORT === '1' ? ['cluster/membership.test.ts', 'cluster/objects.test.ts'] : []),
+          ...(CLUSTER_SHORT === '1'
+            ? ['cluster/growth.test.ts', 'cluster/membership.test.ts', 'cluster/objects.test.ts']
+            : []),
         ],
     maxWorkers: 1,
     reporters: 'verbose',
