@@ -1,7 +1,11 @@
 import { defineConfig } from 'vitest/config';
 
-const { CLUSTER_RELEASE, CLUSTER_SHORT } = process.env;
+const { CLUSTER_NAMESPACES, CLUSTER_RELEASE, CLUSTER_SHORT } = process.env;
 const UPGRADE = 'cluster/upgrade.test.ts';
+const DOCUMENTED = 'cluster/documented.test.ts';
+const LONG = ['cluster/growth.test.ts', 'cluster/membership.test.ts', 'cluster/objects.test.ts', DOCUMENTED];
+/** The machines of the documented set-up have users and mounts of their own. */
+const hasMachines = CLUSTER_NAMESPACES === '1' && process.getuid() === 0;
 
 // Each file runs a whole cluster, so one runs at a time.
 export default defineConfig({
@@ -9,12 +13,7 @@ export default defineConfig({
     include: [CLUSTER_RELEASE ? UPGRADE : 'cluster/*.test.ts'],
     exclude: CLUSTER_RELEASE
       ? []
-      : [
-          UPGRADE,
-          ...(CLUSTER_SHORT === '1'
-            ? ['cluster/growth.test.ts', 'cluster/membership.test.ts', 'cluster/objects.test.ts']
-            : []),
-        ],
+      : [UPGRADE, ...(CLUSTER_SHORT === '1' ? LONG : []), ...(hasMachines ? [] : [DOCUMENTED])],
     maxWorkers: 1,
     reporters: 'verbose',
     experimental: { fsModuleCache: true },
