@@ -11,9 +11,11 @@ import type { Operation } from '../operation.ts';
 import { earlierAttempt, RetryableStatement } from '../write/retry.ts';
 import { endEarlierAttempts } from './earlier-attempts.ts';
 
-/** The collections that the commit may have written to. */
-function candidatesOf({ services: { catalog } }: Operation): Collection[] {
-  const created = catalog.provisional.filter(({ creation }) => creation?.stage === 'writing');
+/** The collections that the commit may have written to, or may still write to. */
+function candidatesOf({ retry, services: { catalog } }: Operation): Collection[] {
+  const created = catalog.provisional.filter(
+    ({ creation }) => creation?.stage === 'writing' || creation?.session === retry?.session,
+  );
   return [...new Set([...catalog.list(), ...created])];
 }
 
