@@ -85,12 +85,8 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   );
   const reserve = new DiskReserve(disk, context.data);
   await reserve.spend('start');
-  const logs = await openLogGroups(
-    context,
-    `${flags.values.log}`,
-    flags.logGroups,
-    flags.values.logDurability,
-  );
+  const { log, logDurability, managementHost } = flags.values;
+  const logs = await openLogGroups(context, `${log}`, flags.logGroups, logDurability);
   const directoryWatch = await watchEngine(
     context,
     cluster.directory,
@@ -102,7 +98,6 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   const node = await ClusterNode.open(options);
   opened = node;
   const manage = createNodeManagement(node.main);
-  const { managementHost } = flags.values;
   const management = await listenHttp({
     tls,
     fastPath,

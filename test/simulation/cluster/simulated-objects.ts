@@ -106,7 +106,7 @@ export class SimulatedObjects {
       if (this.state !== 'up') return;
       const mishap = this.#random.next() < this.mishaps && this.#random.pick(['slow', 'late', 'lost']);
       const delayMs = this.#random.between(2, { slow: 5_000, late: 2 * TIMEOUT_MS }[mishap] ?? 30);
-      this.#runtime.schedule({ delayMs, label: 'objects' }, async () => {
+      const serve = async () => {
         this.counts[request.kind]++;
         const result = effect(request.key);
         const held = this.afterEffect(request);
@@ -120,7 +120,8 @@ export class SimulatedObjects {
           if (mishap === 'lost') fail();
           else resolve(result);
         });
-      });
+      };
+      this.#runtime.schedule({ delayMs, label: 'objects' }, () => void serve());
     });
   }
 }
