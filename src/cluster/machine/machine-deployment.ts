@@ -22,6 +22,8 @@ import { Supervisor } from './supervisor.ts';
 /** How long a region may take to confirm that it writes no more, before it is killed. */
 const FENCE_MS = 1_000;
 const FENCE_POLL_MS = 20;
+/** How long a process that has stopped answering may take to exit. */
+const EXIT_MS = 3_000;
 /** How long a removed region still answers the requests that it has, and redirects its clients itself. */
 const FAREWELL_MS = 1_000;
 
@@ -137,7 +139,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
 
   override wipe(region: string): Promise<void> {
     return this.#inTurn(region, async () => {
-      if (this.#supervisor.running.has(region))
+      if (await this.#isRunning(region))
         throw new DatabaseError('Conflict', `The region '${region}' is running; kill it before you wipe it.`);
       const renew = () => this.directory.execute({ kind: 'renewOrigin', region });
       await wipeRegion(this.#options.disk, this.#rootOf(region), renew);
@@ -168,11 +170,22 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
 
   #begin(region: string): Promise<void> {
     return this.#inTurn(region, async () => {
-      if (this.#supervisor.running.has(region))
+      if (await this.#isRunning(region))
         throw new DatabaseError('Conflict', `The region '${region}' is already running.`);
       await this.#launch(region);
       await this.#supervisor.spread();
     });
+  }
+
+  /** `/readyz` reports a region as not running once it stops answering, which is just before it exits. */
+  async #isRunning(region: string): Promise<boolean> {
+    const nodes = this.#supervisor.running.get(region);
+    if (nodes === undefined) return false;
+    if (nodes.isPaused || (await this.status(region)) !== undefined) return true;
+    await Promise.race([nodes.ended, sleep(this.#options.runtime, EXIT_MS)]);
+    if (this.#supervisor.running.get(region) === nodes) return true;
+    await nodes.kill();
+    return false;
   }
 
   async #launch(region: string): Promise<void> {
