@@ -6,7 +6,6 @@ export { type ApiConnections, apiConnections } from './listeners/connection-stri
 export { withProbes } from './listeners/emulator-front.ts';
 export type { RunningServer } from './running-server.ts';
 export { type ControlPlane, type ControlPlaneOptions, openControlPlane } from './service/control-plane.ts';
-export { awaitPropagation } from './service/hosted-account.ts';
 export { refuseUnlessReader } from './service/management-gate.ts';
 export type { Service } from './service/service.ts';
 export { ServiceFiles } from './service/service-files.ts';

@@ -29,6 +29,7 @@ export {
   ROUTES as MANAGEMENT_ROUTES,
   refuseForeignPage,
 } from './management-api.ts';
+export { awaitPropagation } from './propagation.ts';
 export type {
   BackupListing,
   BackupQuery,

@@ -39,6 +39,7 @@ import {
   showAlert,
   showSlas,
 } from './monitor-routes.ts';
+import { awaitPropagation } from './propagation.ts';
 import { differences } from './quiescence.ts';
 import { containerNamed, mergeRanges, moveRange, splitRange } from './range-routes.ts';
 import { changeRegion, failoverRows, regionRows, shardRows } from './region-routes.ts';
@@ -257,12 +258,14 @@ async function overview({ deployment, globalPort }: ManagementOptions): Promise<
   return json(200, { globalPort: globalPort ?? null, databases: [...databases.values()], containers });
 }
 
-async function changeAccount({ deployment }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+async function changeAccount(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+  const { deployment } = options;
   let { state } = deployment.directory;
   const commands = accountCommands(bodyOf(request), state);
   // Tried out first: when a later one is refused, the earlier ones must not have been carried out.
   for (const command of commands) state = applyCommand(state, command).state;
   for (const command of commands) await deployment.directory.execute(command);
+  await awaitPropagation(options);
   return json(200, accountBody(deployment.directory.state));
 }
 

@@ -7,6 +7,7 @@ import {
   openEmbeddedDirectory,
   serveDirectory,
 } from '../../account/index.ts';
+import { awaitPropagation } from '../../api/management/index.ts';
 import { accountResourceId } from '../../api/protocol/index.ts';
 import type { Logger, Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -14,7 +15,7 @@ import type { Log } from '../../log/index.ts';
 import type { Documents } from '../../monitor/index.ts';
 import { AccountAccess } from '../../region/index.ts';
 import { type Network, type NetworkListener, type Runtime, sleep } from '../../runtime/index.ts';
-import { awaitPropagation, type ControlPlane, openControlPlane } from '../../server/index.ts';
+import { type ControlPlane, openControlPlane } from '../../server/index.ts';
 import { ClusterDeployment } from '../cluster-deployment.ts';
 import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
 import type { Member, Members } from '../members.ts';

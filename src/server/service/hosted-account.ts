@@ -1,12 +1,12 @@
 /** Presents a running deployment to the resource provider, and guards its global endpoint. */
-import type { ConsoleBackend, Deployment } from '../../api/management/index.ts';
+import { awaitPropagation, type ConsoleBackend, type Deployment } from '../../api/management/index.ts';
 import { demandAdmitted, firewallMessage } from '../../api/protocol/index.ts';
 import type { AccountEndpoints, HostedAccount } from '../../api/provider/index.ts';
 import { createRefusal } from '../../api/sql/index.ts';
-import { type ApiPorts, waitAtMost } from '../../deployment/index.ts';
+import type { ApiPorts } from '../../deployment/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { AccountAccess } from '../../region/index.ts';
-import { type HttpHandler, type Runtime, sleep } from '../../runtime/index.ts';
+import type { HttpHandler, Runtime } from '../../runtime/index.ts';
 import { apiConnections } from '../listeners/connection-strings.ts';
 import { readConsoleFile } from '../listeners/console-files.ts';
 
@@ -24,9 +24,6 @@ export interface AccountPlace extends Omit<AccountEndpoints, 'apis'> {
   readonly apiHost: string;
   readonly apiPorts: ApiPorts;
 }
-
-const PROPAGATION_TIMEOUT_MS = 5000;
-const PROPAGATION_POLL_MS = 10;
 
 export function hostAccount(parts: AccountParts): HostedAccount {
   const { deployment, access, locate, manage, close } = parts;
@@ -71,30 +68,8 @@ export function hostAccount(parts: AccountParts): HostedAccount {
 
 async function propagated<T>(parts: AccountParts, change: Promise<T>): Promise<T> {
   const result = await change;
-  await awaitPropagation(parts, PROPAGATION_TIMEOUT_MS);
+  await awaitPropagation(parts);
   return result;
-}
-
-/** Resolves once the running regions have applied the account's state, so that the next request sees it. */
-export async function awaitPropagation(
-  { runtime, deployment }: Pick<AccountParts, 'runtime' | 'deployment'>,
-  timeoutMs: number,
-): Promise<void> {
-  const { revision } = deployment.directory.state;
-  const hasApplied = async (region: string) =>
-    deployment.hasRevision?.(region, revision) ??
-    ((await deployment.status(region))?.revision ?? revision) >= revision;
-  let isOver = false;
-  const reach = async (region: string) => {
-    while (!isOver && !(await hasApplied(region))) await sleep(runtime, PROPAGATION_POLL_MS);
-  };
-  const reaching = Promise.allSettled(deployment.regions.map(reach));
-  await waitAtMost(
-    runtime,
-    reaching.then(() => undefined),
-    timeoutMs,
-  );
-  isOver = true;
 }
 
 /** Applies the IP rules in front of a proxy, behind which a region cannot see the client's address. */
