@@ -100,7 +100,11 @@ export class ClusterDeployment implements Deployment {
   /** The constructor calls this, so an override may use its own fields only inside the functions. */
   protected hosts(): Omit<RegionHosts, 'status'> {
     return {
-      join: (region) => waitAtMost(this.#options.runtime, this.#admit(region)),
+      // As on one machine, bringing a region online also starts it after the `kill` fault.
+      join: (region) =>
+        this.#options.whole === undefined && this.faults.isKilled(region)
+          ? this.start(region)
+          : waitAtMost(this.#options.runtime, this.#admit(region)),
       fence: (region) => this.#fence(region),
       // Nodes follow the account: they open new logs for a new origin, and stop when their region is gone.
       clear: async () => undefined,

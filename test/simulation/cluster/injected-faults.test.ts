@@ -83,6 +83,14 @@ story("a skew moves the dates of a region's writes", OPEN, async (cluster) => {
   expect((await dateAt('B1')) - first).toBeGreaterThan(15);
 });
 
+story('bringing a killed region online starts it', OPEN, async (cluster) => {
+  await fill(cluster, 'A');
+  await act(cluster, 'kill', 'B');
+  for (const action of ['offline', 'online'])
+    expect((await post(cluster, `/regions/${action}`, { region: 'B' })).status).toBe(200);
+  await cluster.until(async () => (await reads(cluster, 'B')).every((status) => status === 200));
+});
+
 for (const level of ['Session', 'Strong'])
   story(
     `at ${level}, a killed and wiped region loses its old logs, and serves again only once it has caught up`,
