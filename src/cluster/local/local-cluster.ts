@@ -5,6 +5,7 @@ import { askCoordinator } from '../setup/admin-client.ts';
 import { ADMIN, credentialsPath, readCredentials, renewCredentials } from '../setup/credentials.ts';
 import { initCluster } from '../setup/init-cluster.ts';
 import { isSettled } from '../shard-balancer.ts';
+import { warnOfForgottenKey } from './forgotten-key.ts';
 import { type Endpoints, LoadBalancer } from './load-balancer.ts';
 import { LocalEtcd } from './local-etcd.ts';
 import { LocalNodes, type NodeView } from './local-nodes.ts';
@@ -40,6 +41,7 @@ export class LocalCluster {
     const postgresPrograms = await requirePrograms(workspace);
     await workspace.open();
     const regions = await this.#keptRegions();
+    await warnOfForgottenKey(workspace);
     const endpoints = await this.#balancer.open(regions);
     // Patroni stays in the etcd where an older release put it: only that one knows which member may lead.
     const isShared = await workspace.keep('Patroni shares etcd', () => workspace.hasKept('password'));
