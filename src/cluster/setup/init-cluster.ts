@@ -8,7 +8,7 @@ import {
   shardNumbers,
 } from '../../account/index.ts';
 import type { Logger } from '../../base/index.ts';
-import type { StartOptions } from '../../config/index.ts';
+import { type StartOptions, WELL_KNOWN_KEY } from '../../config/index.ts';
 import type { Durability } from '../../log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
 import { checkNewRegions, checkSameAccount, newAccount } from '../../server/index.ts';
@@ -88,11 +88,16 @@ function forCluster(given: AccountState, count = 1): AccountState {
 
 async function publish(
   context: HomeContext,
-  account: AccountState,
+  given: AccountState,
   bindings: Bindings,
   imported?: ImportedServer,
 ): Promise<string[]> {
   const { cluster, data: folder } = context;
+  // The mark keeps a restored backup from being served to the network with the public key.
+  const account =
+    cluster.key === WELL_KNOWN_KEY
+      ? given
+      : applyCommand(given, { kind: 'changeSecurity', security: { hasHadOwnKey: true } }).state;
   if (fixedCoordinator(cluster) !== undefined) {
     await imported?.warnOfControlPlane();
     return writeCredentials(folder, { ...cluster, account, bindings });
