@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { Long, MongoClient } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
+import { IS_CLUSTER } from '../../harness/deployment.ts';
 import { FaultClient } from '../../harness/fault-client.ts';
 import { ServerProcess } from '../../harness/server-process.ts';
 
@@ -135,6 +136,16 @@ async function connectThroughRelay(server) {
   return { client, loseNextReply };
 }
 
+/** A region's nodes share out its shards after a start, and each handover ends MongoDB connections. */
+async function settle(server) {
+  if (!IS_CLUSTER) return;
+  const isSettled = async () => {
+    const { nodes } = await (await fetch(`${server.management}/cluster`)).json();
+    return nodes.every(({ leads, holdings }) => leads.length > 0 && holdings.isSettled);
+  };
+  await expect.poll(isSettled).toBe(true);
+}
+
 test.each(['write', 'transaction'])(
   'a %s that is retried in a restarted region counts once',
   async (kind) => {
@@ -153,7 +164,7 @@ test.each(['write', 'transaction'])(
         .updateOne({ _id: 1 }, { $inc: { n: 1 } }, { session });
     await count();
     // B takes the first attempt. The global port then leads to A again, which lacks the write.
-    loseNextReply(() => faults.start('A'));
+    loseNextReply(() => faults.start('A').then(() => settle(server)));
     await (kind === 'write' ? count() : session.withTransaction(count));
     await faults.healAll();
     await faults.quiesce();
