@@ -24,6 +24,7 @@ import { type Runtime, sleep } from '../runtime/index.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
 import { problemReporter, reasonOf } from './cluster-error.ts';
 import type { ClusterFaults } from './control/cluster-faults.ts';
+import { streamOf } from './log-home.ts';
 import { Loop } from './loop.ts';
 import type { LiveMembers, Member } from './members.ts';
 import type { Peers } from './peers.ts';
@@ -39,6 +40,8 @@ export interface ClusterDeploymentOptions {
   /** The latest moment at which a node of the region may have been granted the write lease. */
   readonly grantedAtMs: (region: string) => number;
   readonly growth?: Growth | undefined;
+  /** Whether the log of this stream has ever been opened. */
+  readonly isBound?: ((stream: string) => boolean) | undefined;
   /** See RegionChangesOptions. */
   readonly placesMax?: number | undefined;
   /** The shards of a region run and end together, so none fails over alone. */
@@ -109,6 +112,13 @@ export class ClusterDeployment implements Deployment {
       // Nodes follow the account: they open new logs for a new origin, and stop when their region is gone.
       clear: async () => undefined,
       dismiss: (region) => this.faults.forget(region),
+      isUnused: (region) => {
+        const { state } = this.directory;
+        const origin = findRegion(state, region)?.origin ?? 0;
+        return shardNumbers(state).every(
+          (shard) => this.#options.isBound?.(streamOf(origin, shard)) === false,
+        );
+      },
     };
   }
 

@@ -122,7 +122,8 @@ export class Coordinator {
     const initial = (await readableAccount(log)) ?? seed(main.account);
     if (initial === undefined) throw new ClusterError('it holds no account; see --restore-directory');
     const bindings = await LoggedValue.open<Bindings>(log, this.#options.bindings ?? {});
-    const account = await AccountTerm.open(main.seat, log, initial);
+    const isBound = (stream: string) => bindings.value[stream] !== undefined;
+    const account = await AccountTerm.open({ ...main.seat, isBound }, log, initial);
     const state = () => account.directory.state;
     const tenants = await TenantTerms.open({ runtime, log, nodes, bindings, members, state, seed }).catch(
       async (error) => {

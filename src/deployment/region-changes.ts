@@ -37,6 +37,8 @@ export interface RegionHosts {
   fence(region: string): Promise<void>;
   /** Ends the region and deletes what it has; its clients are told to turn to others. */
   dismiss(region: string): Promise<void>;
+  /** True if no node of the region has ever opened a log, so that it has no write to lose. */
+  isUnused?(region: string): boolean;
 }
 
 export interface RegionChangesOptions extends Pick<FailoverRiskOptions, 'observer' | 'shard'> {
@@ -105,6 +107,10 @@ export class RegionChanges {
     const { directory, hosts } = this.#options;
     const isThere = (await hosts.status(region)) !== undefined;
     const before = findRegion(directory.state, region);
+    if (before?.phase === 'joining' && hosts.isUnused?.(region) === true) {
+      await this.#dismiss(region);
+      return { isDrained: true };
+    }
     if (!isThere && !isForced && before !== undefined) {
       throw new DatabaseError(
         'Conflict',

@@ -48,6 +48,8 @@ export interface AccountSeat {
   readonly isTenant: boolean;
   /** Whether the account may gain shards while it runs. */
   readonly canGrow?: boolean | undefined;
+  /** See ClusterDeploymentOptions. */
+  readonly isBound?: (stream: string) => boolean;
 }
 
 /** A new coordinator has heard from every running node by then. */

@@ -91,6 +91,13 @@ story('bringing a killed region online starts it', OPEN, async (cluster) => {
   await cluster.until(async () => (await reads(cluster, 'B')).every((status) => status === 200));
 });
 
+story('only a region that has never had a node is removed without an answer', OPEN, async (cluster) => {
+  expect((await post(cluster, '/regions/add', { region: 'D' })).body.status).toBe('joining');
+  expect((await post(cluster, '/regions/remove', { region: 'D' })).status).toBe(200);
+  await act(cluster, 'kill', 'B');
+  expect((await post(cluster, '/regions/remove', { region: 'B' })).status).toBe(409);
+});
+
 for (const level of ['Session', 'Strong'])
   story(
     `at ${level}, a killed and wiped region loses its old logs, and serves again only once it has caught up`,
