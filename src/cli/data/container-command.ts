@@ -78,7 +78,12 @@ async function findEndpoint(values: Values<typeof DATA_OPTIONS>): Promise<string
   const { globalPort } = (await demandManagement(target, 'GET', '/overview')) as {
     globalPort: number | null;
   };
-  if (globalPort === null) throw new CommandError(`${base} names no SQL endpoint; give --endpoint`);
+  if (globalPort === null) {
+    // A cluster's nodes have no global port, but the cluster names its first region.
+    const { endpoint } = (await demandManagement(target, 'GET', '/apis')) as { endpoint?: string };
+    if (endpoint === undefined) throw new CommandError(`${base} names no SQL endpoint; give --endpoint`);
+    return new URL(endpoint).origin;
+  }
   const { protocol, hostname } = new URL(base);
   return `${protocol}//${hostname}:${globalPort}`;
 }

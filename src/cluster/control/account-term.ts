@@ -10,6 +10,7 @@ import {
 import { awaitPropagation } from '../../api/management/index.ts';
 import { accountResourceId } from '../../api/protocol/index.ts';
 import type { Logger, Settings } from '../../base/index.ts';
+import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Log } from '../../log/index.ts';
 import type { Documents } from '../../monitor/index.ts';
@@ -138,7 +139,8 @@ export class AccountTerm {
   /** Call it at most once, and close the result before the log. */
   openControlPlane(documents: Documents): Promise<ControlPlane> {
     const { directory, access } = this;
-    const regions = regionAccess(this.#seat, directory);
+    const publicKey = () => (access.keys().primary === WELL_KNOWN_KEY ? WELL_KNOWN_KEY : undefined);
+    const regions = regionAccess(this.#seat, directory, publicKey);
     return openControlPlane({
       ...this.#seat,
       ...this.#seat.management,

@@ -11,6 +11,8 @@ import type { Peers } from '../peers.ts';
 export function regionAccess(
   { members, peers }: { readonly members: Members; readonly peers: Peers },
   directory: Directory,
+  /** The key for connection strings, if it is no secret. */
+  publicKey: () => string | undefined,
 ): Pick<Required<ControlPlaneOptions>, 'sql' | 'handleGlobal' | 'endpoints' | 'locate'> {
   const serving = () => servingRegions(directory.state).map(({ name }) => name);
   const leaderOf = (region: string) => members.leaderOf(findRegion(directory.state, region)?.origin, 0);
@@ -35,7 +37,7 @@ export function regionAccess(
         return {
           name: region,
           endpoint,
-          apis: apiConnections({ ...facts, key: undefined, isGlobal: false }),
+          apis: apiConnections({ ...facts, key: publicKey(), isGlobal: false }),
         };
       });
       return { ...(regions[0] && { endpoint: regions[0].endpoint, apis: regions[0].apis }), regions };
