@@ -119,7 +119,8 @@ async function connectThroughRelay(server) {
       pause = onReply().then(() => void near.destroy());
       onReply = undefined;
     });
-    far.on('close', () => pause.then(() => near.destroy()));
+    // A cluster's balancer also drops the monitor. A driver that notices that first does not retry.
+    far.on('close', () => pause.then(() => setTimeout(() => near.destroy(), IS_CLUSTER ? 2_000 : 0)));
     near.on('close', () => far.destroy());
   }).listen(0, '127.0.0.1');
   await once(listener, 'listening');
