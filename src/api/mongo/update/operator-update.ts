@@ -1,4 +1,4 @@
-import { type Doc, fail, isIdentical, type MaybeValue, type Value } from '../bson/index.ts';
+import { type Doc, fail, isIdentical, type MaybeValue, toNumber, type Value } from '../bson/index.ts';
 import { type Context, entryOf, needDoc, needString } from '../expression/index.ts';
 import type { Matcher } from '../match/index.ts';
 import { Draft } from './draft.ts';
@@ -93,7 +93,7 @@ export function compileOperators(
       if (NEEDS_VIABLE_PATH.has(step.operator)) draft.checkViable(step.parts);
       const old = draft.get(step.parts);
       const value = step.modify(old, original);
-      if (isIdentical(old, value) && !alwaysModifies(step.pushed, old)) continue;
+      if (isIdentical(old, value) && !alwaysModifies(step.pushed, old) && !computesNaN(step, value)) continue;
       if (value !== undefined && !isInsert) checkTopLevelName(step.parts[0] as string);
       draft.set(step.parts, value);
       touches.push(step);
@@ -101,6 +101,11 @@ export function compileOperators(
     }
     return { result: draft.root, touches, reported: reportedPaths(changed.flat(), selected) };
   };
+}
+
+/** MongoDB compares the result of arithmetic with the old number, and NaN equals no number. */
+function computesNaN({ operator }: Step, value: MaybeValue): boolean {
+  return (operator === '$inc' || operator === '$mul') && Number.isNaN(toNumber(value));
 }
 
 /** Refuses a top-level field that would pass for an operator. */

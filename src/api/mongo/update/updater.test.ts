@@ -61,3 +61,11 @@ test('an upsert starts from the equalities of its filter', () => {
     '{ _id: 9, a: { b: 1 }, d: 2, e: 3 }',
   );
 });
+
+test.each([
+  [{ $mul: { n: 2 } }, true],
+  [{ $inc: { n: 0 } }, true],
+  [{ $set: { n: Number.NaN } }, false],
+])('%j counts as a change of NaN: %s', (update, isModified) => {
+  expect(compile(update).apply(doc({ _id: 1, n: Number.NaN })).isModified).toBe(isModified);
+});
