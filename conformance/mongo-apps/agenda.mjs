@@ -10,9 +10,12 @@ let tickCount = 0;
 const workers = [0, 1].map(() => {
   const agenda = new Agenda({ backend: new MongoBackend({ address: process.argv[2] }) });
   agenda.on('error', (error) => errors.push(error));
-  agenda.define('note', async (job) => void runs.push(job.attrs.data.text));
-  agenda.define('tick', async () => void tickCount++);
-  agenda.define('fail', async () => assert.fail('out of order'));
+  const jobs = {
+    note: async (job) => void runs.push(job.attrs.data.text),
+    tick: async () => void tickCount++,
+    fail: async () => assert.fail('out of order'),
+  };
+  for (const [name, run] of Object.entries(jobs)) agenda.define(name, run);
   return agenda;
 });
 const [agenda] = workers;
