@@ -92,7 +92,7 @@ export class BucketBlobs implements BlobStore, BackupBucket {
     this.#savedAtMs = runtime.monotonicMs();
   }
 
-  /** Earlier runs are fenced, so nothing will ever list what they uploaded and did not commit. */
+  /** Former writers are fenced, so nothing will ever list what they uploaded and did not commit. */
   async #findOrphans(generation: number): Promise<void> {
     const listed = new Set([...this.#blobs.values()].flat().map(([name]) => name));
     for await (const { key } of this.#store.list(DATA)) {

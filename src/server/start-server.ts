@@ -293,7 +293,7 @@ class Server {
   ): Promise<OpenRegions> {
     const { runtime, disk, data, terminal } = this.#around;
     const { host, port } = this.#options;
-    assert(terminal.supervise !== undefined, 'whoever allows processes says how to run them');
+    assert(terminal.supervise !== undefined, 'a terminal that allows processes can supervise them');
     const deployment = await terminal.supervise({
       ...{ runtime, disk, directory, data, tls },
       flags: this.#options,

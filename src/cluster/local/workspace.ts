@@ -83,7 +83,7 @@ export class Workspace {
     await this.#unlock?.();
   }
 
-  /** Whether an earlier run has kept this value. */
+  /** Whether this value was stored before the process started. */
   hasKept(name: string): boolean {
     return name in this.#kept;
   }

@@ -51,7 +51,7 @@ export function transportsOf(url: URL): Transport[] {
     ['allow', [plain, encrypted]],
     ['prefer', [encrypted, plain]],
     ['require', [trustsSystem ? secure({}) : encrypted]],
-    // Anybody can get a certificate from one of the system's authorities, so the host has to match.
+    // Any server can get a certificate from a system authority, so the host has to match.
     ['verify-ca', [files.ca === undefined ? secure({}) : anyHost]],
     ['verify-full', [secure({})]],
     ['no-verify', [anyServer]],
