@@ -19,26 +19,26 @@ import type { Log } from '../log/index.ts';
 import { SlowLog } from '../monitor/index.ts';
 import { AccountAccess, type ApiAddressOf } from '../region/index.ts';
 import type { Channel, Network, NetworkListener } from '../runtime/index.ts';
-import { ClientRouter } from './client-router.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
 import type { AccountSeat, ManagementFlags } from './control/account-term.ts';
 import { type AccountLink, CoordinatorLink, type CoordinatorLinkOptions } from './coordinator-link.ts';
-import { eraseWiped } from './erase-origin.ts';
-import { demandWitness, homeIn, type LogGroups, PROBE_TIMEOUT_MS, probeGroups } from './log-groups.ts';
-import { streamOf } from './log-home.ts';
-import { LoggedValue } from './logged-value.ts';
+import { eraseWiped } from './logs/erase-origin.ts';
+import { demandWitness, homeIn, type LogGroups, PROBE_TIMEOUT_MS, probeGroups } from './logs/log-groups.ts';
+import { streamOf } from './logs/log-home.ts';
+import { LoggedValue } from './logs/logged-value.ts';
 import { Loop } from './loop.ts';
 import { type Member, Members } from './members.ts';
 import { NodeFaults } from './node-faults.ts';
-import { NodeShards } from './node-shards.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
 import { demandFeatures, readableAccount } from './release-gate.ts';
+import { ClientRouter } from './routing/client-router.ts';
+import { NodeShards } from './routing/node-shards.ts';
+import { TUNNEL_SERVICE } from './routing/tunnel.ts';
 import { Shard, type ShardOptions, type SharedRegionOptions } from './shard.ts';
 import { ShardBalancer } from './shard-balancer.ts';
 import { ShardSelection } from './shard-selection.ts';
 import { collectedHorizons } from './standby.ts';
 import { FIXED_PLACEMENT } from './supervision.ts';
-import { TUNNEL_SERVICE } from './tunnel.ts';
 
 export interface AccountNodeOptions
   extends LogGroups,

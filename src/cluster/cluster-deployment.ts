@@ -21,13 +21,13 @@ import { DatabaseError } from '../errors/index.ts';
 import type { SlowOperation } from '../monitor/index.ts';
 import { type AdmissionOptions, awaitAdmission } from '../region/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
-import { RELAY_TIMEOUT_MS } from './client-router.ts';
 import { problemReporter, reasonOf } from './cluster-error.ts';
 import type { ClusterFaults } from './control/cluster-faults.ts';
-import { streamOf } from './log-home.ts';
+import { streamOf } from './logs/log-home.ts';
 import { Loop } from './loop.ts';
 import type { LiveMembers, Member } from './members.ts';
 import type { Peers } from './peers.ts';
+import { RELAY_TIMEOUT_MS } from './routing/client-router.ts';
 import { WRITE_FENCE_MS } from './write-lease.ts';
 
 export interface ClusterDeploymentOptions {

@@ -5,10 +5,10 @@ import { Files } from '../monitor/index.ts';
 import type { NetworkListener } from '../runtime/index.ts';
 import { AccountNode, type AccountNodeOptions } from './account-node.ts';
 import { Coordinator } from './coordinator.ts';
-import type { Bindings } from './log-bindings.ts';
-import type { LogHome } from './log-home.ts';
+import type { Bindings } from './logs/log-bindings.ts';
+import type { LogHome } from './logs/log-home.ts';
 import { NodeMemory } from './node-memory.ts';
-import { ServiceNetwork } from './service-network.ts';
+import { ServiceNetwork } from './routing/service-network.ts';
 import { type OpenTenantFront, TenantNodes } from './tenants/tenant-nodes.ts';
 import { WarmUp } from './warm-up.ts';
 

@@ -3,7 +3,7 @@
 export { ClusterNode } from './cluster-node.ts';
 export { COORDINATOR_LEASE_MS } from './coordinator.ts';
 export { LocalCluster } from './local/local-cluster.ts';
-export { remoteHome } from './log-home.ts';
+export { remoteHome } from './logs/log-home.ts';
 export { MachineDeployment } from './machine/machine-deployment.ts';
 export { createNodeManagement } from './node-management.ts';
 export { askCoordinator } from './setup/admin-client.ts';

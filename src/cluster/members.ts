@@ -4,7 +4,7 @@ import type { Origin } from '../causality/index.ts';
 import type { ApiPorts } from '../deployment/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import { problemReporter } from './cluster-error.ts';
-import type { LoggedValue } from './logged-value.ts';
+import type { LoggedValue } from './logs/logged-value.ts';
 import { Loop } from './loop.ts';
 import type { Peers } from './peers.ts';
 

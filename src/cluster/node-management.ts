@@ -9,9 +9,9 @@ import {
 } from '../runtime/index.ts';
 import { refuseUnlessReader } from '../server/index.ts';
 import type { AccountNode } from './account-node.ts';
-import { RELAY_TIMEOUT_MS } from './client-router.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
 import { isFromAdmin } from './control/cluster-service.ts';
+import { RELAY_TIMEOUT_MS } from './routing/client-router.ts';
 
 const NO_SIGN_IN = jsonResponse(503, {
   code: 'ServiceUnavailable',

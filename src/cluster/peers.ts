@@ -14,7 +14,7 @@ import {
   UnsendableError,
 } from '../runtime/index.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
-import type { GroupProbes } from './log-groups.ts';
+import type { GroupProbes } from './logs/log-groups.ts';
 import type { Member } from './members.ts';
 import type { FaultPlan } from './node-faults.ts';
 import type { CollectedHorizon } from './standby.ts';

@@ -1,7 +1,7 @@
 import { DEFAULT_LOG_GROUP } from '../account/index.ts';
 import { type Placement, placementId, placeShards } from '../deployment/index.ts';
 import type { Runtime } from '../runtime/index.ts';
-import { exclusionOf, GroupReach } from './group-reach.ts';
+import { exclusionOf, GroupReach } from './logs/group-reach.ts';
 import type { Holdings, Member, Members } from './members.ts';
 import type { Shard, ShardPolicy } from './shard.ts';
 

@@ -14,13 +14,13 @@ import {
 } from '../region/index.ts';
 import type { Store } from '../store/index.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
-import { isMisplaced } from './log-groups.ts';
-import { type Leadership, type LogHome, lend, TermHistory } from './log-home.ts';
+import { isMisplaced } from './logs/log-groups.ts';
+import { type Leadership, type LogHome, lend, TermHistory } from './logs/log-home.ts';
+import { offload } from './logs/offloading.ts';
 import { Loop } from './loop.ts';
 import type { Members } from './members.ts';
 import type { NodeFaults } from './node-faults.ts';
 import type { NodeMemory } from './node-memory.ts';
-import { offload } from './offloading.ts';
 import type { Peers } from './peers.ts';
 import { readableAccount } from './release-gate.ts';
 import { Standby } from './standby.ts';

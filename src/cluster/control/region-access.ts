@@ -3,9 +3,9 @@ import { type Directory, findRegion, servingRegions } from '../../account/index.
 import { DatabaseError } from '../../errors/index.ts';
 import { type HttpRequest, NoResponseError } from '../../runtime/index.ts';
 import { apiConnections, type ControlPlaneOptions } from '../../server/index.ts';
-import { RELAY_TIMEOUT_MS } from '../client-router.ts';
 import type { Members } from '../members.ts';
 import type { Peers } from '../peers.ts';
+import { RELAY_TIMEOUT_MS } from '../routing/client-router.ts';
 
 /** Goes through the leader of each region's first shard. The first region stands for the global endpoint. */
 export function regionAccess(

@@ -10,7 +10,7 @@ import {
 import type { Growth, LogGroupStatus } from '../../api/management/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { reasonOf } from '../cluster-error.ts';
-import { type GroupProbes, PROBE_TIMEOUT_MS } from '../log-groups.ts';
+import { type GroupProbes, PROBE_TIMEOUT_MS } from '../logs/log-groups.ts';
 import type { Member, Members } from '../members.ts';
 import type { Peers } from '../peers.ts';
 

@@ -27,7 +27,7 @@ import { createScriptPool } from '../../script/index.ts';
 import { destroyLevelStore } from '../../store/index.ts';
 import { AccountNode, type AccountNodeOptions } from '../account-node.ts';
 import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
-import { fileHome } from '../log-home.ts';
+import { fileHome } from '../logs/log-home.ts';
 import { NodeMemory } from '../node-memory.ts';
 import type {
   Briefing,

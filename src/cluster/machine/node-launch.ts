@@ -5,7 +5,7 @@ import type { LoggingOptions } from '../../deployment/index.ts';
 import type { LocalRegionOptions, RegionPaths } from '../../region/index.ts';
 import { createTcpNetwork, type Runtime } from '../../runtime/index.ts';
 import type { FaultPlan } from '../node-faults.ts';
-import { ServiceNetwork } from '../service-network.ts';
+import { ServiceNetwork } from '../routing/service-network.ts';
 
 /** One line of JSON on the node's standard input. Every user could read the secrets in an argument. */
 export interface NodeLaunch extends Pick<StartOptions, 'host' | 'latency' | 'operationTimeoutMs'> {

@@ -11,7 +11,7 @@ import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
 import type { LiveMembers, Member } from '../members.ts';
 import { type FaultPlan, NO_FAULTS } from '../node-faults.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from '../peers.ts';
-import type { ServiceNetwork } from '../service-network.ts';
+import type { ServiceNetwork } from '../routing/service-network.ts';
 import type { OpenOutcome, RegionPorts } from '../supervision.ts';
 import { ANY_LOOPBACK_PORT, machineNetwork, type NodeLaunch, OPEN_TIMEOUT_MS } from './node-launch.ts';
 import { RegionNodes, type RegionNodesOptions } from './region-nodes.ts';

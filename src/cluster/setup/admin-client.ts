@@ -6,10 +6,10 @@ import {
   createTlsNetwork,
   type HttpRequest,
 } from '../../runtime/index.ts';
-import { RELAY_TIMEOUT_MS } from '../client-router.ts';
 import { ClusterError } from '../cluster-error.ts';
 import { Peers } from '../peers.ts';
-import { ServiceNetwork } from '../service-network.ts';
+import { RELAY_TIMEOUT_MS } from '../routing/client-router.ts';
+import { ServiceNetwork } from '../routing/service-network.ts';
 import { type Credentials, readCredentials } from './credentials.ts';
 import { directoryHome } from './homes.ts';
 

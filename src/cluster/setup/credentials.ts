@@ -19,7 +19,7 @@ import {
 } from '../../runtime/index.ts';
 import { readText } from '../../server/index.ts';
 import { ClusterError } from '../cluster-error.ts';
-import type { Bindings } from '../log-bindings.ts';
+import type { Bindings } from '../logs/log-bindings.ts';
 
 const FORMAT = 1;
 export const ADMIN = 'admin';

@@ -3,7 +3,7 @@ import { type Durability, loadLogEngine, ObjectEngine, type ObjectStorage } from
 import type { Disk, Runtime } from '../../runtime/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import { COORDINATOR_LEASE_MS } from '../coordinator.ts';
-import { fileHome, foreignHome, type Leadership, type LogHome, remoteHome } from '../log-home.ts';
+import { fileHome, foreignHome, type Leadership, type LogHome, remoteHome } from '../logs/log-home.ts';
 import type { ClusterDescription } from './credentials.ts';
 
 export interface HomeContext {

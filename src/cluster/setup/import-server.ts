@@ -6,7 +6,7 @@ import type { Documents } from '../../monitor/index.ts';
 import { ServiceFiles, type ServiceStore } from '../../server/index.ts';
 import { ClusterError, reasonOf } from '../cluster-error.ts';
 import { openLoggedStore } from '../control/logged-store.ts';
-import type { Bindings } from '../log-bindings.ts';
+import type { Bindings } from '../logs/log-bindings.ts';
 import { openRoster, prefixOf, tenantLog } from '../tenants/roster.ts';
 import { fixedCoordinator, type HomeContext } from './homes.ts';
 import { ImportSource } from './import-source.ts';

@@ -11,8 +11,8 @@ import {
   slug,
 } from '../../region/index.ts';
 import { ClusterError } from '../cluster-error.ts';
-import type { Bindings } from '../log-bindings.ts';
-import { type Leadership, streamOf } from '../log-home.ts';
+import type { Bindings } from '../logs/log-bindings.ts';
+import { type Leadership, streamOf } from '../logs/log-home.ts';
 import { fillLog, type HomeContext, logHomes } from './homes.ts';
 
 const COPY_BYTES = 1 << 20;

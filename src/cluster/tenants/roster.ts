@@ -4,7 +4,7 @@ import { assert, crc32c } from '../../base/index.ts';
 import type { Log, PartitionNumber } from '../../log/index.ts';
 import type { Network } from '../../runtime/index.ts';
 import { ROSTER_PARTITION, TENANT_PARTITIONS } from '../control/partitions.ts';
-import { LoggedValue } from '../logged-value.ts';
+import { LoggedValue } from '../logs/logged-value.ts';
 
 export interface Roster {
   /** Rises with each change. It follows the wall clock, so that it also rises after a restore. */

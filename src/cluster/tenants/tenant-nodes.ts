@@ -7,8 +7,8 @@ import { tenantKey, tenantLogger } from '../../server/index.ts';
 import { AccountNode, type AccountNodeOptions } from '../account-node.ts';
 import { ClusterError, problemReporter, reasonOf } from '../cluster-error.ts';
 import type { CoordinatorHandlers } from '../coordinator.ts';
-import { eraseOrigin } from '../erase-origin.ts';
-import type { LoggedValue } from '../logged-value.ts';
+import { eraseOrigin } from '../logs/erase-origin.ts';
+import type { LoggedValue } from '../logs/logged-value.ts';
 import { Loop } from '../loop.ts';
 import { dropPartitions, openRoster, prefixOf, type Roster, tenantLog, tenantNetwork } from './roster.ts';
 

@@ -1,11 +1,11 @@
-import { DIRECTORY_PARTITION, type Directory, hasFeature } from '../account/index.ts';
-import type { Logger } from '../base/index.ts';
-import { ObjectOutageError } from '../log/index.ts';
-import { parseCheckpointName } from '../partition/index.ts';
-import type { Runtime } from '../runtime/index.ts';
-import { problemReporter } from './cluster-error.ts';
+import { DIRECTORY_PARTITION, type Directory, hasFeature } from '../../account/index.ts';
+import type { Logger } from '../../base/index.ts';
+import { ObjectOutageError } from '../../log/index.ts';
+import { parseCheckpointName } from '../../partition/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import { problemReporter } from '../cluster-error.ts';
+import { Loop } from '../loop.ts';
 import type { Leadership } from './log-home.ts';
-import { Loop } from './loop.ts';
 
 const TICK_MS = 1_000;
 

@@ -2,8 +2,8 @@
  * All of a node's protocols on one port. An address is `host:port/service`. Each channel begins with a
  * hello from the caller and a reply, both JSON.
  */
-import type { Channel, Network, NetworkListener, Runtime } from '../runtime/index.ts';
-import { ClusterError } from './cluster-error.ts';
+import type { Channel, Network, NetworkListener, Runtime } from '../../runtime/index.ts';
+import { ClusterError } from '../cluster-error.ts';
 
 /** The versions of the protocols between nodes that this release speaks. */
 const VERSIONS = { min: 1, max: 1 };

@@ -1,8 +1,8 @@
 /** The PostgreSQL groups in which a node finds the logs of shards. */
-import { DEFAULT_LOG_GROUP } from '../account/index.ts';
-import { ClusterError, reasonOf } from './cluster-error.ts';
+import { DEFAULT_LOG_GROUP } from '../../account/index.ts';
+import { ClusterError, reasonOf } from '../cluster-error.ts';
+import type { Member } from '../members.ts';
 import type { LogHome } from './log-home.ts';
-import type { Member } from './members.ts';
 
 export interface LogGroups {
   /** The home of a stream in the default group. */

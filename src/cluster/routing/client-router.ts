@@ -1,10 +1,10 @@
-import { regionGone } from '../account/index.ts';
-import { odataError, tableRequestKind } from '../api/protocol/index.ts';
-import { createRefusal, sqlRequestKind } from '../api/sql/index.ts';
-import type { ApiPorts, ApiTarget } from '../deployment/index.ts';
-import type { UnservedRequests } from '../engine/index.ts';
-import { DatabaseError } from '../errors/index.ts';
-import { UNAVAILABLE } from '../region/index.ts';
+import { regionGone } from '../../account/index.ts';
+import { odataError, tableRequestKind } from '../../api/protocol/index.ts';
+import { createRefusal, sqlRequestKind } from '../../api/sql/index.ts';
+import type { ApiPorts, ApiTarget } from '../../deployment/index.ts';
+import type { UnservedRequests } from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { UNAVAILABLE } from '../../region/index.ts';
 import {
   type Channel,
   type HttpHandler,
@@ -13,9 +13,9 @@ import {
   type Network,
   NoResponseError,
   type Runtime,
-} from '../runtime/index.ts';
-import type { NodeHandlers, Peers } from './peers.ts';
-import type { Shard } from './shard.ts';
+} from '../../runtime/index.ts';
+import type { NodeHandlers, Peers } from '../peers.ts';
+import type { Shard } from '../shard.ts';
 import { openTunnel, serveTunnel, TUNNEL_SERVICE } from './tunnel.ts';
 
 export interface ClientRouterOptions {

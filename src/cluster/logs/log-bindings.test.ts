@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { createMemoryLog } from '../log/index.ts';
-import { createNodeRuntime } from '../runtime/index.ts';
-import { VALUE_PARTITION } from './control/partitions.ts';
+import { createMemoryLog } from '../../log/index.ts';
+import { createNodeRuntime } from '../../runtime/index.ts';
+import { VALUE_PARTITION } from '../control/partitions.ts';
 import { Binder } from './log-bindings.ts';
 import { isMisplaced } from './log-groups.ts';
 import { LoggedValue } from './logged-value.ts';

@@ -2,14 +2,14 @@
  * Carries a MongoDB, Cassandra or Gremlin connection to the leader. The first frame describes the client;
  * every later frame is a kind byte and its data.
  */
-import { type ApiName, CQL_SETUP_MS } from '../api/protocol/index.ts';
+import { type ApiName, CQL_SETUP_MS } from '../../api/protocol/index.ts';
 import {
   type Channel,
   type Connection,
   type ConnectionHandler,
   type Runtime,
   sleep,
-} from '../runtime/index.ts';
+} from '../../runtime/index.ts';
 
 export const TUNNEL_SERVICE = 'tunnel';
 const Kind = { bytes: 0, text: 1, pause: 2, resume: 3 } as const;

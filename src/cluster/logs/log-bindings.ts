@@ -1,4 +1,4 @@
-import { ClusterError } from './cluster-error.ts';
+import { ClusterError } from '../cluster-error.ts';
 import { MISPLACED } from './log-groups.ts';
 import type { LoggedValue } from './logged-value.ts';
 

@@ -4,7 +4,7 @@ import {
   createNodeRuntime,
   createTlsNetwork,
   NODE_TLS_NAME,
-} from '../runtime/index.ts';
+} from '../../runtime/index.ts';
 import { ServiceNetwork } from './service-network.ts';
 
 const issue = () => createClusterCertificate({ hosts: [NODE_TLS_NAME], nowMs: Date.now() });

@@ -1,8 +1,8 @@
 /** Where the log of a shard or of the directory lives, and how a node comes to lead it. */
 
-import { DIRECTORY_PARTITION } from '../account/index.ts';
-import { assert, type Settings } from '../base/index.ts';
-import type { Origin } from '../causality/index.ts';
+import { DIRECTORY_PARTITION } from '../../account/index.ts';
+import { assert, type Settings } from '../../base/index.ts';
+import type { Origin } from '../../causality/index.ts';
 import {
   type BlobStore,
   createFileBlobStore,
@@ -13,16 +13,16 @@ import {
   ObjectEngine,
   Offloader,
   StandbyLog,
-} from '../log/index.ts';
+} from '../../log/index.ts';
 import {
   checkpointFolder,
   type DiskSpace,
   type LogIdentity,
   openRegionLog,
   type RegionMedia,
-} from '../region/index.ts';
-import { assumedMs } from '../replication/index.ts';
-import type { Disk, Runtime } from '../runtime/index.ts';
+} from '../../region/index.ts';
+import { assumedMs } from '../../replication/index.ts';
+import type { Disk, Runtime } from '../../runtime/index.ts';
 
 /** One term as the leader of a log. Closing the log ends it. */
 export interface Leadership extends Pick<RegionMedia, 'watchSpace'> {

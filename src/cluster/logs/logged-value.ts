@@ -1,6 +1,6 @@
-import { SerialQueue } from '../base/index.ts';
-import type { Log, PartitionNumber } from '../log/index.ts';
-import { VALUE_PARTITION } from './control/partitions.ts';
+import { SerialQueue } from '../../base/index.ts';
+import type { Log, PartitionNumber } from '../../log/index.ts';
+import { VALUE_PARTITION } from '../control/partitions.ts';
 
 /** A small JSON value kept beside an account in its log. */
 export class LoggedValue<T> {

@@ -1,10 +1,10 @@
-import { type AccountState, logGroupsOf } from '../account/index.ts';
-import type { Origin } from '../causality/index.ts';
-import { type Disk, type Runtime, sleep } from '../runtime/index.ts';
-import { ClusterError } from './cluster-error.ts';
+import { type AccountState, logGroupsOf } from '../../account/index.ts';
+import type { Origin } from '../../causality/index.ts';
+import { type Disk, type Runtime, sleep } from '../../runtime/index.ts';
+import { ClusterError } from '../cluster-error.ts';
+import { dropPartitions } from '../tenants/roster.ts';
 import { homeIn, type LogGroups } from './log-groups.ts';
 import { type Leadership, type LogHome, streamOf } from './log-home.ts';
-import { dropPartitions } from './tenants/roster.ts';
 
 export interface EraseOptions extends LogGroups {
   readonly shared: { readonly runtime: Runtime; readonly disk: Disk };

@@ -1,11 +1,11 @@
-import { type AccountState, findRegion, shardCountOf } from '../account/index.ts';
-import type { ShardCall, ShardOutcome, ShardTransport } from '../engine/index.ts';
-import { NoResponseError } from '../runtime/index.ts';
+import { type AccountState, findRegion, shardCountOf } from '../../account/index.ts';
+import type { ShardCall, ShardOutcome, ShardTransport } from '../../engine/index.ts';
+import { NoResponseError } from '../../runtime/index.ts';
+import type { Members } from '../members.ts';
+import type { NodeFaults } from '../node-faults.ts';
+import type { Peers } from '../peers.ts';
+import type { Shard } from '../shard.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
-import type { Members } from './members.ts';
-import type { NodeFaults } from './node-faults.ts';
-import type { Peers } from './peers.ts';
-import type { Shard } from './shard.ts';
 
 export interface NodeShardsOptions {
   readonly region: string;
