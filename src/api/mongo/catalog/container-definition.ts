@@ -141,6 +141,6 @@ function uniqueKeyOf(index: Index, schema: Schema, sorts: boolean): ModelUniqueK
     paths: parts.map(itemPath),
     isSparse,
     ...(partialFilter && { where: lowerPartialFilter(partialFilter) }),
-    ...(needsSortKeys && { sorted: sortedDefinitionOf(index, schema) }),
+    ...(sorts && { sorted: sortedDefinitionOf(index, schema) }),
   };
 }

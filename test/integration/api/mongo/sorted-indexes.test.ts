@@ -133,6 +133,13 @@ test.each([
   await expect(insert({ v: second })).rejects.toMatchObject({ code: 11000 });
 });
 
+test('a unique index tells an empty array from one that holds an empty array, and from null', async () => {
+  const { insert, index } = await open();
+  await index({ a: 1 }, { unique: true });
+  await insert({ _id: 0, a: [] }, { _id: 1, a: [[]] }, { _id: 2, a: null });
+  for (const a of [[], [[], 1], [null]]) await expect(insert({ a })).rejects.toMatchObject({ code: 11000 });
+});
+
 test('a unique index on an array position compares only that element', async () => {
   const { insert, index, ids } = await open();
   await insert({ _id: 0, a: [1, 2] }, { _id: 1, a: [2, 1] }, { _id: 2, a: [[1, 2]] });
