@@ -74,6 +74,7 @@ export type { IndexTraits, SortedBranch, SortedRequest } from './models/sorted-r
 export { isReadOperation } from './operations.ts';
 export { ITEM_QUOTA, itemUsage } from './requests/item-quota.ts';
 export type { OperationCounts } from './requests/meter.ts';
+export { isOverload } from './requests/overload.ts';
 export { type UnservedCounts, type UnservedKind, UnservedRequests } from './requests/unserved.ts';
 export { createRoutedEngine } from './routing/routed-engine.ts';
 export type { ShardCall, ShardOutcome, ShardTransport } from './routing/shard-calls.ts';

@@ -64,7 +64,8 @@ const SESSION_TIMEOUT_MS = 1000;
 /** Share of the operation timeout after which a session wait ends, so that 404/1002 comes before 408. */
 const SESSION_DEADLINE_SHARE = 0.98;
 const FORWARD_TIMEOUT_MS = 2000;
-const BACKPRESSURE_TIMEOUT_MS = 5000;
+/** Before the operation's own timeout, after which a client cannot know that its write had no effect. */
+const BACKPRESSURE_SHARE = 0.8;
 const OPERATION_TIMEOUT_MS = 5000;
 
 /** Resolves when its partitions are open and replication has begun, not when it has caught up. */
@@ -151,7 +152,7 @@ class RegionNode implements Region {
       lacksParts: storage?.lacksParts,
       rolledBack: () => (this.#takeover.isRollingBack ? this.#takeover.advance() : undefined),
       readyToWrite: () => this.#takeover.advance()?.then(() => this.#clock.checking) ?? this.#clock.checking,
-      backpressureTimeoutMs: BACKPRESSURE_TIMEOUT_MS,
+      backpressureTimeoutMs: (options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS) * BACKPRESSURE_SHARE,
     });
     this.#expiryRounds = new ExpiryRounds({
       ...options,

@@ -14,6 +14,7 @@ import type { ItemOperations } from '../items/item-operations.ts';
 import type { Item, ItemTransaction, PartitionScope } from '../model-operations.ts';
 import { modifyBy } from '../models/model-writes.ts';
 import { rethrowUnwrapped, wrappingErrors } from '../requests/callback-errors.ts';
+import { overloaded } from '../requests/overload.ts';
 import { ContendedItems } from '../routing/contended-items.ts';
 import {
   type Attempt,
@@ -71,10 +72,7 @@ async function forward(
   // A shard that lacks the partition redirects its caller before anything is written.
   await throughSplits(() => placeOf(options, given));
   const send = async (attempt: Attempt): Promise<Verdict> => {
-    if (usedMs() >= operationTimeoutMs * RETRY_SHARE) {
-      const message = 'The write could not be validated in time, and had no effect.';
-      throw new DatabaseError('TooManyRequests', message, { retryAfterMs: RETRY_AFTER_MS });
-    }
+    if (usedMs() >= operationTimeoutMs * RETRY_SHARE) throw overloaded('contention', RETRY_AFTER_MS);
     const { state } = directory;
     const write = {
       kind: 'write',

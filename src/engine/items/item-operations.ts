@@ -50,6 +50,7 @@ import type {
   ResultHead,
 } from '../engine.ts';
 import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
+import { overloaded } from '../requests/overload.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { renameItem } from './item-batch.ts';
 import {
@@ -425,11 +426,7 @@ async function withinTimeout(runtime: Runtime, waiting: Promise<void>, timeoutMs
   });
   const isThere = await Promise.race([waiting.then(() => true), tooLate]);
   cancel();
-  if (!isThere) {
-    throw new DatabaseError('TooManyRequests', 'The region is catching up with earlier writes.', {
-      retryAfterMs: 1000,
-    });
-  }
+  if (!isThere) throw overloaded('backpressure', 1000);
 }
 
 /** Written out, since spreading the head into a new object showed in profiles of point reads. */

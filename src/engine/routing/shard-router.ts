@@ -18,6 +18,7 @@ import type { ContainerPath, ResultHead } from '../engine.ts';
 import type { ItemTransaction, PartitionScope } from '../model-operations.ts';
 import { isReadOperation } from '../operations.ts';
 import { Deadlines } from '../requests/deadlines.ts';
+import { overloaded } from '../requests/overload.ts';
 import type { UnservedRequests } from '../requests/unserved.ts';
 import { ContendedItems } from './contended-items.ts';
 import { OptimisticTransaction } from './optimistic-transaction.ts';
@@ -99,8 +100,7 @@ export class ShardRouter {
     const transaction = new OptimisticTransaction();
     const attempt = () => {
       if (!this.#isLate(startMs)) return transaction.attempt(body, (one) => this.call('replay', scope, one));
-      const message = 'The transaction could not be validated in time, and had no effect.';
-      throw new DatabaseError('TooManyRequests', message, { retryAfterMs: RETRY_MS });
+      throw overloaded('contention', RETRY_MS);
     };
     return head ?? this.#contended.commit(scope, transaction, attempt);
   }

@@ -21,6 +21,7 @@ import type { Operation } from '../operation.ts';
 import { checkDocumentSize } from './document-size.ts';
 import { asDuplicateKey, duplicateKey } from './duplicate-key.ts';
 import { storedEdits } from './merge-edits.ts';
+import { throughOverload } from './overload.ts';
 import { type RetryableStatement, recordAttempt } from './retry.ts';
 import { checkSearchKeys } from './search-indexes.ts';
 
@@ -163,11 +164,13 @@ export async function modifyDocument(
     return transaction.modify(operation, { collection, key }, (current) => [changeOf(current), written]);
   try {
     const target = collection.target(key, retry?.key);
-    const head = await services.engine.items.modify(target, (item) => {
-      const current = item && fromItemText(item.body.toString());
-      const change = changeOf(current);
-      return retry?.withResult(change, key.partitionKey, current, written) ?? change;
-    });
+    const head = await throughOverload(operation, () =>
+      services.engine.items.modify(target, (item) => {
+        const current = item && fromItemText(item.body.toString());
+        const change = changeOf(current);
+        return retry?.withResult(change, key.partitionKey, current, written) ?? change;
+      }),
+    );
     recordAttempt(operation, target, head);
   } catch (error) {
     throw asDuplicateKey(error, services.catalog.find(collection.path) ?? collection, written);

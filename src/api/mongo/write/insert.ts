@@ -1,8 +1,10 @@
+import type { ItemTransaction } from '../../../engine/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
 import { type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Operation } from '../operation.ts';
 import { type Insertion, insertDocument, insertInto, putOf, withId } from './documents.ts';
+import { throughOverload } from './overload.ts';
 import { earlierAttempt, RetryableStatement, recordAttempt } from './retry.ts';
 import { WRITES_AT_ONCE, WriteBatch } from './write-batch.ts';
 
@@ -46,7 +48,7 @@ async function insertInChunks(
         (chunk[0] as Insertion).key,
         RetryableStatement.of(operation, start)?.key,
       );
-      const head = await operation.services.engine.items.transact(scope, (items) => {
+      const insertChunk = (items: ItemTransaction): void => {
         failure = undefined;
         try {
           for (inserted = 0; inserted < chunk.length; inserted++)
@@ -55,7 +57,9 @@ async function insertInChunks(
           if (inserted === 0) throw error;
           failure = error;
         }
-      });
+      };
+      const { engine } = operation.services;
+      const head = await throughOverload(operation, () => engine.items.transact(scope, insertChunk));
       try {
         recordAttempt(operation, scope, head);
       } catch (error) {

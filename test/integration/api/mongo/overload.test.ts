@@ -1,0 +1,34 @@
+import { expect, test, vi } from 'vitest';
+import { PartitionHost } from '../../../../src/partition/index.ts';
+import { idsOf, openMongoRegions, withIds } from '../../../kit/mongo-regions.ts';
+
+const { regions, run, find } = await openMongoRegions();
+
+/** Keeps the store behind for 20 s, four times an operation's timeout. */
+function stall() {
+  const { runtime } = regions.region('A');
+  const caughtUp = new Promise<void>((resolve) => runtime.after(20_000, resolve));
+  const spy = vi.spyOn(PartitionHost.prototype, 'backpressure').mockReturnValue(caughtUp);
+  void caughtUp.then(() => spy.mockRestore());
+}
+
+test.each([
+  { insert: 'c', documents: withIds(1, 2) },
+  { insert: 'c', documents: withIds(1, 2), ordered: false },
+  { update: 'c', updates: [1, 2].map((_id) => ({ q: { _id }, u: { $inc: { n: 1 } }, upsert: true })) },
+])('a write waits out backpressure, as in MongoDB: %j', async (command) => {
+  await run({ create: 'c' });
+  stall();
+  await run(command);
+  expect(idsOf(await find('c')).sort()).toEqual([1, 2]);
+});
+
+test('maxTimeMS ends the wait, and the write has no effect', async () => {
+  await run({ create: 'c' });
+  stall();
+  await expect(run({ insert: 'c', documents: withIds(1), maxTimeMS: 6_000 })).rejects.toMatchObject({
+    code: 50,
+  });
+  await regions.run(20_000);
+  expect(await find('c')).toEqual([]);
+});
