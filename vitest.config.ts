@@ -39,6 +39,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/mutations/*.test.ts',
     'test/simulation/apis/*.test.ts',
     'test/simulation/cluster/cluster-faults.test.ts',
+    'test/simulation/cluster/mongo-snapshots.test.ts',
     'test/simulation/cluster/mongo-transactions.test.ts',
     'test/simulation/cluster/control-plane.test.ts',
     'test/simulation/cluster/growth-stories.test.ts',

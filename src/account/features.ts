@@ -15,6 +15,7 @@ export const FEATURES: readonly Feature[] = [
   'largeItems',
   'cqlSchemas',
   'jointCommits',
+  'jointSnapshots',
   'sortedIndexes',
   'elementEdits',
   'controlPlane',

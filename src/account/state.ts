@@ -335,6 +335,7 @@ export type Feature =
   | 'divisibleUpserts'
   | 'attemptFences'
   | 'jointCommits'
+  | 'jointSnapshots'
   | 'controlPlane'
   | 'releaseGate'
   | 'tenants'

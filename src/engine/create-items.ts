@@ -78,10 +78,11 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
     ...transactionOperations({ ...context, transactions, rolledBack, lacksParts: options.lacksParts }),
   };
   const consistent = withConsistency(core, guard, (request, read) => pollChanges(context, request, read));
+  const held = directory.state.shard === undefined ? consistent : transactions.replies.around(consistent);
   return {
     scripts,
     guard,
-    items: forwarder === undefined ? consistent : withForwardedWrites(consistent, { ...context, forwarder }),
+    items: forwarder === undefined ? held : withForwardedWrites(held, { ...context, forwarder }),
   };
 }
 

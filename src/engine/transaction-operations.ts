@@ -29,6 +29,12 @@ export interface OpenTransactionRequest extends RequestContext {
 export interface BeginRequest extends OpenTransactionRequest {
   /** The shard forgets the transaction after this time. */
   readonly lifetimeMs: number;
+  /**
+   * The shard holds back its replies about the container's API for this long, or until `releaseReplies`.
+   * Snapshots that several shards open while all of them hold are one snapshot: no client can have learned
+   * of a write that one lacks, and then made a write that another has.
+   */
+  readonly holdMs?: number;
 }
 
 /** What a transaction has read of one container. */
@@ -38,8 +44,11 @@ export interface ReadSet {
   readonly keys: readonly { readonly partitionKey: PartitionKey; readonly id: string }[] | undefined;
 }
 
-export interface CommitRequest extends OpenTransactionRequest {
+export interface ValidateRequest extends OpenTransactionRequest {
   readonly reads: readonly ReadSet[];
+}
+
+export interface CommitRequest extends ValidateRequest {
   readonly retry?: RetryKey | undefined;
 }
 
@@ -59,11 +68,19 @@ export interface TransactionOperations {
   transactMany(scope: JointScope, body: (parts: readonly ItemTransaction[]) => void): Promise<JointResult>;
   /** Idempotent. The result has no rows. */
   beginTransaction(request: BeginRequest): Promise<FeedResult>;
+  /** Ends the hold of `BeginRequest.holdMs`. */
+  releaseReplies(request: OpenTransactionRequest): Promise<unknown>;
   /**
    * Keeps a write for the commit.
    * @throws DatabaseError `PreconditionFailed` if the item has changed since the snapshot; UniqueViolation.
    */
   stage(target: ModifyTarget & OpenTransactionRequest, change: Change): Promise<ResultHead>;
+  /**
+   * For a transaction that has read in several shards: call it for the shard of the writes, then for the
+   * others, and then commit. From the call on, the staged writes fail the validation of other transactions.
+   * @throws DatabaseError `PreconditionFailed` if an item that was read has changed, or is about to.
+   */
+  validateTransaction(request: ValidateRequest): Promise<unknown>;
   /**
    * Commits the staged writes, of which there must be one, as `transactMany` would.
    * @throws DatabaseError `PreconditionFailed` if an item that was read or written has changed.

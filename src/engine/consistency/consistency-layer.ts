@@ -36,6 +36,8 @@ export function withConsistency(inner: Items, guard: ConsistencyGuard, poll: Pol
     readRetry: inner.readRetry,
     transact: (scope, body) => guard.withLease(() => inner.transact(scope, body), scope),
     transactMany: (scope, body) => guard.withLease(() => inner.transactMany(scope, body), scope),
+    releaseReplies: inner.releaseReplies,
+    validateTransaction: inner.validateTransaction,
     endTransaction: inner.endTransaction,
     batch: (request) =>
       request.operations.some(({ kind }) => kind === 'read')

@@ -25,6 +25,8 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
     // The commit is admitted and counted for the whole transaction.
     beginTransaction: inner.beginTransaction,
     stage: inner.stage,
+    releaseReplies: inner.releaseReplies,
+    validateTransaction: inner.validateTransaction,
     endTransaction: inner.endTransaction,
     scan(request) {
       // A later page waits for its budget: otherwise a scan that costs more than the budget could never end.

@@ -170,6 +170,12 @@ export class OpenTransaction {
     if (isChanged) throw writeConflict();
   }
 
+  /** Without a key: whether it has staged any write to the partition. */
+  hasStaged({ family }: PartitionReader, key?: ItemKey): boolean {
+    const staged = this.#staged.get(family);
+    return staged !== undefined && (key === undefined || staged.has(key));
+  }
+
   close(): void {
     this.#snapshot.close();
   }

@@ -1,11 +1,13 @@
 import type { Directory } from '../../account/index.ts';
-import type { PartitionHost } from '../../partition/index.ts';
+import type { ItemKey, PartitionHost, PartitionReader } from '../../partition/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
-import { OpenTransaction, transactionLost } from './open-transaction.ts';
+import type { BeginRequest } from '../transaction-operations.ts';
+import { HeldReplies } from './held-replies.ts';
+import { OpenTransaction, transactionLost, writeConflict } from './open-transaction.ts';
 
 interface OpenTransactionsOptions {
   readonly runtime: Pick<Runtime, 'after'>;
-  readonly directory: Pick<Directory, 'state'>;
+  readonly directory: Pick<Directory, 'state' | 'findContainer'>;
   readonly host: Pick<PartitionHost, 'versions'>;
 }
 
@@ -18,16 +20,21 @@ interface Entry {
 
 /** The open transactions of one shard, by id. */
 export class OpenTransactions {
+  readonly replies: HeldReplies;
   readonly #options: OpenTransactionsOptions;
   readonly #open = new Map<string, Entry>();
+  /** Those that are validating their reads in other shards, and commit next. */
+  readonly #committing = new Set<OpenTransaction>();
 
   constructor(options: OpenTransactionsOptions) {
     this.#options = options;
+    this.replies = new HeldReplies(options);
   }
 
-  begin(id: string, lifetimeMs: number): void {
+  begin({ transaction: id, path, lifetimeMs, holdMs }: BeginRequest): void {
     if (this.#open.has(id)) return;
     const { runtime, directory, host } = this.#options;
+    if (holdMs !== undefined) this.replies.hold(id, path, holdMs);
     this.#open.set(id, {
       transaction: new OpenTransaction(host.versions.open()),
       generation: directory.state.fencing.generation,
@@ -42,11 +49,25 @@ export class OpenTransactions {
     return entry.transaction;
   }
 
+  markCommitting(transaction: OpenTransaction): void {
+    this.#committing.add(transaction);
+  }
+
+  /** Demands that an item, or without a key each, is as `reader` saw it and has no announced write. */
+  demandStable(reader: OpenTransaction, partition: PartitionReader, key?: ItemKey): void {
+    reader.demandUnchanged(partition, key);
+    for (const other of this.#committing)
+      if (other !== reader && other.hasStaged(partition, key)) throw writeConflict();
+  }
+
   end(id: string): void {
     const entry = this.#open.get(id);
+    if (entry === undefined) return;
     this.#open.delete(id);
-    entry?.cancelExpiry();
-    entry?.transaction.close();
+    this.#committing.delete(entry.transaction);
+    this.replies.release(id);
+    entry.cancelExpiry();
+    entry.transaction.close();
   }
 
   stop(): void {

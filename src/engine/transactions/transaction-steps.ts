@@ -37,9 +37,10 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
           await awaitWholeParts(options);
           await rolledBack?.();
         } while (options.lacksParts?.());
-        transactions.begin(request.transaction, request.lifetimeMs);
+        transactions.begin(request);
         return { ...head(), rows: [], continuation: undefined, metrics: undefined };
       }),
+    releaseReplies: async ({ transaction }) => transactions.replies.release(transaction),
     stage: (target, change) =>
       throughSplits(async () => {
         demandWriteRole(directory.state, region);
@@ -54,6 +55,11 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
           throw ResultError.withHead(error, place.head());
         }
       }),
+    async validateTransaction({ transaction: id, reads }) {
+      const transaction = transactions.get(id);
+      for (const read of reads) validate(options, transaction, read);
+      transactions.markCommitting(transaction);
+    },
     async commitTransaction({ transaction: id, reads, retry }) {
       const [first, ...others] = transactions.get(id).scopes;
       assert(first !== undefined, 'only a transaction that has staged a write is committed');
@@ -73,12 +79,14 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
 }
 
 function validate(options: StepOptions, transaction: OpenTransaction, { containerRid, keys }: ReadSet): void {
+  const { transactions } = options;
   const handle = handleOf(options, containerRid);
   if (keys === undefined)
-    for (const record of handle.record.partitions) transaction.demandUnchanged(serving(options, record));
+    for (const record of handle.record.partitions)
+      transactions.demandStable(transaction, serving(options, record));
   for (const { partitionKey, id } of keys ?? []) {
     const epk = effectiveKeyOf(handle, partitionKey);
-    transaction.demandUnchanged(serving(options, partitionFor(handle, epk)), itemKey(epk, id));
+    transactions.demandStable(transaction, serving(options, partitionFor(handle, epk)), itemKey(epk, id));
   }
 }
 

@@ -175,7 +175,12 @@ async function validate(request: Operation): Promise<Doc> {
   if (!hasFeature(services.engine.account, 'jointCommits'))
     throw new MongoError('CommandNotSupported', 'validate is supported once every node is upgraded');
   const lost = () => new MongoError('SnapshotTooOld', 'The snapshot that validate was reading has ended');
-  const snapshot = new Snapshot(services, { id: services.runtime.uuid(), lifetimeMs: SNAPSHOT_MS_MAX, lost });
+  const snapshot = new Snapshot(services, {
+    id: services.runtime.uuid(),
+    lifetimeMs: SNAPSHOT_MS_MAX,
+    isExact: false,
+    lost,
+  });
   try {
     await snapshot.enter(operation);
     return await report(operation, collection);

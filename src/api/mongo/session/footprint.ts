@@ -3,8 +3,9 @@ import { crc32 } from 'node:zlib';
 import type { AccountState } from '../../../account/index.ts';
 import { type Change, type ItemTransaction, type ReadSet, uniqueViolationOf } from '../../../engine/index.ts';
 import { etagWithin } from '../../../resource/index.ts';
-import type { Collection, DocumentKey } from '../catalog/collection.ts';
-import { moveCountOf, shardOfCollection } from './snapshot.ts';
+import type { Collection, DocumentKey, Namespace } from '../catalog/collection.ts';
+import { moveCountOf } from './snapshot.ts';
+import { shardOfCollection } from './snapshot-shards.ts';
 import { type DocumentPlace, writeConflict } from './transaction.ts';
 
 /** Of a collection with more reads than this, any change conflicts. */
@@ -16,6 +17,12 @@ interface Reads {
   readonly collection: Collection;
   /** Undefined: too many to list. */
   documents: Map<string, { readonly key: DocumentKey; readonly fingerprint: string }> | undefined;
+}
+
+export interface ShardReads {
+  readonly shard: number;
+  readonly path: Namespace;
+  readonly reads: ReadSet[];
 }
 
 export class Footprint {
@@ -37,10 +44,21 @@ export class Footprint {
 
   /** For the shard that has the snapshot. */
   readSets(): ReadSet[] {
-    return this.#validated().map(({ collection, documents }) => ({
-      containerRid: collection.record.rid,
-      keys: documents && [...documents.values()].map(({ key }) => key),
-    }));
+    return this.#validated().map(readSetOf);
+  }
+
+  /** The reads in each shard but that of the writes. */
+  readsElsewhere(): ShardReads[] {
+    const [first] = this.writes;
+    const own = first && shardOfCollection(first.collection);
+    const byShard = new Map<number, ShardReads>();
+    for (const one of this.#reads.values()) {
+      const shard = shardOfCollection(one.collection);
+      const known = byShard.get(shard) ?? { shard, path: one.collection.path, reads: [] };
+      known.reads.push(readSetOf(one));
+      if (shard !== own) byShard.set(shard, known);
+    }
+    return [...byShard.values()];
   }
 
   /** Whether the collections have moved away from the snapshot, and are together again. */
@@ -84,12 +102,17 @@ export class Footprint {
     this.writes.length = 0;
   }
 
-  /** Reads in other shards than that of the writes cannot be validated in the same step. */
+  /** The reads that the commit itself validates: those in the shard of the writes. */
   #validated(): Reads[] {
     const [first] = this.writes;
     const shard = first && shardOfCollection(first.collection);
     return [...this.#reads.values()].filter(({ collection }) => shardOfCollection(collection) === shard);
   }
+}
+
+function readSetOf({ collection, documents }: Reads): ReadSet {
+  const keys = documents && [...documents.values()].map(({ key }) => key);
+  return { containerRid: collection.record.rid, keys };
 }
 
 /** An etag alone would not do: a merge of concurrent edits changes the body under the winner's etag. */

@@ -9,6 +9,7 @@ import { BufferedTransaction } from './buffered-transaction.ts';
 import { isCommitted, settleCommit } from './commit-outcome.ts';
 import { MovedSessions } from './moved-sessions.ts';
 import { SnapshotReads } from './snapshot-reads.ts';
+import { AnsweringShards } from './snapshot-shards.ts';
 import { SnapshotTransaction } from './snapshot-transaction.ts';
 import { noSuchTransaction, type Transaction, writeConflict } from './transaction.ts';
 
@@ -31,6 +32,7 @@ interface Session {
 
 export class Sessions {
   readonly snapshots = new SnapshotReads();
+  readonly shards = new AnsweringShards();
   readonly #sessions = new Map<string, Session>();
   readonly #moved = new MovedSessions();
   readonly #transactionMemory = { bytes: 0 };

@@ -48,7 +48,7 @@ export class SnapshotReads {
     this.#last = time;
     this.expire(startedMs);
     this.#open.set(id, {
-      snapshot: new Snapshot(services, { id, lifetimeMs: LIFETIME_MS, lost }),
+      snapshot: new Snapshot(services, { id, lifetimeMs: LIFETIME_MS, isExact: true, lost }),
       startedMs,
     });
     return time;
@@ -61,7 +61,7 @@ export class SnapshotReads {
     const { account, region } = services.engine;
     const servedBy = servingRegions(account).find(({ origin }) => origin === originOf(time))?.name ?? region;
     if (servedBy === region) throw lost();
-    return new Snapshot(services, { id, lifetimeMs: LIFETIME_MS, lost, servedBy });
+    return new Snapshot(services, { id, lifetimeMs: LIFETIME_MS, isExact: true, lost, servedBy });
   }
 }
 

@@ -5,6 +5,7 @@
 
 import { hasFeature, isGathering } from '../../../account/index.ts';
 import type { JointResult, PartitionScope } from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
 import { doc, fromItemText, MongoError } from '../bson/index.ts';
 import { type Collection, type Creation, nameOf } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
@@ -13,8 +14,9 @@ import { BSON_BYTES_MAX } from '../wire/message.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { encodeResult, RetryableStatement } from '../write/retry.ts';
 import { Creations } from './creations.ts';
-import { Footprint } from './footprint.ts';
-import { Snapshot, shardOfCollection } from './snapshot.ts';
+import { Footprint, type ShardReads } from './footprint.ts';
+import { Snapshot } from './snapshot.ts';
+import { shardOfCollection } from './snapshot-shards.ts';
 import {
   type DocumentPlace,
   isSamePartition,
@@ -33,19 +35,23 @@ export class SnapshotTransaction extends Transaction {
   #firstWrite: DocumentPlace | undefined;
   /** The monotonic time of the last write, at which its shard was open. */
   #preparedMs = 0;
+  /** Whether other transactions rely on the announcement of this one's writes, which a move loses. */
+  #isAnnounced = false;
 
   constructor(
-    { services, startedMs }: Operation,
+    operation: Operation,
     memory: { bytes: number },
     commit: Pick<Creation, 'session' | 'sequence'>,
   ) {
-    super(startedMs, memory);
+    super(operation.startedMs, memory);
+    const { services } = operation;
     const id = services.runtime.uuid();
     if (hasFeature(services.engine.account, 'hiddenCollections'))
       this.creations = new Creations(services, id, commit);
     this.#snapshot = new Snapshot(this.creations?.services ?? services, {
       id,
       lifetimeMs: LIFETIME_MS,
+      isExact: operation.nested('readConcern')?.value('level') === 'snapshot',
       lost: snapshotLost,
     });
   }
@@ -89,6 +95,29 @@ export class SnapshotTransaction extends Transaction {
     );
   }
 
+  /** Reads of one moment need no validation unless the transaction writes. */
+  protected override validate(operation: Operation): Promise<void> | undefined {
+    const isDue = this.hasWritten() || this.#snapshot.isSkewed;
+    if (!isDue || !hasFeature(operation.services.engine.account, 'jointSnapshots')) return undefined;
+    const elsewhere = this.#footprint.readsElsewhere();
+    return elsewhere.length === 0 ? undefined : this.#validateIn(operation, elsewhere);
+  }
+
+  /** Announces the writes first: of two transactions that read each other's documents, one then fails. */
+  async #validateIn({ services: { engine } }: Operation, elsewhere: readonly ShardReads[]): Promise<void> {
+    const ask = (request: ShardReads): Promise<unknown> =>
+      engine.items.validateTransaction({ ...request, transaction: this.#snapshot.id });
+    const collection = this.#footprint.writes[0]?.collection;
+    this.#isAnnounced = collection !== undefined;
+    try {
+      if (collection) await ask({ shard: shardOfCollection(collection), path: collection.path, reads: [] });
+      await Promise.all(elsewhere.map(ask));
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error;
+      throw collection === undefined ? skewedReads() : writeConflict();
+    }
+  }
+
   protected async apply(operation: Operation): Promise<void> {
     const [first] = this.#footprint.writes;
     if (first === undefined) return;
@@ -97,8 +126,8 @@ export class SnapshotTransaction extends Transaction {
     const request = { ...target, transaction: this.#snapshot.id, reads: this.#footprint.readSets() };
     try {
       const { charge, parts } = await engine.items.commitTransaction(request).catch((error: unknown) => {
-        if (!isEngineError(error, 'PreconditionFailed') || !this.#footprint.hasMoved(engine.account))
-          throw error;
+        const isLost = isEngineError(error, 'PreconditionFailed') && !this.#isAnnounced;
+        if (!isLost || !this.#footprint.hasMoved(engine.account)) throw error;
         return this.#commitAfterMove(operation, target);
       });
       operation.charge += charge;
@@ -129,6 +158,13 @@ export class SnapshotTransaction extends Transaction {
 
 function snapshotLost(): MongoError {
   return new MongoError('NoSuchTransaction', 'The snapshot of the transaction is no longer available.');
+}
+
+function skewedReads(): MongoError {
+  return new MongoError(
+    'WriteConflict',
+    'Documents changed while the transaction read several shards. Retry, or use the read concern snapshot.',
+  );
 }
 
 /** Refuses a write that cannot be committed together with the first. */

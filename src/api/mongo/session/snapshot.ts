@@ -1,27 +1,19 @@
-/** Reads that see one state of each shard: that of the first read in it. */
-import { type AccountState, type ContainerRecord, shardsOf } from '../../../account/index.ts';
+/** Reads that see the state at the first of them. */
+import { type AccountState, type ContainerRecord, hasFeature } from '../../../account/index.ts';
 import type { Items } from '../../../engine/index.ts';
-import { DatabaseError } from '../../../errors/index.ts';
 import type { MongoError } from '../bson/index.ts';
-import type { Collection, Namespace } from '../catalog/collection.ts';
+import type { Namespace } from '../catalog/collection.ts';
 import { namespaceOf } from '../catalog/namespace.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation, Services } from '../operation.ts';
 import { requireSameCollections } from './replaced-collections.ts';
+import { type ShardsOptions, SnapshotShards, shardOfCollection } from './snapshot-shards.ts';
 
-export interface SnapshotOptions {
-  /** The id of the engine's open transaction. */
-  readonly id: string;
-  readonly lifetimeMs: number;
+export interface SnapshotOptions extends ShardsOptions {
   /** The error of a read once a shard has lost the snapshot. */
   readonly lost: () => MongoError;
   /** The other region that has begun the snapshot, and serves its reads. */
   readonly servedBy?: string;
-}
-
-/** All ranges of a collection are in one shard. */
-export function shardOfCollection({ record }: Pick<Collection, 'record'>): number {
-  return shardsOf(record)[0] ?? 0;
 }
 
 export function moveCountOf(record: ContainerRecord | undefined): number {
@@ -32,7 +24,7 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
   readonly id: string;
   readonly #services: Services;
   readonly #options: SnapshotOptions;
-  readonly #shards = new Map<number, { readonly path: Namespace; readonly begun: Promise<unknown> }>();
+  readonly #shards: SnapshotShards;
   /** The account at the first read, and the containers that were read since. */
   #start: AccountState | undefined;
   readonly #rids = new Set<string>();
@@ -42,13 +34,19 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
     this.id = options.id;
     this.#services = services;
     this.#options = options;
+    this.#shards = new SnapshotShards(services, options);
+  }
+
+  /** Whether reads have seen different moments in different shards. */
+  get isSkewed(): boolean {
+    return this.#shards.isSkewed;
   }
 
   /** Makes the command read from here. The first one fixes the state, even if its collection is missing. */
   async enter(operation: Operation): Promise<void> {
     operation.snapshot = this;
     if (this.#start !== undefined) requireSameCollections(operation, this.#start);
-    if (this.#shards.size > 0) return;
+    if (this.#shards.count > 0) return;
     const { catalog } = this.#services;
     const { database } = operation;
     const name = operation.value(operation.name);
@@ -66,15 +64,9 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
   readonly readMany: Items['readMany'] = (request) =>
     this.#read(request, this.#services.engine.items.readMany);
 
-  /** Frees the snapshot in its shards. One that does not hear of it forgets it after its lifetime. */
   end(): void {
     this.#isEnded = true;
-    const { engine, onFault } = this.#services;
-    for (const [shard, { path, begun }] of this.#shards)
-      begun
-        .then(() => engine.items.endTransaction({ path, shard, transaction: this.id }))
-        .catch((error: unknown) => error instanceof DatabaseError || onFault(error));
-    this.#shards.clear();
+    this.#shards.end();
   }
 
   async #read<Request extends { readonly path: Namespace }, Result>(
@@ -93,21 +85,20 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
 
   async #begin(path: Namespace): Promise<void> {
     const { catalog, engine } = this.#services;
-    const { lifetimeMs, servedBy } = this.#options;
+    const { isExact, lost, servedBy } = this.#options;
     if (servedBy !== undefined) return;
     const collection = catalog.require(path);
-    const shard = shardOfCollection(collection);
+    const { rid } = collection.record;
     this.#start ??= engine.account;
-    this.#rids.add(collection.record.rid);
-    let known = this.#shards.get(shard);
-    if (known === undefined) {
-      known = { path, begun: engine.items.beginTransaction({ path, transaction: this.id, lifetimeMs }) };
-      this.#shards.set(shard, known);
-      known.begun.catch(() => this.#shards.delete(shard));
-    }
-    await known.begun;
+    this.#rids.add(rid);
+    const shard = shardOfCollection(collection);
+    await this.#shards.enter(shard, path);
+    if (this.#isEnded) this.#shards.end();
     // Collections that are read in two shards only because of a move may have been written together.
-    if (this.#shards.size > 1 && this.#hasMoved()) throw this.#options.lost();
+    if (this.#shards.count > 1 && this.#hasMoved()) throw lost();
+    // A new collection may lie in a shard that had none when the snapshot was opened.
+    const wasThere = rid in this.#start.containers && hasFeature(this.#start, 'jointSnapshots');
+    if (isExact && wasThere && !this.#shards.agreesWithFirst(shard)) throw lost();
   }
 
   #hasMoved(): boolean {

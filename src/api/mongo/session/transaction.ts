@@ -70,6 +70,9 @@ export abstract class Transaction {
   /** Whether the transaction has written to the collection, or without one to any. */
   abstract hasWritten(collection?: Collection): boolean;
 
+  /** Checks what `apply` cannot. It runs first, and changes nothing. */
+  protected validate?(operation: Operation): Promise<void> | undefined;
+
   /** Runs at most once, and not after an abort. */
   protected abstract apply(operation: Operation): Promise<void>;
 
@@ -122,6 +125,8 @@ export abstract class Transaction {
     this.#deactivate();
     let mayHaveCommitted = false;
     try {
+      const validating = this.validate?.(operation);
+      if (validating !== undefined) await validating;
       const preparing = this.creations?.prepare(this.hasWritten());
       if (preparing !== undefined) await preparing;
       mayHaveCommitted = true;

@@ -1,0 +1,158 @@
+/** The shards in which one snapshot is open. Those that open it together show one moment (decision 133). */
+import { type AccountState, hasFeature, shardsOf } from '../../../account/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import type { Collection, Namespace } from '../catalog/collection.ts';
+import type { Services } from '../operation.ts';
+
+/** Unless a client asks for the read concern `snapshot`, more shards than this open theirs one by one. */
+const TOGETHER_MAX = 8;
+const HOLD_MS = 1_000;
+/** Less than `HOLD_MS` by more than two monotonic clocks can drift. */
+const REPLY_WAIT_MS = 900;
+
+export interface ShardsOptions {
+  /** The id of the engine's open transaction. */
+  readonly id: string;
+  readonly lifetimeMs: number;
+  /** Whether the client has asked for the read concern `snapshot`. */
+  readonly isExact: boolean;
+}
+
+interface Opened {
+  readonly path: Namespace;
+  readonly begun: Promise<unknown>;
+}
+
+/** All ranges of a collection are in one shard. */
+export function shardOfCollection({ record }: Pick<Collection, 'record'>): number {
+  return shardsOf(record)[0] ?? 0;
+}
+
+/** The shards that a new snapshot can expect to answer, each with one of its collections. */
+export class AnsweringShards {
+  /** Whether a probe is in flight, for each shard that did not answer in time. */
+  readonly #silent = new Map<number, boolean>();
+  #known:
+    | { readonly containers: AccountState['containers']; readonly all: Map<number, Namespace> }
+    | undefined;
+
+  list({ engine, catalog }: Services): Map<number, Namespace> {
+    const { containers } = engine.account;
+    if (this.#known?.containers !== containers) {
+      const all = new Map(catalog.list().map((one) => [shardOfCollection(one), one.path]));
+      this.#known = { containers, all };
+    }
+    const answering = new Map(this.#known.all);
+    for (const [shard, isProbed] of this.#silent) {
+      const path = answering.get(shard);
+      answering.delete(shard);
+      if (path === undefined || isProbed) continue;
+      this.#silent.set(shard, true);
+      engine.items.endTransaction({ path, shard, transaction: 'probe' }).then(
+        () => this.#silent.delete(shard),
+        () => this.#silent.set(shard, false),
+      );
+    }
+    return answering;
+  }
+
+  noteSilent(shard: number): void {
+    if (!this.#silent.has(shard)) this.#silent.set(shard, false);
+  }
+}
+
+export class SnapshotShards {
+  readonly #services: Services;
+  readonly #options: ShardsOptions;
+  readonly #opened = new Map<number, Opened>();
+  readonly #together = new Set<number>();
+  readonly #entered = new Set<number>();
+  #opening: Promise<void> | undefined;
+
+  constructor(services: Services, options: ShardsOptions) {
+    this.#services = services;
+    this.#options = options;
+  }
+
+  /** The number of shards that reads have entered. */
+  get count(): number {
+    return this.#entered.size;
+  }
+
+  /** Whether the shards that reads have entered show different moments. */
+  get isSkewed(): boolean {
+    return [...this.#entered].some((shard) => !this.agreesWithFirst(shard));
+  }
+
+  /** Whether the shard shows the same moment as the first that a read has entered. */
+  agreesWithFirst(shard: number): boolean {
+    const [first = shard] = this.#entered;
+    return shard === first || (this.#together.has(shard) && this.#together.has(first));
+  }
+
+  /** Resolves when the shard has the snapshot. `path` is one of its collections. */
+  async enter(shard: number, path: Namespace): Promise<void> {
+    if (this.#opened.size === 0) this.#opening = this.#openTogether(shard, path);
+    if (this.#opening !== undefined) await this.#opening;
+    await (this.#opened.get(shard) ?? this.#open(shard, path)).begun;
+    this.#entered.add(shard);
+  }
+
+  /** Frees the snapshot. A shard that does not hear of it forgets it after its lifetime. */
+  end(): void {
+    for (const shard of this.#opened.keys()) this.#tell(shard, 'endTransaction');
+    this.#opened.clear();
+  }
+
+  /** Undefined if no other shard takes part. */
+  #openTogether(first: number, path: Namespace): Promise<void> | undefined {
+    const { engine, sessions } = this.#services;
+    if (engine.account.shards === undefined || !hasFeature(engine.account, 'jointSnapshots'))
+      return undefined;
+    const shards = sessions.shards.list(this.#services).set(first, path);
+    const isWanted = shards.size > 1 && (this.#options.isExact || shards.size <= TOGETHER_MAX);
+    return isWanted ? this.#openHolding(shards) : undefined;
+  }
+
+  async #openHolding(shards: ReadonlyMap<number, Namespace>): Promise<void> {
+    const { runtime, sessions } = this.#services;
+    const endMs = runtime.monotonicMs() + REPLY_WAIT_MS;
+    const awaited = new Set(shards.keys());
+    await new Promise<void>((resolve) => {
+      const cancel = runtime.after(REPLY_WAIT_MS, resolve);
+      const noteReply = (shard: number, isOpen: boolean): void => {
+        const isInTime = awaited.delete(shard) && runtime.monotonicMs() < endMs;
+        if (isOpen && isInTime) this.#together.add(shard);
+        if (awaited.size > 0) return;
+        cancel();
+        resolve();
+      };
+      for (const [shard, path] of shards)
+        this.#open(shard, path, HOLD_MS).begun.then(
+          () => noteReply(shard, true),
+          () => noteReply(shard, false),
+        );
+    });
+    for (const shard of awaited) sessions.shards.noteSilent(shard);
+    // A shard that replies from now on may have opened its snapshot after another's release.
+    awaited.clear();
+    for (const shard of shards.keys()) this.#tell(shard, 'releaseReplies');
+  }
+
+  #open(shard: number, path: Namespace, holdMs?: number): Opened {
+    const { id: transaction, lifetimeMs } = this.#options;
+    const request = { path, transaction, lifetimeMs, ...(holdMs !== undefined && { holdMs }) };
+    const opened = { path, begun: this.#services.engine.items.beginTransaction(request) };
+    this.#opened.set(shard, opened);
+    opened.begun.catch(() => this.#opened.delete(shard));
+    return opened;
+  }
+
+  #tell(shard: number, operation: 'releaseReplies' | 'endTransaction'): void {
+    const { engine, onFault } = this.#services;
+    const opened = this.#opened.get(shard);
+    opened?.begun
+      .then(() => engine.items[operation]({ path: opened.path, shard, transaction: this.#options.id }))
+      .catch((error: unknown) => error instanceof DatabaseError || onFault(error));
+  }
+}

@@ -1,0 +1,138 @@
+import { afterEach, expect, test, vi } from 'vitest';
+import { ShardServer } from '../../../src/engine/index.ts';
+import { connect, play, shardOf } from './mongo-story.ts';
+
+const inDatabase = (at: number) => `d${at}`;
+const nameIn = (at: number) => `c${at}`;
+const read = (at: number) => ({ find: nameIn(at), $db: inDatabase(at) });
+const add = (at: number) => ({
+  update: nameIn(at),
+  updates: [{ q: { _id: 1 }, u: { $inc: { n: 1 } } }],
+  $db: inDatabase(at),
+});
+const COMMIT = { commitTransaction: 1 };
+const count = async (statement, at: number, more = {}) =>
+  (await statement({ ...read(at), ...more })).cursor.firstBatch[0].n;
+
+/** Every routed call first waits for what this returns. */
+let delay: ((name: string, request) => Promise<unknown> | undefined) | undefined;
+const { serve } = ShardServer.prototype;
+vi.spyOn(ShardServer.prototype, 'serve').mockImplementation(async function (call) {
+  await delay?.(call.name, call.request);
+  return serve.call(this, call);
+});
+afterEach(() => {
+  delay = undefined;
+});
+
+/** Plays a story with one collection in each shard. */
+const spread = (seed: number, shards: number, story) =>
+  play(
+    seed,
+    'Session',
+    async (cluster) => {
+      await cluster.manage('B1', 'PATCH', '/account', { balancing: false });
+      const client = await connect(cluster);
+      const places = Array.from({ length: shards }, (_, at) => at);
+      for (const at of places)
+        await client.run({ insert: nameIn(at), documents: [{ _id: 1, n: 0 }], $db: inDatabase(at) });
+      await cluster.sleep(1_000);
+      expect(new Set(places.map((at) => shardOf(cluster, nameIn(at)))).size).toBe(shards);
+      await story(cluster, client);
+    },
+    shards,
+  );
+
+test('a read in a second shard sees the snapshot of the first command', () =>
+  spread(1, 2, async (_, { run, begin }) => {
+    const statement = begin();
+    expect(await count(statement, 0)).toBe(0);
+    for (const at of [0, 1]) await run(add(at));
+    expect([await count(statement, 1), await count(statement, 0)]).toEqual([0, 0]);
+    await statement(COMMIT);
+  }));
+
+test('a writing transaction fails if what it read in another shard has changed', () =>
+  spread(2, 2, async (_, { run, begin }) => {
+    const [outdated, intact] = [begin(), begin()];
+    await count(outdated, 1);
+    await outdated(add(0));
+    await run(add(1));
+    const errorLabels = ['TransientTransactionError'];
+    await expect(outdated(COMMIT)).rejects.toMatchObject({ code: 112, errorLabels });
+    await count(intact, 1);
+    await intact(add(0));
+    await intact(COMMIT);
+    expect(await count(run, 0)).toBe(1);
+  }));
+
+test('of two transactions that write what the other has read, at most one commits', () =>
+  spread(3, 2, async (cluster, first) => {
+    const clients = [first, await connect(cluster)];
+    const commits = new Set<number>();
+    // The other transaction validates while the first is between its validation and its commit.
+    delay = (name) => (name === 'commitTransaction' ? cluster.sleep(200) : undefined);
+    for (const lagMs of [0, 100, 500]) {
+      const statements = clients.map(({ begin }) => begin());
+      for (const [at, statement] of statements.entries()) await count(statement, 1 - at);
+      for (const [at, statement] of statements.entries()) await statement(add(at));
+      const outcomes = await Promise.allSettled(
+        statements.map((statement, at) => cluster.sleep(at * lagMs).then(() => statement(COMMIT))),
+      );
+      commits.add(outcomes.filter(({ status }) => status === 'fulfilled').length);
+    }
+    expect(Math.max(...commits)).toBe(1);
+  }));
+
+test('no snapshot has a write and lacks one that was acknowledged before it', () =>
+  spread(4, 2, async (cluster, { run }) => {
+    const { begin } = await connect(cluster);
+    let calls = 0;
+    // One of the two shards hears late of each snapshot.
+    delay = (name) => (name === 'beginTransaction' && calls++ % 2 === 1 ? cluster.sleep(200) : undefined);
+    let isOver = false;
+    const writing = (async () => {
+      while (!isOver) for (const at of [0, 1]) await run(add(at));
+    })();
+    const leads = new Set<number>();
+    for (let round = 0; round < 10; round++) {
+      const statement = begin();
+      leads.add((await count(statement, 0)) - (await count(statement, 1)));
+      await statement(COMMIT);
+      await cluster.sleep(50);
+    }
+    isOver = true;
+    await writing;
+    expect([calls, [...leads].filter((lead) => lead !== 0 && lead !== 1)]).toEqual([20, []]);
+  }));
+
+test('beyond eight shards a read-only commit validates, unless it asked for the read concern snapshot', () =>
+  spread(5, 9, async (_, { run, begin }) => {
+    const [skewed, exact] = [begin(), begin()];
+    await count(skewed, 0);
+    await count(exact, 0, { readConcern: { level: 'snapshot' } });
+    for (const at of [0, 1]) await run(add(at));
+    expect([await count(skewed, 1), await count(exact, 1)]).toEqual([1, 0]);
+    await expect(skewed(COMMIT)).rejects.toMatchObject({ code: 112 });
+    await exact(COMMIT);
+  }));
+
+test('a shard without a leader delays one transaction of the others, and rejoins their snapshots', () =>
+  spread(6, 2, async (cluster, { run, begin }) => {
+    let hasLeader = false;
+    delay = (_, { path }) => (path.database === inDatabase(1) ? cluster.until(() => hasLeader) : undefined);
+    const wereSlow = [];
+    for (let round = 0; round < 3; round++) {
+      const [statement, startMs] = [begin(), cluster.runtime.elapsedMs];
+      await statement(add(0));
+      await statement(COMMIT);
+      wereSlow.push(cluster.runtime.elapsedMs - startMs > 500);
+    }
+    expect(wereSlow).toEqual([true, false, false]);
+    hasLeader = true;
+    await cluster.sleep(1_000);
+    const statement = begin();
+    await count(statement, 0);
+    await run(add(1));
+    expect(await count(statement, 1)).toBe(0);
+  }));

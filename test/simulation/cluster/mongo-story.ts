@@ -1,0 +1,42 @@
+/** MongoDB clients of a simulated cluster with several shards. */
+import { vi } from 'vitest';
+import { shardsOf } from '../../../src/account/index.ts';
+import { API_LOADERS } from '../../../src/region/index.ts';
+import { MemoryConnection } from '../../kit/memory-connection.ts';
+import { connectMongo } from '../../kit/mongo-client.ts';
+import { KEY, SimulatedCluster } from './simulated-cluster.ts';
+
+// Simulated time must not wait for a module to load.
+const create = await API_LOADERS.mongo();
+vi.spyOn(API_LOADERS, 'mongo').mockImplementation(async () => create);
+
+let sessions = 0;
+
+export async function connect(cluster, region = 'A') {
+  await cluster.until(() => cluster.running.get(cluster.leader(region))?.node.isReady);
+  const apis = cluster.running.get(cluster.leader(region)).node.router.apis();
+  const client = await connectMongo(
+    { connect: () => new MemoryConnection((one) => apis.accept('mongo', one)) },
+    KEY,
+  );
+  /** Each call of the result is one statement of a new transaction. */
+  const begin = () => {
+    const session = { lsid: { id: ++sessions }, txnNumber: 1, autocommit: false };
+    let start: object = { startTransaction: true };
+    return (command: object) => {
+      const whole = { ...command, ...session, ...start };
+      start = {};
+      return client.run(whole);
+    };
+  };
+  return { ...client, begin };
+}
+
+export function play(seed, level, story: (cluster: SimulatedCluster) => Promise<void>, shards = 2) {
+  const cluster = new SimulatedCluster(seed, level, { shards });
+  return cluster.play(() => cluster.until(() => cluster.isSettled()).then(() => story(cluster)));
+}
+
+const accountOf = (cluster) => cluster.running.get(cluster.leader('B')).node.account;
+export const shardOf = (cluster, name: string) =>
+  shardsOf(Object.values(accountOf(cluster).containers).find(({ definition }) => definition.id === name))[0];
