@@ -1,6 +1,5 @@
 import type { Container, CosmosClient, FeedOptions } from '@azure/cosmos';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { IS_CLUSTER } from '../harness/deployment.ts';
 import { connect, makeContainer, makeDatabase, SDKS, type Sdk } from '../harness/sdks.ts';
 import { runCommand, ServerProcess } from '../harness/server-process.ts';
 import { TestedServer } from '../harness/tested-server.ts';
@@ -13,18 +12,6 @@ async function change(kind: 'split' | 'merge', management: string, container: Co
   });
   if (response.status !== 200) throw new Error(`${response.status}: ${await response.text()}`);
   return ((await response.json()) as { readonly isDone: boolean }).isDone;
-}
-
-/** A merged range cannot move, so two of them merge only if they lie in one shard. */
-async function gather(management: string, { database, id }: Container): Promise<void> {
-  const container = `${database.id}/${id}`;
-  const strays = async (): Promise<string[]> =>
-    (await (await fetch(`${management}/shards`)).json())[1].ranges[container] ?? [];
-  for (let [range] = await strays(); range !== undefined; [range] = await strays())
-    await fetch(`${management}/move`, {
-      method: 'POST',
-      body: JSON.stringify({ container, range, shard: 0 }),
-    });
 }
 
 async function provide(client: CosmosClient, container: Container, throughput: number): Promise<void> {
@@ -85,7 +72,6 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
       expect(sorted(found), query).toEqual(sorted(expected));
     }
     await provide(client, container, 400);
-    if (IS_CLUSTER) await gather(server.management, container);
     for (const query of QUERIES) {
       const expected = await readAll(container, query);
       const found = await readAll(container, query, async (pages) => {

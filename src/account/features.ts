@@ -25,6 +25,7 @@ export const FEATURES: readonly Feature[] = [
   'objectRows',
   'logGroups',
   'hiddenCollections',
+  'mergedMoves',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

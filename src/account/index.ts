@@ -66,7 +66,18 @@ export {
 export { balancingMove, gatheringMove } from './shards/balance.ts';
 export { hasJointCommits, isGathering } from './shards/homes.ts';
 export { chooseLogGroups, DEFAULT_LOG_GROUP, logGroupsOf } from './shards/log-groups.ts';
-export { type MoveCommand, type MoveRecord, moveOf, movesOf, sealedPartition } from './shards/moves.ts';
+export {
+  isBusy,
+  isPinnedRange,
+  isSealed,
+  type MoveCommand,
+  type MovePart,
+  type MoveRecord,
+  moveOf,
+  movesOf,
+  partsOf,
+  sealingMove,
+} from './shards/moves.ts';
 export { shardDirectory } from './shards/shard-directory.ts';
 export {
   isInShard,

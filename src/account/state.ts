@@ -343,6 +343,7 @@ export type Feature =
   | 'objectRows'
   | 'logGroups'
   | 'hiddenCollections'
+  | 'mergedMoves'
   | 'logLimit'
   | 'sortedIndexes'
   | 'elementEdits'

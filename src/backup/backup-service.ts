@@ -6,6 +6,7 @@ import {
   type AccountState,
   lineagesOf,
   movesOf,
+  partsOf,
   readAccountHistory,
   servingRegions,
 } from '../account/index.ts';
@@ -47,7 +48,11 @@ export async function serveBackup(options: BackupServiceOptions, request: Backup
   const { state } = deployment.directory;
   // A move has ended meanwhile, so the listed copy may be incomplete.
   if (!isDeepStrictEqual(movedLogs(state), copiedFrom)) return serveBackup(options, request);
-  const unfinished = new Set(movesOf(state).map(({ copy }) => copy.number));
+  const unfinished = new Set(
+    movesOf(state)
+      .flatMap(partsOf)
+      .map(({ copy }) => copy.number),
+  );
   const logs = held.logs.filter(({ partition }) => !unfinished.has(partition));
   const bases = held.bases.filter((base) => !unfinished.has(Number.parseInt(base.name, 10)));
   const fingerprint = createHash('sha256').update(tokenSecret).digest('hex');

@@ -1,4 +1,4 @@
-import type { ContainerRecord, ListedRange, MoveRecord } from '../account/index.ts';
+import type { ContainerRecord, ListedRange, PartitionRecord } from '../account/index.ts';
 import type { Partition } from '../partition/index.ts';
 import { AccessResources } from './catalog/access-resources.ts';
 import { Containers } from './catalog/containers.ts';
@@ -52,7 +52,7 @@ export interface EngineParts {
   /** Makes ready what is to take the place of ranges that are being split; gives the ids of those. */
   prepareSplits(record: ContainerRecord): Promise<string[]>;
   /** Applies to the copy of a moving partition what its log has so far. Only while the move lasts. */
-  growCopy(move: MoveRecord): Promise<Partition>;
+  growCopy(containerRid: string, copy: PartitionRecord): Promise<Partition>;
   /** The target of a move adopts those of the source. */
   readonly attempts: AttemptFences;
   /** Closes a partition that has moved to another shard. */
@@ -113,7 +113,8 @@ export function createEngine(options: EngineOptions): EngineParts {
       retention.watch(record);
     },
     prepareSplits: (record) => partitions.prepareSplits(record, containers.policiesNow(record).indexer),
-    growCopy: (move) => partitions.growCopy(move, (record) => containers.policiesNow(record).indexer),
+    growCopy: (rid, copy) =>
+      partitions.growCopy(rid, copy, (record) => containers.policiesNow(record).indexer),
     attempts: shared.attempts,
     retire: (number) => partitions.retire(number),
     async drop(record) {

@@ -27,6 +27,7 @@ export type {
   ChangeResult,
   ChangeStart,
   ContainerPath,
+  ContainerUsage,
   Engine,
   FeedResult,
   FeedScope,

@@ -1,7 +1,7 @@
 /** What the account's state means for one region. */
 import {
   type AccountState,
-  sealedPartition,
+  sealingMove,
   servingRegions,
   takesWrites,
   topologyEdges,
@@ -50,7 +50,7 @@ export function levelDemand(state: AccountState): LevelDemand {
  * `origin` wrote them last: on their home, and where that cannot or must not write, on the first region.
  */
 export function endsItemsOf(state: AccountState, region: string, origin: Origin): boolean {
-  if (!takesWrites(state, region) || sealedPartition(state) !== undefined) return false;
+  if (!takesWrites(state, region) || sealingMove(state) !== undefined) return false;
   const home = state.regions.find((candidate) => candidate.origin === origin)?.name;
   const isHomeFit = home !== undefined && takesWrites(state, home);
   return region === (isHomeFit ? home : state.regions[0]?.name);

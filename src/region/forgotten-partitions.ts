@@ -1,11 +1,15 @@
-import { type AccountState, movesOf } from '../account/index.ts';
+import { type AccountState, movesOf, partsOf } from '../account/index.ts';
 import { numbersOf } from '../engine/index.ts';
 import type { PartitionHost } from '../partition/index.ts';
 
 /** Deletes what remains of partitions that were deleted, split or moved while the region was down. */
 export function dropForgotten(host: PartitionHost, state: AccountState): Promise<void> {
   const { containers, next } = state;
-  const serving = new Set(movesOf(state).map(({ copy }) => copy.number));
+  const serving = new Set(
+    movesOf(state)
+      .flatMap(partsOf)
+      .map(({ copy }) => copy.number),
+  );
   const kept = new Set(serving);
   for (const container of Object.values(containers)) {
     const { partitions, splits = [] } = container;

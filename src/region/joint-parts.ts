@@ -5,6 +5,7 @@ import {
   isInShard,
   moveOf,
   type PartitionRecord,
+  partsOf,
 } from '../account/index.ts';
 import { servingPartition } from '../engine/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
@@ -32,7 +33,8 @@ export function partitionsOfPart(
   const move = moveOf(state);
   const isOne = (record: PartitionRecord) => holdsPart(record, part);
   if (family >= next.partition) return undefined;
-  if (move && move.to === shard && move.step === 'draining' && isOne(move.copy)) return undefined;
+  const isArriving = move !== undefined && move.to === shard && move.step === 'draining';
+  if (isArriving && partsOf(move).some(({ copy }) => isOne(copy))) return undefined;
   const container = containerOf(state, family);
   if (container === undefined) return [];
   const numbers = container.partitions

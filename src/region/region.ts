@@ -9,7 +9,7 @@ import {
   type ContainerRecord,
   demandWriteRole,
   hubOf,
-  sealedPartition,
+  isSealed,
   takesWrites,
 } from '../account/index.ts';
 import { assert } from '../base/index.ts';
@@ -206,9 +206,10 @@ class RegionNode implements Region {
   }
 
   #createSplits(): Splits {
-    const { directory, region, rangeBytesMax, onFailed } = this.#options;
+    const { directory, region, rangeBytesMax, onFailed, settings, moves } = this.#options;
     return new Splits({
-      settings: this.#options.settings,
+      settings,
+      moves,
       runtime: this.runtime,
       directory,
       region,
@@ -345,7 +346,7 @@ class RegionNode implements Region {
    */
   #admitWrite(partition: number, head: number): void {
     demandWriteRole(this.#options.directory.state, this.name);
-    if (partition === sealedPartition(this.#options.directory.state)) throw rangeGone();
+    if (isSealed(this.#options.directory.state, partition)) throw rangeGone();
     this.storage?.admitWrite(partition);
     this.#options.leases?.demandWrite();
     if (!this.#takeover.allowsWrites)

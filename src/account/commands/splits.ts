@@ -69,7 +69,19 @@ function takeApart(container: ContainerRecord, whole: ListedRange, at: string | 
     const place = parts.indexOf(one);
     return place < 0 ? one : { ...one, listing: listedAs(one, String(firstId + (place < cut ? 0 : 1))) };
   });
-  return { container: { ...container, partitions }, into: HALVES.map((half) => String(firstId + half)) };
+  // Like the children of any split, the halves are not pinned.
+  const placed = Object.entries(container.placements ?? {}).map(([id, placement]) => [
+    id,
+    parts.some((part) => part.id === id) ? { ...placement, isPinned: false } : placement,
+  ]);
+  return {
+    container: {
+      ...container,
+      partitions,
+      ...(placed.length > 0 && { placements: Object.fromEntries(placed) }),
+    },
+    into: HALVES.map((half) => String(firstId + half)),
+  };
 }
 
 function uncuttable(rangeId: string, at: string | undefined): DatabaseError {

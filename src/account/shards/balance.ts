@@ -3,11 +3,11 @@ import { userContainers } from '../probe-container.ts';
 import { rangesOf } from '../ranges.ts';
 import type { ContainerRecord } from '../state.ts';
 import { collectionsByDatabase, homeShard, isGathering, isUnshardedCollection } from './homes.ts';
-import { isBusy, type MoveCommand, moveObstacle, movesOf, whyImmovable } from './moves.ts';
-import { partitionCounts, shardNumbers, shardOf, shardsOf } from './shard-state.ts';
+import { isBusy, isPinnedRange, type MoveCommand, moveObstacle, movesOf, whyImmovable } from './moves.ts';
+import { rangeCounts, shardNumbers, shardOf, shardsOf } from './shard-state.ts';
 
 /**
- * The move that best evens out the shards' partitions: first those of each container, then their totals.
+ * The move that best evens out the shards' ranges: first those of each container, then their totals.
  * Every proposal reduces one of these imbalances and never raises the first, so balancing ends.
  * It leaves out shards that are not served, and those of moves in progress, whose counts are about to change.
  */
@@ -18,18 +18,17 @@ export function balancingMove(
   const { state } = account;
   const free = new Set(shardNumbers(state).filter((shard) => !isBusy(state, shard) && isServed(shard)));
   const containers = userContainers(state);
-  const totals = partitionCounts(state, containers);
+  const totals = rangeCounts(state, containers);
   const groups = collectionsByDatabase(state);
   const candidates = containers.flatMap((container) => {
     // The whole group will follow, so it has to be together and free to move, and must fit into the gap.
     const group = (isUnshardedCollection(container) && groups.get(container.databaseRid)) || [container];
     if (group.length > 1 && (container !== group[0] || !isFreeToMove(account, group))) return [];
-    const counts = partitionCounts(state, [container]);
+    const counts = rangeCounts(state, [container]);
     const [to = 0] = [...free].sort((a, b) => gap(counts, a, b) || gap(totals, a, b));
     return rangesOf(container).flatMap((range) => {
       const [partition] = range.partitions;
-      if (container.placements?.[partition.id]?.isPinned || whyImmovable(account, container, range))
-        return [];
+      if (isPinnedRange(container, range) || whyImmovable(account, container)) return [];
       const from = shardOf(container, partition);
       const [ownGap, totalGap] = [gap(counts, from, to), gap(totals, from, to)];
       if (!free.has(from) || ownGap < 1 || Math.max(ownGap, totalGap) <= group.length) return [];
@@ -75,15 +74,15 @@ function movesTo(
     const from = shardOf(container, partition);
     const path = { containerRid: container.rid, source: partition.number, from, to };
     if (from === to || isBusy(account.state, from) || isBusy(account.state, to)) return [];
-    if (whyImmovable(account, container, range) || moveObstacle(account.state, path)) return [];
+    if (whyImmovable(account, container) || moveObstacle(account.state, path)) return [];
     return [{ kind: 'beginMove', containerRid: container.rid, rangeId: range.id, to }];
   });
 }
 
 function isFreeToMove(account: Pick<AccountView, 'offerFor'>, group: readonly ContainerRecord[]): boolean {
   const isFree = (container: ContainerRecord) =>
-    !Object.values(container.placements ?? {}).some(({ isPinned }) => isPinned) &&
-    rangesOf(container).every((range) => whyImmovable(account, container, range) === undefined);
+    !rangesOf(container).some((range) => isPinnedRange(container, range)) &&
+    whyImmovable(account, container) === undefined;
   return new Set(group.flatMap(shardsOf)).size === 1 && group.every(isFree);
 }
 

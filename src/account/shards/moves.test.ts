@@ -1,7 +1,15 @@
 import { expect, test } from 'vitest';
 import { normalizeContainer } from '../../resource/index.ts';
 import { AccountView } from '../account-view.ts';
-import { applyCommand, balancingMove, FEATURES, initialAccountState, movesOf, shardOf } from '../index.ts';
+import {
+  applyCommand,
+  balancingMove,
+  FEATURES,
+  initialAccountState,
+  movesOf,
+  partsOf,
+  shardOf,
+} from '../index.ts';
 
 /** An account of two regions whose containers, with these numbers of ranges, were all created in shard 0. */
 function grownAccount(rangeCounts, shards, more = {}, features = FEATURES) {
@@ -47,7 +55,15 @@ function grownAccount(rangeCounts, shards, more = {}, features = FEATURES) {
         .join(''),
     );
   };
-  return { run, begin, finish, balance, rid: rids[0], state: () => state };
+  const merge = (rangeId) => {
+    const containerRid = rids[0];
+    const { id: mergeId, epoch } = run({ kind: 'beginMerge', containerRid, rangeId });
+    for (const round of ['heard', 'told', 'reached'])
+      for (const origin of [1, 2])
+        run({ kind: 'reportMerge', containerRid, mergeId, epoch, round, origin, positions: {} });
+    return mergeId;
+  };
+  return { run, begin, finish, merge, balance, rid: rids[0], state: () => state };
 }
 
 test('the balancer evens out each container and the totals, and then stops', () => {
@@ -125,4 +141,53 @@ test('the balancer moves between separate pairs of shards at once, and avoids a 
   const shards = container.partitions.map((partition) => shardOf(container, partition));
   expect(shards.sort().join('')).toBe('0011223344556677');
   expect(rounds).toEqual([4, 4]);
+});
+
+test('the partitions of a merged range have their own copies and goals, and switch together', () => {
+  const { begin, merge, run, state, rid } = grownAccount([2], 2);
+  const { next } = state();
+  const { copy } = begin({ rangeId: merge('1') });
+  const report = (step, origin, more = {}) =>
+    run({ kind: 'reportMove', copy: copy.number, step, origin, ...more });
+  const container = () => state().containers[rid];
+  const shards = () => container().partitions.map((one) => shardOf(container(), one));
+  for (const origin of [1, 2]) report('copying', origin);
+  for (const origin of [1, 2])
+    report('sealing', origin, { sealedAt: [[origin, 5]], othersSealedAt: [[[1, 10 * origin]]] });
+  expect(partsOf(movesOf(state())[0]).map(({ goal }) => Object.fromEntries(goal))).toEqual([
+    { 1: 5, 2: 5 },
+    { 1: 20 },
+  ]);
+  report('draining', 1);
+  expect(shards()).toEqual([0, 0]);
+  report('draining', 2);
+  expect(shards()).toEqual([1, 1]);
+  expect(container().partitions.map(({ number }) => number)).toEqual([next.partition, next.partition + 1]);
+  expect(state().next.partition).toBe(next.partition + 2);
+});
+
+test('the balancer counts a merged range once, and moves it', () => {
+  const { merge, balance } = grownAccount([4], 2);
+  for (const rangeId of ['3', '5']) merge(rangeId);
+  expect(balance()).toEqual(['0011']);
+  const uneven = grownAccount([4], 2);
+  uneven.merge(uneven.merge('3'));
+  expect(uneven.balance()).toEqual(['0001']);
+});
+
+test('a split aborts the move of a merged range, and ends its pin', () => {
+  const { begin, finish, merge, run, balance, rid } = grownAccount([2], 2);
+  const rangeId = merge('1');
+  finish(begin({ rangeId, isPinned: true }));
+  const back = begin({ rangeId, to: 0 });
+  run({ kind: 'beginSplit', containerRid: rid, rangeId });
+  expect(() => finish(back)).toThrow('The move has ended');
+  expect(balance()).toEqual(['01']);
+});
+
+test('a merged range stays until every node has the feature', () => {
+  const { begin, merge, balance } = grownAccount([4], 2, {}, ['shardGrowth']);
+  const [rangeId] = ['3', '5'].map(merge);
+  expect(() => begin({ rangeId })).toThrow('upgraded');
+  expect(balance()).toEqual(['0000']);
 });

@@ -1,11 +1,11 @@
 /**
- * The directory's part in moving a partition to another shard (decision 170). Every region reports each step:
+ * The directory's part in moving a range to another shard (decision 170). Every region reports each step:
  *
  *   copying   the target shard has nearly caught up with the source's log
- *   sealing   the source refuses the partition's requests, and reports its last position
+ *   sealing   the source refuses the range's requests, and reports its last positions
  *   draining  the target has durably copied the writes of all regions
  *
- * The last report switches the partition. Until then the move can be aborted, and the source carries on.
+ * The last report switches all partitions of the range. Until then the move can be aborted.
  */
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -22,21 +22,27 @@ import { fencesOfPartitions, shardOf, shardState } from './shard-state.ts';
 
 type Position = readonly (readonly [Origin, number])[];
 
-/** A move in progress. A shard takes part in at most one. */
-export interface MoveRecord {
-  readonly containerRid: string;
+/** One partition of a moving range. */
+export interface MovePart {
   /** The partition's number in the source shard. */
   readonly source: PartitionNumber;
-  /** The partition as it will be in the target shard. Its number is new, and identifies the move. */
+  /** The partition as it will be in the target shard, with a new number. */
   readonly copy: PartitionRecord;
+  /** The union of the sealed positions. */
+  readonly goal: Position;
+}
+
+/** A move in progress, identified by the copy of its first partition. A shard takes part in at most one. */
+export interface MoveRecord extends MovePart {
+  readonly containerRid: string;
+  /** The further partitions of a merged range. Needs the feature `mergedMoves`. */
+  readonly others?: readonly MovePart[];
   readonly from: number;
   readonly to: number;
   readonly isPinned: boolean;
   readonly step: 'copying' | 'sealing' | 'draining';
   /** The regions that have completed the step. */
   readonly ready: readonly Origin[];
-  /** The union of the sealed positions. */
-  readonly goal: Position;
   /** How often a region has reported that it is still copying. */
   readonly heartbeats: number;
 }
@@ -47,7 +53,7 @@ export type MoveCommand =
       readonly containerRid: string;
       readonly rangeId: string;
       readonly to: number;
-      /** Keeps the balancer from moving the partition again. */
+      /** Keeps the balancer from moving the range again. */
       readonly isPinned?: boolean;
     }
   | {
@@ -56,6 +62,8 @@ export type MoveCommand =
       readonly step: MoveRecord['step'];
       readonly origin: Origin;
       readonly sealedAt?: Position;
+      /** One for each of `MoveRecord.others`. */
+      readonly othersSealedAt?: readonly Position[];
     }
   | { readonly kind: 'extendMove'; readonly copy: PartitionNumber }
   | { readonly kind: 'abortMove'; readonly copy: PartitionNumber };
@@ -84,22 +92,37 @@ function fieldsOf(state: AccountState, moves: readonly MoveRecord[]): Pick<Accou
   return hasFeature(state, 'shardGrowth') ? { move: null, moves } : { move: moves[0] ?? null };
 }
 
-/** The partition of this shard that must be neither read nor written, because its move is about to end. */
-export function sealedPartition(state: AccountState): PartitionNumber | undefined {
-  const move = moveOf(state);
-  return move && move.from === state.shard && move.step !== 'copying' ? move.source : undefined;
+/** The partitions of the moving range, in key order. */
+export function partsOf(move: MoveRecord): readonly MovePart[] {
+  return [move, ...(move.others ?? [])];
 }
 
-/** Why a range must stay in its shard; undefined if it may move. */
+/** The move whose range this shard must neither read nor write, because the move is about to end. */
+export function sealingMove(state: AccountState): MoveRecord | undefined {
+  const move = moveOf(state);
+  return move && move.from === state.shard && move.step !== 'copying' ? move : undefined;
+}
+
+/** Whether the partition belongs to the range of `sealingMove`. */
+export function isSealed(state: AccountState, partition: PartitionNumber): boolean {
+  const move = sealingMove(state);
+  return move !== undefined && partsOf(move).some(({ source }) => source === partition);
+}
+
+/** Whether an operator has chosen the range's shard. A merge with an unpinned range ends that. */
+export function isPinnedRange({ placements }: ContainerRecord, { partitions }: ListedRange): boolean {
+  return partitions.every(({ id }) => placements?.[id]?.isPinned);
+}
+
+/** Why a container's ranges must stay in their shards; undefined if they may move. */
 export function whyImmovable(
   account: Pick<AccountLookups, 'offerFor'>,
   container: ContainerRecord,
-  range: ListedRange,
 ): string | undefined {
   if (account.offerFor(container.rid) === undefined) return 'its container has no throughput of its own';
   if (container.definition.model?.api === 'mongo' && container.partitions.length > 1)
     return 'the ranges of a MongoDB collection stay together';
-  return range.partitions.length > 1 ? 'it was merged; split it first' : undefined;
+  return undefined;
 }
 
 /** Why a move cannot begin or continue at present. */
@@ -110,8 +133,11 @@ export function moveObstacle(
   const container = state.containers[containerRid];
   const partition = container?.partitions.find(({ number }) => number === source);
   if (container === undefined || container.dropped || partition === undefined) return 'it is gone';
-  const change = changeOf(container, rangeById(container, rangeIdOf(partition)));
+  const range = rangeById(container, rangeIdOf(partition));
+  const change = changeOf(container, range);
   if (change !== undefined) return `it is being ${change}`;
+  if (range.partitions.length > 1 && !hasFeature(state, 'mergedMoves'))
+    return 'a merged range moves only when every node has been upgraded';
   const views = [shardState(state, from), shardState(state, to)] as const;
   for (const view of views) {
     const absent = view.regions.find(({ phase }) => phase !== undefined);
@@ -129,9 +155,16 @@ export function abortingOvertakenMoves(state: AccountState, decision: Decision):
   const { change } = decision;
   const next = withChanges(state, [change]);
   const isSameAccount = next.epoch === state.epoch && next.consistency === state.consistency;
-  const kept = movesOf(next).filter((move) => isSameAccount && moveObstacle(next, move) === undefined);
+  const kept = movesOf(next).filter(
+    (move) => isSameAccount && isIntact(next, move) && moveObstacle(next, move) === undefined,
+  );
   if (kept.length === movesOf(next).length) return decision;
   return { ...decision, change: { ...change, fields: { ...change.fields, ...fieldsOf(next, kept) } } };
+}
+
+/** False after a split of a merged range, which takes effect at once and changes no partition number. */
+function isIntact({ containers }: AccountState, { containerRid, copy }: MoveRecord): boolean {
+  return containers[containerRid]?.partitions.some((one) => rangeIdOf(one) === rangeIdOf(copy)) === true;
 }
 
 /** @throws DatabaseError `BadRequest` for an impossible move, `Conflict` for one that is not possible now. */
@@ -156,16 +189,21 @@ export function decideMove(view: AccountView, command: MoveCommand): Decision<Mo
   if (command.step !== move.step || move.ready.includes(command.origin))
     throw new DatabaseError('Conflict', 'The region has already reported this step.');
   const ready = [...move.ready, command.origin];
-  const goal = [...new VersionVector([...move.goal, ...(command.sealedAt ?? [])]).entries()];
-  if (state.regions.some(({ origin }) => !ready.includes(origin))) return replaceBy({ ...move, ready, goal });
+  const others = move.others?.map((part, place) => withSeal(part, command.othersSealedAt?.[place]));
+  const reported = { ...withSeal(move, command.sealedAt), ...(others && { others }), ready };
+  if (state.regions.some(({ origin }) => !ready.includes(origin))) return replaceBy(reported);
   const next = NEXT_STEP[move.step];
-  if (next !== undefined) return replaceBy({ ...move, step: next, ready: [], goal });
+  if (next !== undefined) return replaceBy({ ...reported, step: next, ready: [] });
   const container = switched(find(state.containers, move.containerRid), move);
   const change = { ...replaceBy(null).change, containers: { put: [container] } };
   if (!isUnshardedCollection(container) || !hasFeature(state, 'jointCommits'))
     return { change, result: move };
   const put = [{ ...find(state.databases, container.databaseRid), shard: move.to }];
   return { change: { ...change, databases: { put } }, result: move };
+}
+
+function withSeal<P extends MovePart>(part: P, sealedAt: Position = []): P {
+  return { ...part, goal: [...new VersionVector([...part.goal, ...sealedAt]).entries()] };
 }
 
 function beginMove(
@@ -183,23 +221,37 @@ function beginMove(
   const target = state.shards?.[to];
   if (state.shards === undefined || target === undefined)
     throw refusal('BadRequest', `the account has no shard ${to}`);
-  const reason = whyImmovable(view, container, range) ?? whyBound(view, container, to);
+  const reason = whyImmovable(view, container) ?? whyBound(view, container, to);
   if (reason !== undefined) throw refusal('BadRequest', reason);
   const path = { containerRid, source: partition.number, from, to };
   const obstacle =
     isBusy(state, from) || isBusy(state, to) ? 'another move is in progress' : moveObstacle(state, path);
   if (obstacle !== undefined) throw refusal('Conflict', obstacle);
 
-  const { ancestors: _, ...kept } = partition;
-  const copy = { ...kept, number: state.next.partition, formerLineages: lineagesOf(partition) };
-  const move: MoveRecord = { ...path, copy, isPinned, step: 'copying', ready: [], goal: [], heartbeats: 0 };
+  const { partition: next } = state.next;
+  const others = range.partitions.slice(1).map((other, place) => partOf(other, next + 1 + place));
+  const move: MoveRecord = {
+    ...path,
+    ...partOf(partition, next),
+    ...(others.length > 0 && { others }),
+    isPinned,
+    step: 'copying',
+    ready: [],
+    heartbeats: 0,
+  };
   const fields = {
     ...fieldsOf(state, [...movesOf(state), move]),
-    next: { ...state.next, partition: copy.number + 1 },
+    next: { ...state.next, partition: next + range.partitions.length },
     shards: state.shards.with(to, { ...target, fencing: fencingOfTarget(state, container, move) }),
   };
   const put = [{ ...container, placements: container.placements ?? {} }];
   return { change: { ...step(state), fields, containers: { put } }, result: move };
+}
+
+function partOf(partition: PartitionRecord, number: PartitionNumber): MovePart {
+  const { ancestors: _, ...kept } = partition;
+  const copy = { ...kept, number, formerLineages: lineagesOf(partition) };
+  return { source: partition.number, copy, goal: [] };
 }
 
 /** The database's other unsharded collections must follow, and those with shared throughput cannot. */
@@ -222,10 +274,12 @@ function fencingOfTarget(state: AccountState, container: ContainerRecord, { from
   };
 }
 
-function switched(container: ContainerRecord, { source, copy, to, isPinned }: MoveRecord): ContainerRecord {
+function switched(container: ContainerRecord, move: MoveRecord): ContainerRecord {
+  const copies = new Map(partsOf(move).map(({ source, copy }) => [source, copy]));
+  const placed = [...copies.values()].map(({ id }) => [id, { shard: move.to, isPinned: move.isPinned }]);
   return {
     ...container,
-    partitions: container.partitions.map((partition) => (partition.number === source ? copy : partition)),
-    placements: { ...container.placements, [copy.id]: { shard: to, isPinned } },
+    partitions: container.partitions.map((partition) => copies.get(partition.number) ?? partition),
+    placements: { ...container.placements, ...Object.fromEntries(placed) },
   };
 }

@@ -4,7 +4,7 @@ import type { Origin } from '../../causality/index.ts';
 import type { Fence } from '../../merge/index.ts';
 import { fencesWithin } from '../commands/fencing.ts';
 import { userContainers } from '../probe-container.ts';
-import { familyOf } from '../ranges.ts';
+import { familyOf, rangesOf } from '../ranges.ts';
 import type { AccountState, ContainerRecord, PartitionRecord, RegionRecord } from '../state.ts';
 import { inOrder } from '../topology/region-roles.ts';
 
@@ -123,12 +123,12 @@ export function regionServing(state: AccountState, shard: number, region: string
   return isWriteRegion || phases?.[origin] !== undefined ? writer : region;
 }
 
-/** How many partitions of these containers each shard has. */
-export function partitionCounts(state: AccountState, containers: readonly ContainerRecord[]): number[] {
+/** How many ranges of these containers each shard has. */
+export function rangeCounts(state: AccountState, containers: readonly ContainerRecord[]): number[] {
   const counts = shardNumbers(state).map(() => 0);
   for (const container of containers) {
-    for (const partition of container.partitions) {
-      const shard = shardOf(container, partition);
+    for (const { partitions } of rangesOf(container)) {
+      const shard = shardOf(container, partitions[0]);
       counts[shard] = (counts[shard] ?? 0) + 1;
     }
   }
@@ -149,7 +149,7 @@ export function fencesOfPartitions(state: AccountState, container: ContainerReco
 
 /** Spreads `count` partitions, in contiguous runs, over at most `width` of the emptiest shards. */
 export function placePartitions(state: AccountState, count: number, width: number): number[] {
-  const loads = partitionCounts(state, userContainers(state)).map((load, shard) => ({ shard, load }));
+  const loads = rangeCounts(state, userContainers(state)).map((load, shard) => ({ shard, load }));
   const chosen = loads.sort((a, b) => a.load - b.load).slice(0, width);
   return Array.from(
     { length: count },

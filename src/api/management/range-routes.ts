@@ -75,7 +75,8 @@ async function bringTogether(around: RouteContext, containerRid: string, rangeId
   }).result;
   const container = containerNamed(state, containerRid);
   const [lower, upper] = [rangeById(container, parents[0]), rangeById(container, parents[1])];
-  const [moving, staying] = upper.partitions.length === 1 ? [upper, lower] : [lower, upper];
+  const [moving, staying] =
+    upper.partitions.length <= lower.partitions.length ? [upper, lower] : [lower, upper];
   const to = shardOf(container, staying.partitions[0]);
   if (to === shardOf(container, moving.partitions[0]) || (await runMove(around, containerRid, moving.id, to)))
     return;

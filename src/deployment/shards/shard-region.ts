@@ -1,5 +1,6 @@
-import { type Directory, shardDirectory } from '../../account/index.ts';
+import { type Directory, shardDirectory, shardOf } from '../../account/index.ts';
 import {
+  type ContainerUsage,
   createRoutedEngine,
   type ShardCall,
   type ShardOutcome,
@@ -69,24 +70,28 @@ export class ShardRegion {
 
 function moveLinks(options: ShardRegionOptions): MoveLinks {
   const { directory: account, transport, region, mayBalance, isServed } = options;
+  const ask = async (shard: number, name: ShardCall['name'], containerRid: string, ...rest: unknown[]) => {
+    const { containers, revision } = account.state;
+    const path = { database: containers[containerRid]?.databaseRid ?? '', container: containerRid };
+    const outcome = await transport.send(region, {
+      shard,
+      name,
+      request: { path },
+      rest,
+      elapsedMs: 0,
+      revision,
+    });
+    return typeof outcome === 'object' && 'result' in outcome ? outcome.result : undefined;
+  };
   return {
     account,
     mayBalance,
     isServed,
-    async askSource({ containerRid, from, source }, request) {
-      const { containers, revision } = account.state;
-      const path = { database: containers[containerRid]?.databaseRid ?? '', container: containerRid };
-      const outcome = await transport.send(region, {
-        shard: from,
-        name: 'copy',
-        request: { path },
-        rest: [source, request],
-        elapsedMs: 0,
-        revision,
-      });
-      return typeof outcome === 'object' && 'result' in outcome
-        ? (outcome.result as CopyResponse)
-        : undefined;
+    askSource: ({ containerRid, from }, source, request) =>
+      ask(from, 'copy', containerRid, source, request) as Promise<CopyResponse | undefined>,
+    async askBytes(container, { id, partitions }) {
+      const usage = await ask(shardOf(container, partitions[0]), 'usage', container.rid, id);
+      return (usage as ContainerUsage | undefined)?.itemBytes;
     },
   };
 }

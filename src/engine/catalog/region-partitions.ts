@@ -2,9 +2,8 @@ import {
   type ContainerRecord,
   type Directory,
   familyOf,
-  type MoveRecord,
+  isSealed,
   type PartitionRecord,
-  sealedPartition,
   shardOf,
 } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
@@ -63,7 +62,7 @@ export class RegionPartitions {
    * after. A redirect when it is in another shard, or sealed for a move.
    */
   get(container: ContainerRecord, record: PartitionRecord, indexer: Indexer): Partition | Promise<Partition> {
-    if (record.number === sealedPartition(this.#directory.state)) throw redirectTo(this.#shard);
+    if (isSealed(this.#directory.state, record.number)) throw redirectTo(this.#shard);
     return this.#obtain(container, record, indexer);
   }
 
@@ -155,7 +154,8 @@ export class RegionPartitions {
 
   /** Applies to the copy of a moving partition what its log has so far. */
   growCopy(
-    { containerRid, copy }: MoveRecord,
+    containerRid: string,
+    copy: PartitionRecord,
     indexerOf: (container: ContainerRecord) => Indexer,
   ): Promise<Partition> {
     const container = this.#directory.state.containers[containerRid];

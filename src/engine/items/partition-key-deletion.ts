@@ -1,4 +1,4 @@
-import { type Directory, demandWriteRole, sealedPartition } from '../../account/index.ts';
+import { type Directory, demandWriteRole, isSealed } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type ItemKey, itemKey, type PartitionHost, type PartitionWriter } from '../../partition/index.ts';
 import { completeKey, effectivePartitionKey, partitionKeyRange } from '../../resource/index.ts';
@@ -108,7 +108,7 @@ async function takeAwayExpired(
     return item?.visible !== undefined && partition.shown(item) === undefined;
   });
   if (expired.length === 0) return;
-  if (partition.number === sealedPartition(directory.state)) throw rangeGone();
+  if (isSealed(directory.state, partition.number)) throw rangeGone();
   // Of items with large conflicts fewer fit one entry.
   await (partition.expire(expired) ?? Promise.all(expired.map((key) => partition.expire([key]))));
 }

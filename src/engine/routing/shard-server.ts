@@ -1,4 +1,4 @@
-import { type AccountState, type Directory, isGone, movesOf, sealedPartition } from '../../account/index.ts';
+import { type AccountState, type Directory, isGone, movesOf, sealingMove } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import type { Engine } from '../engine.ts';
@@ -88,7 +88,7 @@ export class ShardServer {
   async #awaitUnsealed(): Promise<void> {
     const { runtime, directory } = this.#options;
     const endMs = runtime.monotonicMs() + SEALED_WAIT_MS;
-    while (sealedPartition(directory.state) !== undefined && runtime.monotonicMs() < endMs)
+    while (sealingMove(directory.state) !== undefined && runtime.monotonicMs() < endMs)
       await sleep(runtime, SEALED_POLL_MS);
   }
 

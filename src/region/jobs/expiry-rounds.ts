@@ -1,4 +1,4 @@
-import { type Directory, sealedPartition, servingRegions, takesWrites } from '../../account/index.ts';
+import { type Directory, sealingMove, servingRegions, takesWrites } from '../../account/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 
@@ -52,7 +52,7 @@ export class ExpiryRounds {
   #mayEnd(): boolean {
     const { directory, region, isAdmitted, isClockConfirmed } = this.#options;
     if (!this.#isWanted || !isAdmitted() || !takesWrites(directory.state, region)) return false;
-    if (sealedPartition(directory.state) !== undefined) return false;
+    if (sealingMove(directory.state) !== undefined) return false;
     // One that is left alone has no other clock to wait for, and its items would live for ever.
     return isClockConfirmed() || servingRegions(directory.state).length === 1;
   }

@@ -21,9 +21,9 @@ import {
   throughputRate,
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import { AutomaticMerges } from './automatic-merges.ts';
+import { AutomaticMerges, type AutomaticMergesOptions } from './automatic-merges.ts';
 
-export interface SplitsOptions {
+export interface SplitsOptions extends Pick<AutomaticMergesOptions, 'moves'> {
   readonly settings?: Settings | undefined;
   readonly runtime: Pick<Runtime, 'monotonicMs'>;
   readonly directory: Pick<Directory, 'state' | 'execute' | 'offerFor'>;

@@ -2,14 +2,17 @@ import {
   type Directory,
   lineagesOf,
   type MoveCommand,
+  type MovePart,
   type MoveRecord,
   moveOf,
+  partsOf,
   rangeIdOf,
 } from '../../account/index.ts';
 import { AssertionError, assert } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import type { EngineParts } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
 import { sleep } from '../../runtime/index.ts';
 import { StoreFailedError } from '../../store/index.ts';
 import type { StorageContext } from '../storage/storage-options.ts';
@@ -19,7 +22,11 @@ import { type CopyRequest, type CopyResponse, PartitionCopy } from './partition-
 export interface MoveContext extends StorageContext, Pick<EngineParts, 'growCopy' | 'retire' | 'attempts'> {
   readonly directory: Directory;
   /** Asks the source shard of this region; undefined if it does not answer. */
-  readonly askSource: (move: MoveRecord, request: CopyRequest) => Promise<CopyResponse | undefined>;
+  readonly askSource: (
+    move: MoveRecord,
+    source: PartitionNumber,
+    request: CopyRequest,
+  ) => Promise<CopyResponse | undefined>;
   readonly onFailed: (reason: unknown) => void;
 }
 
@@ -36,25 +43,34 @@ const SEALED_MS_MAX = 3_000;
 const ROUND_MS_MAX = 500;
 const REPLICATION_MS_MAX = 2_500;
 
+/** The target's work on one partition of the range. */
+interface Lane {
+  readonly part: MovePart;
+  readonly copy: PartitionCopy;
+  hasHistory: boolean;
+}
+
 /** The work of the source or the target shard of one region in one move; see decision 170. */
 export class MoveRun {
   readonly #context: MoveContext;
   readonly #move: MoveRecord;
-  readonly #copy: PartitionCopy;
-  #hasHistory = false;
+  readonly #lanes: readonly Lane[];
   /** When the present round of copying began, or the earliest of a series of slow ones. */
   #behindSinceMs: number | undefined;
-  /** A recent length of the source's log, to see how soon all regions have as many writes. */
-  #sample = { tail: 0, atMs: Number.NEGATIVE_INFINITY };
+  /** Recent lengths of the source's logs, to see how soon all regions have as many writes. */
+  #sample = { tails: [] as number[], atMs: Number.NEGATIVE_INFINITY };
 
   constructor(context: MoveContext, move: MoveRecord) {
     assert(move.from !== move.to, 'a move is between two shards');
     this.#context = context;
     this.#move = move;
-    this.#copy = new PartitionCopy(context, move.copy.number, async (request) => {
-      const response = await context.askSource(move, request);
-      if (response !== undefined && this.#present !== undefined) return response;
-      throw new DatabaseError('ServiceUnavailable', 'The source did not answer, or the move has ended.');
+    this.#lanes = partsOf(move).map((part) => {
+      const copy = new PartitionCopy(context, part.copy.number, async (request) => {
+        const response = await context.askSource(move, part.source, request);
+        if (response !== undefined && this.#present !== undefined) return response;
+        throw new DatabaseError('ServiceUnavailable', 'The source did not answer, or the move has ended.');
+      });
+      return { part, copy, hasHistory: false };
     });
   }
 
@@ -69,7 +85,8 @@ export class MoveRun {
     ]);
     const container = directory.state.containers[containerRid];
     const isSwitched = container?.partitions.flatMap(lineagesOf).flat().includes(copy.number);
-    if (isTarget && !isSwitched && !isStopped()) await this.#copy.discard();
+    if (!isTarget || isSwitched) return;
+    for (const lane of this.#lanes) if (!isStopped()) await lane.copy.discard();
   }
 
   /** The move's record; undefined once there is nothing more to do. */
@@ -107,13 +124,18 @@ export class MoveRun {
   /** The account's state already keeps this region from writing, so only writes in flight remain. */
   async #seal(move: MoveRecord): Promise<void> {
     const { host, origin } = this.#context;
-    const partition = host.get(move.source);
-    if (move.step === 'copying' || partition === undefined) return;
-    const { vector, applied } = partition;
-    const writes = applied.vector.get(origin);
-    if (move.step === 'draining' || move.ready.includes(origin))
-      assert(writes <= new VersionVector(move.goal).get(origin), 'a sealed source takes no write');
-    else if (vector.get(origin) === writes) await this.#report(move, vector);
+    if (move.step === 'copying') return;
+    const isReported = move.step === 'draining' || move.ready.includes(origin);
+    const sealedAt: VersionVector[] = [];
+    for (const { source, goal } of partsOf(move)) {
+      const partition = host.get(source);
+      if (partition === undefined) return;
+      const writes = partition.applied.vector.get(origin);
+      if (isReported) assert(writes <= new VersionVector(goal).get(origin), 'a sealed source takes no write');
+      else if (partition.vector.get(origin) !== writes) return;
+      sealedAt.push(partition.vector);
+    }
+    if (!isReported) await this.#report(move, sealedAt);
   }
 
   /** Trouble with the copy costs the move, and not the target shard. */
@@ -132,42 +154,59 @@ export class MoveRun {
     const { runtime, origin, growCopy } = this.#context;
     const startMs = runtime.monotonicMs();
     this.#behindSinceMs ??= startMs;
-    if (!this.#hasHistory) await this.#copy.copyHistory();
-    this.#hasHistory = true;
-    const { tail, stableWrites } = await this.#copy.copyEntries();
-    if (this.#present !== undefined) await growCopy(move);
+    for (const lane of this.#lanes) {
+      if (!lane.hasHistory) await lane.copy.copyHistory();
+      lane.hasHistory = true;
+    }
+    const sources = await this.#inEachLane(async ({ part, copy }) => {
+      const source = await copy.copyEntries();
+      if (this.#present !== undefined) await growCopy(move.containerRid, part.copy);
+      return source;
+    });
     if (runtime.monotonicMs() - startMs > ROUND_MS_MAX) return;
     this.#behindSinceMs = undefined;
-    if (startMs - this.#sample.atMs > REPLICATION_MS_MAX) this.#sample = { tail, atMs: startMs };
+    if (startMs - this.#sample.atMs > REPLICATION_MS_MAX)
+      this.#sample = { tails: sources.map(({ tail }) => tail), atMs: startMs };
     const isDue = move.step === 'copying' && !move.ready.includes(origin);
-    if (isDue && stableWrites >= this.#sample.tail) await this.#report(move);
+    if (isDue && sources.every(({ stableWrites }, place) => stableWrites >= (this.#sample.tails[place] ?? 0)))
+      await this.#report(move);
   }
 
   /** A complete copy is never appended to again: after the report the partition may open at any moment. */
   async #drain(move: MoveRecord): Promise<void> {
     const { directory, origin, growCopy } = this.#context;
-    const goal = new VersionVector(move.goal);
-    const partition = await growCopy(move);
-    if (!partition.vector.coversAll(goal)) {
-      await this.#copy.copyEntries();
-      return;
-    }
-    // True by the time the copy serves. BoundedStaleness would otherwise count all earlier writes as lag.
-    partition.horizon.hear({ vector: goal, origins: directory.state.regions.map((region) => region.origin) });
-    if (move.ready.includes(origin)) return;
-    const fences = await this.#copy.fences();
+    const origins = directory.state.regions.map((region) => region.origin);
+    const areComplete = await this.#inEachLane(async ({ part, copy }, place) => {
+      const goal = new VersionVector(partsOf(move)[place]?.goal);
+      const partition = await growCopy(move.containerRid, part.copy);
+      const isComplete = partition.vector.coversAll(goal);
+      // True by the time the copy serves. BoundedStaleness would otherwise count all earlier writes as lag.
+      if (isComplete) partition.horizon.hear({ vector: goal, origins });
+      else await copy.copyEntries();
+      return isComplete;
+    });
+    if (areComplete.includes(false) || move.ready.includes(origin)) return;
+    const fences = await this.#lanes[0]?.copy.fences();
     if (fences !== undefined) this.#context.attempts.adopt(fences);
     await this.#report(move);
   }
 
-  async #report({ copy, step }: MoveRecord, sealedAt?: VersionVector): Promise<void> {
-    const { origin } = this.#context;
+  /** Works on all partitions at once. Rejects only when all have ended, so no copy has two writers. */
+  async #inEachLane<R>(work: (lane: Lane, place: number) => Promise<R>): Promise<R[]> {
+    const running = this.#lanes.map(work);
+    await Promise.allSettled(running);
+    return Promise.all(running);
+  }
+
+  async #report({ copy, step }: MoveRecord, vectors: readonly VersionVector[] = []): Promise<void> {
+    const [sealedAt = [], ...othersSealedAt] = vectors.map((vector) => [...vector.entries()]);
     await this.#execute({
       kind: 'reportMove',
       copy: copy.number,
       step,
-      origin,
-      sealedAt: [...(sealedAt?.entries() ?? [])],
+      origin: this.#context.origin,
+      sealedAt,
+      ...(othersSealedAt.length > 0 && { othersSealedAt }),
     });
   }
 

@@ -1,4 +1,12 @@
-import { type AccountState, type Directory, type MoveRecord, moveOf } from '../../account/index.ts';
+import {
+  type AccountState,
+  type ContainerRecord,
+  type Directory,
+  type ListedRange,
+  type MoveRecord,
+  moveOf,
+  partsOf,
+} from '../../account/index.ts';
 import { numbersOf } from '../../engine/index.ts';
 import { RETIRED_VIEWS_MS } from '../../partition/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
@@ -9,6 +17,8 @@ import { type MoveContext, MoveRun } from './move-run.ts';
 export interface MoveLinks extends Pick<MoveContext, 'askSource'> {
   /** The whole account. */
   readonly account: Directory;
+  /** The bytes of a range's items in this region; undefined if its shard does not answer. */
+  readonly askBytes: (container: ContainerRecord, range: ListedRange) => Promise<number | undefined>;
   /** False while a node, perhaps the coordinator, runs a release without moves. */
   readonly mayBalance?: (() => boolean) | undefined;
   /** Whether every region has a leader for the shard, as far as this process knows. */
@@ -53,15 +63,17 @@ export class ShardMoves {
     if (move !== undefined) this.#attempt(this.#cleared.then(() => new MoveRun(this.#context, move).run()));
   }
 
-  /** After a switch, frees the partition and the ancestors that no other partition descends from. */
-  async #releaseSource({ containerRid, source, copy }: MoveRecord): Promise<void> {
+  /** After a switch, frees the partitions and the ancestors that no other partition descends from. */
+  async #releaseSource(move: MoveRecord): Promise<void> {
     const { directory, host, retire } = this.#context;
-    const container = directory.state.containers[containerRid];
+    const container = directory.state.containers[move.containerRid];
     if (container === undefined) return;
     const kept = numbersOf(container);
-    if (kept.has(source)) return;
-    await retire(source);
-    const unused = copy.formerLineages?.at(-1)?.filter((number) => !kept.has(number)) ?? [];
+    if (kept.has(move.source)) return;
+    const parts = partsOf(move);
+    await Promise.all(parts.map(({ source }) => retire(source)));
+    const former = new Set(parts.flatMap(({ copy }) => copy.formerLineages?.at(-1) ?? []));
+    const unused = [...former].filter((number) => !kept.has(number));
     this.#after(RETIRED_VIEWS_MS, () => host.drop(...unused));
   }
 

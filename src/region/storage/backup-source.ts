@@ -1,4 +1,4 @@
-import { movesOf } from '../../account/index.ts';
+import { movesOf, partsOf } from '../../account/index.ts';
 import type { BackupRequest, RegionListing } from '../../api/management/index.ts';
 import { ByteWriter } from '../../base/index.ts';
 import { numbersOf } from '../../engine/index.ts';
@@ -74,7 +74,8 @@ function listingOf({ directory, log, host, catalog }: StorageContext, { deleted 
   // The shard may not have heard yet that a move has ended, or may still be opening the partition.
   const { containers } = directory.state;
   const records = Object.values(containers).flatMap(({ partitions }) => partitions);
-  const arriving = [...records, ...movesOf(directory.state).map(({ copy }) => copy)].filter(
+  const moving = movesOf(directory.state).flatMap(partsOf);
+  const arriving = [...records, ...moving.map(({ copy }) => copy)].filter(
     ({ number, formerLineages }) => formerLineages && !host.get(number) && log.head(number) > 1,
   );
   return {

@@ -10,11 +10,12 @@ export function account({ running }: SimulatedCluster) {
     .sort((a, b) => b.revision - a.revision)[0];
 }
 
-/** The shard of each range of the container, in key order. */
-export function placement(cluster: SimulatedCluster): number[] {
-  const container = Object.values(account(cluster).containers).find(
-    ({ definition }) => definition.id === 'c',
-  );
+export const containerOf = (cluster: SimulatedCluster, id = 'c') =>
+  Object.values(account(cluster).containers).find(({ definition }) => definition.id === id);
+
+/** The shard of each partition of the container, in key order. */
+export function placement(cluster: SimulatedCluster, id = 'c'): number[] {
+  const container = containerOf(cluster, id);
   return container.partitions.map((one) => shardOf(container, one));
 }
 

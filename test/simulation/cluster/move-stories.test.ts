@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { FEATURES, movesOf, openEmbeddedDirectory, shardOf } from '../../../src/account/index.ts';
+import { FEATURES, movesOf, openEmbeddedDirectory, rangesOf, shardOf } from '../../../src/account/index.ts';
 import { BackupWriter, planRestore, restoreRegion, signBackupRequest } from '../../../src/backup/index.ts';
 import { createNodeManagement } from '../../../src/cluster/index.ts';
 import { createFileBlobStore, createMemoryLog } from '../../../src/log/index.ts';
@@ -255,6 +255,102 @@ test('the balancer spreads the children of splits, and a merge brings two togeth
     const items = await cluster.items('C1');
     expect(items.filter(({ id }) => IDS.includes(id))).toHaveLength(IDS.length);
     expect(new Set(items.map(({ _rid }) => _rid)).size).toBe(items.length);
+  }));
+
+/** Merges the children of range 0 and range 1 into one range, and returns its id. */
+async function mergeAll(cluster) {
+  const [offer] = Object.values(account(cluster).offers);
+  const throughput = { kind: 'manual', throughput: 400 };
+  await cluster.running
+    .get('A1')
+    .node.directory.execute({ kind: 'replaceOffer', rid: offer.rid, throughput, timeMs: 0 });
+  await order(cluster, 'split', { range: '0' });
+  await order(cluster, 'merge', { range: '2' });
+  await order(cluster, 'merge', { range: '4' });
+  expect(placement(cluster)).toBe('000');
+  return '5';
+}
+
+test.each([
+  ['Strong', false],
+  ['Session', true],
+])(
+  'at %s, a merged range moves without a failed request, and its source frees the space',
+  (level, multipleWriteRegions) =>
+    play(
+      level,
+      async (cluster) => {
+        await writeUntilTrimmed(cluster);
+        const range = await mergeAll(cluster);
+        const former = container(cluster).partitions.flatMap(({ number, ancestors = [] }) => [
+          number,
+          ...ancestors,
+        ]);
+        const headers = { 'x-ms-documentdb-partitionkeyrangeid': range, 'a-im': 'Incremental feed' };
+        const feed = await cluster.request('A1', 'GET', DOCS, undefined, headers);
+        expect(feed.body.Documents).toHaveLength(IDS.length);
+        const { statuses, acknowledged } = await underLoad(
+          cluster,
+          async () => {
+            for (const shard of [1, 0, 1]) await order(cluster, 'move', { range, shard });
+          },
+          5,
+        );
+        expect(placement(cluster)).toBe('111');
+        expect([...statuses].filter((status) => ![200, 201, 404].includes(status))).toEqual([]);
+        expect(acknowledged.length).toBeGreaterThan(30);
+        await writeAll(cluster, 1, '', IDS.slice(0, 3));
+        const rest = await cluster.request('A1', 'GET', DOCS, undefined, {
+          ...headers,
+          'x-ms-max-item-count': '1000',
+          'if-none-match': headerOf(feed, 'etag'),
+          'x-ms-session-token': headerOf(feed, 'x-ms-session-token'),
+        });
+        expect(valuesOf(rest.body.Documents.filter(({ id }) => IDS.includes(id)))).toEqual([1, 1, 1]);
+        const isStored = ({ batches, blobs }) =>
+          batches.some(({ partition }) => former.includes(partition)) ||
+          [...blobs.keys()].some((name) => former.includes(Number.parseInt(name, 10)));
+        await cluster.until(
+          () => !REGIONS.some((region) => [...cluster.logs[region].streams.values()].some(isStored)),
+        );
+      },
+      { multipleWriteRegions },
+    ),
+);
+
+test('a backup restores the moments around the move of a merged range', () =>
+  play('Session', async (cluster) => {
+    await writeUntilTrimmed(cluster);
+    const range = await mergeAll(cluster);
+    const { writer, restore } = await openBackup(cluster);
+    const moments = [];
+    for (let value = 0; value < 4; value++) {
+      await writeAll(cluster, value, PAD);
+      const moving = value % 2 === 1 && order(cluster, 'move', { range, shard: value === 1 ? 1 : 0 });
+      await cluster.sleep(value === 1 ? 50 : 500);
+      moments.push((await writer.pass()).untilMs);
+      await Promise.all([moving, cluster.sleep(1_000)]);
+    }
+    for (const [value, atMs] of moments.entries())
+      expect(valuesOf(await restore(atMs))).toEqual(IDS.map(() => value));
+  }));
+
+test('after throughput is lowered, ranges merge by themselves wherever they lie', () =>
+  play('Session', async (cluster) => {
+    for (const range of ['0', '1']) await order(cluster, 'split', { range });
+    await writeAll(cluster, 1);
+    const { directory } = cluster.running.get('A1').node;
+    const [{ rid }] = Object.values(account(cluster).offers);
+    await directory.execute({ kind: 'changeRateLimiting', setting: 'rateLimit', isOn: true });
+    await directory.execute({
+      kind: 'replaceOffer',
+      rid,
+      throughput: { kind: 'manual', throughput: 1_000 },
+      timeMs: 0,
+    });
+    await underLoad(cluster, () => cluster.until(() => rangesOf(container(cluster)).length === 1));
+    expect(['0000', '1111']).toContain(placement(cluster));
+    expect((await cluster.items('C1')).filter(({ id }) => IDS.includes(id))).toHaveLength(IDS.length);
   }));
 
 /** A backup, and the items of its restores. */

@@ -55,6 +55,7 @@ export class SimulatedCluster {
   objects: SimulatedObjects | undefined;
   readonly #disks = new Map();
   readonly #account;
+  readonly #sharedThroughput: number | undefined;
   /** The account's name for the region of a letter. */
   readonly #nameOf: (letter: string) => string;
   #lives = 0;
@@ -68,6 +69,7 @@ export class SimulatedCluster {
       features,
       names = {},
       logGroups = [],
+      sharedThroughput,
       ...plan
     }: Partial<AccountPlan> & {
       shards?: number;
@@ -75,9 +77,12 @@ export class SimulatedCluster {
       features?: string[];
       names?: Record<string, string>;
       logGroups?: string[];
+      /** The RU/s of the database, which the container then shares. */
+      sharedThroughput?: number;
     } = {},
   ) {
     this.nodes = nodes;
+    this.#sharedThroughput = sharedThroughput;
     this.#nameOf = (letter) => names[letter] ?? letter;
     this.random = new SeededRandom(seed);
     this.runtime = new SimulatedRuntime({ random: this.random.split('runtime'), trace: new Trace() });
@@ -134,7 +139,9 @@ export class SimulatedCluster {
       this.nodes.map((name) => this.sleep(this.random.between(0, 1_500)).then(() => this.start(name))),
     );
     await this.until(() => this.nodes.every((name) => this.running.get(name).node.isReady));
-    expect((await this.request('A1', 'POST', '/dbs', { id: 'd' })).body).toMatchObject({ id: 'd' });
+    const offer = (rate) => rate && { 'x-ms-offer-throughput': String(rate) };
+    const shared = offer(this.#sharedThroughput);
+    expect((await this.request('A1', 'POST', '/dbs', { id: 'd' }, shared)).body).toMatchObject({ id: 'd' });
     const made = await this.request(
       'A1',
       'POST',
@@ -143,7 +150,7 @@ export class SimulatedCluster {
         id: 'c',
         partitionKey: { paths: ['/id'] },
       },
-      this.#account.shards && { 'x-ms-offer-throughput': String(6_000 * this.#account.shards.length) },
+      shared ? {} : offer(6_000 * (this.#account.shards?.length ?? 0)),
     );
     expect(made.status, made.body?.message).toBe(201);
   }
