@@ -5,6 +5,7 @@ import type { AccountState, Feature } from './state.ts';
 /** The features of this release. */
 export const FEATURES: readonly Feature[] = [
   'retryRecords',
+  'sessionRouting',
   'mongoCatalog',
   'mergingUpserts',
   'divisibleUpserts',

@@ -330,6 +330,7 @@ export interface WriterTerm {
 
 export type Feature =
   | 'retryRecords'
+  | 'sessionRouting'
   | 'mongoCatalog'
   | 'mergingUpserts'
   | 'divisibleUpserts'

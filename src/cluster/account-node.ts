@@ -31,6 +31,7 @@ import { type Member, Members } from './members.ts';
 import { NodeFaults } from './node-faults.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
 import { demandFeatures, readableAccount } from './release-gate.ts';
+import { RegionApiNodes } from './routing/api-nodes.ts';
 import { ClientRouter } from './routing/client-router.ts';
 import { NodeShards } from './routing/node-shards.ts';
 import { TUNNEL_SERVICE } from './routing/tunnel.ts';
@@ -85,6 +86,7 @@ export class AccountNode {
   readonly #faults: NodeFaults;
   readonly #loop: Loop;
   readonly #placement: NodeShards;
+  readonly #apiNodes: RegionApiNodes;
   readonly #balancer: ShardBalancer;
   #access: AccountAccess | undefined;
   /** Settles when the shards that were closed last have stopped. */
@@ -160,6 +162,12 @@ export class AccountNode {
       shards: this.shards,
       account: () => this.account,
     });
+    this.#apiNodes = new RegionApiNodes({
+      ...common,
+      address,
+      shards: this.#placement,
+      account: () => this.account,
+    });
     this.router = new ClientRouter({
       ...common,
       region,
@@ -167,6 +175,7 @@ export class AccountNode {
       unserved: this.unserved,
       shard: () => this.#placement.front(),
       leader: () => this.#placement.firstLeader(),
+      spreadsMongo: () => this.#apiNodes.isEnabled,
       isGone: () => this.account !== undefined && isGone(this.account, region),
     });
     const report = supervision?.onProblem ?? problemReporter(logger, 'node');
@@ -240,6 +249,7 @@ export class AccountNode {
       backup: ({ shard, request }) => leased(shard)?.region?.storage?.backup(request),
       request: this.router.serveRequest,
       operate: this.#placement.serve,
+      askApi: this.#apiNodes.serve,
       gossip: (caller) => {
         this.members.hear(caller);
         demandFeatures(this.account, caller);
@@ -292,6 +302,7 @@ export class AccountNode {
   }
 
   #membersChanged(): void {
+    this.#apiNodes.noteLeaders();
     for (const { term } of this.shards.values()) term?.local.region?.membersChanged();
     for (const shard of this.shards.values()) shard.noteLeaders();
     this.#options.onRouteChange?.();
@@ -437,6 +448,8 @@ export class AccountNode {
       slowLog: this.#slowLog,
       endpoints,
       apiAddressOf,
+      // On one machine, a region's first process has all connections.
+      apiNodes: this.#options.supervision === undefined ? this.#apiNodes : undefined,
       regionsInProcess: () => 1,
       ...this.#options.supervision?.shared,
     };

@@ -1,6 +1,7 @@
 /** Calls between nodes. */
 
 import type { BackupRequest, RegionMetrics, RegionStatus } from '../api/management/index.ts';
+import type { ApiName, NodeOutcome } from '../api/protocol/index.ts';
 import type { ShardCall, ShardOutcome, UnservedCounts } from '../engine/index.ts';
 import type { SlowOperation } from '../monitor/index.ts';
 import {
@@ -48,6 +49,8 @@ export interface NodeCalls {
     readonly request: HttpRequest;
     readonly hops?: number;
   }): HttpResponse;
+  /** A message between the instances of an API on two nodes of a region. */
+  askApi(call: { readonly api: ApiName; readonly message: unknown }): NodeOutcome;
   /** Coordinator only: renews the write lease, and lists the live nodes and the injected faults. */
   heartbeat(caller: Member): {
     readonly revision: number;

@@ -5,6 +5,7 @@
 
 import type { Directory, RegionEndpoint } from '../account/index.ts';
 import type { RegionMetrics, RegionStatus } from '../api/management/index.ts';
+import type { ApiNodes } from '../api/protocol/index.ts';
 import { type AccountKeys, type ClientOrigin, createSqlApi, type SqlApi } from '../api/sql/index.ts';
 import { AssertionError, type Logger, SerialQueue } from '../base/index.ts';
 import { guardDefinitions, UnservedRequests } from '../engine/index.ts';
@@ -66,6 +67,7 @@ export interface LocalRegionOptions
   readonly addressesOf: (region: string) => RegionAddresses | undefined;
   readonly keys: AccountKeys;
   readonly apiAddressOf?: ApiAddressOf;
+  readonly apiNodes?: ApiNodes | undefined;
   readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;
@@ -259,6 +261,8 @@ export class LocalRegion {
     const apis = new RegionApis({
       ...shared,
       apiAddressOf,
+      nodes: this.#options.apiNodes,
+      shard: this.#options.directory.state.shard,
       spillFolder: this.#spillFolder,
       admits: this.#gate.admits,
       unserved: this.unserved,

@@ -8,6 +8,7 @@ import {
   type ApiKey,
   type ApiName,
   firewallMessage,
+  type NodeOutcome,
   odataError,
   type Statement,
   type StatementResult,
@@ -29,7 +30,10 @@ export type ApiAddressOf = (
 ) => { readonly host?: string; readonly port: number | undefined } | undefined;
 
 export interface RegionApisOptions
-  extends Pick<ApiContext, 'engine' | 'runtime' | 'onFault' | 'slowLog' | 'spillFolder' | 'stageBytesMax'> {
+  extends Pick<
+    ApiContext,
+    'engine' | 'runtime' | 'onFault' | 'slowLog' | 'spillFolder' | 'stageBytesMax' | 'nodes' | 'shard'
+  > {
   readonly keys: () => AccountKeys;
   readonly access?: AccessControl;
   readonly unserved?: UnservedRequests;
@@ -52,6 +56,7 @@ export class RegionApis {
   readonly #apis = new Map<ApiName, Api | Promise<void>>();
   readonly #connections = new Set<GatedConnection>();
   readonly #requests = new Slots<(response: HttpResponse) => void>();
+  readonly #nodeCalls = new Slots<(outcome: NodeOutcome) => void>();
   #keys: { readonly source: AccountKeys; readonly list: readonly ApiKey[] } | undefined;
   #isClosed = false;
   #cancelTtlCheck: Cancel | undefined;
@@ -112,6 +117,28 @@ export class RegionApis {
       : api.runStatement(statement);
   };
 
+  /** A message from the same API on another node of the region. Never rejects. */
+  async answerNode(name: ApiName, message: unknown): Promise<NodeOutcome> {
+    const api = this.#enter(name);
+    if (api instanceof Promise) return api.then(() => this.answerNode(name, message));
+    const answering = api?.answerNode?.(message);
+    if (answering === undefined) return 'unreached';
+    return new Promise((resolve) => {
+      const slot = this.#nodeCalls.add(resolve);
+      const end = (outcome: NodeOutcome) => {
+        this.#nodeCalls.remove(slot);
+        resolve(outcome);
+      };
+      answering.then(
+        (answer) => end({ answer }),
+        (error: unknown) => {
+          end('unknown');
+          this.#options.onFault(error);
+        },
+      );
+    });
+  }
+
   /** While clients may not change definitions, the statement gets its own API over the unguarded `engine`. */
   async runProviderStatement(engine: Engine, name: string, statement: Statement): Promise<StatementResult> {
     const { access, loaders = API_LOADERS } = this.#options;
@@ -145,6 +172,7 @@ export class RegionApis {
     for (const connection of this.#connections) void connection.onShutdown();
     for (const connection of this.#connections) connection.close();
     for (const respond of this.#requests.drain()) respond(UNAVAILABLE);
+    for (const end of this.#nodeCalls.drain()) end('unknown');
     for (const api of this.#apis.values()) if (!(api instanceof Promise)) api.close();
     this.#apis.clear();
   }
@@ -193,6 +221,8 @@ export class RegionApis {
       strict,
       access: this.#options.access,
       origins: settings?.cors,
+      nodes: this.#options.nodes,
+      shard: this.#options.shard,
       onFault,
       slowLog,
       spillFolder,

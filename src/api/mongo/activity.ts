@@ -1,7 +1,7 @@
 /** What a region's clients are doing and have done, for `currentOp`, `serverStatus` and `top`. */
 import type { Operation, Services } from './operation.ts';
 
-export interface Usage {
+interface Usage {
   /** Microseconds. */
   time: number;
   count: number;
@@ -44,7 +44,7 @@ export class Activity {
   readonly usages = new Map<string, CollectionUsage>();
   #lastId: number;
 
-  /** Regions start at different ids, so that a `killOp` sent to the wrong one finds nothing. */
+  /** Regions and nodes start at different ids, so that a `killOp` sent to the wrong one finds nothing. */
   constructor(lastId: number) {
     this.#lastId = lastId;
   }

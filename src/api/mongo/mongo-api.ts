@@ -8,6 +8,8 @@ import { CatalogIndex } from './catalog/catalog-index.ts';
 import { upgradeIndexes } from './catalog/index-upgrade.ts';
 import { Temporaries } from './catalog/temporaries.ts';
 import { toMongoError } from './error-reply.ts';
+import { type NodeMessage, RegionNodes } from './nodes/region-nodes.ts';
+import { answerNode } from './nodes/relay.ts';
 import type { Services } from './operation.ts';
 import { Cursors } from './session/cursors.ts';
 import { Provisionals } from './session/provisionals.ts';
@@ -29,8 +31,10 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
   const index = new CatalogIndex(context.engine);
   const provisionals = new Provisionals(() => services, index, processId.hex);
   const catalog = new Catalog({ ...context, index, vacate: (holder, by) => provisionals.vacate(holder, by) });
+  const nodes = new RegionNodes(context);
   const services: Services = {
     ...context,
+    nodes,
     catalog,
     provisionals,
     temporaries: new Temporaries(catalog, runtime),
@@ -39,7 +43,7 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     cursors: new Cursors(),
     sessions: new Sessions(),
     scram: new Scram(context),
-    topology: new Topology(context, processId),
+    topology: new Topology(context, processId, nodes),
     scheduler: new CooperativeScheduler(runtime),
     startedMs: runtime.nowMs(),
     connections: { current: 0, totalCreated: 0 },
@@ -49,6 +53,7 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
   return {
     accept: (connection) => new WireConnection(services, connection),
     runStatement: (statement) => runStatement(services, statement),
+    answerNode: (message) => answerNode(services, message as NodeMessage),
     close() {
       stopExpiry();
       services.cursors.expire(Infinity);

@@ -11,6 +11,7 @@ import type { Temporaries } from './catalog/temporaries.ts';
 import { type Context, evaluateLet } from './expression/index.ts';
 import { Fields } from './fields.ts';
 import { Interruption, interrupted } from './interruption.ts';
+import type { RegionNodes } from './nodes/region-nodes.ts';
 import type { Query } from './query/query.ts';
 import type { BufferedTransaction } from './session/buffered-transaction.ts';
 import { timestampAt } from './session/cluster-time.ts';
@@ -24,12 +25,13 @@ import type { Topology } from './wire/topology.ts';
 
 const TIMEOUT_MS_DEFAULT = 60_000;
 
-/** What all connections to one region share. */
-export interface Services extends ApiContext {
+/** What all connections to one region share; in a cluster, those to one node. */
+export interface Services extends Omit<ApiContext, 'nodes'> {
   readonly activity: Activity;
   readonly capped: CappedTrimmer;
   readonly catalog: Catalog;
   readonly cursors: Cursors;
+  readonly nodes: RegionNodes;
   readonly temporaries: Temporaries;
   readonly provisionals: Provisionals;
   readonly sessions: Sessions;
@@ -49,6 +51,8 @@ export interface Client {
   appName?: string | undefined;
   /** The key that the client authenticated with. */
   key?: ApiKey | undefined;
+  /** Another node or API has checked the client's key. */
+  readonly isVouchedFor?: true;
   challenge?: ScramChallenge | undefined;
   skipsEmptyExchange?: boolean;
   isClosed?: boolean;

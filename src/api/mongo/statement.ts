@@ -21,7 +21,8 @@ import {
 import { execute, isCommandName } from './commands/dispatch.ts';
 import { noteIfSlow } from './commands/slow-report.ts';
 import { Fields } from './fields.ts';
-import { Operation, type Services } from './operation.ts';
+import { decoded, runCommand } from './nodes/relay.ts';
+import { type Client, Operation, type Services } from './operation.ts';
 
 export async function runStatement(services: Services, statement: Statement): Promise<StatementResult> {
   const show = statement.isTyped ? toTypedText : toExtendedJson;
@@ -30,7 +31,8 @@ export async function runStatement(services: Services, statement: Statement): Pr
     const body = commandOf(statement)
       .set('$db', statement.database || 'admin')
       .set('$readPreference', doc({ mode: 'nearest' }));
-    const client = {
+    const client: Client = {
+      isVouchedFor: true,
       id: 0,
       host: 'localhost',
       peer: '',
@@ -38,7 +40,9 @@ export async function runStatement(services: Services, statement: Statement): Pr
     };
     const operation = new Operation(services, client, body);
     // A reply may hold documents that are already encoded.
-    const reply = new Fields('reply', decodeDocument(encodeDocument(await executeNoted(operation))));
+    const isRelayed = statement.continuation !== undefined && !services.nodes.isAlone;
+    const result = await (isRelayed ? executeOnItsNode(operation) : executeNoted(operation));
+    const reply = new Fields('reply', decodeDocument(encodeDocument(result)));
     const failure = reply.documents('writeErrors')?.[0];
     if (failure !== undefined) throw new StatementError(String(failure.get('errmsg')));
     const cursor = reply.nested('cursor');
@@ -70,10 +74,21 @@ function commandOf({ container, text, continuation }: Statement): Doc {
   return isCommand || container === '' ? value : doc({ find: container, filter: value });
 }
 
+/** In a cluster, the request for a statement's next page may reach another node than that of its cursor. */
+async function executeOnItsNode(operation: Operation): Promise<Doc> {
+  const { services, client, body: command } = operation;
+  const payload = Buffer.concat([Buffer.of(0), encodeDocument(command)]);
+  const reply = decoded(await runCommand({ services, client, command, payload }));
+  if (reply.has('code')) throw new StatementError(String(reply.get('errmsg')));
+  operation.charge = client.lastRequest?.charge ?? 0;
+  return reply;
+}
+
 async function executeNoted(operation: Operation): Promise<Doc> {
   let reply: Doc | undefined;
   try {
     reply = await execute(operation);
+    await operation.services.nodes.spreadCatalog();
     return reply;
   } finally {
     noteIfSlow(operation, reply);

@@ -22,6 +22,19 @@ export interface RegionAddress {
   readonly port: number;
 }
 
+/** `unreached`: the message had no effect. `unknown`: it may have had its effect. */
+export type NodeOutcome = { readonly answer: unknown } | 'unreached' | 'unknown';
+
+/** The nodes of a cluster's region that share the work of an API. */
+export interface ApiNodes {
+  /** This node's address. */
+  readonly self: string;
+  /** The addresses, in the order of the shards that they lead. The array is the same until one changes. */
+  all(): readonly string[];
+  /** Passes plain data to `answerNode` of the API there. Never rejects. */
+  call(address: string, api: ApiName, message: unknown): Promise<NodeOutcome>;
+}
+
 /** The dependencies of one API instance, which serves one region until that region stops. */
 export interface ApiContext {
   readonly engine: Engine;
@@ -36,6 +49,10 @@ export interface ApiContext {
   readonly strict: boolean;
   /** This API in each serving region, by failover priority, as the given connection's client reaches it. */
   readonly addresses: (client: { readonly host: string }) => readonly RegionAddress[];
+  /** Absent: this process has all of the region's connections. */
+  readonly nodes?: ApiNodes | undefined;
+  /** In a region with several shards, each has its own instance of the API. */
+  readonly shard?: number | undefined;
   /** Absent: no operation is listed as slow. */
   readonly slowLog?: SlowLog | undefined;
   /** Absent: no query may use the disk. */
@@ -87,6 +104,8 @@ export class StatementWriteError extends StatementError {}
 interface ApiBase {
   /** Rejects with StatementError or DatabaseError. */
   runStatement(statement: Statement): Promise<StatementResult>;
+  /** Answers a message of the same API on another node; see `ApiNodes.call`. */
+  answerNode?(message: unknown): Promise<unknown>;
   /** Cancels the API's timers. The region has already closed the connections. */
   close(): void;
 }

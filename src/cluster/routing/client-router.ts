@@ -28,6 +28,8 @@ export interface ClientRouterOptions {
   readonly shard: () => Shard | undefined;
   /** The address of the first shard's leader, if that is another node. */
   readonly leader: () => string | undefined;
+  /** Whether every node takes MongoDB connections, and passes each command to the node of its session. */
+  readonly spreadsMongo: () => boolean;
   /** Whether the region is offline or has left the account. */
   readonly isGone: () => boolean;
 }
@@ -69,12 +71,12 @@ export class ClientRouter {
   readonly apis = (): ApiTarget | undefined => {
     const { runtime, shard, leader } = this.#options;
     const own = shard()?.leased?.apis;
-    const first = leader();
+    const first = own !== undefined && this.#options.spreadsMongo() ? undefined : leader();
     const to = own ?? first;
     if (to === undefined) return undefined;
     if (this.#target?.to !== to || this.#target.first !== first) {
       const accept: ApiTarget['accept'] = (api, client) => {
-        // MongoDB's cursors and transactions span connections, so one node of the region holds them all.
+        // While older nodes remain, one node of the region holds all of MongoDB's cursors and transactions.
         const host = api === 'mongo' ? (first ?? to) : to;
         return typeof host === 'string'
           ? openTunnel(runtime, this.#connectTunnel(host), api, client)

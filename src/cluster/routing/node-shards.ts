@@ -61,6 +61,16 @@ export class NodeShards implements ShardTransport {
     return undefined;
   }
 
+  /** The nodes that lead a shard of the region, in the order of their lowest shards. */
+  leaders(): string[] {
+    const found = new Set<string>();
+    for (let number = 0; number < this.#count; number++) {
+      const leader = this.#isOnline(number) ? this.#leaderOf(this.#options.region, number) : undefined;
+      if (leader !== undefined) found.add(leader);
+    }
+    return [...found];
+  }
+
   get #count(): number {
     const account = this.#options.account();
     return account === undefined ? 0 : shardCountOf(account);

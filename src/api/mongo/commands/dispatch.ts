@@ -80,7 +80,7 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
     const operation = new Operation(services, client, body);
     const { name, startedMs } = operation;
     const access = COMMANDS.get(name)?.access;
-    if (access !== 'open' && !services.keys().some(({ key }) => key === client.key?.key))
+    if (access !== 'open' && !isSignedIn(services, client))
       throw new MongoError('Unauthorized', `Command ${name} requires authentication`);
     const seen = operation.document('$clusterTime')?.get('clusterTime');
     running = operation;
@@ -88,6 +88,8 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
     if (access === 'open') services.activity.counters.command++;
     else opid = services.activity.begin(operation, access === 'write');
     const reply = await execute(operation);
+    const spreading = access === 'open' ? undefined : services.nodes.spreadCatalog();
+    if (spreading !== undefined) await spreading;
     noteIfSlow(operation, reply);
     client.lastRequest = { name, charge: operation.charge, durationMs: services.runtime.nowMs() - startedMs };
     const { account, region } = services.engine;
@@ -104,6 +106,14 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
   } finally {
     services.activity.end(opid);
   }
+}
+
+export function needsSignIn(name: string): boolean {
+  return COMMANDS.get(name)?.access !== 'open';
+}
+
+export function isSignedIn(services: Services, client: Client): boolean {
+  return client.isVouchedFor === true || services.keys().some(({ key }) => key === client.key?.key);
 }
 
 /** Checks and runs the command of an authenticated client. */

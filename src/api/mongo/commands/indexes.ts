@@ -121,7 +121,7 @@ async function dropIndexes(operation: Operation): Promise<Doc> {
     const dropped = (Array.isArray(named) ? named : [named]).map((one) => secondaryIndex(indexes, one));
     return { indexes: indexes.filter((index) => !dropped.includes(index)) };
   });
-  forgetUses(operation.services, catalog.require(namespace));
+  forgetUses(operation.services);
   return doc({ nIndexesWas });
 }
 

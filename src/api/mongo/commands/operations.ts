@@ -1,9 +1,10 @@
 /** The commands that show and end a region's operations. */
-import { type CollectionUsage, collectionOf, kindOf, type Usage } from '../activity.ts';
+import { type CollectionUsage, collectionOf, kindOf } from '../activity.ts';
 import {
   bsonSize,
   DateTime,
   type Doc,
+  decodeDocument,
   doc,
   double,
   isNumeric,
@@ -62,8 +63,14 @@ function describe(opid: number, operation: Operation): Doc {
   });
 }
 
+/** The commands under way on this node. */
+export function ownOperations({ activity }: Services): Doc[] {
+  return [...activity.running].map(([opid, { operation }]) => describe(opid, operation));
+}
+
 /** The commands under way in this region, and its index builds, which outlive their commands. */
-export async function currentOperations({ activity, catalog, engine }: Services): Promise<Doc[]> {
+export async function currentOperations(services: Services): Promise<Doc[]> {
+  const { catalog, engine, nodes } = services;
   const builds = catalog.list().map(async ({ path, name }) => {
     const done = (await engine.resources.usage(path)).indexPercent;
     if (done === 100) return [];
@@ -76,8 +83,12 @@ export async function currentOperations({ activity, catalog, engine }: Services)
       progress: { done, total: 100 },
     });
   });
-  const commands = [...activity.running].map(([opid, { operation }]) => describe(opid, operation));
-  return [...(await Promise.all(builds)).flat(), ...commands];
+  const own = ownOperations(services);
+  const [built, others] = await Promise.all([
+    Promise.all(builds),
+    nodes.ask<Buffer[]>({ kind: 'operations' }),
+  ]);
+  return [...built.flat(), ...own, ...others.flat().map((bytes) => decodeDocument(bytes))];
 }
 
 async function currentOp(operation: Operation): Promise<Doc> {
@@ -96,11 +107,35 @@ function killOp(operation: Operation): Doc {
   return doc({ info: 'attempting to kill op' });
 }
 
-function serverStatus({ services, client, startedMs }: Operation): Doc {
-  const { counters, network, running } = services.activity;
-  const upMs = Math.max(0, startedMs - services.startedMs);
+type Numbers = Readonly<Record<string, number>>;
+type Counts = Readonly<Record<'counters' | 'network' | 'connections' | 'clients' | 'cursors', Numbers>>;
+
+/** This node's share of `serverStatus`. */
+export function countsOf({
+  activity: { counters, network, running },
+  connections,
+  cursors,
+}: Services): Counts {
   const onData = [...running.values()].filter(({ operation }) => collectionOf(operation) !== undefined);
   const writers = onData.filter(({ isWrite }) => isWrite).length;
+  return {
+    counters: { ...counters },
+    network: { ...network },
+    connections: { ...connections, active: running.size },
+    clients: { total: onData.length, readers: onData.length - writers, writers },
+    cursors: { total: cursors.size },
+  };
+}
+
+async function serverStatus({ services, client, startedMs }: Operation): Promise<Doc> {
+  const all = [countsOf(services), ...(await services.nodes.ask<Counts>({ kind: 'counts' }))];
+  const sumOf = (part: keyof Counts): Numbers => {
+    const sums: Record<string, number> = {};
+    for (const [name, count] of all.flatMap((one) => Object.entries(one[part])))
+      sums[name] = (sums[name] ?? 0) + count;
+    return sums;
+  };
+  const upMs = Math.max(0, startedMs - services.startedMs);
   return doc({
     host: client.host,
     version: VERSION,
@@ -109,55 +144,50 @@ function serverStatus({ services, client, startedMs }: Operation): Doc {
     uptimeMillis: long(upMs),
     uptimeEstimate: long(upMs / 1000),
     localTime: new DateTime(Math.floor(startedMs)),
-    connections: { ...services.connections, active: running.size },
-    opcounters: longs(counters),
-    network: longs(network),
+    connections: sumOf('connections'),
+    opcounters: longs(sumOf('counters')),
+    network: longs(sumOf('network')),
     mem: { bits: 64, resident: Math.round(process.memoryUsage.rss() / 2 ** 20), supported: true },
     globalLock: {
       totalTime: long(upMs * 1000),
       // No operation waits for a lock.
       currentQueue: { total: 0, readers: 0, writers: 0 },
-      activeClients: { total: onData.length, readers: onData.length - writers, writers },
+      activeClients: sumOf('clients'),
     },
     storageEngine: { name: 'orrery' },
-    metrics: { cursor: { open: { total: BigInt(services.cursors.size) } } },
+    metrics: { cursor: { open: longs(sumOf('cursors')) } },
   });
 }
 
-function topOf({
-  readLock,
-  writeLock,
-  query,
-  getmore,
-  insert,
-  update,
-  command,
-  ...rest
-}: CollectionUsage): Doc {
-  const sum = (...parts: (Usage | undefined)[]) =>
-    longs({
-      time: parts.reduce((total, part) => total + (part?.time ?? 0), 0),
-      count: parts.reduce((total, part) => total + (part?.count ?? 0), 0),
+/** `usages` has one entry for each node. */
+function topOf(usages: readonly CollectionUsage[]): Doc {
+  const sum = (...kinds: (keyof CollectionUsage)[]) => {
+    const parts = usages.flatMap((usage) => kinds.flatMap((kind) => usage[kind] ?? []));
+    return longs({
+      time: parts.reduce((total, { time }) => total + time, 0),
+      count: parts.reduce((total, { count }) => total + count, 0),
     });
+  };
   return doc({
-    total: sum(readLock, writeLock),
-    readLock: sum(readLock),
-    writeLock: sum(writeLock),
-    queries: sum(query),
-    getmore: sum(getmore),
-    insert: sum(insert),
-    update: sum(update),
-    remove: sum(rest.delete),
-    commands: sum(command),
+    total: sum('readLock', 'writeLock'),
+    readLock: sum('readLock'),
+    writeLock: sum('writeLock'),
+    queries: sum('query'),
+    getmore: sum('getmore'),
+    insert: sum('insert'),
+    update: sum('update'),
+    remove: sum('delete'),
+    commands: sum('command'),
   });
 }
 
-function top(operation: Operation): Doc {
+async function top(operation: Operation): Promise<Doc> {
   requireAdmin(operation);
-  const { catalog, activity } = operation.services;
+  const { catalog, activity, nodes } = operation.services;
+  const all = [activity.usages, ...(await nodes.ask<typeof activity.usages>({ kind: 'usages' }))];
   const totals = doc({ note: 'all times in microseconds' });
   for (const { path, record } of catalog.listAll())
-    totals.set(nameOf(path), topOf(activity.usages.get(record.rid) ?? {}));
+    totals.set(nameOf(path), topOf(all.flatMap((usages) => usages.get(record.rid) ?? [])));
   return doc({ totals });
 }
 

@@ -40,19 +40,29 @@ export function noteUse(
   own.set(index.name, (own.get(index.name) ?? 0) + 1);
 }
 
-/** A new index of the same name starts at zero. */
-export function forgetUses(services: Services, { record, indexes }: Collection): void {
-  const own = counters.get(services.activity)?.get(record.rid);
-  for (const name of own?.keys() ?? []) if (!indexes.some((index) => index.name === name)) own?.delete(name);
+/** Forgets the counts of dropped indexes: a new index of the same name starts at zero. */
+export function forgetUses({ activity, catalog }: Services): void {
+  for (const [rid, own] of counters.get(activity) ?? []) {
+    const indexes = catalog.byRid(rid)?.indexes ?? [];
+    for (const name of own.keys()) if (!indexes.some((index) => index.name === name)) own.delete(name);
+  }
+}
+
+/** This node's counts for a collection, by index name. */
+export function usesOf({ activity }: Services, rid: string): ReadonlyMap<string, number> {
+  return counters.get(activity)?.get(rid) ?? new Map();
 }
 
 /** The rows of `$indexStats`. */
-export function indexStats({ services, client }: Operation, collection: Collection): Doc[] {
-  const own = counters.get(services.activity)?.get(collection.record.rid);
+export async function indexStats({ services, client }: Operation, collection: Collection): Promise<Doc[]> {
+  const { rid } = collection.record;
+  const others = await services.nodes.ask<ReturnType<typeof usesOf>>({ kind: 'indexUses', rid });
+  const all = [usesOf(services, rid), ...others];
   const since = new DateTime(Math.floor(Math.max(services.startedMs, collection.createdMs)));
-  return collection.indexes.map(({ name, key, spec }) =>
-    doc({ name, key, host: client.host, accesses: { ops: BigInt(own?.get(name) ?? 0), since }, spec }),
-  );
+  return collection.indexes.map(({ name, key, spec }) => {
+    const ops = BigInt(all.reduce((sum, uses) => sum + (uses.get(name) ?? 0), 0));
+    return doc({ name, key, host: client.host, accesses: { ops, since }, spec });
+  });
 }
 
 /** The bytes of each index's entries before compression, extrapolated from the first documents. */

@@ -86,7 +86,8 @@ export class Cursors {
     try {
       const { batch, token } = await takeBatch(cursor, options.count('batchSize') ?? FIRST_BATCH_DEFAULT, 0);
       if (cursor.pending !== undefined && !operation.flag('singleBatch')) {
-        id = BigInt(1 + Math.floor(operation.services.runtime.random() * 2 ** 52));
+        do id = operation.services.nodes.newCursorId();
+        while (this.#open.has(id));
         this.#keep(id, cursor, operation.matchedBytes);
       }
       return cursorReply('firstBatch', batch, id, namespace, token);

@@ -104,7 +104,7 @@ function sliceAt(bytes: Buffer, at: number, sizeMax = COMMAND_BYTES_MAX): Buffer
 }
 
 /** Decodes a request's command, with its document sequences as array fields. */
-export function readCommand({ payload, isLegacy }: Frame): Doc {
+export function readCommand({ payload, isLegacy }: Pick<Frame, 'payload' | 'isLegacy'>): Doc {
   if (isLegacy) return readLegacyCommand(payload);
   const budget = { containers: CONTAINERS_MAX };
   let command: Doc | undefined;
@@ -150,9 +150,10 @@ function readLegacyCommand(payload: Buffer): Doc {
 }
 
 /** Encodes a reply in the form of its request. */
-export function writeReply(frame: Frame, reply: Doc, isMoreToCome: boolean): Buffer {
+export function writeReply(frame: Frame, reply: Doc | Buffer, isMoreToCome: boolean): Buffer {
   const opCode = frame.isLegacy ? OP_REPLY : OP_MSG;
-  const message = withHeader(frame, opCode, frame.isLegacy ? 20 : 5, encodeDocument(reply));
+  const encoded = reply instanceof Map ? encodeDocument(reply) : reply;
+  const message = withHeader(frame, opCode, frame.isLegacy ? 20 : 5, encoded);
   if (frame.isLegacy) {
     message.writeInt32LE(AWAIT_CAPABLE, 16);
     message.writeInt32LE(1, 32);

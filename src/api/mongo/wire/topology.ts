@@ -6,6 +6,7 @@ import { type Cancel, sleep } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { CODES, type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
 import type { Fields } from '../fields.ts';
+import type { RegionNodes } from '../nodes/region-nodes.ts';
 
 /** How often waiting monitors are checked. One timer serves all of them. */
 const CHECK_MS = 200;
@@ -36,16 +37,19 @@ interface Waiter {
 export class Topology {
   readonly processId: ObjectId;
   readonly #context: ApiContext;
+  readonly #nodes: RegionNodes;
   /** By connection id. */
   readonly #waiters = new Map<number, Waiter>();
   #account: ApiContext['engine']['account'];
   #changes = 1;
   #repeatUntilMs = -Infinity;
+  #announcedMs = -Infinity;
   #isClosed = false;
   #cancelCheck: Cancel | undefined;
 
-  constructor(context: ApiContext, processId: ObjectId) {
+  constructor(context: ApiContext, processId: ObjectId, nodes: RegionNodes) {
     this.#context = context;
+    this.#nodes = nodes;
     this.#account = context.engine.account;
     this.processId = processId;
   }
@@ -87,7 +91,18 @@ export class Topology {
 
   #withNewVersion(reply: Doc): Doc {
     this.#changes++;
+    // A load balancer may have given the client's monitor to another node.
+    const nowMs = this.#context.runtime.monotonicMs();
+    if (nowMs - this.#announcedMs >= REPEAT_MS / 2) {
+      this.#announcedMs = nowMs;
+      for (const address of this.#nodes.others) void this.#nodes.call(address, { kind: 'announce' });
+    }
     return reply.set('topologyVersion', this.version);
+  }
+
+  /** Gives monitors a `hello` at every check for a while: another node has sent a state change error. */
+  repeat(): void {
+    this.#repeatUntilMs = this.#context.runtime.monotonicMs() + REPEAT_MS;
   }
 
   /** Waits up to the `maxAwaitTimeMS` of a `hello`, while its `topologyVersion` is the current one. */

@@ -2,6 +2,7 @@ import { type Connection, type ConnectionHandler, sleep } from '../../../runtime
 import { type Doc, MongoError } from '../bson/index.ts';
 import { dispatch, isSecondary } from '../commands/dispatch.ts';
 import { errorReply } from '../error-reply.ts';
+import { type Reply, runCommand } from '../nodes/relay.ts';
 import type { Client, Services } from '../operation.ts';
 import {
   type Frame,
@@ -84,10 +85,10 @@ export class WireConnection implements ConnectionHandler {
       for (let frame = this.#nextFrame(); frame !== undefined; frame = this.#nextFrame()) {
         let reply = await this.#run(frame);
         if (!frame.wantsReply) continue;
-        if (isStateChangeError(reply)) {
+        if (reply instanceof Map && isStateChangeError(reply)) {
           const hasSteppedDown = this.#hasSeenPrimary && isSecondary(this.#services);
           reply = await this.#services.topology.announce(reply, hasSteppedDown);
-        } else if (frame.allowsExhaust) reply = await this.#streamHello(frame, reply);
+        } else if (reply instanceof Map && frame.allowsExhaust) reply = await this.#streamHello(frame, reply);
         this.#unanswered = undefined;
         if (!this.#write(writeReply(frame, reply, false))) await this.#connection.drained();
       }
@@ -122,13 +123,13 @@ export class WireConnection implements ConnectionHandler {
     return this.#connection.write(bytes);
   }
 
-  #run(frame: Frame): Doc | Promise<Doc> {
+  #run(frame: Frame): Doc | Promise<Reply> {
     this.#services.activity.network.numRequests++;
     try {
       const command = readCommand(frame);
       this.#hasSeenPrimary ||= !isSecondary(this.#services);
       if (frame.wantsReply && command.has('txnNumber')) this.#unanswered = { frame, command };
-      return dispatch(this.#services, this.#client, command);
+      return runCommand({ services: this.#services, client: this.#client, command, payload: frame.payload });
     } catch (error) {
       return errorReply(error, this.#services);
     }

@@ -1,4 +1,4 @@
-import { servingRegions, takesWrites } from '../../../account/index.ts';
+import { regionServing, servingRegions, shardsOf, takesWrites } from '../../../account/index.ts';
 import { DateTime, type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { toMongoError } from '../error-reply.ts';
@@ -22,6 +22,7 @@ export async function deleteExpired(services: Services): Promise<void> {
   // A delete wins over a concurrent update, so a lagging region would delete documents that were renewed.
   if (servingRegions(account)[0]?.name !== region || !takesWrites(account, region)) return;
   for (const collection of catalog.list()) {
+    if (!isSweeper(services, collection)) continue;
     if (collection.cap !== undefined) await services.capped.trim(services, collection);
     for (const { field, seconds, partialFilter } of expiriesOf(collection)) {
       const cutoff = new DateTime(Math.floor(runtime.nowMs() - seconds * 1000));
@@ -36,6 +37,12 @@ export async function deleteExpired(services: Services): Promise<void> {
       }
     }
   }
+}
+
+/** Every shard runs this API once any documents expire. A collection's first shard sweeps it. */
+function isSweeper({ engine: { account, region }, shard }: Services, { record }: Collection): boolean {
+  const first = shardsOf(record).find((one) => regionServing(account, one, region) === region);
+  return shard === undefined || first === undefined || first === shard;
 }
 
 function expiriesOf({ indexes, expiry }: Collection): Expiry[] {

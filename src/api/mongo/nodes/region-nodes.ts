@@ -1,0 +1,169 @@
+/**
+ * In a cluster, every node that leads a shard runs this API, and a load balancer may give a client's
+ * connections to any of them (decision 138). This class knows which node has a session or a cursor.
+ */
+import type { AccountState } from '../../../account/index.ts';
+import { murmur3x86Hash32 } from '../../../base/index.ts';
+import { sleep } from '../../../runtime/index.ts';
+import type { ApiContext, NodeOutcome } from '../../protocol/index.ts';
+import type { Client } from '../operation.ts';
+
+export type NodeMessage =
+  /** A command of a client that has signed in. `payload` is that of an OP_MSG. */
+  | { readonly kind: 'run'; readonly payload: Buffer; readonly client: Client }
+  /** Answered when the node has this revision of the account; `spread`, when all nodes have. */
+  | { readonly kind: 'await' | 'spread'; readonly revision: number }
+  /** A client has got an error after which it waits for its monitor's next `hello`. */
+  | { readonly kind: 'announce' }
+  | { readonly kind: 'operations' | 'counts' | 'usages' }
+  | { readonly kind: 'indexUses'; readonly rid: string };
+
+/** A cursor id is a tag of its node, times this, plus a random number. It stays below 2^52. */
+const IDS_PER_TAG = 2 ** 36;
+const TAGS = 2 ** 16;
+const REVISION_WAIT_MS = 1_000;
+const REVISION_POLL_MS = 2;
+/** For an answer that the command can do without. */
+const ANSWER_WAIT_MS = 2_000;
+const NONE: readonly string[] = [];
+
+interface Spread extends Pick<AccountState, 'containers' | 'databases' | 'offers'> {
+  pending: Promise<unknown> | undefined;
+}
+
+const hashOf = (text: string): number => murmur3x86Hash32(Buffer.from(text)) >>> 0;
+
+export class RegionNodes {
+  readonly self: string;
+  readonly #context: ApiContext;
+  #hashed: { readonly all: readonly string[]; readonly hashes: readonly number[] } | undefined;
+  #spread: Spread | undefined;
+  #told: { readonly revision: number; readonly done: Promise<unknown> } | undefined;
+
+  constructor(context: ApiContext) {
+    this.#context = context;
+    this.self = context.nodes?.self ?? '';
+  }
+
+  /** The leader of the lowest shard comes first. */
+  get all(): readonly string[] {
+    return this.#context.nodes?.all() ?? NONE;
+  }
+
+  get others(): string[] {
+    return this.all.filter((address) => address !== this.self);
+  }
+
+  get isAlone(): boolean {
+    return this.all.length < 2;
+  }
+
+  /**
+   * The node that has a session, or would have it without the nodes of `passed`. Rendezvous hashing: a node
+   * that joins or leaves takes or gives up only its own sessions.
+   */
+  ofSession(id: string, passed: readonly string[] = NONE): string {
+    const { all, hashes } = this.#hashes();
+    const own = hashOf(id);
+    let [best, bestScore] = [this.self, -1];
+    for (const [at, address] of all.entries()) {
+      const score = mixed(own ^ (hashes[at] as number));
+      if (score > bestScore && !passed.includes(address)) [best, bestScore] = [address, score];
+    }
+    return best;
+  }
+
+  newCursorId(): bigint {
+    const { nodes, runtime } = this.#context;
+    if (nodes === undefined) return BigInt(1 + Math.floor(runtime.random() * TAGS * IDS_PER_TAG));
+    const number = 1 + Math.floor(runtime.random() * (IDS_PER_TAG - 1));
+    return BigInt((hashOf(this.self) % TAGS) * IDS_PER_TAG + number);
+  }
+
+  /** The nodes that may have a cursor: two can have the same tag. */
+  ofCursor(id: number): string[] {
+    const { all, hashes } = this.#hashes();
+    return all.filter((_, at) => (hashes[at] as number) % TAGS === Math.floor(id / IDS_PER_TAG));
+  }
+
+  #hashes(): { readonly all: readonly string[]; readonly hashes: readonly number[] } {
+    const { all } = this;
+    if (this.#hashed?.all !== all) this.#hashed = { all, hashes: all.map(hashOf) };
+    return this.#hashed;
+  }
+
+  async call(address: string, message: NodeMessage): Promise<NodeOutcome> {
+    return this.#context.nodes?.call(address, 'mongo', message) ?? 'unreached';
+  }
+
+  /** The answers of those nodes that give one soon. */
+  async ask<Answer>(
+    message: NodeMessage,
+    addresses = this.others,
+    waitMs = ANSWER_WAIT_MS,
+  ): Promise<Answer[]> {
+    const answers: Answer[] = [];
+    if (addresses.length === 0) return answers;
+    await new Promise<unknown>((resolve) => {
+      const cancel = this.#context.runtime.after(waitMs, () => resolve(undefined));
+      const calls = addresses.map(async (address) => {
+        const outcome = await this.call(address, message);
+        if (typeof outcome === 'object') answers.push(outcome.answer as Answer);
+      });
+      void Promise.all(calls).then(cancel).then(resolve);
+    });
+    return [...answers];
+  }
+
+  /**
+   * Resolves when all nodes know the collections that this one knows; undefined if they do. A reply waits for
+   * that, since the client's next command may run on another node.
+   */
+  spreadCatalog(): Promise<unknown> | undefined {
+    if (this.isAlone) return undefined;
+    const { containers, databases, offers, revision } = this.#context.engine.account;
+    const last = this.#spread;
+    if (last?.containers === containers && last.databases === databases && last.offers === offers)
+      return last.pending;
+    const spread: Spread = { containers, databases, offers, pending: undefined };
+    this.#spread = spread;
+    spread.pending = this.#spreadThroughFirst(revision).then(() => {
+      spread.pending = undefined;
+    });
+    return spread.pending;
+  }
+
+  /** The first node asks the others once for each revision, so that the calls grow only with the nodes. */
+  async #spreadThroughFirst(revision: number): Promise<void> {
+    const [first = this.self] = this.all;
+    const answers =
+      first === this.self
+        ? []
+        : await this.ask({ kind: 'spread', revision }, [first], ANSWER_WAIT_MS + REVISION_WAIT_MS);
+    if (answers.length === 0) await this.spread(revision);
+  }
+
+  /** Resolves when every node that answers soon has the revision. */
+  spread(revision: number): Promise<unknown> {
+    if (this.#told === undefined || this.#told.revision < revision) {
+      const done = Promise.all([this.awaitRevision(revision), this.ask({ kind: 'await', revision })]);
+      this.#told = { revision, done: done.then(() => true) };
+    }
+    return this.#told.done;
+  }
+
+  /** Gives up after a second: a node that is cut from the account directory goes on serving. */
+  async awaitRevision(revision: number): Promise<void> {
+    const { engine, runtime } = this.#context;
+    const endMs = runtime.monotonicMs() + REVISION_WAIT_MS;
+    while (engine.account.revision < revision && runtime.monotonicMs() < endMs)
+      await sleep(runtime, REVISION_POLL_MS);
+  }
+}
+
+/** MurmurHash3's finalizer. */
+function mixed(bits: number): number {
+  const once = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b);
+  const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);
+  return (twice ^ (twice >>> 16)) >>> 0;
+}

@@ -1,0 +1,186 @@
+/** Runs each command on the node that has its session or cursor (decision 138). */
+import {
+  CODES,
+  type Doc,
+  decodeDocument,
+  encodeDocument,
+  firstName,
+  isDoc,
+  isNumeric,
+  keyOf,
+  type MaybeValue,
+  MongoError,
+  toNumber,
+  type Value,
+} from '../bson/index.ts';
+import { dispatch, isSignedIn, needsSignIn } from '../commands/dispatch.ts';
+import { countsOf, ownOperations } from '../commands/operations.ts';
+import { errorReply } from '../error-reply.ts';
+import type { Client, Services } from '../operation.ts';
+import { forgetUses, usesOf } from '../query/index-usage.ts';
+import { readCommand } from '../wire/message.ts';
+import type { NodeMessage } from './region-nodes.ts';
+
+/** A command, and the payload of the OP_MSG that it came in. */
+export interface Request {
+  readonly services: Services;
+  readonly client: Client;
+  readonly command: Doc;
+  readonly payload: Buffer;
+}
+
+/** Another node's reply stays encoded, unless it is an error. */
+export type Reply = Doc | Buffer;
+
+interface RunAnswer extends Pick<Client, 'lastRequest'> {
+  readonly reply: Buffer;
+  readonly isError: boolean;
+}
+
+/** Tools compare these from sample to sample, so one node gives them all. */
+const ON_FIRST_NODE = new Set(['serverStatus', 'top']);
+const ON_ALL_NODES = new Set(['killOp', 'killSessions', 'killAllSessions']);
+
+/** Never rejects: an error becomes the reply. */
+export function runCommand(request: Request): Promise<Reply> {
+  const { services, client, command } = request;
+  const { nodes } = services;
+  if (nodes.isAlone) return runHere(request);
+  const name = firstName(command) ?? '';
+  if (!needsSignIn(name) || name === 'getLastRequestStatistics' || !isSignedIn(services, client))
+    return runHere(request);
+  const session = sessionOf(command.get('lsid'));
+  if (!command.has('txnNumber')) {
+    if (name === 'getMore') return getMore(request);
+    if (name === 'killCursors') return killCursors(request);
+    if (ON_ALL_NODES.has(name)) return runHereAndOn(request, nodes.others);
+    if (name === 'endSessions') {
+      const ids = listOf(command.get(name)).flatMap((lsid) => sessionOf(lsid) ?? []);
+      return runHereAndOn(request, [...new Set(ids.map((id) => nodes.ofSession(id)))]);
+    }
+    // The time that names a snapshot is unique only within a node, and any session may use it.
+    const concern = command.get('readConcern');
+    if (ON_FIRST_NODE.has(name) || (isDoc(concern) && concern.get('level') === 'snapshot'))
+      return runOnFirstReached(request, (passed) => nodes.all.find((one) => !passed.includes(one)));
+  }
+  if (session === undefined) return runHere(request);
+  return runOnFirstReached(request, (passed) => nodes.ofSession(session, passed));
+}
+
+const listOf = (value: MaybeValue): Value[] => (Array.isArray(value) ? value : []);
+
+function sessionOf(lsid: MaybeValue): string | undefined {
+  return isDoc(lsid) ? keyOf(lsid.get('id') ?? null) : undefined;
+}
+
+export function decoded(reply: Reply): Doc {
+  return reply instanceof Map ? reply : decodeDocument(reply);
+}
+
+function runHere({ services, client, command }: Request): Promise<Doc> {
+  return dispatch(services, client, command);
+}
+
+/** The key stays on the node that has checked it. */
+function messageOf({ client: { id, host, peer, appName, key }, payload }: Request): NodeMessage {
+  const rights = { key: '', isReadOnly: key?.isReadOnly !== false };
+  return { kind: 'run', payload, client: { id, host, peer, appName, key: rights, isVouchedFor: true } };
+}
+
+/** Undefined if the node was not reached, so that the command had no effect. */
+async function runOn(request: Request, address: string): Promise<Reply | undefined> {
+  const { services, client, command } = request;
+  if (address === services.nodes.self) return runHere(request);
+  const outcome = await services.nodes.call(address, messageOf(request));
+  if (outcome === 'unreached') return undefined;
+  if (outcome === 'unknown') {
+    // This code gets the labels of a command that may have taken effect.
+    const error = new MongoError('HostUnreachable', 'The node that ran the command did not answer');
+    return errorReply(error, services, command);
+  }
+  const { reply, isError, lastRequest } = outcome.answer as RunAnswer;
+  if (lastRequest !== undefined) client.lastRequest = lastRequest;
+  return isError ? decodeDocument(reply) : reply;
+}
+
+/** A node without the session treats its transaction as aborted, and its retries by their records. */
+async function runOnFirstReached(
+  request: Request,
+  choose: (passed: readonly string[]) => string | undefined,
+): Promise<Reply> {
+  for (const passed: string[] = []; ; ) {
+    const address = choose(passed) ?? request.services.nodes.self;
+    const reply = await runOn(request, address);
+    if (reply !== undefined) return reply;
+    passed.push(address);
+  }
+}
+
+async function runHereAndOn(request: Request, addresses: readonly string[]): Promise<Doc> {
+  const { nodes } = request.services;
+  const reply = await runHere(request);
+  const others = addresses.filter((address) => address !== nodes.self);
+  if (!reply.has('code')) await nodes.ask(messageOf(request), others);
+  return reply;
+}
+
+function holdersOf({ services }: Request, id: MaybeValue): string[] {
+  return isNumeric(id) ? services.nodes.ofCursor(toNumber(id)) : [];
+}
+
+async function getMore(request: Request): Promise<Reply> {
+  let notFound: Doc | undefined;
+  for (const address of holdersOf(request, request.command.get('getMore'))) {
+    const reply = await runOn(request, address);
+    if (reply instanceof Map && reply.get('code') === CODES.CursorNotFound) notFound = reply;
+    else if (reply !== undefined) return reply;
+  }
+  return notFound ?? runHere(request);
+}
+
+async function killCursors(request: Request): Promise<Doc> {
+  const { nodes } = request.services;
+  const reply = await runHere(request);
+  const left = listOf(reply.get('cursorsNotFound'));
+  const holders = new Set(left.flatMap((id) => holdersOf(request, id)));
+  holders.delete(nodes.self);
+  if (holders.size === 0) return reply;
+  const answers = await nodes.ask<RunAnswer>(messageOf(request), [...holders]);
+  const killed = [reply, ...answers.map((answer) => decodeDocument(answer.reply))].flatMap((one) =>
+    listOf(one.get('cursorsKilled')),
+  );
+  const isKilled = new Set(killed);
+  const notFound = left.filter((id) => !isKilled.has(id));
+  return reply.set('cursorsKilled', killed).set('cursorsNotFound', notFound);
+}
+
+/** Answers another node of the region. */
+export async function answerNode(services: Services, message: NodeMessage): Promise<unknown> {
+  const { nodes, activity, topology } = services;
+  switch (message.kind) {
+    case 'run': {
+      const { client, payload } = message;
+      const reply = await dispatch(services, client, readCommand({ payload, isLegacy: false }));
+      const { lastRequest } = client;
+      const answer = { reply: encodeDocument(reply), isError: reply.has('code') };
+      return { ...answer, ...(lastRequest && { lastRequest }) } satisfies RunAnswer;
+    }
+    case 'await':
+    case 'spread':
+      await (message.kind === 'await'
+        ? nodes.awaitRevision(message.revision)
+        : nodes.spread(message.revision));
+      // The other node may have dropped an index.
+      return forgetUses(services);
+    case 'announce':
+      return topology.repeat();
+    case 'operations':
+      return ownOperations(services).map((one) => encodeDocument(one));
+    case 'counts':
+      return countsOf(services);
+    case 'usages':
+      return activity.usages;
+    case 'indexUses':
+      return usesOf(services, message.rid);
+  }
+}

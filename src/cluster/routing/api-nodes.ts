@@ -1,0 +1,55 @@
+import { type AccountState, hasFeature } from '../../account/index.ts';
+import type { ApiName, ApiNodes, NodeOutcome } from '../../api/protocol/index.ts';
+import { NoResponseError } from '../../runtime/index.ts';
+import type { NodeHandlers, Peers } from '../peers.ts';
+import type { NodeShards } from './node-shards.ts';
+
+export interface RegionApiNodesOptions {
+  readonly address: string;
+  readonly peers: Peers;
+  readonly shards: Pick<NodeShards, 'front' | 'leaders'>;
+  readonly account: () => AccountState | undefined;
+}
+
+/** A command runs for as long as it makes progress. A call also ends when its node stops answering. */
+const CALL_TIMEOUT_MS = 7 * 24 * 3_600_000;
+const NONE: readonly string[] = [];
+
+/** The nodes of a region that lead a shard, and so run the APIs. MongoDB's sessions spread over them. */
+export class RegionApiNodes implements ApiNodes {
+  readonly self: string;
+  readonly #options: RegionApiNodesOptions;
+  #known: { readonly account: AccountState; readonly all: readonly string[] } | undefined;
+
+  constructor(options: RegionApiNodesOptions) {
+    this.self = options.address;
+    this.#options = options;
+  }
+
+  /** False while a node of an older release remains, which expects all MongoDB connections in one node. */
+  get isEnabled(): boolean {
+    return hasFeature(this.#options.account() ?? {}, 'sessionRouting');
+  }
+
+  all(): readonly string[] {
+    const account = this.#options.account();
+    if (account === undefined) return NONE;
+    if (this.#known?.account !== account)
+      this.#known = { account, all: this.isEnabled ? this.#options.shards.leaders() : NONE };
+    return this.#known.all;
+  }
+
+  /** Call it whenever a leader may have changed. */
+  noteLeaders(): void {
+    this.#known = undefined;
+  }
+
+  call(address: string, api: ApiName, message: unknown): Promise<NodeOutcome> {
+    return this.#options.peers
+      .call(address, 'askApi', { api, message }, CALL_TIMEOUT_MS)
+      .catch((error) => (error instanceof NoResponseError ? 'unknown' : 'unreached'));
+  }
+
+  readonly serve: NodeHandlers['askApi'] = ({ api, message }) =>
+    this.#options.shards.front()?.leased?.apis?.answerNode(api, message) ?? 'unreached';
+}
