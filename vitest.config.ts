@@ -40,6 +40,8 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/apis/*.test.ts',
     'test/simulation/cluster/cluster-faults.test.ts',
     'test/simulation/cluster/mongo-snapshots.test.ts',
+    'test/simulation/cluster/mongo-faults.test.ts',
+    'test/simulation/cluster/mongo-spanning.test.ts',
     'test/simulation/cluster/mongo-transactions.test.ts',
     'test/simulation/cluster/control-plane.test.ts',
     'test/simulation/cluster/growth-stories.test.ts',

@@ -42,8 +42,14 @@ export class RealCluster {
   /** Nodes whose traffic to PostgreSQL is held back, and delivered late. */
   readonly cutFromLog = new Set<string>();
   local;
+  readonly #regions: string[];
   readonly #holders: ChildProcess[] = [];
   readonly #relays: Server[] = [];
+
+  /** `regions` are the first of `REGIONS`. */
+  constructor(regions = REGIONS) {
+    this.#regions = regions;
+  }
 
   /** `release` is the absolute path of a built checkout to start in place of this one. */
   async start(flags: string[], release?: string, env = {}): Promise<void> {
@@ -52,14 +58,16 @@ export class RealCluster {
       flags: build.readClusterFlags(
         build.UP_OPTIONS,
         [],
-        [`--data=${this.path}`, '--port=0', `--regions=${REGIONS}`, ...flags],
+        [`--data=${this.path}`, '--port=0', `--regions=${this.#regions}`, ...flags],
         env,
       ),
       env: process.env,
       entry: build.entry,
       logger: loggerOf(() => undefined),
       postgresHost: HOST,
-      sites: HAS_NAMESPACES ? await Promise.all(REGIONS.map((_name, index) => this.#site(index))) : undefined,
+      sites: HAS_NAMESPACES
+        ? await Promise.all(this.#regions.map((_name, index) => this.#site(index)))
+        : undefined,
       detour: (node, addresses) => Promise.all(addresses.map((address) => this.#relay(node, address))),
     });
     await this.local.start();

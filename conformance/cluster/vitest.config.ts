@@ -3,7 +3,13 @@ import { defineConfig } from 'vitest/config';
 const { CLUSTER_NAMESPACES, CLUSTER_RELEASE, CLUSTER_SHORT } = process.env;
 const UPGRADE = 'cluster/upgrade.test.ts';
 const DOCUMENTED = 'cluster/documented.test.ts';
-const LONG = ['cluster/growth.test.ts', 'cluster/membership.test.ts', 'cluster/objects.test.ts', DOCUMENTED];
+const LONG = [
+  'cluster/growth.test.ts',
+  'cluster/membership.test.ts',
+  'cluster/mongo-spanning.test.ts',
+  'cluster/objects.test.ts',
+  DOCUMENTED,
+];
 /** The machines of the documented set-up have users and mounts of their own. */
 const hasMachines = CLUSTER_NAMESPACES === '1' && process.getuid() === 0;
 

@@ -12,9 +12,18 @@ const DOCUMENTS = 12;
 const COMMANDS_PER_ROUND = 50;
 
 const { values: options } = parseArgs({
-  options: { seed: { type: 'string', default: '1' }, rounds: { type: 'string', default: '60' } },
+  options: {
+    seed: { type: 'string', default: '1' },
+    rounds: { type: 'string', default: '60' },
+    workers: { type: 'string' },
+  },
 });
-const clients = await Promise.all([startReplicaSet(), startOrrery()]);
+const clients = await Promise.all([
+  startReplicaSet(),
+  startOrrery(...(options.workers ? [`--workers=${options.workers}`] : [])),
+]);
+/** With `--workers`, the rounds on indexes use a collection that spans the shards. */
+const isSharded = options.workers !== undefined;
 const onBoth = (database, command) => Promise.all(clients.map((client) => run(client.db(database), command)));
 const plain = (value) => BSON.EJSON.stringify(value);
 
@@ -88,7 +97,7 @@ for (let round = 0; round < Number(options.rounds); round++) {
 const ask = (ours, theirs) =>
   Promise.all([theirs, ours].map((one, at) => run(clients[at].db('sorted'), one)));
 for (let round = 0; round < Number(options.rounds) / 2; round++) {
-  for await (const { command, answers, documents } of indexRound(ask, COMMANDS_PER_ROUND)) {
+  for await (const { command, answers, documents } of indexRound(ask, COMMANDS_PER_ROUND, isSharded)) {
     totals.commands++;
     if (report(command, answers, documents)) totals.different++;
   }

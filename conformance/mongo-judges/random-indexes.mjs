@@ -6,6 +6,13 @@ const DOCUMENTS = 30;
 /** mongod cannot index parallel arrays, which Orrery stores. */
 const PARALLEL_ARRAYS = 171;
 
+const CREATE_SHARDED = {
+  customAction: 'CreateCollection',
+  collection: 'items',
+  shardKey: '_id',
+  offerThroughput: 24_000,
+};
+
 const word = () => pick(...WORDS);
 const field = () => pick(fieldPath, fieldPath, 'n', 's', 's', 'w', 'd', 'l');
 const collation = () =>
@@ -65,13 +72,16 @@ function randomRead(indexes, collations) {
 }
 
 /** One collection on both servers. `ask(ours, theirs)` returns their answers, mongod's first. */
-export async function* indexRound(ask, commandCount) {
+export async function* indexRound(ask, commandCount, isSharded) {
   const onBoth = (command) => ask(command, command);
   const collations = [collation(), collation()];
   await onBoth({ drop: 'items' });
-  const options = pick({}, { collation: collations[0] });
-  await onBoth({ create: 'items', ...options });
+  // A sharded collection has no collation of its own, and its unique indexes need the shard key.
+  const options = isSharded ? {} : pick({}, { collation: collations[0] });
+  const create = { create: 'items', ...options };
+  await ask(isSharded ? CREATE_SHARDED : create, create);
   const drawn = Array.from({ length: 4 }, (_, at) => randomIndex(`i${at}`, collations));
+  if (isSharded) for (const index of drawn) delete index.unique;
   const indexes = [...new Map(drawn.map((index) => [JSON.stringify(index.key), index])).values()];
   await onBoth({ createIndexes: 'items', indexes });
   const documents = [];

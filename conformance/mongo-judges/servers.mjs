@@ -34,8 +34,8 @@ export function quit(message) {
   process.exit(1);
 }
 
-export function startOrrery() {
-  return startDefaultOrrery('--regions', 'West US');
+export function startOrrery(...flags) {
+  return startDefaultOrrery('--regions', 'West US', ...flags);
 }
 
 export function startDefaultOrrery(...flags) {

@@ -89,13 +89,40 @@ test('MongoDB keeps unique indexes, open cursors, transactions and change stream
   expect(await resumed.next().finally(() => resumed.close())).toMatchObject({ documentKey: { _id: 2 } });
 });
 
-test('a MongoDB collection with several ranges, or with shared throughput, is refused', async () => {
+test('a sharded MongoDB collection spans the workers, and keeps its indexes and transactions', async () => {
+  const client = mongo(server.apis.mongo, { retryWrites: false, retryReads: false });
+  const db = client.db('spread');
+  await db.command({
+    customAction: 'CreateCollection',
+    collection: 'c',
+    shardKey: 'k',
+    offerThroughput: 24_000,
+  });
+  const shards = await (await manage('GET', 'shards')).json();
+  expect(shards.map(({ ranges }) => ranges['spread/c'].length)).toEqual([2, 2]);
+  const collection = db.collection('c');
+  await collection.createIndex({ n: 1, k: 1 }, { unique: true });
+  await moveBothWays(
+    'spread/c',
+    async (n) => {
+      await collection.insertOne({ _id: n, k: n % 9, n });
+      await client.withSession((session) =>
+        session.withTransaction(() => collection.updateOne({ n }, { $inc: { times: 1 } }, { session })),
+      );
+    },
+    async (numbers) => {
+      const found = await collection.find({ times: 1 }, { sort: { n: 1 }, batchSize: 3 }).toArray();
+      expect(found.map(({ n }) => n)).toEqual(numbers);
+      for (const n of numbers.slice(0, 9))
+        expect(await codeOf(collection.insertOne({ k: n % 9, n }))).toBe(11000);
+    },
+  );
+});
+
+test('a MongoDB collection with shared throughput is refused', async () => {
   const db = mongo(server.apis.mongo).db('fixed');
   await db.command({ customAction: 'CreateDatabase', offerThroughput: 400 });
-  for (const [collection, settings, reason] of [
-    ['wide', { shardKey: 'k', offerThroughput: 12_000 }, 'stay together'],
-    ['shared', {}, 'no throughput of its own'],
-  ]) {
+  for (const [collection, settings, reason] of [['shared', {}, 'no throughput of its own']]) {
     await db.command({ customAction: 'CreateCollection', collection, ...settings });
     expect(await moveToOtherShard(`fixed/${collection}`)).toMatchObject({
       status: 400,

@@ -3,7 +3,7 @@
  * each region reports the last write that it took under the former name, and a dropped collection goes on
  * replicating for a while in a hidden database.
  */
-import { VersionVector } from '../causality/index.ts';
+import { type Origin, VersionVector } from '../causality/index.ts';
 import { databaseRid, RID_NUMBER_MAX } from '../resource/index.ts';
 import type { FormerName, PartitionRecord } from './state.ts';
 
@@ -13,6 +13,21 @@ export const DROPPED_DATABASE = { id: '#dropped', rid: databaseRid(RID_NUMBER_MA
 export const DROPPED_KEEP_MS = 60_000;
 /** The most that it is kept after its drop, and that a stream waits for a region's writes. */
 export const DROPPED_KEEP_MS_MAX = 5 * 60_000;
+
+/** Whether the ids name the partition, or one that it was split from. */
+export function isAmong(ids: readonly string[] | undefined, { id, parents }: PartitionRecord): boolean {
+  return ids?.some((one) => one === id || parents.includes(one)) === true;
+}
+
+/** Whether the region has yet to report its last write to the partition. Each shard reports its own. */
+export function owesReport(name: FormerName, origin: Origin, partition: PartitionRecord): boolean {
+  const { awaited, reported, unwritten } = name;
+  return (
+    awaited.includes(origin) &&
+    !isAmong(reported?.[origin], partition) &&
+    !isAmong(unwritten?.[origin], partition)
+  );
+}
 
 /** The writes that a partition got under the name, as far as they are reported. */
 export function writesUnder(

@@ -27,6 +27,7 @@ export const FEATURES: readonly Feature[] = [
   'logGroups',
   'hiddenCollections',
   'mergedMoves',
+  'spanningCollections',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

@@ -28,7 +28,14 @@ export {
 export { DirectoryReplica, logAccount, loggedAccount } from './directory/directory-replica.ts';
 export { type EmbeddedDirectoryOptions, openEmbeddedDirectory } from './directory/embedded-directory.ts';
 export { type ConnectOptions, connectDirectory, serveDirectory } from './directory/remote-directory.ts';
-export { DROPPED_DATABASE, DROPPED_KEEP_MS, DROPPED_KEEP_MS_MAX, writesUnder } from './dropped-containers.ts';
+export {
+  DROPPED_DATABASE,
+  DROPPED_KEEP_MS,
+  DROPPED_KEEP_MS_MAX,
+  isAmong,
+  owesReport,
+  writesUnder,
+} from './dropped-containers.ts';
 export { enableFeatures, FEATURES, hasFeature, lackedFeatures } from './features.ts';
 export { type AccountPlan, initialAccountState } from './initial-state.ts';
 export { isHiddenDatabase, isProbeContainer, PROBE_PATH, userContainers } from './probe-container.ts';

@@ -185,6 +185,10 @@ export interface FormerName {
   /** The origins that could write then, and those of them that have not reported their last write. */
   readonly writers: readonly Origin[];
   readonly awaited: readonly Origin[];
+  /** By awaited origin: the partitions that some of its shards have reported, while others have yet to. */
+  readonly reported?: Readonly<Record<Origin, readonly string[]>>;
+  /** By writer: the partitions whose shard had another write region. */
+  readonly unwritten?: Readonly<Record<Origin, readonly string[]>>;
   /** Complete once no origin is awaited. */
   readonly writes: Positions;
 }
@@ -345,6 +349,7 @@ export type Feature =
   | 'logGroups'
   | 'hiddenCollections'
   | 'mergedMoves'
+  | 'spanningCollections'
   | 'logLimit'
   | 'sortedIndexes'
   | 'elementEdits'

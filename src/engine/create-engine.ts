@@ -6,6 +6,7 @@ import { RangeBarrier } from './catalog/range-barrier.ts';
 import { RegionPartitions } from './catalog/region-partitions.ts';
 import { createResources } from './catalog/resources.ts';
 import { createScriptResources } from './catalog/script-resources.ts';
+import { KeyProposals } from './catalog/unique-key-proposal.ts';
 import { createConflictFeed } from './conflicts/conflict-feed.ts';
 import { ConflictHub } from './conflicts/conflict-hub.ts';
 import { ConflictRetention } from './conflicts/conflict-retention.ts';
@@ -71,6 +72,7 @@ export function createEngine(options: EngineOptions): EngineParts {
   const { items, scripts, guard } = createItems(options, shared, options.forwarder);
   const { runner, deadlines, meter, governor, prober } = createMetering(options, shared, items);
   const { hub, retention } = createConflictJobs(options, shared);
+  const keyProposals = new KeyProposals({ ...options, containers, partitions });
   const engine: Engine = {
     get account() {
       return directory.state;
@@ -78,6 +80,7 @@ export function createEngine(options: EngineOptions): EngineParts {
     region,
     items: withDeadlines(items, runner),
     resources: createResources({ runtime, region, directory, containers, partitions }),
+    keyProposals,
     access: new AccessResources({ runtime, region, directory, seal }),
     conflicts: timedConflicts(runner, createConflictFeed({ directory, containers, items: scripts.items })),
     scripts: {
@@ -103,6 +106,7 @@ export function createEngine(options: EngineOptions): EngineParts {
       retention.stop();
       deadlines.stop();
       snapshots.stop();
+      keyProposals.stop();
       shared.transactions.stop();
     },
     open: async (record) => {
@@ -131,10 +135,11 @@ function createSharedParts(options: EngineOptions, partitions: RegionPartitions)
   const containers = new Containers(directory, partitions, options.settings?.strict, (number) =>
     awaitWholeParts(options, number),
   );
+  const transactions = new OpenTransactions(options);
   return {
     containers,
     attempts: new AttemptFences(runtime),
-    transactions: new OpenTransactions(options),
+    transactions,
     seal: new TokenSeal(directory.state.tokenSecret),
     news: new RangeBarrier({ runtime, directory, timeoutMs: options.sessionTimeoutMs }),
     snapshots: new SnapshotServer({
@@ -144,6 +149,7 @@ function createSharedParts(options: EngineOptions, partitions: RegionPartitions)
       containers,
       host,
       forwarder,
+      transactions,
       operationTimeoutMs,
     }),
     openSource: (partition, view) => host.openSource(partition, view),

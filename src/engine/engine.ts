@@ -11,6 +11,7 @@ import type { ContainerModel, EpkRange, Filter, Model, PartitionKey, Throughput 
 import type { Explanation, MissingIndexes, QuerySpec, TraceDetail } from '../sql/index.ts';
 import type { AccessResources } from './catalog/access-resources.ts';
 import type { ScriptResources } from './catalog/script-resources.ts';
+import type { KeyProposals } from './catalog/unique-key-proposal.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
 import type { ModelOperations } from './model-operations.ts';
 import type { SnapshotRequest, SnapshotResult } from './remote/snapshot-protocol.ts';
@@ -348,6 +349,8 @@ export interface Engine {
   readonly region: string;
   readonly items: Items;
   readonly resources: Resources;
+  /** Absent from an engine that routes to shards. */
+  readonly keyProposals?: KeyProposals;
   readonly scripts: Scripts;
   readonly access: AccessResources;
   readonly conflicts: Conflicts;

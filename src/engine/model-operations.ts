@@ -1,6 +1,6 @@
 /** The item operations on which the Table, MongoDB, Cassandra and Gremlin APIs are built. */
 import type { EarlierOutcome, RetryKey } from '../partition/index.ts';
-import type { Bound, Filter, FilterPath, PartitionKey, PathEdit } from '../resource/index.ts';
+import type { Bound, EpkRange, Filter, FilterPath, PartitionKey, PathEdit } from '../resource/index.ts';
 import type { ColumnTable } from '../scan/index.ts';
 import type {
   ContainerPath,
@@ -71,6 +71,8 @@ export interface RetryRequest extends RequestContext {
    * statement has written, and its session token covers that write. `lift` admits the command again.
    */
   readonly fence?: 'set' | 'lift';
+  /** The keys that the router expects in this shard, which redirects if one has moved. By default, all. */
+  readonly epkRanges?: readonly EpkRange[];
 }
 
 export interface RetryResult extends FeedResult {

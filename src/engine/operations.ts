@@ -56,10 +56,10 @@ export type Operation<R extends ResultHead = ResultHead> = (
 
 const NAMES = Object.keys(OPERATIONS) as (keyof Items)[];
 
-/** The reads of `Items`, and those of a container's usage and conflicts feed. */
+/** The reads of `Items`, those of a container's usage and conflicts feed, and proposals of unique keys. */
 const READS: ReadonlySet<string> = new Set([
   ...NAMES.filter((name) => OPERATIONS[name].isRead),
-  ...['usage', 'listConflicts', 'readConflict'],
+  ...['usage', 'listConflicts', 'readConflict', 'proposeKeys', 'renewKeys', 'withdrawKeys'],
 ]);
 
 /** Whether the operation changes nothing. */

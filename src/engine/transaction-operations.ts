@@ -1,6 +1,6 @@
 /** Transactions over several containers and logical partitions of one shard (decision 133). */
 import type { RetryKey } from '../partition/index.ts';
-import type { PartitionKey } from '../resource/index.ts';
+import type { EpkRange, PartitionKey } from '../resource/index.ts';
 import type { ContainerPath, FeedResult, RequestContext, ResultHead } from './engine.ts';
 import type { Change, ItemTransaction, ModifyTarget, PartitionScope, Retried } from './model-operations.ts';
 
@@ -29,6 +29,8 @@ export interface OpenTransactionRequest extends RequestContext {
 export interface BeginRequest extends OpenTransactionRequest {
   /** The shard forgets the transaction after this time. */
   readonly lifetimeMs: number;
+  /** Addresses the shard of the first of these keys, in place of that of the first partition. */
+  readonly epkRange?: EpkRange;
   /**
    * The shard holds back its replies about the container's API for this long, or until `releaseReplies`.
    * Snapshots that several shards open while all of them hold are one snapshot: no client can have learned
@@ -42,6 +44,8 @@ export interface ReadSet {
   readonly containerRid: string;
   /** Absent items included. Undefined stands for all items that the snapshot has. */
   readonly keys: readonly { readonly partitionKey: PartitionKey; readonly id: string }[] | undefined;
+  /** Without `keys`: the part of the container that was read in this shard. By default, all. */
+  readonly epkRanges?: readonly EpkRange[];
 }
 
 export interface ValidateRequest extends OpenTransactionRequest {

@@ -23,10 +23,12 @@ export class JoinedSource implements QuerySource {
   readonly state: string;
   readonly indexer: Pick<Indexer, 'coverage' | 'composites'>;
   readonly #sources: readonly QuerySource[];
+  readonly #isConcurrent: boolean;
 
-  /** Closes the sources when it is closed. */
-  constructor(sources: readonly QuerySource[]) {
+  /** Closes the sources when it is closed. `isConcurrent`: reads them at once, as each takes a round trip. */
+  constructor(sources: readonly QuerySource[], isConcurrent = false) {
     this.#sources = sources;
+    this.#isConcurrent = isConcurrent;
     this.state = sources.map(({ state }) => state).join(' ');
     this.indexer = commonIndexer(sources.map(({ indexer }) => indexer));
   }
@@ -34,13 +36,14 @@ export class JoinedSource implements QuerySource {
   scanIndex(scan: Parameters<QuerySource['scanIndex']>[0]): PostingCursor {
     const sign = scan.reverse === true ? -1 : 1;
     const cursors = this.#sources.map((source) => source.scanIndex(scan));
-    return new MergedCursor(cursors, (a, b) => sign * comparePostings(a, b));
+    return new MergedCursor(cursors, (a, b) => sign * comparePostings(a, b), this.#isConcurrent);
   }
 
   scanIndexNumbers(scan: Parameters<QuerySource['scanIndexNumbers']>[0]): NumberCursor {
     return new MergedCursor(
       this.#sources.map((source) => source.scanIndexNumbers(scan)),
       (a, b) => a - b,
+      this.#isConcurrent,
     );
   }
 
@@ -65,6 +68,7 @@ export class JoinedSource implements QuerySource {
     return new MergedCursor(
       this.#sources.map((source) => source.scanNumbers(scan)),
       (a, b) => a - b,
+      this.#isConcurrent,
     );
   }
 
@@ -114,10 +118,10 @@ export class SourcesApart extends JoinedSource {
   readonly apart: readonly QuerySource[];
 
   /** As `JoinedSource`. */
-  constructor(sources: readonly QuerySource[]) {
+  constructor(sources: readonly QuerySource[], isConcurrent = false) {
     const size = bandSize(sources.length);
     const shifted = sources.map((source, place) => new ShiftedSource(source, { first: place * size, size }));
-    super(shifted);
+    super(shifted, isConcurrent);
     this.apart = shifted;
   }
 }
@@ -159,8 +163,10 @@ interface Lane<T> {
 class MergedCursor<T> implements Cursor<T> {
   readonly #lanes: readonly Lane<T>[];
   readonly #compare: (a: T, b: T) => number;
+  readonly #isConcurrent: boolean;
 
-  constructor(cursors: readonly Cursor<T>[], compare: (a: T, b: T) => number) {
+  constructor(cursors: readonly Cursor<T>[], compare: (a: T, b: T) => number, isConcurrent: boolean) {
+    this.#isConcurrent = isConcurrent;
     this.#lanes = cursors.map((cursor) => ({ cursor, read: [], at: 0, isAtEnd: false }));
     this.#compare = compare;
   }
@@ -168,7 +174,8 @@ class MergedCursor<T> implements Cursor<T> {
   async next(count: number): Promise<T[]> {
     const merged: T[] = [];
     while (merged.length < count) {
-      for (const lane of this.#lanes) if (lane.at === lane.read.length) await refill(lane, count);
+      if (this.#isConcurrent) await refillAll(this.#lanes, count);
+      else for (const lane of this.#lanes) if (lane.at === lane.read.length) await refill(lane, count);
       if (!this.#take(merged, count)) break;
     }
     return merged;
@@ -200,6 +207,13 @@ async function refill<T>(lane: Lane<T>, count: number): Promise<void> {
   lane.read = await lane.cursor.next(count);
   lane.at = 0;
   lane.isAtEnd = lane.read.length === 0;
+}
+
+/** Rejects only after all reads have ended, so that no cursor is closed during one. */
+async function refillAll<T>(lanes: readonly Lane<T>[], count: number): Promise<void> {
+  const reads = lanes.filter(({ at, read }) => at === read.length).map((lane) => refill(lane, count));
+  await Promise.allSettled(reads);
+  await Promise.all(reads);
 }
 
 function headOf<T>({ read, at }: Lane<T>): T {

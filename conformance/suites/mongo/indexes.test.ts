@@ -8,11 +8,10 @@ import { TestedServer } from '../../harness/tested-server.ts';
 const server = TestedServer.during({ flags: ['--regions=A', '--workers=2'] });
 const mongo = mongoClients();
 
-test('indexes in the second shard of --workers answer as mongod does', { timeout: 180_000 }, async () => {
+test('indexes over both shards of --workers answer as mongod does', { timeout: 180_000 }, async () => {
   const db = mongo(server.apis.mongo).db('work');
   const run = async (command) =>
     BSON.EJSON.serialize(await db.command(BSON.EJSON.deserialize(command, { relaxed: false })));
-  await run({ create: 'first' });
   await run({ customAction: 'CreateCollection', collection: 'c', shardKey: 'e', offerThroughput: 40_000 });
   await run({ createIndexes: 'c', indexes: INDEXES });
   await run({ insert: 'c', documents: DOCUMENTS, ordered: false });

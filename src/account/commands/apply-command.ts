@@ -21,7 +21,7 @@ import { type AccountLookups, AccountView, own } from '../account-view.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { createProbeContainer } from '../probe-container.ts';
-import { homeShard, isUnshardedCollection } from '../shards/homes.ts';
+import { homeShard, isUnshardedCollection, maySpan } from '../shards/homes.ts';
 import { abortingOvertakenMoves, decideMove, type MoveCommand } from '../shards/moves.ts';
 import { addShards, decideInAllShards, decideInShard, withShardEdits } from '../shards/shard-commands.ts';
 import { placePartitions, shardsOf } from '../shards/shard-state.ts';
@@ -287,8 +287,8 @@ function createContainer(view: AccountView, command: Of<'createContainer'>): Dec
 }
 
 /**
- * Containers that share throughput share a shard, which enforces it. A MongoDB collection stays in one, since
- * its sorts, unique indexes and change streams read all partitions at once.
+ * Containers that share throughput share a shard, which enforces it. An unsharded MongoDB collection lies in
+ * its database's home shard.
  */
 function placeContainer(
   view: AccountView,
@@ -301,7 +301,8 @@ function placeContainer(
   const group = isUnshardedCollection({ definition }) ? view.containersOf(database) : [];
   const home = homeShard(view.state, group.filter(isUnshardedCollection));
   if (home !== undefined) return Array(count).fill(home);
-  return placePartitions(view.state, count, definition.model?.api === 'mongo' ? 1 : count);
+  const spans = maySpan(view.state, { definition }) && !isUnshardedCollection({ definition });
+  return placePartitions(view.state, count, spans ? count : 1);
 }
 
 function checkShared(view: AccountView, database: string): void {

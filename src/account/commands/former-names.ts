@@ -4,9 +4,15 @@ import { DatabaseError } from '../../errors/index.ts';
 import { historyMinutes, SCRIPTS_MAX, type ScriptDefinition } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
 import type { AccountChange } from '../directory/account-change.ts';
-import { DROPPED_DATABASE, DROPPED_KEEP_MS, DROPPED_KEEP_MS_MAX } from '../dropped-containers.ts';
+import {
+  DROPPED_DATABASE,
+  DROPPED_KEEP_MS,
+  DROPPED_KEEP_MS_MAX,
+  isAmong,
+  owesReport,
+} from '../dropped-containers.ts';
 import { hasFeature } from '../features.ts';
-import { shardState, shardsOf } from '../shards/shard-state.ts';
+import { shardOf, shardState, shardsOf } from '../shards/shard-state.ts';
 import type { AccountState, ContainerRecord, FormerName, Positions } from '../state.ts';
 import { type Decision, find, stamp, step } from './decision.ts';
 
@@ -18,7 +24,7 @@ const PURGED_NAMES_MAX = 512;
 
 export type FormerNameCommand = { readonly timeMs: number } & (
   | {
-      /** What a region had durably when it learned that the name had ended. */
+      /** What one shard of a region had durably when it learned that the name had ended. */
       readonly kind: 'reportFormerName';
       readonly containerRid: string;
       readonly untilMs: number;
@@ -87,13 +93,24 @@ export function findLive({ containers }: AccountState, rid: string): ContainerRe
 }
 
 function withEndedName(state: AccountState, record: ContainerRecord, untilMs: number): FormerName[] {
-  const { regions } = shardState(state, shardsOf(record)[0] ?? 0);
-  const writers = (state.multipleWriteRegions ? regions : regions.slice(0, 1))
+  const byShard = new Map(shardsOf(record).map((shard) => [shard, writersOf(shardState(state, shard))]));
+  const writers = [...new Set([...byShard.values()].flat())];
+  const unwritten = writers.flatMap((origin) => {
+    const others = record.partitions.filter((one) => !byShard.get(shardOf(record, one))?.includes(origin));
+    return others.length === 0 ? [] : [[origin, others.map(({ id }) => id)] as const];
+  });
+  const recent = (record.formerNames ?? []).filter((name) => name.untilMs > untilMs - NAME_KEEP_MS);
+  const ended = {
+    ...{ id: record.definition.id, untilMs, writers, awaited: writers, writes: {} },
+    ...(unwritten.length > 0 && { unwritten: Object.fromEntries(unwritten) }),
+  };
+  return [...recent, ended].slice(-FORMER_NAMES_MAX);
+}
+
+function writersOf({ regions, multipleWriteRegions }: AccountState): Origin[] {
+  return (multipleWriteRegions ? regions : regions.slice(0, 1))
     .filter(({ phase, isInterrupted }) => phase === undefined || phase === 'leaving' || isInterrupted)
     .map(({ origin }) => origin);
-  const recent = (record.formerNames ?? []).filter((name) => name.untilMs > untilMs - NAME_KEEP_MS);
-  const ended = { id: record.definition.id, untilMs, writers, awaited: writers, writes: {} };
-  return [...recent, ended].slice(-FORMER_NAMES_MAX);
 }
 
 /** When a dropped container is due for deletion. It waits longer for a region that has not reported. */
@@ -115,7 +132,7 @@ export function decideFormerName(view: AccountView, command: FormerNameCommand):
     ...(dropped && { dropped: { ...dropped, keptUntilMs } }),
     formerNames: formerNames.map((name) =>
       command.kind === 'reportFormerName' && command.untilMs === name.untilMs
-        ? reported(name, command)
+        ? reported(old, name, command)
         : name,
     ),
   };
@@ -124,21 +141,28 @@ export function decideFormerName(view: AccountView, command: FormerNameCommand):
 
 /** A region may already have writes that another made under the next name, so each speaks only for itself. */
 function reported(
+  { partitions }: ContainerRecord,
   name: FormerName,
   report: { readonly origin: Origin; readonly writes: Positions },
 ): FormerName {
   if (!name.awaited.includes(report.origin)) return name;
   const writes = { ...name.writes };
+  const ids = [...(name.reported?.[report.origin] ?? [])];
   for (const [id, entries] of Object.entries(report.writes)) {
+    const heir = partitions.find((one) => isAmong([id], one) && owesReport(name, report.origin, one));
+    if (heir === undefined) continue;
+    const isCounted = ([origin]: (typeof entries)[number]) =>
+      origin === report.origin || !name.writers.includes(origin) || isAmong(name.unwritten?.[origin], heir);
     const vector = new VersionVector(writes[id] ?? []);
-    vector.join(
-      new VersionVector(
-        entries.filter(([origin]) => origin === report.origin || !name.writers.includes(origin)),
-      ),
-    );
+    vector.join(new VersionVector(entries.filter(isCounted)));
     writes[id] = [...vector.entries()];
+    ids.push(id);
   }
-  return { ...name, writes, awaited: name.awaited.filter((origin) => origin !== report.origin) };
+  const partial = { ...name, writes, reported: { ...name.reported, [report.origin]: ids } };
+  if (partitions.some((one) => owesReport(partial, report.origin, one))) return partial;
+  const awaited = name.awaited.filter((origin) => origin !== report.origin);
+  const { reported: _, ...whole } = name;
+  return { ...(awaited.length === 0 ? whole : name), writes, awaited };
 }
 
 function purge(

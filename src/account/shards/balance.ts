@@ -22,16 +22,18 @@ export function balancingMove(
   const groups = collectionsByDatabase(state);
   const candidates = containers.flatMap((container) => {
     // The whole group will follow, so it has to be together and free to move, and must fit into the gap.
-    const group = (isUnshardedCollection(container) && groups.get(container.databaseRid)) || [container];
-    if (group.length > 1 && (container !== group[0] || !isFreeToMove(account, group))) return [];
-    const counts = rangeCounts(state, [container]);
+    const group = (isUnshardedCollection(container) && groups.get(container.databaseRid)) || undefined;
+    const size = group?.flatMap(rangesOf).length ?? 1;
+    if (group && size > 1 && (container !== group[0] || !isFreeToMove(account, group))) return [];
+    // The ranges of an unsharded collection stay together, and so count as one.
+    const counts = rangeCounts(state, [container]).map((count) => (group ? Math.min(count, 1) : count));
     const [to = 0] = [...free].sort((a, b) => gap(counts, a, b) || gap(totals, a, b));
     return rangesOf(container).flatMap((range) => {
       const [partition] = range.partitions;
       if (isPinnedRange(container, range) || whyImmovable(account, container)) return [];
       const from = shardOf(container, partition);
       const [ownGap, totalGap] = [gap(counts, from, to), gap(totals, from, to)];
-      if (!free.has(from) || ownGap < 1 || Math.max(ownGap, totalGap) <= group.length) return [];
+      if (!free.has(from) || ownGap < 1 || Math.max(ownGap, totalGap) <= size) return [];
       return {
         containerRid: container.rid,
         rangeId: range.id,
@@ -54,7 +56,8 @@ export function gatheringMove(account: Pick<AccountView, 'state' | 'offerFor'>):
   const { state } = account;
   for (const [databaseRid, group] of collectionsByDatabase(state)) {
     const to = homeShard(state, group);
-    if (to === undefined || group.length === 1 || !isGathering(state, databaseRid)) continue;
+    const isTogether = group.flatMap(shardsOf).every((shard) => shard === to);
+    if (to === undefined || isTogether || !isGathering(state, databaseRid)) continue;
     // A move in progress may be giving the database another home.
     if (movesOf(state).some(({ containerRid }) => group.some(({ rid }) => rid === containerRid))) continue;
     const [move] = group.flatMap((container) => movesTo(account, container, to));

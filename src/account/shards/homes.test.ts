@@ -9,7 +9,7 @@ import { shardsOf } from './shard-state.ts';
 const UNSHARDED = { paths: ['/_partitionKey'], kind: 'Hash', systemKey: true };
 
 /** An account of two shards. Each database has unsharded collections, in the shards that are given. */
-function accountWith(databases: Record<string, (number | undefined)[]>) {
+function accountWith(databases: Record<string, (number | undefined)[]>, throughput?: object) {
   const consistency = { level: 'Session', stalenessOperations: 100_000, stalenessSeconds: 300 };
   let state = initialAccountState({
     id: 'a',
@@ -31,7 +31,7 @@ function accountWith(databases: Record<string, (number | undefined)[]>) {
         ...normalizeContainer({ id: `${id}${at}`, partitionKey: UNSHARDED }),
         model: { api: 'mongo' },
       };
-      const record = apply({ kind: 'createContainer', databaseRid, definition });
+      const record = apply({ kind: 'createContainer', databaseRid, definition, throughput });
       // As an older release has placed it.
       const containers = { ...state.containers, [record.rid]: { ...record, shards: [shard] } };
       if (shard !== undefined) state = { ...state, containers };
@@ -39,6 +39,7 @@ function accountWith(databases: Record<string, (number | undefined)[]>) {
   }
   return {
     apply,
+    containers: () => Object.values(state.containers),
     placement: () => Object.values(state.containers).flatMap(shardsOf).join(''),
     /** Completes the moves that the balancer would begin, and counts them. */
     settle() {
@@ -68,4 +69,14 @@ test('the balancer moves a database as a whole', () => {
   const account = accountWith({ a: [0, 0, 0], b: [0, 0] });
   account.settle();
   expect(['00011', '11100']).toContain(account.placement());
+});
+
+test('the ranges of an unsharded collection are created together, and follow one that moves', () => {
+  const account = accountWith({ a: [undefined] }, { kind: 'manual', throughput: 18_000 });
+  expect([account.placement(), account.settle()]).toEqual(['0', 0]);
+  const containerRid = account.containers()[0].rid;
+  const copy = account.apply({ kind: 'beginMove', containerRid, rangeId: '1', to: 1 }).copy.number;
+  for (const step of ['copying', 'sealing', 'draining'])
+    account.apply({ kind: 'reportMove', copy, step, origin: 1 });
+  expect([account.settle(), account.placement()]).toEqual([2, '1']);
 });

@@ -18,6 +18,11 @@ export function isUnshardedCollection({
   return !dropped && definition.model?.api === 'mongo' && definition.partitionKey.systemKey === true;
 }
 
+/** Whether every node can serve the container from several shards. */
+export function maySpan(state: AccountState, { definition }: Pick<ContainerRecord, 'definition'>): boolean {
+  return definition.model?.api !== 'mongo' || hasFeature(state, 'spanningCollections');
+}
+
 /** The unsharded collections of each database that has any, by its rid. Oldest first. */
 export function collectionsByDatabase({ containers }: AccountState): Map<string, ContainerRecord[]> {
   const groups = new Map<string, ContainerRecord[]>();
@@ -38,7 +43,7 @@ export function homeShard(state: AccountState, group: readonly ContainerRecord[]
   // A collection with shared throughput cannot move.
   const fixed = group.find(({ rid }) => !owners.has(rid));
   if (fixed !== undefined) return shardOfOne(fixed);
-  const shards = group.map(shardOfOne);
+  const shards = group.flatMap(shardsOf);
   const chosen = state.databases[oldest.databaseRid]?.shard;
   if (chosen !== undefined && shards.includes(chosen)) return chosen;
   const counts = new Map<number, number>();

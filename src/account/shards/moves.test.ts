@@ -73,13 +73,21 @@ test('the balancer evens out each container and the totals, and then stops', () 
   expect(grownAccount([1], 4).balance()).toEqual(['0']);
 });
 
-test('the balancer leaves pinned ranges and a MongoDB collection where they are', () => {
+test('the balancer leaves pinned ranges where they are', () => {
   const { begin, finish, balance } = grownAccount([2], 2);
   for (const rangeId of ['1', '2']) finish(begin({ rangeId, isPinned: true }));
   expect(balance()).toEqual(['11']);
-  const mongo = grownAccount([2], 2, { model: { api: 'mongo' } });
-  expect(mongo.balance()).toEqual(['00']);
-  expect(mongo.begin).toThrow('stay together');
+});
+
+test('a sharded MongoDB collection spreads once every node is upgraded, and an unsharded one never', () => {
+  const model = { api: 'mongo' };
+  expect(grownAccount([2], 2, { model }).balance()).toEqual(['01']);
+  const older = FEATURES.filter((feature) => feature !== 'spanningCollections');
+  const upgrading = grownAccount([2], 2, { model }, older);
+  expect(upgrading.balance()).toEqual(['00']);
+  expect(upgrading.begin).toThrow('every node is upgraded');
+  const partitionKey = { paths: ['/_partitionKey'], kind: 'Hash', systemKey: true };
+  expect(grownAccount([3], 2, { model, partitionKey }).balance()).toEqual(['000']);
 });
 
 test('impossible moves are refused with their reason', () => {

@@ -17,7 +17,7 @@ import { withChanges } from '../directory/account-change.ts';
 import { hasFeature } from '../features.ts';
 import { changeOf, type ListedRange, lineagesOf, rangeById, rangeIdOf } from '../ranges.ts';
 import type { AccountState, ContainerRecord, Fencing, PartitionRecord } from '../state.ts';
-import { homeShard, isUnshardedCollection } from './homes.ts';
+import { homeShard, isUnshardedCollection, maySpan } from './homes.ts';
 import { fencesOfPartitions, shardOf, shardState } from './shard-state.ts';
 
 type Position = readonly (readonly [Origin, number])[];
@@ -120,8 +120,6 @@ export function whyImmovable(
   container: ContainerRecord,
 ): string | undefined {
   if (account.offerFor(container.rid) === undefined) return 'its container has no throughput of its own';
-  if (container.definition.model?.api === 'mongo' && container.partitions.length > 1)
-    return 'the ranges of a MongoDB collection stay together';
   return undefined;
 }
 
@@ -138,6 +136,8 @@ export function moveObstacle(
   if (change !== undefined) return `it is being ${change}`;
   if (range.partitions.length > 1 && !hasFeature(state, 'mergedMoves'))
     return 'a merged range moves only when every node has been upgraded';
+  if (container.partitions.length > 1 && !maySpan(state, container))
+    return 'a MongoDB collection spans shards only once every node is upgraded';
   const views = [shardState(state, from), shardState(state, to)] as const;
   for (const view of views) {
     const absent = view.regions.find(({ phase }) => phase !== undefined);

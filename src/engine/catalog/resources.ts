@@ -197,7 +197,8 @@ class AccountResources implements Resources {
     computedPropertiesOf(definition);
     const timeMs = this.#runtime.nowMs();
     demandWriteRole(this.#state, this.#region);
-    return withUniqueKeys(this.#containers, old, model?.uniqueKeys ?? [], async () => {
+    const shard = { directory: this.#directory, containers: this.#containers };
+    return withUniqueKeys(shard, old, model?.uniqueKeys ?? [], async () => {
       const record = await this.#execute({
         kind: 'replaceContainer',
         rid: old.rid,

@@ -1,5 +1,5 @@
 /** Long polling of the change feed: see `ChangeRequest.waitMs`. */
-import type { Directory } from '../../account/index.ts';
+import { type Directory, shardsOf } from '../../account/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { Containers } from '../catalog/containers.ts';
@@ -8,7 +8,7 @@ import type { ChangeRequest, ChangeResult } from '../engine.ts';
 
 export interface LongPollOptions {
   readonly runtime: Runtime;
-  readonly directory: Pick<Directory, 'onChange'>;
+  readonly directory: Pick<Directory, 'state' | 'onChange'>;
   readonly containers: Containers;
   readonly host: Pick<PartitionHost, 'onDurable' | 'onDropped'>;
   readonly operationTimeoutMs: number;
@@ -16,6 +16,8 @@ export interface LongPollOptions {
 
 /** A poll waits for at most this share of the operation timeout; the last read needs the rest. */
 const WAIT_SHARE = 0.5;
+/** The writes of other shards wake nobody here, so their partitions are read again this often. */
+const REMOTE_POLL_MS = 100;
 
 /** Repeats `read` whenever the container's log grows, until there is a change or the wait is over. */
 export async function pollChanges(
@@ -30,6 +32,7 @@ export async function pollChanges(
   for (let { start } = request; ; ) {
     const { record } = containers.owner(request.path, request.withDetails);
     const watched = numbersOf(record);
+    const isSpanning = shardsOf(record).some((shard) => shard !== (directory.state.shard ?? 0));
     const cancels: (() => void)[] = [];
     // Subscribes before reading, so that a write during the read is not missed.
     const hasNews = new Promise<boolean>((resolve) => {
@@ -37,6 +40,7 @@ export async function pollChanges(
         if (numbers.some((number) => watched.has(number))) resolve(true);
       };
       const timer = runtime.after(Math.max(0, endMs - runtime.monotonicMs()), () => resolve(false));
+      if (isSpanning) cancels.push(runtime.after(REMOTE_POLL_MS, () => resolve(true)));
       cancels.push(
         timer,
         host.onDurable(wake),

@@ -21,6 +21,8 @@ export interface PartsScope {
   /** Those that this shard holds. */
   readonly parts: readonly Part[];
   readonly withUnindexed: boolean;
+  /** The open transaction whose snapshot the page reads. */
+  readonly transaction?: string | undefined;
 }
 
 export interface OpenParts {
@@ -61,10 +63,10 @@ export async function openParts(
   for (const remote of remotes) remote.sample = sources[0];
   const roots = records.map(({ id, parents }) => parents[0] ?? id);
   const families = [...new Set(roots)].map((root) => sources.filter((_, place) => roots[place] === root));
-  const joined = families.map(joinedSource);
+  const joined = families.map((family) => joinedSource(family, remotes.length > 0));
   const [first] = joined;
   return {
-    source: first !== undefined && joined.length === 1 ? first : new SourcesApart(joined),
+    source: first !== undefined && joined.length === 1 ? first : new SourcesApart(joined, remotes.length > 0),
     members: families.flatMap((family, place) =>
       family.map((source) => ({ source, firstNumber: place * bandSize(families.length) })),
     ),
@@ -73,7 +75,7 @@ export async function openParts(
 }
 
 function openRemote(
-  { handle, request: { path, sessionToken, consistency }, withUnindexed }: PartsScope,
+  { handle, request: { path, sessionToken, consistency }, withUnindexed, transaction }: PartsScope,
   { range }: PartitionRecord,
   otherShards: OtherShards | undefined,
 ): Promise<QuerySource> {
@@ -85,12 +87,13 @@ function openRemote(
     intendedContainerRid: handle.record.rid,
     ...(sessionToken && { sessionToken }),
     ...(consistency && { consistency }),
+    ...(transaction && { transaction }),
   });
 }
 
-function joinedSource(sources: readonly QuerySource[]): QuerySource {
+function joinedSource(sources: readonly QuerySource[], isConcurrent: boolean): QuerySource {
   const [only] = sources;
-  return only !== undefined && sources.length === 1 ? only : new JoinedSource(sources);
+  return only !== undefined && sources.length === 1 ? only : new JoinedSource(sources, isConcurrent);
 }
 
 /** All sources; when one cannot be opened, the others are closed. Rejects as the first that failed. */

@@ -1,12 +1,17 @@
 /** `scan` and `readMany`: finds the partitions, honours the session token, and builds the result. */
-import { type Directory, isInShard, type PartitionRecord } from '../../account/index.ts';
+import type { Directory, PartitionRecord } from '../../account/index.ts';
 import { asBuffer, assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
 import type { EpkRange, FilterPath } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { isDecidable, planFilter, type QuerySource } from '../../scan/index.ts';
-import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
+import {
+  type ContainerHandle,
+  effectiveKeyOf,
+  partitionFor,
+  partitionsOverlapping,
+} from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import type { ForwardedCall, Forwarder } from '../consistency/forwarding.ts';
 import { headOf, sessionDemand } from '../consistency/request-gate.ts';
@@ -67,7 +72,6 @@ interface ScanContext extends PartsScope {
   readonly epkRange: EpkRange | undefined;
   readonly page: ScanPage;
   readonly start: ScanPosition | undefined;
-  readonly transaction: string | undefined;
 }
 
 interface ScanOutcome extends Pick<ScanResult, 'isOrdered' | 'indexPaths' | 'sorted'> {
@@ -129,11 +133,9 @@ export class ModelReads {
   }
 
   async readRetry(request: RetryRequest): Promise<RetryResult> {
-    const { directory, items } = this.#options;
-    const handle = items.owner(request.path, request);
-    const own = handle.record.partitions.filter((one) => isInShard(directory.state, handle.record, one));
-    // A shard that has lost all its partitions redirects the caller.
-    const records = own.length > 0 ? own : handle.record.partitions;
+    const { epkRanges = [EVERYTHING] } = request;
+    const handle = this.#options.items.owner(request.path, request);
+    const records = new Set(epkRanges.flatMap((range) => partitionsOverlapping(handle, range)));
     const parts = await this.#reach(handle, records, { kind: 'readRetry', request });
     if (!Array.isArray(parts)) return parts as RetryResult;
     const { retry, fence } = request;

@@ -48,6 +48,8 @@ export interface OpenRequest extends RequestContext {
   /** The partition's whole range. */
   readonly epkRange: EpkRange;
   readonly withUnindexed: boolean;
+  /** Shows the partition as this open transaction of its shard sees it. */
+  readonly transaction?: string;
 }
 
 export interface ReadRequest extends RequestContext, SnapshotAddress {

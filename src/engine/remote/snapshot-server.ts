@@ -12,6 +12,7 @@ import type { FeedResult } from '../engine.ts';
 import { groupPartition } from '../feeds/partition-groups.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import { beginPace } from '../requests/pace.ts';
+import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import type {
   OpenedSnapshot,
   OpenRequest,
@@ -28,6 +29,7 @@ export interface SnapshotServerOptions {
   readonly containers: Containers;
   readonly host: Pick<PartitionHost, 'openSource' | 'scanBackpressure'>;
   readonly forwarder: Forwarder;
+  readonly transactions: OpenTransactions;
   readonly operationTimeoutMs: number;
 }
 
@@ -84,8 +86,8 @@ export class SnapshotServer {
   }
 
   async #open(request: OpenRequest, items: ItemOperations): Promise<SnapshotResult> {
-    const { runtime, region, directory, containers, host, operationTimeoutMs } = this.#options;
-    const { path, epkRange, withUnindexed } = request;
+    const { runtime, region, directory, containers, host, transactions, operationTimeoutMs } = this.#options;
+    const { path, epkRange, withUnindexed, transaction } = request;
     const handle = items.owner(path, request);
     const record = partitionFor(handle, epkRange.min);
     if (record.range.min !== epkRange.min || record.range.max !== epkRange.max) throw rangeGone();
@@ -98,7 +100,10 @@ export class SnapshotServer {
     }
     await host.scanBackpressure(partition);
     containers.requireOpen(handle, record, partition);
-    const source = await host.openSource(partition, { withUnindexed });
+    const source = await host.openSource(partition, {
+      withUnindexed,
+      ...(transaction && { overlayNow: () => transactions.get(transaction).overlay(partition) }),
+    });
     const head = headOf(directory.state, handle, record, partition, 0);
     const page = { ...head, rows: [], continuation: undefined, metrics: undefined };
     const id = runtime.uuid();

@@ -16,6 +16,7 @@ import { routeJoint } from './joint-calls.ts';
 import { demandFit, demandShallow } from './message-size.ts';
 import { listConflicts, readMany, readRetry, usage, whereFound } from './scatter-gather.ts';
 import { ShardRouter, type ShardRouterOptions } from './shard-router.ts';
+import { withKeysInAllShards } from './unique-keys.ts';
 import { decodeError } from './wire-error.ts';
 
 function noPartition(): never {
@@ -36,9 +37,11 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
   const containers = new Containers(directory, NO_PARTITIONS);
   const resources = createResources({ ...options, containers, partitions: NO_PARTITIONS });
   resources.usage = (path, rangeId) => usage(router, path, rangeId);
-  resources.replaceContainer = async (path, ...rest) => {
+  resources.replaceContainer = async (path, body, ifMatch, model) => {
     containers.container(path);
-    return router.call('replaceContainer', { path }, ...rest);
+    return withKeysInAllShards({ ...options, router }, path, model?.uniqueKeys ?? [], () =>
+      router.call('replaceContainer', { path }, body, ifMatch, model),
+    );
   };
   return {
     get account() {

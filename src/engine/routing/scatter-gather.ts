@@ -1,6 +1,6 @@
 /** The reads that combine the shards of one container. Each shard answers from its own snapshot. */
 
-import { shardsOf } from '../../account/index.ts';
+import { shardOf, shardsOf } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -71,9 +71,12 @@ export async function whereFound<R>(
 
 /** The answer of the shard that has the retry record, if one does, with the session tokens of all. */
 export async function readRetry(router: ShardRouter, request: RetryRequest): Promise<RetryResult> {
-  const answers = await askAll(router, request.path, (one) =>
-    router.call('readRetry', { ...request, ...one }),
-  );
+  const answers = await askAll(router, request.path, (one) => {
+    // The shards may learn of a move before the router, and then none would answer for the partition.
+    const container = router.containerOf(request.path);
+    const own = container.partitions.filter((partition) => shardOf(container, partition) === one.shard);
+    return router.call('readRetry', { ...request, ...one, epkRanges: own.map(({ range }) => range) });
+  });
   const sessionToken = answers.map((answer) => answer.sessionToken).join(',');
   return { ...answers.reduce((a, b) => (a.rows.length > 0 ? a : b)), sessionToken };
 }

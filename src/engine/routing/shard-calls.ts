@@ -1,7 +1,7 @@
 /** The operations that only the shard of a container can serve. */
 
-import type { JsonObject } from '../../base/index.ts';
-import type { ContainerModel, EpkRange, PartitionKey } from '../../resource/index.ts';
+import { assert, type JsonObject } from '../../base/index.ts';
+import type { ContainerModel, EpkRange, ModelUniqueKey, PartitionKey } from '../../resource/index.ts';
 import type {
   BatchRequest,
   ContainerPath,
@@ -27,7 +27,8 @@ export interface Addressed extends RequestContext {
 }
 
 /** Arguments and results are plain data, except for callbacks, which stay within a process. */
-export function shardOperations({ items, scripts, resources, conflicts }: Engine) {
+export function shardOperations({ items, scripts, resources, conflicts, keyProposals }: Engine) {
+  assert(keyProposals !== undefined, 'a shard serves calls with its own engine');
   const transact: Items['transact'] = (scope, body) =>
     'others' in scope
       ? items.transactMany(scope as JointScope, (parts) => body(asOne(parts)))
@@ -52,6 +53,10 @@ export function shardOperations({ items, scripts, resources, conflicts }: Engine
     replay: (scope: PartitionScope, attempt: Attempt) => replay({ transact }, scope, attempt),
     replaceContainer: ({ path }: Addressed, body: JsonObject, ifMatch?: string, model?: ContainerModel) =>
       resources.replaceContainer(path, body, ifMatch, model),
+    proposeKeys: ({ path }: Addressed, id: string, keys: readonly ModelUniqueKey[]) =>
+      keyProposals.propose(path, id, keys),
+    renewKeys: (_: Addressed, id: string) => keyProposals.renew(id),
+    withdrawKeys: (_: Addressed, id: string) => keyProposals.withdraw(id),
     async batch(request: BatchRequest) {
       const result = await items.batch(request);
       const results = result.results.map((one) =>

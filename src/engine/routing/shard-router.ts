@@ -53,6 +53,13 @@ const RETRY_SHARE = 0.8;
 const RETRY_MS = 50;
 /** The shard's own timeout comes first, if the shard is alive. */
 const GRACE_MS = 1_000;
+const METADATA: readonly OperationName[] = [
+  'usage',
+  'replaceContainer',
+  'proposeKeys',
+  'renewKeys',
+  'withdrawKeys',
+];
 const CALLBACK_FAILED = new DatabaseError('BadRequest', 'The callback of a routed transaction threw.');
 
 /** Sends each operation to the leader of its shard, and follows that shard when it moves. */
@@ -141,7 +148,9 @@ export class ShardRouter {
     const outcome = await new Promise<ShardOutcome>((resolve) => {
       // Checking a new unique key takes as long as the container is large.
       const deadline =
-        name === 'replaceContainer' ? undefined : this.#deadlines.begin(startMs, () => resolve('unknown'));
+        name === 'replaceContainer' || name === 'proposeKeys'
+          ? undefined
+          : this.#deadlines.begin(startMs, () => resolve('unknown'));
       void transport.send(region, call).then((answer) => {
         deadline?.end();
         resolve(answer);
@@ -188,8 +197,7 @@ export class ShardRouter {
   }
 
   #countUnserved(name: OperationName): void {
-    const isMetadata = name === 'usage' || name === 'replaceContainer';
-    if (!isMetadata) this.#options.unserved?.count(isReadOperation(name) ? 'read' : 'write');
+    if (!METADATA.includes(name)) this.#options.unserved?.count(isReadOperation(name) ? 'read' : 'write');
   }
 
   #isLate(startMs: number): boolean {

@@ -1,14 +1,19 @@
 /** The operations that begin, fill and end an open transaction; see `TransactionOperations`. */
 import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
-import { assert } from '../../base/index.ts';
 import { epkOf, itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
-import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
+import {
+  type ContainerHandle,
+  effectiveKeyOf,
+  partitionFor,
+  partitionsOverlapping,
+} from '../catalog/container-handle.ts';
 import { isGone, servingPartition, throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { EngineOptions } from '../engine-options.ts';
+import { EVERYTHING } from '../feeds/feed-token.ts';
 import type { ModelWritesOptions } from '../models/model-writes.ts';
 import { ResultError } from '../requests/result-error.ts';
-import type { LogicalPartition, ReadSet, TransactionOperations } from '../transaction-operations.ts';
+import type { ReadSet, TransactionOperations } from '../transaction-operations.ts';
 import { demandJointCommits, transactMany } from './joint-writes.ts';
 import { type OpenTransaction, transactionLost, writeConflict } from './open-transaction.ts';
 import type { OpenTransactions } from './open-transactions.ts';
@@ -21,8 +26,7 @@ interface StepOptions extends ModelWritesOptions, WholePartsOptions, Pick<Engine
 
 export function transactionOperations(options: StepOptions): TransactionOperations {
   const { directory, region, containers, items, attempts, transactions, rolledBack } = options;
-  const open = async (request: LogicalPartition | undefined, handle: ContainerHandle) => {
-    const epk = request === undefined ? '' : effectiveKeyOf(handle, request.partitionKey);
+  const open = async (handle: ContainerHandle, epk: string) => {
     const record = partitionFor(handle, epk);
     const partition = await containers.partition(handle, record);
     return { handle, partition, epk, head: () => headOf(directory.state, handle, record, partition, 0) };
@@ -32,7 +36,7 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
     beginTransaction: (request) =>
       throughSplits(async () => {
         demandJointCommits(directory);
-        const { head } = await open(undefined, items.owner(request.path, request));
+        const { head } = await open(items.owner(request.path, request), request.epkRange?.min ?? '');
         do {
           await awaitWholeParts(options);
           await rolledBack?.();
@@ -44,7 +48,8 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
     stage: (target, change) =>
       throughSplits(async () => {
         demandWriteRole(directory.state, region);
-        const place = await open(target, items.owner(target.path, target));
+        const handle = items.owner(target.path, target);
+        const place = await open(handle, effectiveKeyOf(handle, target.partitionKey));
         try {
           transactions.get(target.transaction).stage(place, target, change, directory.state);
           // A staged write tells nothing of stored items, so it waits for no commit.
@@ -62,7 +67,8 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
     },
     async commitTransaction({ transaction: id, reads, retry }) {
       const [first, ...others] = transactions.get(id).scopes;
-      assert(first !== undefined, 'only a transaction that has staged a write is committed');
+      // The partition has moved here, where the transaction has only a snapshot.
+      if (first === undefined) throw transactionLost();
       if (retry !== undefined && attempts.stops(retry)) throw transactionLost();
       return transactMany(options, { ...first, others, retry }, (parts) => {
         const transaction = transactions.get(id);
@@ -78,11 +84,12 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
   };
 }
 
-function validate(options: StepOptions, transaction: OpenTransaction, { containerRid, keys }: ReadSet): void {
+function validate(options: StepOptions, transaction: OpenTransaction, reads: ReadSet): void {
+  const { containerRid, keys, epkRanges = [EVERYTHING] } = reads;
   const { transactions } = options;
   const handle = handleOf(options, containerRid);
   if (keys === undefined)
-    for (const record of handle.record.partitions)
+    for (const record of epkRanges.flatMap((range) => partitionsOverlapping(handle, range)))
       transactions.demandStable(transaction, serving(options, record));
   for (const { partitionKey, id } of keys ?? []) {
     const epk = effectiveKeyOf(handle, partitionKey);

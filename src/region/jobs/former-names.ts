@@ -4,7 +4,9 @@ import {
   type Directory,
   DROPPED_DATABASE,
   type FormerName,
+  isAmong,
   isInShard,
+  owesReport,
   type Positions,
   purgeTimeOf,
 } from '../../account/index.ts';
@@ -29,7 +31,7 @@ export interface FormerNamesOptions {
 export class FormerNames {
   readonly #options: FormerNamesOptions;
   /** By `untilMs`: the reports that the account has not taken yet. */
-  readonly #reports = new Map<number, { readonly writes: Positions; isSending: boolean }>();
+  readonly #reports = new Map<number, { writes: Positions; isSending: boolean }>();
   #isPurging = false;
 
   constructor(options: FormerNamesOptions) {
@@ -56,17 +58,21 @@ export class FormerNames {
     await Promise.all([this.look(named), this.#purge()]);
   }
 
-  async #report(container: ContainerRecord, { untilMs }: FormerName): Promise<void> {
+  async #report(container: ContainerRecord, name: FormerName): Promise<void> {
     const { runtime, directory, origin, host, isStopped } = this.#options;
-    const writes: Record<string, Positions[string]> = {};
+    const { untilMs } = name;
+    const report = this.#reports.get(untilMs) ?? { writes: {}, isSending: false };
+    const writes = { ...report.writes };
     const syncs: (() => Promise<void> | undefined)[] = [];
     for (const record of container.partitions) {
-      const partition = isInShard(directory.state, container, record) && servingPartition(host, record);
-      if (!partition) return;
-      writes[record.id] = [...partition.applied.vector.entries()];
+      if (!isInShard(directory.state, container, record) || !owesReport(name, origin, record)) continue;
+      const partition = servingPartition(host, record);
+      if (partition === undefined) return;
+      if (!isAmong(Object.keys(writes), record)) writes[record.id] = [...partition.applied.vector.entries()];
       syncs.push(() => partition.settled(partition.applied.lsn));
     }
-    const report = this.#reports.get(untilMs) ?? { writes, isSending: false };
+    if (syncs.length === 0) return;
+    report.writes = writes;
     this.#reports.set(untilMs, report);
     if (report.isSending) return;
     report.isSending = true;
@@ -74,7 +80,7 @@ export class FormerNames {
       await Promise.all(syncs.map((sync) => sync()));
       if (isStopped()) return;
       const command = { kind: 'reportFormerName', containerRid: container.rid, untilMs, origin } as const;
-      await directory.execute({ ...command, writes: report.writes, timeMs: runtime.nowMs() });
+      await directory.execute({ ...command, writes, timeMs: runtime.nowMs() });
     } catch (error) {
       // The next tick tries again.
       if (!(error instanceof DatabaseError)) throw error;

@@ -3,10 +3,8 @@ import { expect, test, vi } from 'vitest';
 import { FEATURES } from '../../../src/account/index.ts';
 import { ClusterNode } from '../../../src/cluster/index.ts';
 import { PERFECT_LINK } from '../environment/simulated-network.ts';
-import { connectTo, nextBatchOf, preloadMongo } from './mongo-kit.ts';
+import { connectTo, nextBatchOf, transactionOf } from './mongo-story.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
-
-await preloadMongo();
 
 const NODES = ['A1', 'A2', 'A3'];
 const SESSIONS = Array.from({ length: 12 }, (_, id) => ({ lsid: { id } }));
@@ -37,15 +35,6 @@ const openCursors = async (run) => {
   return cursors;
 };
 const openCount = async (run) => (await run({ serverStatus: 1, ...IN_ADMIN })).metrics.cursor.open.total;
-
-function transactionOf(run, session, txnNumber = 1) {
-  let start: object = { startTransaction: true };
-  return (command) => {
-    const whole = { ...command, ...session, txnNumber, autocommit: false, ...start };
-    start = {};
-    return run(whole);
-  };
-}
 
 test('sessions spread over the nodes, and their cursors work and end through any node', () =>
   play(async ({ run }) => {

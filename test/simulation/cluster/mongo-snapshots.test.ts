@@ -117,18 +117,18 @@ test('beyond eight shards a read-only commit validates, unless it asked for the 
     await exact(COMMIT);
   }));
 
-test('a shard without a leader delays one transaction of the others, and rejoins their snapshots', () =>
+test('a shard without a leader delays one transaction on each node, and rejoins the snapshots', () =>
   spread(6, 2, async (cluster, { run, begin }) => {
     let hasLeader = false;
     delay = (_, { path }) => (path.database === inDatabase(1) ? cluster.until(() => hasLeader) : undefined);
     const wereSlow = [];
-    for (let round = 0; round < 3; round++) {
+    for (let round = 0; round < 8; round++) {
       const [statement, startMs] = [begin(), cluster.runtime.elapsedMs];
       await statement(add(0));
       await statement(COMMIT);
       wereSlow.push(cluster.runtime.elapsedMs - startMs > 500);
     }
-    expect(wereSlow).toEqual([true, false, false]);
+    expect(wereSlow.filter(Boolean)).toHaveLength(2);
     hasLeader = true;
     await cluster.sleep(1_000);
     const statement = begin();

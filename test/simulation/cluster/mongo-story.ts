@@ -12,24 +12,31 @@ vi.spyOn(API_LOADERS, 'mongo').mockImplementation(async () => create);
 
 let sessions = 0;
 
+export function connectTo(cluster: SimulatedCluster, node: string, key = KEY) {
+  const apis = cluster.running.get(node).node.router.apis();
+  return connectMongo({ connect: () => new MemoryConnection((one) => apis.accept('mongo', one)) }, key);
+}
+
+/** Each call of the result is one statement of a new transaction. */
+export function transactionOf(run, session = { lsid: { id: ++sessions } }, txnNumber = 1) {
+  let start: object = { startTransaction: true };
+  return (command: object) => {
+    const whole = { ...command, ...session, txnNumber, autocommit: false, ...start };
+    start = {};
+    return run(whole);
+  };
+}
+
 export async function connect(cluster, region = 'A') {
   await cluster.until(() => cluster.running.get(cluster.leader(region))?.node.isReady);
-  const apis = cluster.running.get(cluster.leader(region)).node.router.apis();
-  const client = await connectMongo(
-    { connect: () => new MemoryConnection((one) => apis.accept('mongo', one)) },
-    KEY,
-  );
-  /** Each call of the result is one statement of a new transaction. */
-  const begin = () => {
-    const session = { lsid: { id: ++sessions }, txnNumber: 1, autocommit: false };
-    let start: object = { startTransaction: true };
-    return (command: object) => {
-      const whole = { ...command, ...session, ...start };
-      start = {};
-      return client.run(whole);
-    };
-  };
-  return { ...client, begin };
+  const client = await connectTo(cluster, cluster.leader(region));
+  return { ...client, begin: () => transactionOf(client.run) };
+}
+
+/** The command for the next batch of a reply's cursor. */
+export function nextBatchOf({ id, ns }, more = {}) {
+  const [$db, ...name] = ns.split('.');
+  return { getMore: { $numberLong: `${id.$numberLong ?? id}` }, collection: name.join('.'), $db, ...more };
 }
 
 export function play(seed, level, story: (cluster: SimulatedCluster) => Promise<void>, shards = 2) {

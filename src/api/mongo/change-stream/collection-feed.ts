@@ -11,10 +11,12 @@ import {
 import { VersionVector } from '../../../causality/index.ts';
 import type { ChangeResult, ChangeStart } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
+import { sleep } from '../../../runtime/index.ts';
 import { type Doc, decodeDocument, doc, keyOf, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { creationOf, type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
 import { collectionNameOf } from '../catalog/namespace.ts';
+import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { turnOf } from '../session/turns.ts';
 import type { ChangeRow } from './change-event.ts';
@@ -22,6 +24,7 @@ import { type StreamPosition, seenText } from './resume-token.ts';
 
 /** A write's clock may be behind the clock that dated the collection. */
 const CLOCK_SKEW_MS = 60_000;
+const NEWS_POLL_MS = 20;
 
 const identityOf = ({ current, metadata: { id, timeMs } }: ChangeRow): string =>
   JSON.stringify([current.id ?? id, current._etag, timeMs]);
@@ -268,7 +271,7 @@ export class CollectionFeed {
 
   /** Undefined if the collection was dropped, renamed or deleted meanwhile. */
   async #page(
-    { services: { engine, catalog } }: Operation,
+    { services: { engine, catalog, runtime } }: Operation,
     etag: string | undefined,
     waitMs: number,
   ): Promise<ChangeResult | undefined> {
@@ -293,6 +296,9 @@ export class CollectionFeed {
       return await engine.items.changes({ ...request, mode: 'all', withDetails: true });
     } catch (error) {
       if (pathNow()?.container !== path.container) return undefined;
+      // A shard has learned of the drop or rename before this node, or after it.
+      if (isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch'))
+        return void (await sleep(runtime, NEWS_POLL_MS));
       const isLost = error instanceof DatabaseError && error.code === 'BadRequest';
       throw isLost ? new MongoError('ChangeStreamHistoryLost', error.message) : error;
     }

@@ -11,6 +11,7 @@ import type { Query } from './query.ts';
 
 /** The documents whose entries stand for all in an index size. */
 const SAMPLE_SIZE = 128;
+const SAMPLE_BYTES = 4 << 20;
 /** What an entry takes for its document's number. */
 const NUMBER_BYTES = 4;
 /** With this many counters, those of dropped collections are removed. */
@@ -69,8 +70,13 @@ export async function indexStats({ services, client }: Operation, collection: Co
 export async function indexSizes(all: Query, count: number): Promise<Map<string, number>> {
   const { collection } = all;
   if (collection === undefined) return new Map();
-  const { value: page } = await all.pages(SAMPLE_SIZE, {})[Symbol.asyncIterator]().next();
-  const sample: readonly Buffer[] = page.rows;
+  const sample: Buffer[] = [];
+  // A page ends at the edge of a shard.
+  for await (const { rows } of all.pages(SAMPLE_SIZE, {})) {
+    sample.push(...rows.slice(0, SAMPLE_SIZE - sample.length));
+    if (sample.length === SAMPLE_SIZE || sample.reduce((sum, row) => sum + row.length, 0) >= SAMPLE_BYTES)
+      break;
+  }
   const sizes = new Map<string, number>();
   for (const index of collection.indexes) {
     const view = sortedViewsOf(collection).get(index);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { doc } from '../bson/index.ts';
+import { RegionNodes } from '../nodes/region-nodes.ts';
 import { Operation } from '../operation.ts';
 import { Cursors, sourceOf } from './cursors.ts';
 
@@ -10,7 +11,8 @@ test.each([
 ])('a region holds $fitting cursors that read $matchedBytes bytes', async ({ matchedBytes, fitting }) => {
   let draws = 0;
   const runtime = { nowMs: () => 0, monotonicMs: () => 0, random: () => ++draws / 2 ** 20 };
-  const operation = new Operation({ runtime }, {}, doc({ find: 'c', batchSize: 0, $db: 'd' }));
+  const services = { runtime, nodes: new RegionNodes({ runtime }) };
+  const operation = new Operation(services, {}, doc({ find: 'c', batchSize: 0, $db: 'd' }));
   operation.matchedBytes = matchedBytes;
   const cursors = new Cursors();
   const open = async () => (await cursors.open(operation, 'c', sourceOf([]))).get('cursor').get('id');

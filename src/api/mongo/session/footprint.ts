@@ -1,20 +1,21 @@
 /** What a transaction has read and written, in the two forms in which a commit can validate it. */
 import { crc32 } from 'node:zlib';
-import type { AccountState } from '../../../account/index.ts';
+import { type AccountState, shardOf } from '../../../account/index.ts';
 import { type Change, type ItemTransaction, type ReadSet, uniqueViolationOf } from '../../../engine/index.ts';
 import { etagWithin } from '../../../resource/index.ts';
 import type { Collection, DocumentKey, Namespace } from '../catalog/collection.ts';
-import { moveCountOf } from './snapshot.ts';
-import { shardOfCollection } from './snapshot-shards.ts';
+import { hasMovedSince, partitionOfKey, shardOfKey } from './placement.ts';
 import { type DocumentPlace, writeConflict } from './transaction.ts';
 
-/** Of a collection with more reads than this, any change conflicts. */
+/** Of a collection with more reads than this in one shard, any change there conflicts. */
 const READ_KEYS_MAX = 50_000;
 const KEY_OVERHEAD_BYTES = 128;
 
+/** What was read of one collection in one shard. */
 interface Reads {
   /** As of the first read. */
   readonly collection: Collection;
+  readonly shard: number;
   /** Undefined: too many to list. */
   documents: Map<string, { readonly key: DocumentKey; readonly fingerprint: string }> | undefined;
 }
@@ -26,20 +27,27 @@ export interface ShardReads {
 }
 
 export class Footprint {
-  /** By the rid of the container. Every written document was read first. */
+  /** By the rid of the container and the shard. Every written document was read first. */
   readonly #reads = new Map<string, Reads>();
   readonly writes: (DocumentPlace & { readonly change: Change })[] = [];
 
   /** Returns the bytes of memory that this takes. */
   noteRead({ collection, key }: DocumentPlace, row: Buffer | undefined): number {
-    const { rid } = collection.record;
-    const reads = this.#reads.get(rid) ?? { collection, documents: new Map() };
-    this.#reads.set(rid, reads);
+    const shard = shardOfKey(collection.record, key.partitionKey);
+    const part = `${collection.record.rid} ${shard}`;
+    const reads = this.#reads.get(part) ?? { collection, shard, documents: new Map() };
+    this.#reads.set(part, reads);
     const name = collection.shardKey === undefined ? key.id : JSON.stringify([key.partitionKey, key.id]);
     if (reads.documents === undefined || reads.documents.has(name)) return 0;
     reads.documents.set(name, { key, fingerprint: fingerprintOf(row) });
     if (reads.documents.size > READ_KEYS_MAX) reads.documents = undefined;
     return name.length + KEY_OVERHEAD_BYTES;
+  }
+
+  /** The shard of the writes; undefined without any. */
+  get shard(): number | undefined {
+    const [first] = this.writes;
+    return first && shardOfKey(first.collection.record, first.key.partitionKey);
   }
 
   /** For the shard that has the snapshot. */
@@ -49,11 +57,10 @@ export class Footprint {
 
   /** The reads in each shard but that of the writes. */
   readsElsewhere(): ShardReads[] {
-    const [first] = this.writes;
-    const own = first && shardOfCollection(first.collection);
+    const own = this.shard;
     const byShard = new Map<number, ShardReads>();
     for (const one of this.#reads.values()) {
-      const shard = shardOfCollection(one.collection);
+      const { shard } = one;
       const known = byShard.get(shard) ?? { shard, path: one.collection.path, reads: [] };
       known.reads.push(readSetOf(one));
       if (shard !== own) byShard.set(shard, known);
@@ -61,16 +68,20 @@ export class Footprint {
     return [...byShard.values()];
   }
 
-  /** Whether the collections have moved away from the snapshot, and are together again. */
+  /** Whether the documents have moved away from the snapshot, and are together again. */
   hasMoved({ containers }: AccountState): boolean {
-    const before = this.#validated().map(({ collection }) => collection.record);
-    const now = before.flatMap(({ rid }) => containers[rid] ?? []);
-    const isTogether = new Set(now.map((record) => shardOfCollection({ record }))).size === 1;
-    return (
-      now.length === before.length &&
-      isTogether &&
-      before.some((one, at) => moveCountOf(one) !== moveCountOf(now[at]))
-    );
+    const shards = new Set<number>();
+    let isMoved = false;
+    for (const { collection, documents } of this.#validated()) {
+      const now = containers[collection.record.rid];
+      if (now === undefined || documents === undefined) return false;
+      for (const { key } of documents.values()) {
+        const partition = partitionOfKey(now, key.partitionKey);
+        shards.add(shardOf(now, partition));
+        isMoved ||= hasMovedSince(collection.record, partition);
+      }
+    }
+    return isMoved && shards.size === 1;
   }
 
   /** For a shard without the snapshot: the arguments of a `transactMany` that compares fingerprints. */
@@ -104,15 +115,16 @@ export class Footprint {
 
   /** The reads that the commit itself validates: those in the shard of the writes. */
   #validated(): Reads[] {
-    const [first] = this.writes;
-    const shard = first && shardOfCollection(first.collection);
-    return [...this.#reads.values()].filter(({ collection }) => shardOfCollection(collection) === shard);
+    const own = this.shard;
+    return [...this.#reads.values()].filter(({ shard }) => shard === own);
   }
 }
 
-function readSetOf({ collection, documents }: Reads): ReadSet {
-  const keys = documents && [...documents.values()].map(({ key }) => key);
-  return { containerRid: collection.record.rid, keys };
+function readSetOf({ collection: { record }, shard, documents }: Reads): ReadSet {
+  const containerRid = record.rid;
+  if (documents !== undefined) return { containerRid, keys: [...documents.values()].map(({ key }) => key) };
+  const own = record.partitions.filter((one) => shardOf(record, one) === shard);
+  return { containerRid, keys: undefined, epkRanges: own.map(({ range }) => range) };
 }
 
 /** An etag alone would not do: a merge of concurrent edits changes the body under the winner's etag. */

@@ -1,8 +1,9 @@
 /** The shards in which one snapshot is open. Those that open it together show one moment (decision 133). */
-import { type AccountState, hasFeature, shardsOf } from '../../../account/index.ts';
+import { type AccountState, hasFeature } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import type { Collection, Namespace } from '../catalog/collection.ts';
+import type { Namespace } from '../catalog/collection.ts';
 import type { Services } from '../operation.ts';
+import { type Anchor, anchorsOf } from './placement.ts';
 
 /** Unless a client asks for the read concern `snapshot`, more shards than this open theirs one by one. */
 const TOGETHER_MAX = 8;
@@ -23,28 +24,21 @@ interface Opened {
   readonly begun: Promise<unknown>;
 }
 
-/** All ranges of a collection are in one shard. */
-export function shardOfCollection({ record }: Pick<Collection, 'record'>): number {
-  return shardsOf(record)[0] ?? 0;
-}
-
-/** The shards that a new snapshot can expect to answer, each with one of its collections. */
+/** The shards that a new snapshot can expect to answer, each with one of its partitions. */
 export class AnsweringShards {
   /** Whether a probe is in flight, for each shard that did not answer in time. */
   readonly #silent = new Map<number, boolean>();
-  #known:
-    | { readonly containers: AccountState['containers']; readonly all: Map<number, Namespace> }
-    | undefined;
+  #known: { readonly containers: AccountState['containers']; readonly all: Map<number, Anchor> } | undefined;
 
-  list({ engine, catalog }: Services): Map<number, Namespace> {
+  list({ engine, catalog }: Services): Map<number, Anchor> {
     const { containers } = engine.account;
     if (this.#known?.containers !== containers) {
-      const all = new Map(catalog.list().map((one) => [shardOfCollection(one), one.path]));
+      const all = new Map(catalog.list().flatMap((one) => [...anchorsOf(one)]));
       this.#known = { containers, all };
     }
     const answering = new Map(this.#known.all);
     for (const [shard, isProbed] of this.#silent) {
-      const path = answering.get(shard);
+      const path = answering.get(shard)?.path;
       answering.delete(shard);
       if (path === undefined || isProbed) continue;
       this.#silent.set(shard, true);
@@ -90,12 +84,14 @@ export class SnapshotShards {
     return shard === first || (this.#together.has(shard) && this.#together.has(first));
   }
 
-  /** Resolves when the shard has the snapshot. `path` is one of its collections. */
-  async enter(shard: number, path: Namespace): Promise<void> {
-    if (this.#opened.size === 0) this.#opening = this.#openTogether(shard, path);
+  /** Resolves when these shards have the snapshot, and those that open it together. */
+  async enter(needed: ReadonlyMap<number, Anchor>): Promise<void> {
+    if (this.#opened.size === 0) this.#opening = this.#openTogether(needed);
     if (this.#opening !== undefined) await this.#opening;
-    await (this.#opened.get(shard) ?? this.#open(shard, path)).begun;
-    this.#entered.add(shard);
+    await Promise.all(
+      [...needed].map(([shard, anchor]) => (this.#opened.get(shard) ?? this.#open(shard, anchor)).begun),
+    );
+    for (const shard of needed.keys()) this.#entered.add(shard);
   }
 
   /** Frees the snapshot. A shard that does not hear of it forgets it after its lifetime. */
@@ -105,16 +101,16 @@ export class SnapshotShards {
   }
 
   /** Undefined if no other shard takes part. */
-  #openTogether(first: number, path: Namespace): Promise<void> | undefined {
+  #openTogether(needed: ReadonlyMap<number, Anchor>): Promise<void> | undefined {
     const { engine, sessions } = this.#services;
     if (engine.account.shards === undefined || !hasFeature(engine.account, 'jointSnapshots'))
       return undefined;
-    const shards = sessions.shards.list(this.#services).set(first, path);
+    const shards = new Map([...sessions.shards.list(this.#services), ...needed]);
     const isWanted = shards.size > 1 && (this.#options.isExact || shards.size <= TOGETHER_MAX);
     return isWanted ? this.#openHolding(shards) : undefined;
   }
 
-  async #openHolding(shards: ReadonlyMap<number, Namespace>): Promise<void> {
+  async #openHolding(shards: ReadonlyMap<number, Anchor>): Promise<void> {
     const { runtime, sessions } = this.#services;
     const endMs = runtime.monotonicMs() + REPLY_WAIT_MS;
     const awaited = new Set(shards.keys());
@@ -127,8 +123,8 @@ export class SnapshotShards {
         cancel();
         resolve();
       };
-      for (const [shard, path] of shards)
-        this.#open(shard, path, HOLD_MS).begun.then(
+      for (const [shard, anchor] of shards)
+        this.#open(shard, anchor, HOLD_MS).begun.then(
           () => noteReply(shard, true),
           () => noteReply(shard, false),
         );
@@ -139,9 +135,9 @@ export class SnapshotShards {
     for (const shard of shards.keys()) this.#tell(shard, 'releaseReplies');
   }
 
-  #open(shard: number, path: Namespace, holdMs?: number): Opened {
+  #open(shard: number, { path, epkRange }: Anchor, holdMs?: number): Opened {
     const { id: transaction, lifetimeMs } = this.#options;
-    const request = { path, transaction, lifetimeMs, ...(holdMs !== undefined && { holdMs }) };
+    const request = { path, epkRange, transaction, lifetimeMs, ...(holdMs !== undefined && { holdMs }) };
     const opened = { path, begun: this.#services.engine.items.beginTransaction(request) };
     this.#opened.set(shard, opened);
     opened.begun.catch(() => this.#opened.delete(shard));

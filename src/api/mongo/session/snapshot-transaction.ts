@@ -3,7 +3,7 @@
  * indexes serve the transaction's queries. This side keeps what was read, for the commit to validate.
  */
 
-import { hasFeature, isGathering } from '../../../account/index.ts';
+import { hasFeature, isGathering, rangeIdOf } from '../../../account/index.ts';
 import type { JointResult, PartitionScope } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { doc, fromItemText, MongoError } from '../bson/index.ts';
@@ -15,8 +15,8 @@ import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { encodeResult, RetryableStatement } from '../write/retry.ts';
 import { Creations } from './creations.ts';
 import { Footprint, type ShardReads } from './footprint.ts';
+import { partitionOfKey, shardOfKey } from './placement.ts';
 import { Snapshot } from './snapshot.ts';
-import { shardOfCollection } from './snapshot-shards.ts';
 import {
   type DocumentPlace,
   isSamePartition,
@@ -107,10 +107,11 @@ export class SnapshotTransaction extends Transaction {
   async #validateIn({ services: { engine } }: Operation, elsewhere: readonly ShardReads[]): Promise<void> {
     const ask = (request: ShardReads): Promise<unknown> =>
       engine.items.validateTransaction({ ...request, transaction: this.#snapshot.id });
-    const collection = this.#footprint.writes[0]?.collection;
+    const { writes, shard = 0 } = this.#footprint;
+    const collection = writes[0]?.collection;
     this.#isAnnounced = collection !== undefined;
     try {
-      if (collection) await ask({ shard: shardOfCollection(collection), path: collection.path, reads: [] });
+      if (collection) await ask({ shard, path: collection.path, reads: [] });
       await Promise.all(elsewhere.map(ask));
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
@@ -171,24 +172,38 @@ function skewedReads(): MongoError {
 function requireOneCommit({ services }: Operation, first: DocumentPlace, next: DocumentPlace): void {
   if (services.strict && !isSamePartition(first, next)) throw onePartitionOnly('Under --strict');
   const [a, b] = [first.collection, next.collection];
-  if (shardOfCollection(a) === shardOfCollection(b)) return;
+  if (shardOfPlace(first) === shardOfPlace(next)) return;
   const isOneDatabase = a.record.databaseRid === b.record.databaseRid && !a.shardKey && !b.shardKey;
   if (isOneDatabase && isGathering(services.engine.account, a.record.databaseRid))
     throw new MongoError('WriteConflict', 'The database is moving to another shard: retry the transaction.');
-  const describe = (one: Collection) => `${nameOf(one.path)} is in shard ${shardOfCollection(one)}`;
+  const describe = (one: DocumentPlace) => {
+    const range = rangeOf(one);
+    const part = range === undefined ? '' : `range ${range} of `;
+    return `${part}${nameOf(one.collection.path)} is in shard ${shardOfPlace(one)}`;
+  };
   throw new MongoError(
     'OperationNotSupportedInTransaction',
-    `A transaction writes to one shard, but ${describe(a)} and ${describe(b)}. ${remedy(services, a, b)}`,
+    `A transaction writes to one shard, but ${describe(first)} and ${describe(next)}. ` +
+      remedy(services, first, next),
   );
 }
 
-function remedy({ engine }: Operation['services'], a: Collection, b: Collection): string {
-  const isMovable = ({ record }: Collection) =>
-    record.partitions.length === 1 &&
+function shardOfPlace({ collection, key }: DocumentPlace): number {
+  return shardOfKey(collection.record, key.partitionKey);
+}
+
+/** The id of the document's range; undefined if the collection has only one. */
+function rangeOf({ collection: { record }, key }: DocumentPlace): string | undefined {
+  return record.partitions.length === 1 ? undefined : rangeIdOf(partitionOfKey(record, key.partitionKey));
+}
+
+function remedy({ engine }: Operation['services'], a: DocumentPlace, b: DocumentPlace): string {
+  const isMovable = ({ collection: { record } }: DocumentPlace) =>
     Object.values(engine.account.offers).some(({ resourceRid }) => resourceRid === record.rid);
   const [moved, staying] = isMovable(b) ? [b, a] : [a, b];
-  if (!isMovable(moved)) return 'Neither can move: they have several ranges, or shared throughput.';
-  const { database, container } = moved.path;
-  const command = `orrery move ${database}/${container} --shard ${shardOfCollection(staying)}`;
+  if (!isMovable(moved)) return 'Neither can move: they have shared throughput.';
+  const { database, container } = moved.collection.path;
+  const range = rangeOf(moved) === undefined ? '' : ` --range ${rangeOf(moved)}`;
+  const command = `orrery move ${database}/${container}${range} --shard ${shardOfPlace(staying)}`;
   return `To bring them together, run: ${command}`;
 }

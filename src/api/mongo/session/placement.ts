@@ -1,0 +1,35 @@
+/** Which shards hold a collection and its documents. */
+import { type ContainerRecord, type PartitionRecord, shardOf } from '../../../account/index.ts';
+import { type EpkRange, type PartitionKey, partitionKeyRange } from '../../../resource/index.ts';
+import type { Collection, Namespace } from '../catalog/collection.ts';
+
+/** A partition by which a request reaches its shard. */
+export interface Anchor {
+  readonly path: Namespace;
+  readonly epkRange: EpkRange;
+}
+
+function partitionAt({ partitions }: ContainerRecord, epk: string): PartitionRecord {
+  return partitions.find(({ range }) => epk < range.max) as PartitionRecord;
+}
+
+export function partitionOfKey(record: ContainerRecord, key: PartitionKey): PartitionRecord {
+  const isWhole = record.partitions.length === 1;
+  return partitionAt(record, isWhole ? '' : partitionKeyRange(record.definition.partitionKey, key).min);
+}
+
+export function shardOfKey(record: ContainerRecord, key: PartitionKey): number {
+  return shardOf(record, partitionOfKey(record, key));
+}
+
+/** The shards of these shard key values, or of the whole collection. */
+export function anchorsOf({ path, record }: Collection, keys?: readonly PartitionKey[]): Map<number, Anchor> {
+  const partitions = keys?.map((key) => partitionOfKey(record, key)) ?? record.partitions;
+  return new Map(partitions.map((one) => [shardOf(record, one), { path, epkRange: one.range }]));
+}
+
+/** Whether the partition has changed its shard since the container was as `before`. */
+export function hasMovedSince(before: ContainerRecord | undefined, partition: PartitionRecord): boolean {
+  const movesOf = (one: PartitionRecord | undefined) => one?.formerLineages?.length ?? 0;
+  return movesOf(partition) !== movesOf(before && partitionAt(before, partition.range.min));
+}

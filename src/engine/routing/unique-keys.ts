@@ -1,0 +1,66 @@
+/**
+ * A unique key holds within each logical partition, so writes need no other shard. Only a new key does: every
+ * shard checks its items, and enforces the key until the account has it.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { demandWriteRole, hasFeature, shardsOf } from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { ModelUniqueKey } from '../../resource/index.ts';
+import { sleep } from '../../runtime/index.ts';
+import { isGone } from '../catalog/region-partitions.ts';
+import { type EnforcedKeys, PROPOSAL_MS } from '../catalog/unique-key-proposal.ts';
+import type { ContainerPath } from '../engine.ts';
+import type { ShardRouter, ShardRouterOptions } from './shard-router.ts';
+
+const ROUNDS_MAX = 64;
+const ROUND_PAUSE_MS = 50;
+const RENEWAL_MS = PROPOSAL_MS / 6;
+
+/** `withUniqueKeys` for all shards of a container. */
+export async function withKeysInAllShards<R>(
+  { runtime, directory, region, router }: ShardRouterOptions & { readonly router: ShardRouter },
+  path: ContainerPath,
+  keys: readonly ModelUniqueKey[],
+  commit: () => Promise<R>,
+): Promise<R> {
+  const present = router.containerOf(path).definition.model?.uniqueKeys ?? [];
+  const hasNewKey = keys.some((key) => !present.some((one) => isDeepStrictEqual(one, key)));
+  if (!hasNewKey || !hasFeature(directory.state, 'spanningCollections')) return commit();
+  demandWriteRole(directory.state, region);
+  const id = runtime.uuid();
+  const asked = new Set<number>();
+  // A shard that misses these calls ends the proposal by itself.
+  const tell = (name: 'renewKeys' | 'withdrawKeys') =>
+    Promise.allSettled([...asked].map((shard) => router.call(name, { path, shard }, id)));
+  const renew = () => {
+    cancelRenewal = runtime.after(RENEWAL_MS, renew);
+    void tell('renewKeys');
+  };
+  let cancelRenewal = runtime.after(RENEWAL_MS, renew);
+  try {
+    // A takeover, a split or a move during one round loses the proposal, so the last round must be idle.
+    for (let round = 0; round < ROUNDS_MAX; round++) {
+      if (round > 1) await sleep(runtime, ROUND_PAUSE_MS);
+      const asking = shardsOf(router.containerOf(path)).map((shard) => {
+        asked.add(shard);
+        return router.call('proposeKeys', { path, shard }, id, keys);
+      });
+      await Promise.allSettled(asking);
+      const answers = await Promise.all(asking.map((one) => one.catch(unlessGone)));
+      const ids = new Set(
+        answers.flatMap(({ partitionIds, isUnchanged }) => (isUnchanged ? partitionIds : [])),
+      );
+      if (router.containerOf(path).partitions.every((one) => ids.has(one.id))) return await commit();
+    }
+    throw new DatabaseError('ServiceUnavailable', 'The ranges kept changing while a unique key was checked.');
+  } finally {
+    cancelRenewal();
+    await tell('withdrawKeys');
+  }
+}
+
+/** A partition has left the shard, and the next round finds it. */
+function unlessGone(error: unknown): EnforcedKeys {
+  if (!isGone(error)) throw error;
+  return { partitionIds: [], isUnchanged: false };
+}
