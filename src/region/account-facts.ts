@@ -63,14 +63,16 @@ export function originOf(state: AccountState, region: string): Origin {
   return record.origin;
 }
 
-/** The regions to replicate with. One whose address is not known yet is as good as unreachable. */
+/** The regions to replicate with. One without an address is unreachable, so others relay its writes. */
 export function membersOf(
   { regions }: AccountState,
   addressesOf: (region: string) => { readonly replication: string } | undefined,
 ): { region: string; origin: Origin; address: string }[] {
-  return regions
-    .map(({ name, origin }) => ({ region: name, origin, address: addressesOf(name)?.replication ?? '' }))
-    .filter(({ address }) => address !== '');
+  return regions.map(({ name, origin }) => ({
+    region: name,
+    origin,
+    address: addressesOf(name)?.replication ?? '',
+  }));
 }
 
 /** The refusal of a write that would put a region further behind than BoundedStaleness allows. */

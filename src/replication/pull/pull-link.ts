@@ -11,7 +11,7 @@ import { ASK_TICKS, type PullEvent, PullSession, type Question } from './pull-se
 export interface Member {
   readonly region: string;
   readonly origin: Origin;
-  /** As `Network.connect` takes it. */
+  /** As `Network.connect` takes it. Empty while no node is known to serve the region. */
   readonly address: string;
 }
 
@@ -268,7 +268,9 @@ class Attempt implements EntryOwner {
 
   connect(wants: readonly Origin[]): void {
     const { network, member } = this.#options;
-    network.connect(member.address).then(
+    const connecting =
+      member.address === '' ? Promise.reject('no node serves it') : network.connect(member.address);
+    connecting.then(
       (channel) => this.#open(channel, wants),
       (error: unknown) =>
         this.end(`cannot reach ${member.region}: ${error instanceof Error ? error.message : error}`),

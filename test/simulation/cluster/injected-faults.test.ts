@@ -155,3 +155,28 @@ story(
     expect([status, body.message]).toEqual([409, expect.stringContaining('runs without --allow-faults')]);
   },
 );
+
+story('a region gets the writes of a dead one from a third', OPEN, async (cluster) => {
+  const { id } = (await post(cluster, '/faults', { kind: 'isolate', region: 'B' })).body;
+  await fill(cluster, 'A');
+  await cluster.until(async () => (await reads(cluster, 'C')).every((status) => status === 200));
+  await act(cluster, 'kill', 'A');
+  await cluster.sleep(5_000);
+  await cluster.manage('C1', 'DELETE', `/faults/${id}`);
+  await cluster.until(async () => (await reads(cluster, 'B')).every((status) => status === 200));
+});
+
+story(
+  'at Strong, the region of highest priority takes over from outside the quorum set',
+  { ...OPEN, level: 'Strong' },
+  async (cluster) => {
+    const { id } = (await post(cluster, '/faults', { kind: 'isolate', region: 'B' })).body;
+    await fill(cluster, 'A');
+    await act(cluster, 'kill', 'A');
+    await cluster.manage('C1', 'DELETE', `/faults/${id}`);
+    await post(cluster, '/regions/offline', { region: 'A' });
+    const [first] = (await cluster.manage('C1', 'GET', '/regions')).body;
+    expect(first).toMatchObject({ region: 'B', role: 'readWrite' });
+    expect(await reads(cluster, 'B')).toEqual(all(200));
+  },
+);
