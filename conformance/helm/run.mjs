@@ -46,10 +46,11 @@ test('the service has the ports on which nodes serve further accounts', () => {
   const { options } = readOptions([], {});
   const expected = [0, 1].flatMap((slot) => {
     const { port, apis } = tenantPorts({ slot }, options);
-    return [{ api: 'sql', port }, ...apis].map((one) => `name: ${one.api}-${slot + 1}, port: ${one.port}`);
+    const all = [{ api: 'sql', port }, ...apis, { api: 'cassandra-global', port: port + 14 }];
+    return all.map((one) => `name: ${one.api}-${slot + 1}, port: ${one.port}`);
   });
   const portsOf = (count) =>
-    render(`service: { furtherAccounts: ${count} }`).match(/name: \w+-\d+, port: \d+/g);
+    render(`service: { furtherAccounts: ${count} }`).match(/name: [\w-]+-\d+, port: \d+/g);
   assert.deepEqual(portsOf(2).sort(), expected.sort());
   assert.equal(portsOf(0), null);
 });

@@ -11,6 +11,8 @@ import {
   lackedFeatures,
   logGroupsOf,
   type RegionEndpoint,
+  servingRegions,
+  writeRegionFor,
 } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { ApiPorts } from '../deployment/index.ts';
@@ -176,6 +178,7 @@ export class AccountNode {
       shard: () => this.#placement.front(),
       leader: () => this.#placement.firstLeader(),
       spreadsMongo: () => this.#apiNodes.isEnabled,
+      writer: () => (this.writesElsewhere ? (this.#firstRegionLeader() ?? null) : undefined),
       isGone: () => this.account !== undefined && isGone(this.account, region),
     });
     const report = supervision?.onProblem ?? problemReporter(logger, 'node');
@@ -212,6 +215,18 @@ export class AccountNode {
     if (this.#faults.isPaused) return false;
     const record = this.account && findRegion(this.account, this.#options.shared.region);
     return record !== undefined && record.phase === undefined && this.router.apis() !== undefined;
+  }
+
+  /** Whether the account's writes go to another region. */
+  get writesElsewhere(): boolean {
+    const { account } = this;
+    const { region } = this.#options.shared;
+    return account !== undefined && (isGone(account, region) || writeRegionFor(account, region) !== region);
+  }
+
+  #firstRegionLeader(): string | undefined {
+    const [first] = this.account === undefined ? [] : servingRegions(this.account);
+    return this.members.leaderOf(first?.origin, 0)?.address;
   }
 
   /** Answers the calls of other nodes, and the connections that they pass on. `roles` adds further calls. */

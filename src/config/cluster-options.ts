@@ -138,6 +138,11 @@ export const NODE_OPTIONS = {
     default: undefined,
     help: 'Port of the management listener; 9 above --port unless given.',
   },
+  globalCassandraPort: {
+    ...OPTIONS.port,
+    default: undefined,
+    help: 'Port for Cassandra drivers that follow failovers: 10351 beside 10350, and otherwise a free one.',
+  },
   managementHost: {
     ...OPTIONS.host,
     default: undefined,

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 
 export const PORTS = { sql: 11_081, mongo: 11_082, cassandra: 11_083, gremlin: 11_084, table: 11_085 };
+export const GLOBAL_CASSANDRA_PORT = 11_086;
 export const MANAGEMENT_PORT = PORTS.sql + 9;
 export const PEER_PORT = 11_071;
 

@@ -1,4 +1,4 @@
-import { MANAGEMENT_PORT, PORTS, TENANT_PORTS } from './addresses.ts';
+import { GLOBAL_CASSANDRA_PORT, MANAGEMENT_PORT, PORTS, TENANT_PORTS } from './addresses.ts';
 import { Balancer } from './balancer.ts';
 import type { Layout, Site } from './cluster-layout.ts';
 
@@ -32,12 +32,12 @@ export class ClusterFront {
   async open(): Promise<void> {
     const { sites, ports } = this.#layout;
     for (const { host, nodes } of sites)
-      for (const port of [...Object.values(PORTS), ...TENANT_PORTS])
+      for (const port of [...Object.values(PORTS), GLOBAL_CASSANDRA_PORT, ...TENANT_PORTS])
         await this.#regional.forward({ host, port }, () => nodes, port);
     const listen = async (balancer: Balancer, name: string, hosts, port: number) => {
       ports[name] = await balancer.forward({ host: LOOPBACK, port: ports[name] ?? 0 }, hosts, port);
     };
-    for (const [api, port] of Object.entries(PORTS))
+    for (const [api, port] of Object.entries({ ...PORTS, cassandra: GLOBAL_CASSANDRA_PORT }))
       await listen(this.#global, api, async () => (await this.#check()).nodes, port);
     await listen(this.#regional, 'management', () => sites.flatMap(({ nodes }) => nodes), MANAGEMENT_PORT);
     this.#timer = setInterval(() => this.#global.isIdle || this.#check(), CHECK_MS);
@@ -55,7 +55,10 @@ export class ClusterFront {
     return this.#checking;
   }
 
-  /** The first region by priority that is ready. NoSQL clients keep their connections to any that answers. */
+  /**
+   * The first region by priority that is ready. NoSQL clients keep their connections to any that answers, and
+   * nodes end those of Cassandra clients themselves.
+   */
   async #foremost(): Promise<Site> {
     const { sites } = this.#layout;
     const view = await probe(sites[0].nodes[0], MANAGEMENT_PORT, '/cluster');
@@ -64,7 +67,9 @@ export class ClusterFront {
     for (const site of ranked) {
       if (await this.#isReady(site)) {
         this.#global.drop((host, port) =>
-          port === PORTS.sql ? unready.includes(host) : !site.nodes.includes(host),
+          port === PORTS.sql
+            ? unready.includes(host)
+            : port !== GLOBAL_CASSANDRA_PORT && !site.nodes.includes(host),
         );
         return site;
       }

@@ -5,7 +5,7 @@ import { FaultClient } from '../fault-client.ts';
 import { launch } from '../program.ts';
 import { KEY } from '../sdks.ts';
 import type { ReadyEvent, Running, StartRequest } from '../server-process.ts';
-import { MANAGEMENT_PORT, PEER_PORT, PORTS } from './addresses.ts';
+import { GLOBAL_CASSANDRA_PORT, MANAGEMENT_PORT, PEER_PORT, PORTS } from './addresses.ts';
 import { clusterFlags } from './cluster-flags.ts';
 import { ClusterFront, probe } from './cluster-front.ts';
 import { type Layout, openLayout, saveLayout } from './cluster-layout.ts';
@@ -53,6 +53,7 @@ export async function startCluster(data: string, request: StartRequest): Promise
 function launchNodes(data: string, { sites }: Layout, flags: string[], { env, launcher }: StartRequest) {
   const common = [
     ...['node', ...flags, '--log-durability=managed'],
+    `--global-cassandra-port=${GLOBAL_CASSANDRA_PORT}`,
     ...Object.entries(PORTS).map(([api, port]) => `--${api === 'sql' ? '' : `${api}-`}port=${port}`),
     ...[`--tls-cert=${data}/credentials/clients.pem`, `--tls-key=${data}/credentials/clients.key`],
   ];
@@ -88,7 +89,7 @@ async function readyEvent(data: string, layout: Layout, apis: string[]): Promise
     }),
   });
   return {
-    ...place('127.0.0.1', ports, serving[0].name),
+    ...place('127.0.0.1', ports, sites[0].name),
     regions: serving.map(({ name, host }) => ({ name, ...place(host, PORTS, name) })),
     management: `http://127.0.0.1:${ports.management}`,
     certificate: `${data}/credentials/ca.pem`,

@@ -30,7 +30,7 @@ drainSeconds: 10
 service:
   type: ClusterIP
   annotations: {}
-  # The service has the five ports of this many accounts besides the default one: 9081 and 9091 to 9094,
+  # The service has the six ports of this many accounts besides the default one: 9081 and 9091 to 9095,
   # and 100 more for each next account.
   furtherAccounts: 4
 

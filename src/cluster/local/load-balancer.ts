@@ -120,7 +120,8 @@ export class LoadBalancer {
       return current;
     };
     const listen = async (api: keyof LocalNode['ports'], port: number) => {
-      const listener = await listenTcpProxy({ host: LOOPBACK, port }, () => target()?.ports[api]);
+      const name = api === 'cassandra' && offset === 0 ? 'global-cassandra' : api;
+      const listener = await listenTcpProxy({ host: LOOPBACK, port }, () => target()?.ports[name]);
       this.#listeners.push(listener);
       return listener.port;
     };

@@ -7,7 +7,7 @@ import { ADMIN, credentialsPath } from '../setup/credentials.ts';
 import type { LocalPostgres } from './local-postgres.ts';
 import { LOOPBACK, type ProcessRow, type Workspace } from './workspace.ts';
 
-const OTHER_APIS = ['mongo', 'cassandra', 'gremlin', 'table'] as const;
+const OTHER_PORTS = ['mongo', 'cassandra', 'gremlin', 'table', 'global-cassandra'] as const;
 
 export interface LocalNode {
   readonly name: string;
@@ -15,7 +15,11 @@ export interface LocalNode {
   readonly host: string;
   /** For other nodes. */
   readonly address: string;
-  readonly ports: ApiPorts & { readonly sql: number; readonly management: number };
+  readonly ports: ApiPorts & {
+    readonly sql: number;
+    readonly management: number;
+    readonly 'global-cassandra'?: number;
+  };
   /** At the last health check. */
   health: 'down' | 'alive' | 'ready';
 }
@@ -66,7 +70,8 @@ export class LocalNodes {
     const { host, launcher } = workspace.site(site);
     const number = this.all.filter((node) => node.region === region).length + 1;
     const node = await this.#plan(`${slug(region)}-${number}`, region, host);
-    const { name, address, ports } = node;
+    const { name, address } = node;
+    const { 'global-cassandra': globalCassandra, ...ports } = node.ports;
     const argv = [
       ...[...launcher, process.execPath, entry, 'node', '--json', `--advertise=${address}`],
       `--cluster=${credentialsPath('credentials', region)}`,
@@ -76,7 +81,9 @@ export class LocalNodes {
     ];
     // Not a flag: every user can read arguments, and the URL has the password.
     const log = postgres.url(await detour?.(name, postgres.addresses));
-    workspace.run(name, argv, { ORRERY_LOG: log, ...objectVariables(workspace.options) });
+    // A node of an older release ignores an unknown variable, and would refuse an unknown flag.
+    const variables = { ORRERY_LOG: log, ORRERY_GLOBAL_CASSANDRA_PORT: `${globalCassandra}` };
+    workspace.run(name, argv, { ...variables, ...objectVariables(workspace.options) });
     this.all.push(node);
     return node;
   }
@@ -139,7 +146,7 @@ export class LocalNodes {
   async #plan(name: string, region: string, host: string): Promise<LocalNode> {
     const port = (use: string) => this.#workspace.port(`${name} ${use}`);
     const ports = { sql: await port('sql'), management: await port('management') };
-    for (const api of OTHER_APIS) Object.assign(ports, { [api]: await port(api) });
+    for (const use of OTHER_PORTS) Object.assign(ports, { [use]: await port(use) });
     return { name, region, host, address: `${host}:${await port('peers')}`, ports, health: 'down' };
   }
 }

@@ -1,5 +1,5 @@
 import { regionGone } from '../../account/index.ts';
-import { odataError, tableRequestKind } from '../../api/protocol/index.ts';
+import { type ApiName, odataError, tableRequestKind } from '../../api/protocol/index.ts';
 import { createRefusal, sqlRequestKind } from '../../api/sql/index.ts';
 import type { ApiPorts, ApiTarget } from '../../deployment/index.ts';
 import type { UnservedRequests } from '../../engine/index.ts';
@@ -7,6 +7,8 @@ import { DatabaseError } from '../../errors/index.ts';
 import { UNAVAILABLE } from '../../region/index.ts';
 import {
   type Channel,
+  type Connection,
+  type ConnectionHandler,
   type HttpHandler,
   type HttpRequest,
   type HttpResponse,
@@ -30,6 +32,8 @@ export interface ClientRouterOptions {
   readonly leader: () => string | undefined;
   /** Whether every node takes MongoDB connections, and passes each command to the node of its session. */
   readonly spreadsMongo: () => boolean;
+  /** Undefined in a write region. Otherwise a leader in the first region, or null while it has none. */
+  readonly writer: () => string | null | undefined;
   /** Whether the region is offline or has left the account. */
   readonly isGone: () => boolean;
 }
@@ -40,6 +44,8 @@ type HttpApiName = 'sql' | 'table';
 export const RELAY_TIMEOUT_MS = 660_000;
 /** A node that has just handed over its last shard passes a request on once more. */
 const HOPS_MAX = 2;
+/** In a tunnel, stands for a port that is not the region's own: each node may have other numbers. */
+const GLOBAL_PORT = 0;
 const INTERRUPTED = 'The serving node changed; whether a write took effect is unknown.';
 
 /** Serves a client here if this node leads, and otherwise passes it to the leader. */
@@ -48,6 +54,7 @@ export class ClientRouter {
   readonly #unavailable: Record<HttpApiName, HttpHandler>;
   readonly #timedOut: Record<HttpApiName, HttpHandler>;
   #target: { readonly to: unknown; readonly first: unknown; readonly apis: ApiTarget } | undefined;
+  #writer: { readonly address: string; readonly apis: ApiTarget } | undefined;
 
   constructor(options: ClientRouterOptions) {
     const { runtime, region, isGone } = options;
@@ -69,7 +76,7 @@ export class ClientRouter {
 
   /** The other APIs. The result is another object after a takeover, which ends the old connections. */
   readonly apis = (): ApiTarget | undefined => {
-    const { runtime, shard, leader } = this.#options;
+    const { shard, leader } = this.#options;
     const own = shard()?.leased?.apis;
     const first = own !== undefined && this.#options.spreadsMongo() ? undefined : leader();
     const to = own ?? first;
@@ -78,9 +85,7 @@ export class ClientRouter {
       const accept: ApiTarget['accept'] = (api, client) => {
         // While older nodes remain, one node of the region holds all of MongoDB's cursors and transactions.
         const host = api === 'mongo' ? (first ?? to) : to;
-        return typeof host === 'string'
-          ? openTunnel(runtime, this.#connectTunnel(host), api, client)
-          : host.accept(api, client);
+        return typeof host === 'string' ? this.#tunnel(host, api, client) : host.accept(api, client);
       };
       this.#target = {
         to,
@@ -89,6 +94,18 @@ export class ClientRouter {
       };
     }
     return this.#target.apis;
+  };
+
+  /** For the global Cassandra port, which leads to a write region from any node. */
+  readonly globalApis = (): ApiTarget | undefined => {
+    const address = this.#options.writer();
+    if (address === undefined) return this.apis();
+    if (address === null) return undefined;
+    if (this.#writer?.address !== address) {
+      const accept: ApiTarget['accept'] = (api, client) => this.#tunnel(address, api, client);
+      this.#writer = { address, apis: { accept, handle: (_api, request) => this.#route('table', request) } };
+    }
+    return this.#writer.apis;
   };
 
   /** A request that another node passes on. */
@@ -104,7 +121,7 @@ export class ClientRouter {
     const { runtime, shard, apiPorts } = this.#options;
     serveTunnel(runtime, channel, (api, client) => {
       // An API recognises its regional endpoint by the port.
-      const port = apiPorts[api] ?? client.port;
+      const port = client.port === GLOBAL_PORT ? GLOBAL_PORT : (apiPorts[api] ?? client.port);
       const handler = shard()?.leased?.apis?.accept(api, { ...client, port });
       if (handler === undefined) {
         this.#options.unserved.count('connection');
@@ -130,6 +147,18 @@ export class ClientRouter {
           ? this.#interrupted(api, request)
           : this.#unavailable[api](request);
       });
+  }
+
+  #tunnel(address: string, api: ApiName, client: Connection): ConnectionHandler {
+    const { runtime, apiPorts } = this.#options;
+    const isGlobal = api === 'cassandra' && client.port !== (apiPorts[api] ?? client.port);
+    return openTunnel(
+      runtime,
+      this.#connectTunnel(address),
+      api,
+      client,
+      isGlobal ? GLOBAL_PORT : client.port,
+    );
   }
 
   #connectTunnel(address: string): Promise<Channel> {

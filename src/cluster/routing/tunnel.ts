@@ -84,11 +84,12 @@ export function openTunnel(
   connecting: Promise<Channel>,
   api: ApiName,
   client: Connection,
+  port = client.port,
 ): ConnectionHandler {
   client.pause();
   const opened = connecting.then(
     (channel) => {
-      const { secure, host, port, peer } = client;
+      const { secure, host, peer } = client;
       channel.send(Buffer.from(JSON.stringify({ api, secure, host, port, peer } satisfies Opening)));
       const end = new TunnelEnd(runtime, channel);
       end.handler = pipe(end, client);

@@ -1,10 +1,23 @@
 /** The ports on which a node takes the clients of one account. */
 import { createHttpRefusal, createRefusal, directMode } from '../../api/sql/index.ts';
 import type { Logger } from '../../base/index.ts';
-import type { StartOptions } from '../../config/index.ts';
-import { type ApiListenOptions, type ApiPorts, BODY_BYTES_MAX, listenApis } from '../../deployment/index.ts';
+import type { ApiPort, StartOptions } from '../../config/index.ts';
+import {
+  type ApiListeners,
+  type ApiListenOptions,
+  type ApiPorts,
+  BODY_BYTES_MAX,
+  listenApis,
+} from '../../deployment/index.ts';
+import type { UnservedKind } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { listenHttp, type Runtime, unproxied } from '../../runtime/index.ts';
+import {
+  type HttpHandler,
+  type HttpResponse,
+  listenHttp,
+  type Runtime,
+  unproxied,
+} from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
 import { tenantPorts, withProbes } from '../../server/index.ts';
 import type { AccountNode } from '../account-node.ts';
@@ -17,11 +30,17 @@ export interface ClientListenOptions
   readonly logger: Logger;
   /** The PEM text that clients have to trust. */
   readonly trusted: string;
+  /** Of `--global-cassandra-port`. */
+  readonly globalCassandra?: number | undefined;
 }
+
+/** In the block of a further account, after the ports of the five APIs. */
+const TENANT_GLOBAL_CASSANDRA_OFFSET = 14;
 
 export interface ClientListeners {
   readonly port: number;
   readonly apiPorts: ApiPorts;
+  readonly globalCassandraPort: number | undefined;
   readonly onRouteChange: () => void;
   close(): Promise<void>;
 }
@@ -34,34 +53,76 @@ export async function listenForClients(
 ): Promise<ClientListeners> {
   const { runtime, logger, host, port, tls, fastPath, proxies, trusted } = options;
   const starting = createRefusal(runtime, new DatabaseError('ServiceUnavailable', 'The node is starting.'));
-  const probes = { trusted, isWarm, isReady: () => node()?.isReady === true };
+  const isReady = (): boolean => node()?.isReady === true;
+  const probes = {
+    trusted,
+    isWarm,
+    isReady,
+    isWritable: () => isReady() && node()?.writesElsewhere === false,
+  };
+  const handle: HttpHandler = (request) => {
+    const serving = node();
+    const response = (serving?.router.handle ?? starting)(unproxied(request));
+    if (!serving?.writesElsewhere) return response;
+    return response instanceof Promise ? response.then(closeIfRefused) : closeIfRefused(response);
+  };
   const sql = await listenHttp({
     ...{ host, port, tls, fastPath, proxies },
     bodyBytesMax: BODY_BYTES_MAX,
-    handler: withProbes((request) => (node()?.router.handle ?? starting)(unproxied(request)), probes),
+    handler: withProbes(handle, probes),
     refuse: createHttpRefusal(runtime),
     secondProtocol: directMode(runtime, logger),
   });
-  const apis = await listenApis(
-    { ...options, ports: options.apis },
-    () => node()?.router.apis(),
-    (kind) => node()?.unserved.count(kind),
-  ).catch(async (error: unknown) => {
-    await sql.close();
-    throw error;
-  });
-  const close = async () => void (await Promise.all([sql.close(), apis.close()]));
-  return { port: sql.port, apiPorts: apis.ports, onRouteChange: apis.dropStale, close };
+  const opened: Pick<ApiListeners, 'close'>[] = [sql];
+  const close = async () => void (await Promise.all(opened.map((one) => one.close())));
+  const listen = async (ports: readonly ApiPort[], target: 'apis' | 'globalApis'): Promise<ApiListeners> => {
+    try {
+      const onUnserved = (kind: UnservedKind | undefined) => node()?.unserved.count(kind);
+      const listeners = await listenApis({ ...options, ports }, () => node()?.router[target](), onUnserved);
+      opened.push(listeners);
+      return listeners;
+    } catch (error) {
+      await close();
+      throw error;
+    }
+  };
+  const apis = await listen(options.apis, 'apis');
+  const global = await listen(globalPorts(options), 'globalApis');
+  const onRouteChange = (): void => {
+    apis.dropStale();
+    global.dropStale();
+  };
+  const globalCassandraPort = global.ports.cassandra;
+  return { port: sql.port, apiPorts: apis.ports, globalCassandraPort, onRouteChange, close };
+}
+
+/** After 403 a client may fall back to the global name. It must connect anew to reach the write region. */
+function closeIfRefused(response: HttpResponse): HttpResponse {
+  return response.status === 403 ? { ...response, isLast: true } : response;
+}
+
+/** A node knows only by its port that a Cassandra driver has come by the global name. */
+function globalPorts({ apis, globalCassandra }: ClientListenOptions): ApiPort[] {
+  return apis
+    .filter(({ api }) => api === 'cassandra')
+    .map(({ api, port, isRequired }) => {
+      if (globalCassandra) return { api, port: globalCassandra, isRequired: true };
+      // The port after one that the user chose may be meant for another node of the machine.
+      const usual = port === 0 || isRequired ? 0 : port + 1;
+      return { api, port: globalCassandra ?? usual, isRequired: false };
+    });
 }
 
 /** A tenant is announced at the host of its region's `endpoint`, with the ports that the node listens on. */
 export function tenantFronts(options: ClientListenOptions, endpoint: string): OpenTenantFront {
   const { runtime, logger } = options;
   return async (plan, node) => {
-    const own = { ...options, ...tenantPorts(plan, options) };
+    const ports = tenantPorts(plan, options);
+    const globalCassandra = ports.port && ports.port + TENANT_GLOBAL_CASSANDRA_OFFSET;
+    const own = { ...options, ...ports, globalCassandra };
     const listeners = await listenForClients(own, node).catch(() => {
       logger.warn(`the account ${plan.name} cannot have port ${own.port}, and takes a free one`);
-      return listenForClients({ ...own, port: 0 }, node);
+      return listenForClients({ ...own, port: 0, globalCassandra: 0 }, node);
     });
     const url = new URL(endpoint);
     url.port = String(listeners.port);

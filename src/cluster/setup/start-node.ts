@@ -63,20 +63,19 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   const own = files && (await loadOwnCertificate(disk, files));
   const tls = own?.certificate ?? { cert: cluster.tls.cert, key: cluster.tls.key };
   let opened: ClusterNode | undefined;
-  const reserved = [port, managementPort, portOf(address)];
   const { httpFastPath: fastPath, cors: origins } = flags.start.settings;
   const { proxies } = flags;
-  const trusted = own?.trusted ?? cluster.tls.ca;
   const listening = {
     ...context,
     port,
     apis: flags.start.apis,
+    globalCassandra: flags.values.globalCassandraPort,
     tls,
-    trusted,
+    trusted: own?.trusted ?? cluster.tls.ca,
     fastPath,
     origins,
     proxies,
-    reserved,
+    reserved: [port, managementPort, portOf(address)],
   };
   const clients = await listenForClients(
     listening,
@@ -116,6 +115,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
       region,
       address,
       apiPorts: clients.apiPorts,
+      globalCassandraPort: clients.globalCassandraPort,
     };
   };
   return {

@@ -14,22 +14,24 @@ export interface EmulatorFrontOptions {
 }
 
 const PROBE = /^\/(_explorer\/emulator\.pem|ready|alive)(?:\?|$)/;
-const WARM = /^\/warm(?:\?|$)/;
+const NODE_PROBE = /^\/(warm|writable)(?:\?|$)/;
 const EXPLORER = /^\/_explorer(\/(index\.html)?)?(?:\?|$)/;
 const ACCOUNT = /^\/+(?:\?|$)/;
 
 type Probes = Pick<EmulatorFrontOptions, 'isReady' | 'trusted'> & {
-  /** Only a cluster's node has `GET /warm`. */
+  /** Only a cluster's node has `GET /warm` and `GET /writable`. */
   readonly isWarm?: (() => boolean) | undefined;
+  readonly isWritable?: (() => boolean) | undefined;
 };
 
 /** Adds only the health probes and the certificate. */
 export function withProbes(handle: HttpHandler, options: Probes): HttpHandler {
-  const { isWarm, trusted } = options;
+  const { isWarm, isWritable, trusted } = options;
   return (request) => {
     if (request.method !== 'GET') return handle(request);
-    if (isWarm !== undefined && WARM.test(request.target))
-      return answerProbe('warm', { isReady: isWarm, trusted });
+    const name = NODE_PROBE.exec(request.target)?.[1];
+    const isReady = name === 'warm' ? isWarm : isWritable;
+    if (name !== undefined && isReady !== undefined) return answerProbe(name, { isReady, trusted });
     const probe = PROBE.exec(request.target)?.[1];
     return probe === undefined ? handle(request) : answerProbe(probe, options);
   };

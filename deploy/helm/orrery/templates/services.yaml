@@ -11,10 +11,11 @@ spec:
     - { name: sql, port: 8081 }
     - { name: mongo, port: 10255 }
     - { name: cassandra, port: 10350 }
+    - { name: cassandra-global, port: 10351 }
     - { name: gremlin, port: 8901 }
     - { name: table, port: 8902 }
     {{- range $slot := until (int .Values.service.furtherAccounts) }}
-    {{- range $api, $port := dict "sql" 9081 "mongo" 9091 "cassandra" 9092 "gremlin" 9093 "table" 9094 }}
+    {{- range $api, $port := dict "sql" 9081 "mongo" 9091 "cassandra" 9092 "gremlin" 9093 "table" 9094 "cassandra-global" 9095 }}
     - { name: {{ $api }}-{{ add1 $slot }}, port: {{ add $port (mul 100 $slot) }} }
     {{- end }}
     {{- end }}
