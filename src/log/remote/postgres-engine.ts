@@ -73,8 +73,10 @@ export class PostgresEngine implements LogEngine {
     const values = [this.#id, partition, fromLsn, rows, bytesMax];
     const batches: Batch[] = [];
     let bytes = 0;
-    for (const row of await this.#primary.query<Batch>('bulk', sql.READ, values)) {
+    type Fields = [first: Buffer, last: Buffer, data: Buffer];
+    for (const [first, last, data] of await this.#primary.query<Fields>('bulk', sql.READ, values)) {
       if (bytes > bytesMax) break;
+      const row = { partition, firstLsn: first.readDoubleBE(), lastLsn: last.readDoubleBE(), data };
       const seqs = seqsOf(row);
       const batch = seqs === undefined ? row : await this.#joined(row, seqs);
       batches.push(batch);
