@@ -60,7 +60,7 @@ const up = command({ table: UP_OPTIONS }, async (flags, terminal) => {
   const local = new LocalCluster({
     flags,
     env: environment(),
-    entry: fileURLToPath(new URL('main.js', import.meta.url)),
+    entry: fileURLToPath(new URL('launch.cjs', import.meta.url)),
     logger: createLogger(flags.start, terminal.err),
   });
   try {
