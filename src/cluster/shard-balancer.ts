@@ -139,7 +139,10 @@ export class ShardBalancer implements ShardPolicy {
     if (this.#count === 1) return true;
     const available = [...this.#liveNodes().values()].filter((node) => node.holdings && !leads(node, number));
     if (shard?.isHeld) {
-      if (this.#heirOf(number, available) === address) return vacantMs >= CLAIM_AFTER_MS.heir;
+      // In a new region, the first node to open its shards must not claim and seed those of all others.
+      const [planned = address] = this.#holders(number);
+      const yields = !shard.isWarm && planned !== address && this.#liveNodes().has(planned);
+      if (!yields && this.#heirOf(number, available) === address) return vacantMs >= CLAIM_AFTER_MS.heir;
       return vacantMs >= CLAIM_AFTER_MS[shard.isWarm ? 'warm' : 'loading'];
     }
     if (runtime.monotonicMs() - this.#startedAtMs < CLAIM_AFTER_MS.starting) return false;
