@@ -67,6 +67,11 @@ export class BlobWriter {
 /** The payload of the block at `offset`. @throws BlobDamagedError */
 export async function readBlock(blobs: BlobStore, name: string, offset: number): Promise<Buffer> {
   const header = await blobs.read(name, offset, BLOCK_HEADER_BYTES);
+  return (await readAfter(header, blobs, name, offset, 0)).payload;
+}
+
+/** The payload that follows `header`, and up to `extraBytes` after it. */
+async function readAfter(header: Buffer, blobs: BlobStore, name: string, offset: number, extraBytes: number) {
   if (header.length < BLOCK_HEADER_BYTES) {
     throw new BlobDamagedError(
       `${name} is ${offset === 0 ? 'missing or empty' : `cut short at byte ${offset}`}`,
@@ -74,16 +79,22 @@ export async function readBlock(blobs: BlobStore, name: string, offset: number):
   }
   const length = header.readUInt32BE(0);
   if (length <= BLOCK_BYTES_MAX) {
-    const payload = await blobs.read(name, offset + BLOCK_HEADER_BYTES, length);
-    if (payload.length === length && checksum(offset, payload) === header.readUInt32BE(4)) return payload;
+    const bytes = await blobs.read(name, offset + BLOCK_HEADER_BYTES, length + extraBytes);
+    const payload = bytes.subarray(0, length);
+    if (payload.length === length && checksum(offset, payload) === header.readUInt32BE(4))
+      return { payload, extra: bytes.subarray(length) };
   }
   throw new BlobDamagedError(`${name} is damaged in the block at byte ${offset}`);
 }
 
 /** The payloads of all blocks before `end`. @throws BlobDamagedError */
 export async function* readBlocks(blobs: BlobStore, name: string, end: number): AsyncGenerator<Buffer> {
+  if (end === 0) return;
+  // Each read may be a round trip, so it also fetches the next header.
+  let header = await blobs.read(name, 0, BLOCK_HEADER_BYTES);
   for (let offset = 0; offset < end; ) {
-    const payload = await readBlock(blobs, name, offset);
+    const { payload, extra } = await readAfter(header, blobs, name, offset, BLOCK_HEADER_BYTES);
+    header = extra;
     offset += BLOCK_HEADER_BYTES + payload.length;
     yield payload;
   }

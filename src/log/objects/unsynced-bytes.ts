@@ -1,5 +1,7 @@
 import { assert } from '../../base/index.ts';
 
+const VIEW_BYTES_MIN = 256 << 10;
+
 /** The end of a blob that was written and is not uploaded yet. */
 export class UnsyncedBytes {
   /** The offset in the blob. */
@@ -53,5 +55,6 @@ export async function readPieces(
   }
   if (unsynced !== undefined && at >= unsynced.start)
     parts.push(unsynced.bytes().subarray(at - unsynced.start, offset + length - unsynced.start));
-  return Buffer.concat(parts);
+  // A small view would keep a whole window of the cache in memory.
+  return parts.length === 1 && at - offset >= VIEW_BYTES_MIN ? (parts[0] as Buffer) : Buffer.concat(parts);
 }

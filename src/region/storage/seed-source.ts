@@ -29,6 +29,8 @@ export type Offer =
       readonly kind: 'checkpoint';
       readonly name: string;
       readonly sizeBytes: number;
+      /** Of the partition's items in the checkpoint. Older releases omit it. */
+      readonly itemBytes?: number;
       /** Another region may lack its writes, so the receiver announces the seed like a trim. */
       readonly mustAnnounce?: boolean;
     }
@@ -50,6 +52,7 @@ export class SeedSource {
   readonly #trimmer: Trimmer;
   readonly #announcer: TrimAnnouncer;
   readonly #offers = new Map<string, Offer>();
+  readonly #offered = new WeakMap<Checkpoint, Set<string>>();
 
   constructor(
     context: StorageContext,
@@ -114,8 +117,19 @@ export class SeedSource {
     this.#context.onSent(partition.number, chosen.position.vector);
     const { name, sizeBytes } = chosen;
     const mustAnnounce = this.#hasAnnounced(partition);
-    const offer = { kind: 'checkpoint', name, sizeBytes, mustAnnounce } as const;
-    return (await catalog.verify(chosen)) ? offer : undefined;
+    // An ancestor's checkpoint also has the items of other ranges.
+    const itemBytes = Math.min(chosen.position.itemBytes, partition.applied.itemBytes);
+    const offer = { kind: 'checkpoint', name, sizeBytes, itemBytes, mustAnnounce } as const;
+    const isTrusted = !mustAnnounce && !this.#isRepeated(chosen, request);
+    return isTrusted || (await catalog.verify(chosen)) ? offer : undefined;
+  }
+
+  /** The receiver verifies its copy, and asks again if that is damaged. The source verifies only then. */
+  #isRepeated(checkpoint: Checkpoint, { origin, partition }: OfferRequest): boolean {
+    const receivers = this.#offered.get(checkpoint) ?? new Set<string>();
+    const isRepeated = receivers.has(`${origin} ${partition}`);
+    this.#offered.set(checkpoint, receivers.add(`${origin} ${partition}`));
+    return isRepeated;
   }
 
   /** Writes a fresh checkpoint where that is quicker than replaying the log since the last. */
