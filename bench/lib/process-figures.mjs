@@ -26,6 +26,12 @@ export function cpuSeconds(pids) {
   return ticks / TICKS_PER_SECOND;
 }
 
+/** The same for one process, without its children. */
+export function ownCpuSeconds(pid) {
+  const [user = 0, system = 0] = statFields(pid)?.slice(11, 13) ?? [];
+  return (Number(user) + Number(system)) / TICKS_PER_SECOND;
+}
+
 /**
  * Seconds so far, summed over the cores, in which this machine had work to do and its host ran something else
  * (steal time). 0 on a machine that is not virtual.

@@ -34,7 +34,7 @@ export function seededRandom(seed) {
 }
 
 /** Random words. One repeated letter would favour a store that compresses. */
-const PROSE = Array.from({ length: 200_000 }, seededRandom(0))
+export const PROSE = Array.from({ length: 200_000 }, seededRandom(0))
   .map((share) => Math.floor(1 + 5_000 * share ** 3))
   .map((word) => (Math.imul(word, 2_654_435_761) >>> (word % 20)).toString(36))
   .join(' ');
