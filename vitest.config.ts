@@ -50,6 +50,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/cluster/move-stories.test.ts',
     'test/simulation/cluster/object-stories.test.ts',
     'test/simulation/cluster/placement-stories.test.ts',
+    'test/simulation/cluster/seeding-stories.test.ts',
     'test/simulation/cluster/shard-stories.test.ts',
     'test/simulation/cluster/shard-succession.test.ts',
     'test/simulation/cluster/spread-reads.test.ts',

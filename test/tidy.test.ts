@@ -81,7 +81,7 @@ interface Ban {
 }
 
 /** Client-side code, which the simulator does not run. */
-const CLIENTS = ['cli/copy', 'cli/data', 'cli/library', 'cli/start-command.ts', 'cli/storage-status.ts'];
+const CLIENTS = ['cli/copy', 'cli/data', 'cli/library', 'cli/start-command.ts', 'cli/seeding-status.ts'];
 
 const BANNED: readonly Ban[] = [
   {

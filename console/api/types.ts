@@ -9,11 +9,19 @@ export const API_NAMES = {
 };
 export type Api = keyof typeof API_NAMES;
 
+export interface SeedingFigures {
+  totalBytes: number;
+  copiedBytes: number;
+  loadedBytes: number;
+}
+
 export interface Region {
   name: string;
   status: 'online' | 'joining' | 'leaving' | 'offline';
   role: 'readWrite' | 'read';
   isRunning: boolean;
+  /** While the region catches up with the others. */
+  seeding?: SeedingFigures & { shards: (SeedingFigures & { shard: number })[] };
   coordinates: [latitude: number, longitude: number] | null;
   peers: {
     region: string;

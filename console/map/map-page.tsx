@@ -8,6 +8,7 @@ import { AccountSettings } from './account-settings.tsx';
 import { askToAddRegion, LinkActions, Priority, placeLabel, RegionActions } from './actions.tsx';
 import { ClusterNodes } from './cluster-nodes.tsx';
 import { type Health, type Link, linksOf, regionHealth, roleOf } from './health.ts';
+import { Seeding } from './seeding.tsx';
 import { LABELS_MAX, WorldMap } from './world-map.tsx';
 
 /** Beyond this many regions, the page shows one region's links and those with faults. */
@@ -57,6 +58,7 @@ export function MapPage({ topology, overview }: { topology: Topology; overview: 
           ])}
         />
       </Card>
+      <Seeding regions={regions} />
       {links.length > 0 && (
         <Card
           title="Links"

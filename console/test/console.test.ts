@@ -269,6 +269,23 @@ test('the map adds a region, breaks and heals links, and restarts a region', asy
   await see('3 of 3 online');
 });
 
+test('the map shows the progress of a region that is being seeded', async () => {
+  const send = (method, path, body) =>
+    fetch(server.management + path, { method, body: JSON.stringify(body) });
+  for (const region of (await managed('account')).regions)
+    await send('POST', 'faults', { kind: 'isolate', region });
+  const adding = send('POST', 'regions/add', { region: 'Brazil South' });
+  await visit('map');
+  const bar = page.getByRole('progressbar', { name: 'Brazil South' });
+  await bar.waitFor();
+  await inspect(page, 'seeding');
+  await send('DELETE', 'faults');
+  await bar.waitFor({ state: 'detached' });
+  await adding;
+  await act('Remove Brazil South');
+  await see('3 of 3 online');
+});
+
 test('the map changes priorities, consistency and write mode, and fails over', async () => {
   await visit('map');
   await click('Raise the priority of Southeast Asia');

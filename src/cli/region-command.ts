@@ -2,7 +2,7 @@ import type { Values } from '../config/index.ts';
 import { CLIENT_OPTIONS, environment, REGION_OPTIONS, readFlags } from '../config/index.ts';
 import { targetOf } from './management-client.ts';
 import { carryOut, type Order } from './order.ts';
-import { followSeeding } from './storage-status.ts';
+import { followSeeding } from './seeding-status.ts';
 import { refuse, type Terminal } from './terminal.ts';
 
 const ACTIONS = ['add', 'remove', 'offline', 'online'];

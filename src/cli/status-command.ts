@@ -1,6 +1,7 @@
 import { CLIENT_OPTIONS, environment, readFlags } from '../config/index.ts';
 import { askManagement, demandManagement, ManagementError, targetOf } from './management-client.ts';
 import { describeList, type Listed } from './region-command.ts';
+import { describeSeeding, readSeeding } from './seeding-status.ts';
 import { describeLogGroups, type LogGroupRow } from './shard-command.ts';
 import { describeStorage, readStorage } from './storage-status.ts';
 import { printable, refuse, type Terminal } from './terminal.ts';
@@ -31,6 +32,7 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
     // A server of an earlier version answers 404.
     const { containers = [] } = Object((await askManagement(target, 'GET', '/overview')).body);
     const storage = await readStorage(target);
+    const seeding = (await readSeeding(target))?.filter(({ isDone }) => !isDone) ?? [];
     const { body: groups } = await askManagement(target, 'GET', '/log-groups');
     const logGroups: LogGroupRow[] = Array.isArray(groups) ? groups : [];
     if (values.json)
@@ -42,6 +44,7 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
           regions,
           containers,
           storage,
+          ...(seeding.length > 0 && { seeding }),
           ...(logGroups.length > 0 && { logGroups }),
         }),
       );
@@ -49,6 +52,7 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
       terminal.out(ready.status === 200 ? 'ready' : `not ready: ${JSON.stringify(ready.body)}`);
       for (const line of describeReplication(linesOf(replication))) terminal.out(line);
       terminal.out(section('Regions', describeList(regions)));
+      if (seeding.length > 0) terminal.out(section('Seeding', describeSeeding(seeding)));
       if (storage.length > 0) terminal.out(section('Storage', describeStorage(storage)));
       if (logGroups.length > 0) terminal.out(section('Log groups', describeLogGroups(logGroups)));
       terminal.out(section('Containers', describeContainers(containers)));

@@ -1,6 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { askManagement, type ManagementTarget } from './management-client.ts';
-import type { Terminal } from './terminal.ts';
 
 /** A row of `/storage`. */
 interface StorageRow {
@@ -17,7 +15,6 @@ interface StorageRow {
   readonly logDatabase?: { readonly streamingStandbys?: number; readonly warnings: readonly string[] };
 }
 
-const POLL_MS = 250;
 /** By the kind of holder. Regions and backups have fields of their own. */
 const HOLDS = {
   retention: 'log kept for the change feed retention of',
@@ -64,7 +61,7 @@ export function describeStorage(rows: readonly StorageRow[]): string[] {
       const names = logHolders.filter((holder) => holder.kind === kind).map(({ name }) => name);
       if (names.length > 0) parts.push(`${text} ${names.join(', ')}`);
     }
-    if (seeding !== undefined) parts.push(describeSeeding(seeding));
+    if (seeding !== undefined) parts.push(describeCopy(seeding));
     if (logDatabase?.streamingStandbys !== undefined)
       parts.push(`streaming standbys ${logDatabase.streamingStandbys}`);
     for (const warning of logDatabase?.warnings ?? []) parts.push(`WARNING: ${warning}`);
@@ -79,28 +76,7 @@ function describeObjects(objects: StorageRow['objects']): string[] {
   return [`in PostgreSQL ${megabytes(waitingBytes)}`, ...(problem === undefined ? [] : [outage])];
 }
 
-function describeSeeding({ copiedBytes, totalBytes }: NonNullable<StorageRow['seeding']>): string {
+export function describeCopy({ copiedBytes, totalBytes }: NonNullable<StorageRow['seeding']>): string {
   if (totalBytes === 0) return 'seeding: waiting for checkpoints';
   return `seeding: copied ${megabytes(copiedBytes)} of ${megabytes(totalBytes)}`;
-}
-
-/** Shows the progress of seeding while a region is being added, and then for as long as it still copies. */
-export async function followSeeding(
-  target: ManagementTarget,
-  adding: Promise<number>,
-  terminal: Terminal,
-): Promise<number> {
-  let shown = '';
-  for (let code: number | undefined; ; ) {
-    const tick = sleep(POLL_MS, undefined);
-    if (code === undefined) code = await Promise.race([adding, tick]);
-    else await tick;
-    const rows = await readStorage(target).catch(() => []);
-    const text = rows
-      .flatMap(({ region, seeding }) => (seeding ? `${region}  ${describeSeeding(seeding)}` : []))
-      .join('; ');
-    if (code !== undefined && (code !== 0 || text === '')) return code;
-    if (text !== '' && text !== shown) terminal.err(text);
-    shown = text;
-  }
 }

@@ -272,6 +272,7 @@ export class AccountNode {
       },
       status: (shard) => leased(shard)?.status(),
       metrics: (shard) => leased(shard)?.metrics(),
+      fill: (shard) => leased(shard)?.fill(),
       takeUnserved: () => this.unserved.take(),
       slowOperations: () => this.#slowLog.list(),
       horizons: (shard) => {

@@ -1,10 +1,11 @@
 import { type Directory, findRegion, shardDirectory, shardNumbers } from '../account/index.ts';
-import type {
-  BackupRequest,
-  Deployment,
-  Growth,
-  RegionMetrics,
-  RegionStatus,
+import {
+  type BackupRequest,
+  type Deployment,
+  type Growth,
+  type RegionMetrics,
+  type RegionStatus,
+  SeedingWatch,
 } from '../api/management/index.ts';
 import type { Logger } from '../base/index.ts';
 import {
@@ -61,6 +62,7 @@ export class ClusterDeployment implements Deployment {
   readonly shards: ClusterDeployment[] = [];
   readonly growth: Growth | undefined;
   readonly faults: ClusterFaults;
+  readonly seeding: SeedingWatch;
   readonly #options: ClusterDeploymentOptions;
   readonly #failover: AutomaticFailover;
   readonly #latest = new Map<string, RegionStatus | undefined>();
@@ -76,6 +78,7 @@ export class ClusterDeployment implements Deployment {
     this.directory = options.directory;
     this.faults = options.faults;
     this.growth = options.growth;
+    this.seeding = new SeedingWatch(this.directory, (region) => this.#ask(region, 'fill'));
     this.#followShards();
     if (options.whole === undefined) this.directory.onChange(() => this.#followShards());
     this.changes = new RegionChanges({
@@ -269,7 +272,11 @@ export class ClusterDeployment implements Deployment {
     return this.#options.members.leaderOf(findRegion(this.directory.state, region)?.origin, shard);
   }
 
-  async #ask<N extends 'status' | 'metrics' | 'collect'>(region: string, name: N, timeoutMs?: number) {
+  async #ask<N extends 'status' | 'metrics' | 'fill' | 'collect'>(
+    region: string,
+    name: N,
+    timeoutMs?: number,
+  ) {
     const { peers, shard: only } = this.#options;
     const answers = (only === undefined ? shardNumbers(this.directory.state) : [only]).map((shard) => {
       const leader = this.#leaderOf(region, shard);

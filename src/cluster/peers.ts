@@ -1,6 +1,6 @@
 /** Calls between nodes. */
 
-import type { BackupRequest, RegionMetrics, RegionStatus } from '../api/management/index.ts';
+import type { BackupRequest, RegionMetrics, RegionStatus, ShardFill } from '../api/management/index.ts';
 import type { ApiName, NodeOutcome } from '../api/protocol/index.ts';
 import type { ShardCall, ShardOutcome, UnservedCounts } from '../engine/index.ts';
 import type { SlowOperation } from '../monitor/index.ts';
@@ -29,6 +29,7 @@ export interface NodeCalls {
   operate(call: ShardCall): ShardOutcome;
   status(shard: number): RegionStatus | undefined;
   metrics(shard: number): RegionMetrics | undefined;
+  fill(shard: number): ShardFill | undefined;
   /** The node's unserved requests since the previous call. */
   takeUnserved(): UnservedCounts;
   slowOperations(): SlowOperation[];

@@ -1,7 +1,13 @@
 /** All regions in this process: one local network between them, one set of link conditions. */
 
 import { type Directory, servingRegions } from '../account/index.ts';
-import type { BackupRequest, Deployment, RegionMetrics, RegionStatus } from '../api/management/index.ts';
+import {
+  type BackupRequest,
+  type Deployment,
+  type RegionMetrics,
+  type RegionStatus,
+  SeedingWatch,
+} from '../api/management/index.ts';
 import type { UnservedCounts } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { SlowOperation } from '../monitor/index.ts';
@@ -56,6 +62,7 @@ export class LocalDeployment implements Deployment {
   readonly directory: Directory;
   readonly faults: FaultRegistry;
   readonly changes: RegionChanges;
+  readonly seeding: SeedingWatch;
   readonly #failover: AutomaticFailover;
   readonly #options: LocalDeploymentOptions;
   readonly #network: Network;
@@ -70,6 +77,7 @@ export class LocalDeployment implements Deployment {
     const { runtime, latencyMs, disk, directory } = options;
     this.#options = options;
     this.directory = directory;
+    this.seeding = new SeedingWatch(directory, async (region) => [this.#members.get(region)?.fill()]);
     this.#runner = createScriptPool({ runtime });
     this.#spareTime = new SpareTime(runtime);
     const latest = (region: string) => this.#members.get(region)?.status();

@@ -4,7 +4,7 @@
  */
 
 import type { Directory, RegionEndpoint } from '../account/index.ts';
-import type { RegionMetrics, RegionStatus } from '../api/management/index.ts';
+import type { RegionMetrics, RegionStatus, ShardFill } from '../api/management/index.ts';
 import type { ApiNodes } from '../api/protocol/index.ts';
 import { type AccountKeys, type ClientOrigin, createSqlApi, type SqlApi } from '../api/sql/index.ts';
 import { AssertionError, type Logger, SerialQueue } from '../base/index.ts';
@@ -34,6 +34,7 @@ import { wipeRegion } from './region-files.ts';
 import { RegionGate } from './region-gate.ts';
 import type { Region, RegionAddresses, RegionOptions } from './region-interface.ts';
 import { type MemoryShares, regionMemory } from './region-memory.ts';
+import { FillTally } from './storage/fill-tally.ts';
 import { StoreRecovery, type StoreRemedy, stackOf } from './store-recovery.ts';
 
 export interface LocalRegionOptions
@@ -103,11 +104,13 @@ export class LocalRegion {
   readonly #gate: RegionGate;
   readonly #recovery: StoreRecovery;
   readonly #spillFolder: SpillFolder;
+  readonly #tally = new FillTally();
   readonly #turns = new SerialQueue();
   #open: Open | undefined;
   /** The other regions know these, so the region listens there again when it reopens. */
   #addresses: RegionAddresses | undefined;
   #life = 0;
+  #isDown = true;
   #cancelRetry: Cancel | undefined;
   #damage: string | undefined;
 
@@ -159,9 +162,11 @@ export class LocalRegion {
       this.#stopRetrying();
       this.#gate.isAdmitted = false;
       this.#damage = undefined;
+      this.#isDown = false;
       try {
         await this.#recovery.whileShort(() => this.#begin('reopen'));
       } catch (error) {
+        this.#isDown = true;
         const damage = regionDamage(this.name, error);
         this.#damage = damage?.finding;
         throw damage ?? error;
@@ -203,7 +208,7 @@ export class LocalRegion {
         ...this.#options,
         log,
         store,
-        storage,
+        storage: { ...storage, tally: this.#tally, shares: this.#options.cacheShares },
         listenAddresses: this.#addresses ?? this.#options.listenAddresses,
         memory: regionMemory(this.#options),
         // One that was admitted before and opens anew by itself has forgotten nothing.
@@ -357,9 +362,14 @@ export class LocalRegion {
     downfall.catch((error: unknown) => this.#options.onFatal(error));
   }
 
+  #endLife(): void {
+    this.#life += 1;
+    this.#isDown = true;
+  }
+
   #noteDamage({ finding }: RegionDamagedError): void {
     this.#gate.isAdmitted = false;
-    this.#life += 1;
+    this.#endLife();
     this.#damage = finding;
     this.#options.logger.error(damageReport(this.name, finding));
   }
@@ -367,6 +377,13 @@ export class LocalRegion {
   status(): RegionStatus | undefined {
     if (this.#gate.isPaused || this.#open === undefined) return undefined;
     return { ...this.#open.region.status(), isServing: this.isServing };
+  }
+
+  /** Undefined while the region is down, but not while it reopens by itself. */
+  fill(): ShardFill | undefined {
+    if (this.#isDown) return undefined;
+    this.region?.storage?.tally();
+    return { ...this.#tally.read(), isAdmitted: this.#gate.isAdmitted };
   }
 
   metrics(): RegionMetrics | undefined {
@@ -397,7 +414,7 @@ export class LocalRegion {
       const open = this.#open;
       if (open === undefined)
         throw new DatabaseError('Conflict', `The region '${this.name}' is not running.`);
-      this.#life += 1;
+      this.#endLife();
       await this.#abandon(open);
     });
   }
@@ -424,7 +441,7 @@ export class LocalRegion {
       this.#stopRetrying();
       const open = this.#open;
       if (open === undefined) return;
-      this.#life += 1;
+      this.#endLife();
       this.#detach(open);
       this.#gate.close();
       await open.region.close();
@@ -444,6 +461,7 @@ export class LocalRegion {
       }
       this.#stopRetrying();
       await wipeRegion(this.#options.disk, this.#options.paths.root, renew);
+      this.#tally.clear();
       this.#damage = undefined;
     });
   }

@@ -142,3 +142,29 @@ test(
   },
   TIMEOUT_MS,
 );
+
+test.each([1, 2])(
+  '`regions add` and `status` show the progress of a new region with %i workers',
+  async (workers) => {
+    const flags = workers > 1 ? ['--workers', `${workers}`] : [];
+    const { ready, client } = await startTrimming(own, own.data, '--regions', 'A', ...flags);
+    const writer = new Writer();
+    for (const container of ['c', 'other']) await client.makeContainer('d', container);
+    for (let n = 0; n < 5; n++) await writer.put(client, `large${n}`, 'x'.repeat(200_000));
+    await manage(ready, 'POST', '/faults', { kind: 'isolate', region: 'A' });
+    const adding = orrery('regions', 'add', 'B', '--management', ready.management);
+    const waiting = 'B  seeding: copied 0.0 MB of 1.0 MB, loaded 0.0 MB';
+    await eventually(() => expect(adding.output).toContain(waiting));
+    const status = orrery('status', '--management', ready.management);
+    await status.done;
+    expect(status.output).toContain(`Seeding\n  ${waiting}`);
+    expect(status.output.includes('shard 1  copied')).toBe(workers > 1);
+    await manage(ready, 'DELETE', '/faults');
+    expect(await adding.done).toBe(0);
+    await eventually(async () => {
+      const [row] = (await manage(ready, 'GET', '/seeding')).json;
+      expect(row).toMatchObject({ region: 'B', isDone: true, loadedBytes: row.totalBytes });
+    });
+  },
+  TIMEOUT_MS,
+);

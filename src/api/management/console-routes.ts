@@ -73,13 +73,16 @@ export function regionalRequest(request: HttpRequest): HttpRequest {
 /** `GET /topology`: the account, its regions with their incoming links, and the injected faults. */
 export async function topologyBody(deployment: Deployment, allowFaults: boolean): Promise<JsonObject> {
   const { state } = deployment.directory;
+  const rows = deployment.seeding?.rows();
   const regions = state.regions.map(async ({ name, phase }) => {
-    const metrics = await deployment.metrics(name);
+    const [metrics, all] = await Promise.all([deployment.metrics(name), rows]);
+    const seeding = all?.find(({ region, isDone }) => region === name && !isDone);
     return {
       name,
       status: phase ?? 'online',
       role: takesWrites(state, name) ? 'readWrite' : 'read',
       isRunning: metrics !== undefined,
+      ...(seeding && { seeding }),
       coordinates: isKnownRegion(name) ? [...coordinatesOf(name)] : null,
       peers: (metrics?.peers ?? []).map(({ region, isConnected, lag, roundTripMs }) => ({
         region,

@@ -4,6 +4,7 @@ import type { ClockSkew, Origin } from '../../causality/index.ts';
 import type { OperationCounts, RegionUsage, UnservedCounts } from '../../engine/index.ts';
 import type { SlowOperation } from '../../monitor/index.ts';
 import type { LinkFault } from '../../replication/index.ts';
+import type { SeedingWatch } from './seeding-watch.ts';
 import type { BackupRequest, StorageStatus } from './storage-protocol.ts';
 
 /** Management operations on a deployment, however its regions are hosted. Callers validate region names. */
@@ -16,6 +17,7 @@ export interface Deployment {
   readonly shards?: readonly Deployment[];
   /** Absent where a running account cannot gain shards. */
   readonly growth?: Growth | undefined;
+  readonly seeding?: SeedingWatch;
   /**
    * @throws DatabaseError `Conflict` when the region is down already (kill, collect), up already (start), or
    * not down (wipe).

@@ -30,6 +30,7 @@ export {
   refuseForeignPage,
 } from './management-api.ts';
 export { awaitPropagation } from './propagation.ts';
+export { SeedingWatch, type ShardFill } from './seeding-watch.ts';
 export type {
   BackupListing,
   BackupQuery,

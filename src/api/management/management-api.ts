@@ -42,7 +42,7 @@ import {
 import { awaitPropagation } from './propagation.ts';
 import { differences } from './quiescence.ts';
 import { containerNamed, mergeRanges, moveRange, splitRange } from './range-routes.ts';
-import { changeRegion, failoverRows, regionRows, shardRows } from './region-routes.ts';
+import { changeRegion, failoverRows, regionRows, shardRows, statuses } from './region-routes.ts';
 import { addShards } from './shard-routes.ts';
 
 export interface ManagementOptions {
@@ -101,6 +101,7 @@ export const ROUTES: readonly Route[] = [
     run: actOnRegion,
   },
   { method: 'GET', pattern: /^\/storage$/, isFault: false, run: storage },
+  { method: 'GET', pattern: /^\/seeding$/, isFault: false, run: seeding },
   { method: 'POST', pattern: /^\/backup$/, isFault: false, run: backup },
   { method: 'GET', pattern: /^\/metrics$/, isFault: false, run: metrics },
   monitored('GET', /^\/slas$/, showSlas),
@@ -237,6 +238,10 @@ async function storage({ deployment }: ManagementOptions): Promise<HttpResponse>
   return json(200, rows as unknown as Json);
 }
 
+async function seeding({ deployment }: ManagementOptions): Promise<HttpResponse> {
+  return json(200, (await deployment.seeding?.rows()) ?? []);
+}
+
 async function showAccount({ deployment }: ManagementOptions): Promise<HttpResponse> {
   return json(200, accountBody(deployment.directory.state));
 }
@@ -328,11 +333,11 @@ async function metrics(
 ): Promise<HttpResponse> {
   const names = oneOf(['classic', 'standard'], queryOf(request).get('names') ?? 'classic', 'naming');
   const reading = Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
-  const [found] = await Promise.all([reading, monitor?.refresh()]);
+  const [found, seeding] = await Promise.all([reading, deployment.seeding?.rows(), monitor?.refresh()]);
   const body = metricsText(
     deployment.regions,
     found.filter((one) => one !== undefined),
-    { monitor, hasStandardNames: names === 'standard' },
+    { monitor, seeding, hasStandardNames: names === 'standard' },
   );
   return { status: 200, headers: ['content-type', 'text/plain; version=0.0.4; charset=utf-8'], body };
 }
@@ -361,18 +366,6 @@ function replicationRow(
     lag: partition.lag as unknown as JsonObject,
     lease: { ...partition.lease },
   };
-}
-
-async function statuses(deployment: Deployment): Promise<RegionStatus[]> {
-  const found = await Promise.all(deployment.regions.map((region) => deployment.status(region)));
-  return found
-    .filter((status) => status !== undefined)
-    .map((status) => ({
-      ...status,
-      partitions: status.partitions.filter(
-        ({ container }) => !isHiddenDatabase(deployment.directory.state.containers[container]?.databaseRid),
-      ),
-    }));
 }
 
 async function listFaults({ deployment }: ManagementOptions): Promise<HttpResponse> {

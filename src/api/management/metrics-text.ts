@@ -4,6 +4,7 @@ import type { HistogramSnapshot } from '../../base/index.ts';
 import { isReadOperation } from '../../engine/index.ts';
 import { aggregate, METRICS, type MetricName, type Monitor } from '../../monitor/index.ts';
 import type { PeerMetrics, RegionMetrics } from './deployment.ts';
+import type { SeedingFigures, SeedingRow } from './seeding-watch.ts';
 import type { ObjectsStatus } from './storage-protocol.ts';
 
 /** For which times after its acknowledgement the chance is published that a write can be read elsewhere. */
@@ -35,11 +36,17 @@ const LABEL_OF_DIMENSION: Readonly<Record<string, string>> = {
 
 type Labels = Readonly<Record<string, string | number>>;
 
+interface MetricsOptions {
+  readonly monitor?: Monitor | undefined;
+  readonly seeding?: readonly SeedingRow[] | undefined;
+  readonly hasStandardNames?: boolean;
+}
+
 /** `regions`: all of the account; those without metrics are down. */
 export function metricsText(
   regions: readonly string[],
   found: readonly RegionMetrics[],
-  { monitor, hasStandardNames = false }: { monitor?: Monitor | undefined; hasStandardNames?: boolean } = {},
+  { monitor, seeding = [], hasStandardNames = false }: MetricsOptions = {},
 ): string {
   const page = new Page(hasStandardNames);
   page.family('orrery_region_up', 'gauge', 'Whether the region runs and answers.');
@@ -52,6 +59,7 @@ export function metricsText(
   addVisibility(page, found);
   addLevels(page, found);
   addLogs(page, found);
+  addSeeding(page, seeding);
   addMemory(page, found);
   if (monitor !== undefined) addSlas(page, monitor);
   return page.text();
@@ -224,6 +232,17 @@ function addLogDatabases(page: Page, found: readonly RegionMetrics[]): void {
   };
   add('orrery_postgres_streaming_standbys', 'streamingStandbys', "Standbys that follow the log's primary.");
   add('orrery_postgres_snapshot_age', 'snapshotAge', "Transactions since the primary's oldest snapshot.");
+}
+
+function addSeeding(page: Page, rows: readonly SeedingRow[]): void {
+  const add = (name: string, field: keyof SeedingFigures, help: string) => {
+    page.family(name, 'gauge', help);
+    for (const { region, shards } of rows)
+      for (const one of shards) page.sample({ region, shard: one.shard }, one[field]);
+  };
+  add('orrery_seeding_target_bytes', 'totalBytes', 'Items that the shard of a new region has to get.');
+  add('orrery_seeding_copied_bytes', 'copiedBytes', 'Items that have reached the shard of a new region.');
+  add('orrery_seeding_loaded_bytes', 'loadedBytes', 'Items that the shard of a new region has in its store.');
 }
 
 function addMemory(page: Page, found: readonly RegionMetrics[]): void {

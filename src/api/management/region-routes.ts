@@ -6,6 +6,7 @@ import {
   type FailoverReport,
   findRegion,
   foldedRegionName,
+  isHiddenDatabase,
   isInShard,
   moveOf,
   rangeIdOf,
@@ -18,7 +19,7 @@ import {
 } from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { Deployment } from './deployment.ts';
+import type { Deployment, RegionStatus } from './deployment.ts';
 
 /** All regions of the account: those that do their part first, by failover priority. */
 export async function regionRows(deployment: Deployment): Promise<JsonObject[]> {
@@ -36,6 +37,18 @@ export async function regionRows(deployment: Deployment): Promise<JsonObject[]> 
       };
     }),
   );
+}
+
+export async function statuses(deployment: Deployment): Promise<RegionStatus[]> {
+  const found = await Promise.all(deployment.regions.map((region) => deployment.status(region)));
+  return found
+    .filter((status) => status !== undefined)
+    .map((status) => ({
+      ...status,
+      partitions: status.partitions.filter(
+        ({ container }) => !isHiddenDatabase(deployment.directory.state.containers[container]?.databaseRid),
+      ),
+    }));
 }
 
 /** Does what `action` says to the region of the body; gives what there is to tell. */

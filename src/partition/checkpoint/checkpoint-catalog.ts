@@ -41,9 +41,13 @@ export function renamedCheckpoint(name: string, changes: Partial<CheckpointName>
   return checkpointName({ ...parts, ...changes });
 }
 
+/** Gets the bytes of items that a partition has loaded from a checkpoint so far. */
+export type LoadListener = (partition: PartitionNumber, itemBytes: number) => void;
+
 /** The finished checkpoints and seeds of one node. */
 export class CheckpointCatalog {
   readonly blobs: BlobStore;
+  readonly onLoading: LoadListener | undefined;
   /** Seeds are installed one at a time, because the children of a split share their parent's. */
   readonly installations = new SerialQueue();
   readonly #publications = new SerialQueue();
@@ -52,8 +56,9 @@ export class CheckpointCatalog {
   /** Blobs that are of no use, and could not be deleted. */
   readonly #leftovers = new Set<string>();
 
-  constructor(blobs: BlobStore, onDamage: (damage: BlobDamagedError) => void) {
+  constructor(blobs: BlobStore, onDamage: (damage: BlobDamagedError) => void, onLoading?: LoadListener) {
     this.blobs = blobs;
+    this.onLoading = onLoading;
     this.#onDamage = onDamage;
   }
 

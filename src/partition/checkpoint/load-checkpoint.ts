@@ -16,6 +16,7 @@ import { addPostings, RUN_POSTINGS, writeRun } from '../flush/view-writes.ts';
 import { holds } from '../host/split-lineage.ts';
 import { clearViews, invalidPosition } from '../host/stored-partitions.ts';
 import { encodeManifest, type IndexRun } from '../indexing/index-runs.ts';
+import type { LoadListener } from './checkpoint-catalog.ts';
 import type { Checkpoint, StoreRecord } from './checkpoint-file.ts';
 
 /** The partition that a checkpoint is loaded into. */
@@ -35,13 +36,18 @@ const RECORDS_PER_TURN = 64;
  * Replaces a partition's views by a checkpoint. The position is written last, so an interrupted load is
  * repeated. @throws BlobDamagedError
  */
-export async function loadCheckpoint(checkpoint: Checkpoint, target: LoadTarget): Promise<void> {
+export async function loadCheckpoint(
+  checkpoint: Checkpoint,
+  target: LoadTarget,
+  onLoading?: LoadListener,
+): Promise<void> {
   const { store, number, turn } = target;
   await clearViews(store, number);
   await store.write([invalidPosition(number)]);
   const isExactCopy = checkpoint.source === number && checkpoint.storeFormat === STORE_FORMAT;
   const reindexer = isExactCopy ? undefined : new Reindexer(target);
   let writing: Promise<void> | undefined;
+  let readBytes = 0;
   for await (const records of checkpoint.chunks(number)) {
     const kept = records.filter(([key]) => kindOf(key) !== 'm');
     const writes = (await reindexer?.convert(kept)) ?? kept.map(([key, value]) => ({ key, value }));
@@ -49,11 +55,15 @@ export async function loadCheckpoint(checkpoint: Checkpoint, target: LoadTarget)
     await writing;
     writing = store.write(writes);
     writing.catch(() => undefined);
+    for (const [, value] of records) readBytes += value.length;
+    const share = readBytes / checkpoint.sizeBytes;
+    onLoading?.(number, reindexer?.counts.itemBytes ?? share * checkpoint.position.itemBytes);
     await turn();
   }
   await writing;
   const value = encodePosition({ ...checkpoint.position, ...reindexer?.counts });
   await store.write([...((await reindexer?.finish()) ?? []), { key: positionKey(number), value }]);
+  onLoading?.(number, (reindexer?.counts ?? checkpoint.position).itemBytes);
 }
 
 /** Selects the records of one key range, and builds their index. */

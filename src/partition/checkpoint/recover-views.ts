@@ -39,7 +39,7 @@ async function loadNewest(history: PartitionHistory, target: LoadTarget): Promis
     const newest = history.checkpoints().at(-1);
     if (newest === undefined) return false;
     try {
-      await loadCheckpoint(newest, target);
+      await loadCheckpoint(newest, target, history.catalog?.onLoading);
       return true;
     } catch (error) {
       await history.catalog?.discard(newest, error);

@@ -2,7 +2,7 @@ import { type BlobStore, BlobWriter, verifyBlocks } from '../../log/index.ts';
 
 /** Checkpoints are copied in pieces of this size. */
 export const PIECE_BYTES = 1 << 20;
-const PIECES_IN_FLIGHT = 8;
+export const PIECES_IN_FLIGHT = 8;
 
 export interface BlobCopy {
   readonly blobs: BlobStore;
@@ -11,14 +11,17 @@ export interface BlobCopy {
   /** A piece of the original. */
   readonly read: (offset: number) => Promise<Buffer>;
   readonly onProgress: (copiedBytes: number) => void;
+  /** How many pieces may be on their way. */
+  readonly piecesMax?: () => number;
 }
 
 /** Copies and syncs a blob of blocks, resuming after the last intact one. False if the original is gone. */
-export async function copyBlob({ blobs, name, sizeBytes, read, onProgress }: BlobCopy): Promise<boolean> {
+export async function copyBlob(copy: BlobCopy): Promise<boolean> {
+  const { blobs, name, sizeBytes, read, onProgress, piecesMax = () => PIECES_IN_FLIGHT } = copy;
   const writer = new BlobWriter(blobs, name, (await verifyBlocks(blobs, name, sizeBytes)).intactBytes);
   const pieces: Promise<Buffer>[] = [];
   for (let offset = writer.size; writer.size < sizeBytes; ) {
-    for (; offset < sizeBytes && pieces.length < PIECES_IN_FLIGHT; offset += PIECE_BYTES) {
+    for (; offset < sizeBytes && pieces.length < piecesMax(); offset += PIECE_BYTES) {
       const piece = read(offset);
       // After one failure the other pieces are never awaited.
       piece.catch(() => undefined);

@@ -81,10 +81,13 @@ export class RegionStorage {
   constructor(options: RegionOptions, storage: StorageOptions) {
     this.#options = options;
     this.#storage = storage;
-    this.#catalog = new CheckpointCatalog(storage.blobs, ({ message }) => {
+    const onDamage = ({ message }: Error) => {
       this.#warn(`the checkpoint ${message}; the region skips and replaces it`);
       this.#hasLostCheckpoint = true;
-    });
+    };
+    this.#catalog = new CheckpointCatalog(storage.blobs, onDamage, (partition, itemBytes) =>
+      storage.tally?.noteLoaded(partition, itemBytes),
+    );
     this.#hold = new BackupHold(options.runtime, storage.blobs);
     this.skews = new SkewHistory(storage.blobs);
     this.#inheritedBytes = storage.initialLogBytes ?? 0;
@@ -344,6 +347,11 @@ export class RegionStorage {
         throw error;
       },
     );
+  }
+
+  /** Brings the region's FillTally up to date. */
+  tally(): void {
+    this.#storage.tally?.noteOpen(this.#jobs.context.host);
   }
 
   status(): StorageStatus {

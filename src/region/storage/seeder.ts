@@ -4,7 +4,7 @@ import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import { Checkpoint, parseCheckpointName, renamedCheckpoint } from '../../partition/index.ts';
 import { TransferClient, TransferError } from '../../replication/index.ts';
 import { type Network, sleep } from '../../runtime/index.ts';
-import { copyBlob } from './copy-blob.ts';
+import { copyBlob, PIECES_IN_FLIGHT } from './copy-blob.ts';
 import type { Offer, SeedRequest } from './seed-source.ts';
 import type { StorageContext } from './storage-options.ts';
 import { listed, type TrimAnnouncer } from './trim-announcer.ts';
@@ -14,7 +14,8 @@ export class SeedsReadyError extends Error {
   override name = 'SeedsReadyError';
 }
 
-const PARALLEL_PARTITIONS = 8;
+/** The shards of a process share these. Each gets at least one partition and one piece. */
+const PARALLEL = { partitions: 8, pieces: 64 };
 const POLL_MS = 50;
 
 /** Copies checkpoints of the partitions for which another region's log no longer reaches back far enough. */
@@ -79,12 +80,16 @@ export class Seeder {
           if (!this.#seeded.has(partition)) await this.#seed(partition, address);
       }
     };
-    const outcomes = await Promise.allSettled(Array.from({ length: PARALLEL_PARTITIONS }, work));
+    const outcomes = await Promise.allSettled(Array.from({ length: this.#share('partitions') }, work));
     this.#wanted.clear();
     if (this.#seeded.size > 0) return true;
     this.#progress.clear();
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
     return false;
+  }
+
+  #share(of: keyof typeof PARALLEL): number {
+    return Math.max(1, Math.floor(PARALLEL[of] / Math.max(1, this.#context.shares?.() ?? 1)));
   }
 
   stop(): void {
@@ -148,9 +153,9 @@ export class Seeder {
   async #download(
     client: TransferClient<SeedRequest>,
     partition: PartitionNumber,
-    { name, sizeBytes, mustAnnounce }: Extract<Offer, { kind: 'checkpoint' }>,
+    { name, sizeBytes, itemBytes = 0, mustAnnounce }: Extract<Offer, { kind: 'checkpoint' }>,
   ): Promise<void> {
-    const { blobs } = this.#context;
+    const { blobs, tally } = this.#context;
     const download = renamedCheckpoint(name, { partition, stage: 'download' });
     const lsn = parseCheckpointName(name)?.lsn ?? 0;
     if (this.#isOvertaken(partition, lsn)) return;
@@ -161,7 +166,11 @@ export class Seeder {
       name: download,
       sizeBytes,
       read: (offset) => client.ask({ kind: 'read', name, offset }),
-      onProgress: (copiedBytes) => this.#progress.set(partition, { copiedBytes, totalBytes: sizeBytes }),
+      piecesMax: () => Math.min(PIECES_IN_FLIGHT, this.#share('pieces')),
+      onProgress: (copiedBytes) => {
+        this.#progress.set(partition, { copiedBytes, totalBytes: sizeBytes });
+        tally?.noteCopied(partition, (itemBytes * copiedBytes) / sizeBytes);
+      },
     });
     if (!isCopied || this.#isOvertaken(partition, lsn)) return;
     if (mustAnnounce && !(await this.#announce(partition, download))) return;

@@ -5,6 +5,7 @@ import type { CheckpointCatalog, PartitionHost, PartitionReader } from '../../pa
 import type { Runtime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { DiskSpace } from './disk-space.ts';
+import type { FillTally } from './fill-tally.ts';
 
 /** What a region needs for checkpoints, and so for trimming, seeding and backups. */
 export interface StorageOptions {
@@ -18,6 +19,9 @@ export interface StorageOptions {
   /** The size of the log that earlier processes left. */
   readonly initialLogBytes?: number;
   readonly space?: DiskSpace;
+  readonly tally?: FillTally;
+  /** How many shards share the memory for copying seeds; 1 by default. */
+  readonly shares?: (() => number) | undefined;
   /** In a cluster: what the node last learnt about the database that holds the log. */
   readonly logHealth?: (() => EngineHealth | undefined) | undefined;
   /** In a cluster with `--objects`. */

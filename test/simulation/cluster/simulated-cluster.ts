@@ -382,7 +382,8 @@ export class SimulatedCluster {
           ...request,
           body: Buffer.from(JSON.stringify(request.body) ?? ''),
         });
-        resolve({ ...response, body: JSON.parse(Buffer.from(response.body ?? '').toString() || 'null') });
+        const text = Buffer.from(response.body ?? '').toString();
+        resolve({ ...response, body: text.startsWith('# HELP') ? text : JSON.parse(text || 'null') });
       });
     });
   }
