@@ -56,6 +56,8 @@ export interface PartitionScope extends RequestContext {
    * has been opened since may have lost a fence, and refuses the commit with `PreconditionFailed`.
    */
   readonly preparedAgoMs?: number;
+  /** The write fails with `RetryWith` unless this is the shard's highest claim; see `RetryRequest.claim`. */
+  readonly claim?: number | undefined;
 }
 
 export interface Retried extends ResultHead {
@@ -71,6 +73,8 @@ export interface RetryRequest extends RequestContext {
    * statement has written, and its session token covers that write. `lift` admits the command again.
    */
   readonly fence?: 'set' | 'lift';
+  /** A number that is unique to this attempt. From now on, attempts with lower claims cannot write. */
+  readonly claim?: number | undefined;
   /** The keys that the router expects in this shard, which redirects if one has moved. By default, all. */
   readonly epkRanges?: readonly EpkRange[];
 }
@@ -78,6 +82,8 @@ export interface RetryRequest extends RequestContext {
 export interface RetryResult extends FeedResult {
   /** The result of the write, if one of the container's partitions has it. It may not be committed yet. */
   readonly rows: readonly Buffer[];
+  /** With a `claim`: the command's highest. Infinity once a later command of the session has made one. */
+  readonly highestClaim?: number | undefined;
 }
 
 export interface ModifyTarget extends PartitionScope {

@@ -115,6 +115,8 @@ export class Operation extends Fields {
   completed: Map<number, unknown> | undefined;
   /** Set for a retryable write or a commit, whose writes then carry retry records. */
   retry: Omit<RetryKey, 'statement'> | undefined;
+  /** What tells this attempt of a retryable write from others; see `RetryRequest.claim`. */
+  claim: number | undefined;
   /** The last write to each physical partition, including those of earlier attempts. */
   written = new Map<string, WritePosition>();
   /** An operation that works for another shares the other's. */

@@ -5,6 +5,7 @@
 
 import type { RetryKey } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
+import { AttemptClaims } from './attempt-claims.ts';
 
 const RETENTION_MS = 5 * 60_000;
 
@@ -16,12 +17,14 @@ export interface FenceCopy {
 }
 
 export class AttemptFences {
+  readonly claims: AttemptClaims;
   readonly #runtime: Pick<Runtime, 'monotonicMs'>;
   #completeMs: number;
   /** By session, oldest first. */
   readonly #fences = new Map<string, { readonly sequence: number; readonly setMs: number }>();
 
   constructor(runtime: Pick<Runtime, 'monotonicMs'>) {
+    this.claims = new AttemptClaims(runtime);
     this.#runtime = runtime;
     this.#completeMs = runtime.monotonicMs();
   }

@@ -138,7 +138,8 @@ export class ModelReads {
     const records = new Set(epkRanges.flatMap((range) => partitionsOverlapping(handle, range)));
     const parts = await this.#reach(handle, records, { kind: 'readRetry', request });
     if (!Array.isArray(parts)) return parts as RetryResult;
-    const { retry, fence } = request;
+    const { retry, fence, claim } = request;
+    const highestClaim = claim === undefined ? undefined : this.#options.attempts.claims.make(retry, claim);
     if (fence !== undefined) this.#options.attempts[fence](retry);
     const rows: Buffer[] = [];
     for (const { partition } of parts) {
@@ -148,7 +149,13 @@ export class ModelReads {
       rows.push(asBuffer(earlier.result));
       if (fence === 'set') await partition.settled(partition.applied.lsn);
     }
-    return { ...this.#headOf(handle, parts, 0), rows, continuation: undefined, metrics: undefined };
+    return {
+      ...this.#headOf(handle, parts, 0),
+      rows,
+      highestClaim,
+      continuation: undefined,
+      metrics: undefined,
+    };
   }
 
   async scan(request: ScanRequest): Promise<ScanResult> {

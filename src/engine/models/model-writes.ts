@@ -85,9 +85,11 @@ export function transact(
 export function requireUnfenced(
   runtime: Runtime,
   attempts: AttemptFences,
-  { retry, preparedAgoMs, requestedAtMs }: PartitionScope,
+  { retry, claim, preparedAgoMs, requestedAtMs }: PartitionScope,
 ): void {
   if (retry === undefined) return;
+  if (claim !== undefined && !attempts.claims.isHighest(retry, claim))
+    throw new DatabaseError('RetryWith', 'Another attempt of this write may be running.');
   if (preparedAgoMs === undefined) {
     if (attempts.stops(retry))
       throw new DatabaseError('ServiceUnavailable', 'Another region has taken over this write.');

@@ -78,7 +78,8 @@ export async function readRetry(router: ShardRouter, request: RetryRequest): Pro
     return router.call('readRetry', { ...request, ...one, epkRanges: own.map(({ range }) => range) });
   });
   const sessionToken = answers.map((answer) => answer.sessionToken).join(',');
-  return { ...answers.reduce((a, b) => (a.rows.length > 0 ? a : b)), sessionToken };
+  const highestClaim = Math.max(...answers.map((answer) => answer.highestClaim ?? 0));
+  return { ...answers.reduce((a, b) => (a.rows.length > 0 ? a : b)), sessionToken, highestClaim };
 }
 
 /** Asks each shard for its own keys. */

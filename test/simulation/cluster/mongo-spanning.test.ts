@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { rangeIdOf, shardOf, shardsOf } from '../../../src/account/index.ts';
 import { shardFor } from '../../../src/engine/index.ts';
 import RECORDED from '../../integration/api/mongo/index-work.json' with { type: 'json' };
+import { messageOf } from '../../kit/mongo-client.ts';
 import { answerOf, COMMANDS, DOCUMENTS, INDEXES } from '../../kit/mongo-index-cases.mjs';
 import { connectTo, nextBatchOf, transactionOf } from './mongo-story.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
@@ -238,6 +239,29 @@ test('a retry finds its first attempt after the range has moved, although it now
     const again = await connectTo(cluster, 'A2');
     for (const command of commands) expect(await again.run(command)).toMatchObject({ n: 1, nModified: 1 });
     expect(await again.find('s', { filter: { n: 1 } })).toHaveLength(commands.length);
+  }));
+
+test('of two attempts that run at once on two nodes, only one writes', () =>
+  play({ ...ONE_REGION, shards: 2 }, async ({ cluster, run, find }) => {
+    await fill(run);
+    const client = { id: 1, host: '', peer: '', key: { key: '', isReadOnly: false }, isVouchedFor: true };
+    const runIn = (shard, command) =>
+      cluster.running
+        .get(cluster.leader('A', shard))
+        .node.shards.get(shard)
+        .leased.apis.answerNode('mongo', { kind: 'run', client, payload: messageOf(command).subarray(20) });
+    for (const k of KEYS.slice(0, 20)) {
+      const command = {
+        ...{ findAndModify: 's', query: { n: 0 }, update: { $inc: { n: 1 } } },
+        ...{ lsid: { id: `twice ${k}` }, txnNumber: 1 },
+      };
+      await Promise.all([
+        // The two orders stand for another client, which changes the first match between the attempts.
+        runIn(k % 2, { ...command, sort: { _id: 1 } }),
+        cluster.sleep(8 * k).then(() => runIn(1 - (k % 2), { ...command, sort: { _id: -1 } })),
+      ]);
+      expect(await find('s', { filter: { n: 1 } })).toHaveLength(k + 1);
+    }
   }));
 
 test('cursors and change streams continue through moves and splits, and every token resumes', () =>

@@ -16,6 +16,7 @@ import {
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { collationOf } from '../catalog/sorted-definition.ts';
 import { timeOf } from '../catalog/time-series.ts';
+import { isEngineError } from '../error-reply.ts';
 import { compileFilter, explainMismatch, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import { checkDocumentSize } from './document-size.ts';
@@ -163,7 +164,8 @@ export async function modifyDocument(
   if (transaction !== undefined)
     return transaction.modify(operation, { collection, key }, (current) => [changeOf(current), written]);
   try {
-    const target = collection.target(key, retry?.key);
+    const place = collection.target(key, retry?.key);
+    const target = retry?.claim === undefined ? place : { ...place, claim: retry.claim };
     const head = await throughOverload(operation, () =>
       services.engine.items.modify(target, (item) => {
         const current = item && fromItemText(item.body.toString());
@@ -173,6 +175,12 @@ export async function modifyDocument(
     );
     recordAttempt(operation, target, head);
   } catch (error) {
+    // Another attempt has claimed the command, or the shard has lost the claim in a takeover or a move.
+    if (retry?.claim !== undefined && isEngineError(error, 'RetryWith')) {
+      await operation.pause();
+      await retry.claimFirstAttempt(collection);
+      return modifyDocument(operation, collection, key, decide, retry);
+    }
     throw asDuplicateKey(error, services.catalog.find(collection.path) ?? collection, written);
   }
 }

@@ -19,7 +19,7 @@ export async function insert(operation: Operation): Promise<Doc> {
   const insertOne = async (given: Doc, position: number): Promise<void> => {
     const retry = RetryableStatement.of(operation, position);
     try {
-      if (isUnplaced(given)) await retry?.requireFirstAttempt(collection);
+      if (isUnplaced(given)) await retry?.claimFirstAttempt(collection);
       await insertDocument(operation, collection, withId(operation, given), retry);
     } catch (error) {
       earlierAttempt(error);

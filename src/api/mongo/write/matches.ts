@@ -58,7 +58,7 @@ export async function writeMatches(
   if (plan?.key !== undefined) await write(plan.key);
   else if (!isMulti) {
     // A retry may now match a document in another partition, or none at all.
-    if (collection.shardKey !== undefined) await retry?.requireFirstAttempt(collection);
+    if (collection.shardKey !== undefined) await retry?.claimFirstAttempt(collection);
     await writeFirst(query, sort, writeCandidate);
     if (outcome.matched === 0) await retry?.requireFirstAttempt(collection);
   } else {

@@ -1,7 +1,7 @@
 /** Retryable writes: a statement's result is logged with its write, and a retry gets that result. */
 
 import { asBuffer } from '../../../base/index.ts';
-import type { Change, PartitionScope, Retried, RetryKey } from '../../../engine/index.ts';
+import type { Change, PartitionScope, Retried, RetryKey, RetryResult } from '../../../engine/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import { type Doc, decodeDocument, encodeDocument, MongoError } from '../bson/index.ts';
 import { type Collection, UNSHARDED } from '../catalog/collection.ts';
@@ -33,6 +33,8 @@ type Describe = (before: Doc | undefined, after: Doc | undefined) => Doc | undef
 /** One statement of a retryable write, or the commit of a transaction. It makes at most one log entry. */
 export class RetryableStatement {
   readonly key: RetryKey;
+  /** The claim under which the statement last found no earlier attempt, if it has made one. */
+  claim: number | undefined;
   readonly #operation: Operation;
   readonly #describe: Describe | undefined;
 
@@ -59,7 +61,34 @@ export class RetryableStatement {
   /** Searches all partitions, for a statement that may not write where it did. @throws AlreadyExecuted */
   async requireFirstAttempt(collection: Collection): Promise<void> {
     const { items } = this.#operation.services.engine;
-    const [row] = (await items.readRetry({ path: collection.path, retry: this.key })).rows;
+    await this.#requireNoRecord(
+      collection,
+      await items.readRetry({ path: collection.path, retry: this.key }),
+    );
+  }
+
+  /** The same before such a write. It also stops an attempt that is still running, as on another node. */
+  async claimFirstAttempt(collection: Collection): Promise<void> {
+    const operation = this.#operation;
+    const { engine, runtime } = operation.services;
+    if (engine.account.shards === undefined) return this.requireFirstAttempt(collection);
+    for (;;) {
+      // The random fraction tells the attempts apart.
+      operation.claim ??= runtime.random();
+      const { claim } = operation;
+      const answer = await engine.items.readRetry({ path: collection.path, retry: this.key, claim });
+      await this.#requireNoRecord(collection, answer);
+      const { highestClaim = claim } = answer;
+      if (highestClaim === Infinity) throw superseded();
+      this.claim = claim;
+      if (highestClaim <= claim) return;
+      if (operation.claim < highestClaim) operation.claim = Math.floor(highestClaim) + 1 + runtime.random();
+      await operation.pause();
+    }
+  }
+
+  async #requireNoRecord(collection: Collection, { rows: [row] }: RetryResult): Promise<void> {
+    const { items } = this.#operation.services.engine;
     if (row === undefined) return;
     const text = resultOf(row).get(SHARD_KEY);
     const partitionKey = typeof text === 'string' ? [JSON.parse(text)] : UNSHARDED;
@@ -79,11 +108,14 @@ export function encodeResult(given: Doc | undefined, [shardValue]: PartitionKey)
 export function recordAttempt(operation: Operation, scope: PartitionScope, head: Retried): void {
   operation.recordWrite(scope, head);
   if (head.earlier === undefined) return;
-  if (head.earlier === 'superseded')
-    throw new MongoError('TransactionTooOld', 'The session has already used a higher txnNumber');
+  if (head.earlier === 'superseded') throw superseded();
   const result = resultOf(head.earlier.result);
   result.delete(SHARD_KEY);
   throw new AlreadyExecuted(head.earlier.writeCount, result);
+}
+
+function superseded(): MongoError {
+  return new MongoError('TransactionTooOld', 'The session has already used a higher txnNumber');
 }
 
 function resultOf(bytes: Uint8Array): Doc {

@@ -1,0 +1,45 @@
+/**
+ * Two attempts of one command can run at once, on two nodes, and choose items in different partitions. Each
+ * first claims the command in all shards, and only the highest claim writes (decision 132).
+ */
+import type { RetryKey } from '../../partition/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+
+/** A claim that is forgotten or lost lets nobody write, so its attempt claims again. */
+const RETENTION_MS = 60_000;
+
+interface Claim {
+  readonly sequence: number;
+  readonly highest: number;
+  readonly madeMs: number;
+}
+
+export class AttemptClaims {
+  readonly #runtime: Pick<Runtime, 'monotonicMs'>;
+  /** By session, oldest first. */
+  readonly #claims = new Map<string, Claim>();
+
+  constructor(runtime: Pick<Runtime, 'monotonicMs'>) {
+    this.#runtime = runtime;
+  }
+
+  /** Returns the command's highest claim; Infinity if the session has gone on to a later command. */
+  make({ session, sequence }: RetryKey, claim: number): number {
+    const madeMs = this.#runtime.monotonicMs();
+    for (const [id, one] of this.#claims) {
+      if (madeMs - one.madeMs <= RETENTION_MS) break;
+      this.#claims.delete(id);
+    }
+    const known = this.#claims.get(session);
+    if (known !== undefined && known.sequence > sequence) return Number.POSITIVE_INFINITY;
+    const highest = known?.sequence === sequence ? Math.max(known.highest, claim) : claim;
+    this.#claims.delete(session);
+    this.#claims.set(session, { sequence, highest, madeMs });
+    return highest;
+  }
+
+  isHighest({ session, sequence }: RetryKey, claim: number): boolean {
+    const known = this.#claims.get(session);
+    return known?.sequence === sequence && known.highest === claim;
+  }
+}
