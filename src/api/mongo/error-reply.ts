@@ -10,6 +10,8 @@ const ENGINE_CODES: Partial<Record<ErrorCode, CodeName>> = {
   RegionGone: 'ShutdownInProgress',
   ServiceUnavailable: 'HostUnreachable',
   ReadSessionNotAvailable: 'HostUnreachable',
+  // Splits, moves or takeovers have interrupted the operation again and again, before it had any effect.
+  PartitionKeyRangeGone: 'HostUnreachable',
   NotFound: 'NamespaceNotFound',
   OwnerNotFound: 'NamespaceNotFound',
   IntendedContainerMismatch: 'NamespaceNotFound',
@@ -30,6 +32,9 @@ const RETRYABLE = new Set([
   'ShutdownInProgress',
   'HostUnreachable',
 ]);
+
+/** Drivers see the label only on the error of a whole command. */
+const TRANSIENT = ['WriteConflict', 'NoSuchTransaction', 'SnapshotUnavailable'];
 
 type FaultSink = Pick<ApiContext, 'onFault'>;
 
@@ -56,7 +61,7 @@ export function toMongoError(error: unknown, sink: FaultSink): MongoError {
 export function isCommandError({ codeName }: MongoError): boolean {
   return (
     RETRYABLE.has(codeName) ||
-    ['MaxTimeMSExpired', 'Interrupted', 'WriteConflict', 'TransactionTooOld'].includes(codeName)
+    ['MaxTimeMSExpired', 'Interrupted', 'TransactionTooOld', ...TRANSIENT].includes(codeName)
   );
 }
 
@@ -76,8 +81,7 @@ export function errorReply(error: unknown, sink: FaultSink, command?: Doc): Doc 
 
 function labelOf(codeName: string, command: Doc): string | undefined {
   const isTransaction = command.has('autocommit');
-  if (isTransaction && ['WriteConflict', 'NoSuchTransaction', 'SnapshotUnavailable'].includes(codeName))
-    return 'TransientTransactionError';
+  if (isTransaction && TRANSIENT.includes(codeName)) return 'TransientTransactionError';
   if (!RETRYABLE.has(codeName)) return undefined;
   // A region that stops may have logged the commit: the driver may ask again, but not repeat the transaction.
   const mayBeCommitted = command.has('commitTransaction') && codeName === 'HostUnreachable';

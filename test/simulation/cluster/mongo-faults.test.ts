@@ -33,6 +33,7 @@ function balancedClient(cluster: SimulatedCluster) {
       return await Promise.race([send(), dying()]);
     } catch (error) {
       if (error.code === undefined) connections.delete(name);
+      else if (command.txnNumber) expect(error.errorLabels, error.message).toHaveLength(1);
       expect(EXPECTED_CODES, error.message).toContain(error.code ?? 'closed');
       await cluster.sleep(100);
       return error.code === undefined ? { code: 'closed' } : error;

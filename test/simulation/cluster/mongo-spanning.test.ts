@@ -340,6 +340,19 @@ test.each([
     ),
 );
 
+test('a write whose snapshot is lost fails with the label on which drivers repeat the transaction', () =>
+  play({ ...ONE_REGION, shards: 2 }, async ({ run, move }) => {
+    await fill(run);
+    const writes = [add({ _id: 1 }), { delete: 's', deletes: [{ q: { _id: 1 }, limit: 1 }] }];
+    const statements = writes.map(() => transactionOf(run));
+    for (const statement of statements) await statement({ find: 's' });
+    await move(0);
+    for (const [at, statement] of statements.entries())
+      await expect(statement(writes[at])).rejects.toMatchObject({
+        errorLabels: ['TransientTransactionError'],
+      });
+  }));
+
 describe.each([3, 9])('transactions over %i shards', (shards) => {
   const plan = { ...ONE_REGION, shards };
   const apart = (shardOfKey) => [0, KEYS.find((k) => shardOfKey(k) !== shardOfKey(0))];

@@ -150,7 +150,7 @@ export abstract class Transaction {
 function isUndecided(error: unknown): boolean {
   if (error instanceof MongoError)
     return ['HostUnreachable', 'IncompleteTransactionHistory'].includes(error.codeName);
-  return isEngineError(error, 'RequestTimeout', 'ServiceUnavailable');
+  return isEngineError(error, 'RequestTimeout', 'ServiceUnavailable', 'PartitionKeyRangeGone');
 }
 
 /** Whether the error of a commit shows that it has written nothing. */
