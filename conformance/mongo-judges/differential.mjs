@@ -109,6 +109,8 @@ for (let round = 0; round < Number(options.rounds) / 2; round++) {
   }
 }
 const transactions = { commands: 0, different: 0, committed: 0, aborted: 0, conflicting: 0 };
-for (let round = 0; round < Number(options.rounds); round++) await compareTransaction(clients, transactions);
+// These transactions write to two databases, which `--workers` places in different shards.
+const transactionRounds = isSharded ? 0 : Number(options.rounds);
+for (let round = 0; round < transactionRounds; round++) await compareTransaction(clients, transactions);
 console.log(`seed ${options.seed}:`, totals, 'transactions:', transactions);
 process.exit(totals.different + transactions.different > 0 ? 1 : 0);
