@@ -175,10 +175,12 @@ export class AccountNode {
       region,
       apiPorts: options.apiPorts,
       unserved: this.unserved,
+      account: () => this.account,
       shard: () => this.#placement.front(),
       leader: () => this.#placement.firstLeader(),
       spreadsMongo: () => this.#apiNodes.isEnabled,
       writer: () => (this.writesElsewhere ? (this.#firstRegionLeader() ?? null) : undefined),
+      held: () => this.shards.get(0)?.hold.ended,
       isGone: () => this.account !== undefined && isGone(this.account, region),
     });
     const report = supervision?.onProblem ?? problemReporter(logger, 'node');
@@ -299,8 +301,8 @@ export class AccountNode {
     const { address, apiPorts, endpoints, logGroups } = this.#options;
     const { region } = this.#options.shared;
     const origin = this.#origin ?? 0;
-    const leads = [...this.shards].flatMap(([shard, { term }]) =>
-      term === undefined ? [] : [{ origin, shard, term: term.leadership.term }],
+    const leads = [...this.shards].flatMap(([shard, { leadership }]) =>
+      leadership === undefined ? [] : [{ origin, shard, term: leadership.term }],
     );
     const endpoint = endpoints.find(({ name }) => name === region)?.endpoint ?? '';
     return {
@@ -349,6 +351,7 @@ export class AccountNode {
     const { shared, supervision } = this.#options;
     const { account } = this.#link;
     if (account === undefined) return;
+    this.router.growth.note(account.state);
     await this.#closing;
     const origin = findRegion(account.state, shared.region)?.origin;
     if (origin !== this.#origin) await this.#closeShards();

@@ -23,6 +23,7 @@ import type { NodeFaults } from './node-faults.ts';
 import type { NodeMemory } from './node-memory.ts';
 import type { Peers } from './peers.ts';
 import { readableAccount } from './release-gate.ts';
+import { ClientHold } from './routing/client-hold.ts';
 import { Standby } from './standby.ts';
 import type { Supervision } from './supervision.ts';
 import type { WriteLease } from './write-lease.ts';
@@ -92,6 +93,7 @@ const YIELD_MS = 1_000;
 
 /** A node's part in one shard of its region: none, standby, or leader until it resigns or the log fails. */
 export class Shard {
+  readonly hold: ClientHold;
   readonly #options: ShardOptions;
   readonly #name: string;
   readonly #loop: Loop;
@@ -100,6 +102,8 @@ export class Shard {
   /** The standby's store, until the region takes it. */
   #warmStore: Store | undefined;
   #term: ShardTerm | undefined;
+  /** Set while the region is closed only to open again. */
+  #reopening: Leadership | undefined;
   #endTerm: (failure?: unknown) => void = () => undefined;
   /** The last term ended in a failure. Until another node leads, the store is as warm as any. */
   #hasLostTerm = false;
@@ -115,6 +119,7 @@ export class Shard {
   constructor(options: ShardOptions) {
     const { runtime, logger, region } = options.shared;
     this.#options = options;
+    this.hold = new ClientHold(runtime);
     this.#name = `region ${region}, shard ${options.number}`;
     const pauseMs = () => (this.#isLed() ? LED_POLL_MS : POLL_MS);
     const report = options.supervision?.onProblem ?? problemReporter(logger, this.#name);
@@ -123,6 +128,11 @@ export class Shard {
 
   get term(): ShardTerm | undefined {
     return this.#term;
+  }
+
+  /** What other nodes are told: they keep sending their requests while the region reopens. */
+  get leadership(): Leadership | undefined {
+    return this.#term?.leadership ?? this.#reopening;
   }
 
   /** The region, while no other node can be leading the shard. */
@@ -201,6 +211,11 @@ export class Shard {
       if (this.#options.supervision === undefined) this.#judge(error, leadership);
       throw error;
     } finally {
+      this.hold.end();
+      if (this.#reopening !== undefined) {
+        this.#reopening = undefined;
+        members.announce();
+      }
       await leadership.log.close();
       await this.#takeWarmStore()?.close();
       this.#yieldUntilMs = runtime.monotonicMs() + YIELD_MS;
@@ -289,6 +304,10 @@ export class Shard {
       await local.open();
       this.#begin({ leadership, account: shard.directory, local, shard });
       const failure = await ended;
+      if (isOutgrown && failure === undefined) {
+        this.#reopening = leadership;
+        await this.hold.begin();
+      }
       // At once: the supervisor takes a region for running until its process has ended.
       this.#options.supervision?.onProblem(failure);
       this.#term = undefined;
@@ -328,6 +347,8 @@ export class Shard {
     }
     admitIfServing();
     term.account.onChange(admitIfServing);
+    this.#reopening = undefined;
+    this.hold.end();
     if (this.#options.faults.isPaused) term.local.pause();
     members.announce();
     shared.logger.info(`${this.#name}: this node leads in term ${term.leadership.term}`);

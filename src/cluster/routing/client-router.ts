@@ -1,4 +1,4 @@
-import { regionGone } from '../../account/index.ts';
+import { type AccountState, regionGone } from '../../account/index.ts';
 import { type ApiName, odataError, tableRequestKind } from '../../api/protocol/index.ts';
 import { createRefusal, sqlRequestKind } from '../../api/sql/index.ts';
 import type { ApiPorts, ApiTarget } from '../../deployment/index.ts';
@@ -18,6 +18,7 @@ import {
 } from '../../runtime/index.ts';
 import type { NodeHandlers, Peers } from '../peers.ts';
 import type { Shard } from '../shard.ts';
+import { RecentGrowth } from './recent-growth.ts';
 import { openTunnel, serveTunnel, TUNNEL_SERVICE } from './tunnel.ts';
 
 export interface ClientRouterOptions {
@@ -27,6 +28,7 @@ export interface ClientRouterOptions {
   readonly region: string;
   readonly apiPorts: ApiPorts;
   readonly unserved: UnservedRequests;
+  readonly account: () => AccountState | undefined;
   readonly shard: () => Shard | undefined;
   /** The address of the first shard's leader, if that is another node. */
   readonly leader: () => string | undefined;
@@ -34,6 +36,8 @@ export interface ClientRouterOptions {
   readonly spreadsMongo: () => boolean;
   /** Undefined in a write region. Otherwise a leader in the first region, or null while it has none. */
   readonly writer: () => string | null | undefined;
+  /** See `ClientHold.ended`. */
+  readonly held: () => Promise<void> | undefined;
   /** Whether the region is offline or has left the account. */
   readonly isGone: () => boolean;
 }
@@ -50,6 +54,7 @@ const INTERRUPTED = 'The serving node changed; whether a write took effect is un
 
 /** Serves a client here if this node leads, and otherwise passes it to the leader. */
 export class ClientRouter {
+  readonly growth: RecentGrowth;
   readonly #options: ClientRouterOptions;
   readonly #unavailable: Record<HttpApiName, HttpHandler>;
   readonly #timedOut: Record<HttpApiName, HttpHandler>;
@@ -59,6 +64,7 @@ export class ClientRouter {
   constructor(options: ClientRouterOptions) {
     const { runtime, region, isGone } = options;
     this.#options = options;
+    this.growth = new RecentGrowth(runtime);
     const gone = createRefusal(runtime, regionGone(region));
     const down = createRefusal(
       runtime,
@@ -72,15 +78,15 @@ export class ClientRouter {
   }
 
   /** The SQL API. */
-  readonly handle: HttpHandler = (request) => this.#route('sql', request);
+  readonly handle: HttpHandler = (request) => this.#enter('sql', request);
 
   /** The other APIs. The result is another object after a takeover, which ends the old connections. */
   readonly apis = (): ApiTarget | undefined => {
-    const { shard, leader } = this.#options;
+    const { shard, leader, held } = this.#options;
     const own = shard()?.leased?.apis;
     const first = own !== undefined && this.#options.spreadsMongo() ? undefined : leader();
     const to = own ?? first;
-    if (to === undefined) return undefined;
+    if (to === undefined) return held() && this.#whileHeld;
     if (this.#target?.to !== to || this.#target.first !== first) {
       const accept: ApiTarget['accept'] = (api, client) => {
         // While older nodes remain, one node of the region holds all of MongoDB's cursors and transactions.
@@ -90,7 +96,7 @@ export class ClientRouter {
       this.#target = {
         to,
         first,
-        apis: { accept, handle: (_api, request) => this.#route('table', request) },
+        apis: { accept, handle: (_api, request) => this.#enter('table', request) },
       };
     }
     return this.#target.apis;
@@ -106,6 +112,14 @@ export class ClientRouter {
       this.#writer = { address, apis: { accept, handle: (_api, request) => this.#route('table', request) } };
     }
     return this.#writer.apis;
+  };
+
+  readonly #whileHeld: ApiTarget = {
+    accept: (_api, client) => {
+      this.#options.runtime.soon(() => client.close());
+      return { onData: () => undefined, onClose: () => undefined };
+    },
+    handle: (_api, request) => this.#enter('table', request),
   };
 
   /** A request that another node passes on. */
@@ -135,8 +149,17 @@ export class ClientRouter {
     });
   };
 
+  #enter(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
+    this.growth.note(this.#options.account());
+    return this.growth.isRecent
+      ? this.growth.repeat(() => this.#route(api, request))
+      : this.#route(api, request);
+  }
+
   #route(api: HttpApiName, request: HttpRequest, hops = 0): HttpResponse | Promise<HttpResponse> {
-    const { peers, shard, leader } = this.#options;
+    const { peers, shard, leader, held } = this.#options;
+    const holding = held();
+    if (holding !== undefined) return holding.then(() => this.#route(api, request, hops));
     const address = shard()?.leased === undefined && hops < HOPS_MAX ? leader() : undefined;
     if (address === undefined) return this.#serve(api, request);
     return peers
@@ -177,16 +200,20 @@ export class ClientRouter {
   #serve(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
     const shard = this.#options.shard();
     const local = shard?.leased;
-    if (local === undefined || (api === 'table' && local.apis === undefined)) {
+    if (shard === undefined || local === undefined || (api === 'table' && local.apis === undefined)) {
       this.#countUnserved(api, request);
       return this.#unavailable[api](request);
     }
     const { region } = local;
     const answer = api === 'sql' ? local.handle(request) : (local.apis?.handle(api, request) ?? UNAVAILABLE);
     if (!(answer instanceof Promise)) return answer;
-    return answer.then((response) =>
-      response.status >= 500 && shard?.leased?.region !== region ? this.#interrupted(api, request) : response,
-    );
+    shard.hold.running++;
+    return answer.then((response) => {
+      shard.hold.running--;
+      return response.status >= 500 && shard.leased?.region !== region
+        ? this.#interrupted(api, request)
+        : response;
+    });
   }
 
   /** Clients repeat a request after 503, so a write that may have been applied must not get one. */

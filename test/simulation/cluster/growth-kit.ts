@@ -39,7 +39,7 @@ export async function spread(cluster: SimulatedCluster): Promise<void> {
 }
 
 /** Runs `work` under load at all nodes, and checks that no acknowledged write is lost. */
-export async function underLoad(cluster: SimulatedCluster, work: () => Promise<void>) {
+export async function underLoad(cluster: SimulatedCluster, work: () => Promise<void>, gapMs = 100) {
   const history = new ClusterHistory(() => cluster.runtime.elapsedMs);
   const { multipleWriteRegions, consistency, regions } = account(cluster);
   const steps = [];
@@ -54,7 +54,7 @@ export async function underLoad(cluster: SimulatedCluster, work: () => Promise<v
     steps.push(
       history.step(cluster.client(node), node[0], consistency.level === 'Strong' ? 'shared' : node[0], draw),
     );
-    await cluster.sleep(100);
+    await cluster.sleep(gapMs);
   }
   await Promise.all([working, ...steps]);
   await cluster.sleep(3_000);

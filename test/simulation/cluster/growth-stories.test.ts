@@ -23,6 +23,27 @@ test.each(['Session', 'Strong'])('at %s an account grows from one shard to two u
   }),
 );
 
+test.each([
+  ['Session', true],
+  ['Strong', false],
+  ['BoundedStaleness', false],
+])('at %s, no request fails while the only shard reopens as one of three', (level, multipleWriteRegions) =>
+  play(level, { multipleWriteRegions }, async (cluster) => {
+    await cluster.sleep(3_000);
+    const { statuses, acknowledged } = await underLoad(
+      cluster,
+      async () => {
+        await cluster.sleep(200);
+        expect(await addShards(cluster, { count: 2 })).toMatchObject({ isDone: true });
+        await cluster.sleep(1_000);
+      },
+      4,
+    );
+    expect([...statuses].filter((status) => ![200, 201, 404].includes(status))).toEqual([]);
+    expect(Math.max(...acknowledged.map(({ startMs, endMs }) => endMs - startMs))).toBeLessThan(3_000);
+  }),
+);
+
 test('ranges spread over new shards in parallel, without a failed request, and a new shard fails over alone', () =>
   play('Session', { shards: 2, multipleWriteRegions: false }, async (cluster) => {
     await prepare(cluster, 4);
