@@ -48,6 +48,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/cluster/injected-faults.test.ts',
     'test/simulation/cluster/log-groups.test.ts',
     'test/simulation/cluster/move-stories.test.ts',
+    'test/simulation/cluster/shard-budgets.test.ts',
     'test/simulation/cluster/object-stories.test.ts',
     'test/simulation/cluster/placement-stories.test.ts',
     'test/simulation/cluster/seeding-stories.test.ts',

@@ -7,6 +7,7 @@ const LONG = [
   'cluster/growth.test.ts',
   'cluster/membership.test.ts',
   'cluster/mongo-spanning.test.ts',
+  'cluster/moves.test.ts',
   'cluster/objects.test.ts',
   DOCUMENTED,
 ];

@@ -119,16 +119,22 @@ test('a sharded MongoDB collection spans the workers, and keeps its indexes and 
   );
 });
 
-test('a MongoDB collection with shared throughput is refused', async () => {
-  const db = mongo(server.apis.mongo).db('fixed');
+test('MongoDB collections with shared throughput move, and stay together', async () => {
+  const db = mongo(server.apis.mongo).db('sharing');
   await db.command({ customAction: 'CreateDatabase', offerThroughput: 400 });
-  for (const [collection, settings, reason] of [['shared', {}, 'no throughput of its own']]) {
-    await db.command({ customAction: 'CreateCollection', collection, ...settings });
-    expect(await moveToOtherShard(`fixed/${collection}`)).toMatchObject({
-      status: 400,
-      message: expect.stringContaining(reason),
-    });
-  }
+  for (const collection of ['a', 'b']) await db.command({ customAction: 'CreateCollection', collection });
+  const holders = async () =>
+    (await (await manage('GET', 'shards')).json()).filter(
+      ({ ranges }) => ranges['sharing/a'] || ranges['sharing/b'],
+    );
+  await moveBothWays(
+    'sharing/a',
+    (n) => db.collection('a').insertOne({ n }),
+    async (numbers) => {
+      await expect.poll(holders).toHaveLength(1);
+      expect(await db.collection('a').countDocuments()).toBe(numbers.length);
+    },
+  );
 });
 
 test('Table keeps entities, ETags and continuations', async () => {

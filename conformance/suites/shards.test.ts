@@ -11,6 +11,7 @@ import { IS_CLUSTER, oneMachine } from '../harness/deployment.ts';
 import { codeOf, mongoClients } from '../harness/mongo.ts';
 import { connect, KEY, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
 import { launch, makeDataFolder, runCommand, ServerProcess } from '../harness/server-process.ts';
+import { checkSharedTotal } from '../harness/shared-throughput.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 
 const [{ sdk }] = SDKS;
@@ -190,6 +191,17 @@ describe('--workers 2', SLOW, () => {
     if (IS_CLUSTER) return;
     const fewer = await runCommand(['start', '--port=0', `--data=${data}`, '--workers=1']);
     expect(fewer.stderr).toContain('holds an account with --workers 2');
+  });
+});
+
+describe('--workers 2 --rate-limit', SLOW, () => {
+  const server = TestedServer.during({ flags: ['--regions=A', '--workers=2', '--rate-limit'] });
+
+  test("containers in two shards keep to their database's throughput together", async () => {
+    const connectionPolicy = { retryOptions: { maxRetryAttemptCount: 0 } };
+    const client = new sdk.CosmosClient({ endpoint: server.endpoint, key: KEY, connectionPolicy });
+    onTestFinished(() => client.dispose());
+    await checkSharedTotal(client, async () => (await fetch(`${server.management}/shards`)).json());
   });
 });
 

@@ -28,6 +28,7 @@ export const FEATURES: readonly Feature[] = [
   'hiddenCollections',
   'mergedMoves',
   'spanningCollections',
+  'shardBudgets',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

@@ -97,6 +97,7 @@ export {
   shardsOf,
   withoutShards,
 } from './shards/shard-state.ts';
+export { sharingShards, sizingOffer } from './shards/shared-throughput.ts';
 export type {
   AccessRecord,
   AccountState,

@@ -350,6 +350,7 @@ export type Feature =
   | 'hiddenCollections'
   | 'mergedMoves'
   | 'spanningCollections'
+  | 'shardBudgets'
   | 'logLimit'
   | 'sortedIndexes'
   | 'elementEdits'

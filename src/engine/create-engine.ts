@@ -73,6 +73,7 @@ export function createEngine(options: EngineOptions): EngineParts {
   const { runner, deadlines, meter, governor, prober } = createMetering(options, shared, items);
   const { hub, retention } = createConflictJobs(options, shared);
   const keyProposals = new KeyProposals({ ...options, containers, partitions });
+  const stopSharing = options.sharedBudgets?.start();
   const engine: Engine = {
     get account() {
       return directory.state;
@@ -102,6 +103,7 @@ export function createEngine(options: EngineOptions): EngineParts {
     decideConflicts: () => hub.lookAgain(),
     isDeciding: () => !hub.isIdle,
     stop() {
+      stopSharing?.();
       hub.stop();
       retention.stop();
       deadlines.stop();
@@ -166,7 +168,7 @@ interface Metering {
 
 /** Deadlines, counting and rate limiting for clients. The prober's operations get only deadlines. */
 function createMetering(options: EngineOptions, { news }: SharedParts, items: Items): Metering {
-  const { settings, runtime, region, origin, directory, host, gate } = options;
+  const { settings, runtime, region, origin, directory, host, gate, sharedBudgets } = options;
   const deadlines = new Deadlines(runtime, options.operationTimeoutMs);
   const ranges = new MergedRanges({ directory, host, gate });
   const runnerFor = (meter: Meter, governor?: Governor): OperationRunner =>
@@ -181,7 +183,7 @@ function createMetering(options: EngineOptions, { news }: SharedParts, items: It
     return size;
   };
   const meter = new Meter();
-  const governor = new Governor({ settings, runtime, directory, sizeOf });
+  const governor = new Governor({ settings, runtime, directory, sharedBudgets, sizeOf });
   const prober = new Prober({
     runtime,
     directory,

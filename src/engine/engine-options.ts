@@ -8,6 +8,7 @@ import type { Peer } from './conflicts/conflict-barrier.ts';
 import type { Forwarder } from './consistency/forwarding.ts';
 import type { LevelGate } from './consistency/level-gate.ts';
 import type { OtherShards } from './engine.ts';
+import type { SharedBudgets } from './throughput/shared-budgets.ts';
 
 export interface EngineOptions {
   /** Absent: every setting is off. */
@@ -19,8 +20,9 @@ export interface EngineOptions {
   readonly directory: Directory;
   readonly host: PartitionHost;
   readonly forwarder: Forwarder;
-  /** Absent in an account with one shard. */
+  /** Both are absent in an account with one shard. */
   readonly otherShards?: OtherShards | undefined;
+  readonly sharedBudgets?: SharedBudgets | undefined;
   readonly gate: LevelGate;
   /** What runs the scripts of users. */
   readonly runner: ScriptRunner;

@@ -72,6 +72,8 @@ export interface ResultHead {
   readonly basedOn: number;
   /** Request units. */
   readonly charge: number;
+  /** The part of `charge` that other shards pay from their budgets, for their work in this read. */
+  readonly chargedElsewhere?: number | undefined;
   /** What the partition holds. */
   readonly usage?: Pick<ContainerUsage, 'itemCount' | 'itemBytes'> | undefined;
 }

@@ -40,7 +40,7 @@ import { StoreRecovery, type StoreRemedy, stackOf } from './store-recovery.ts';
 export interface LocalRegionOptions
   extends MemoryShares,
     Pick<RegionDisk['storage'], 'logHealth' | 'offloader'>,
-    Pick<RegionOptions, 'settings' | 'leases' | 'otherShards' | 'moves'> {
+    Pick<RegionOptions, 'settings' | 'leases' | 'otherShards' | 'sharedBudgets' | 'moves'> {
   readonly media?: RegionMedia;
   /** The counter that the shards and listeners of a process share; by default the region has its own. */
   readonly unserved?: UnservedRequests | undefined;

@@ -4,7 +4,7 @@ import type { Directory } from '../account/index.ts';
 import type { RegionMetrics, RegionStatus } from '../api/management/index.ts';
 import type { Settings } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
-import type { Engine, OtherShards } from '../engine/index.ts';
+import type { Engine, OtherShards, SharedBudgets } from '../engine/index.ts';
 import type { Log } from '../log/index.ts';
 import type { PartitionTable } from '../partition/index.ts';
 import type { Network, Runtime, SpareTime } from '../runtime/index.ts';
@@ -15,8 +15,9 @@ import type { RegionStorage } from './storage/region-storage.ts';
 import type { StorageOptions } from './storage/storage-options.ts';
 
 export interface RegionOptions {
-  /** Absent in an account with one shard. */
+  /** Both are absent in an account with one shard. */
   readonly otherShards?: OtherShards;
+  readonly sharedBudgets?: SharedBudgets;
   /** Absent: every setting is off. */
   readonly settings?: Settings | undefined;
   readonly runtime: Runtime;

@@ -21,10 +21,10 @@ import { type AccountLookups, AccountView, own } from '../account-view.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { createProbeContainer } from '../probe-container.ts';
-import { homeShard, isUnshardedCollection, maySpan } from '../shards/homes.ts';
 import { abortingOvertakenMoves, decideMove, type MoveCommand } from '../shards/moves.ts';
+import { placeContainer } from '../shards/placement.ts';
 import { addShards, decideInAllShards, decideInShard, withShardEdits } from '../shards/shard-commands.ts';
-import { placePartitions, shardsOf } from '../shards/shard-state.ts';
+import { sizingOffer } from '../shards/shared-throughput.ts';
 import type {
   AccountState,
   ContainerRecord,
@@ -286,25 +286,6 @@ function createContainer(view: AccountView, command: Of<'createContainer'>): Dec
   return { change, result };
 }
 
-/**
- * Containers that share throughput share a shard, which enforces it. An unsharded MongoDB collection lies in
- * its database's home shard.
- */
-function placeContainer(
-  view: AccountView,
-  { databaseRid: database, definition }: Of<'createContainer'>,
-  count: number,
-  isShared: boolean,
-): number[] {
-  const sibling = view.containersOf(database).find(({ rid }) => isShared && view.offerFor(rid) === undefined);
-  if (sibling !== undefined) return Array(count).fill(shardsOf(sibling)[0]);
-  const group = isUnshardedCollection({ definition }) ? view.containersOf(database) : [];
-  const home = homeShard(view.state, group.filter(isUnshardedCollection));
-  if (home !== undefined) return Array(count).fill(home);
-  const spans = maySpan(view.state, { definition }) && !isUnshardedCollection({ definition });
-  return placePartitions(view.state, count, spans ? count : 1);
-}
-
 function checkShared(view: AccountView, database: string): void {
   const sharing = view.containersOf(database).filter(({ rid }) => view.offerFor(rid) === undefined).length;
   if (sharing < SHARED_CONTAINERS_MAX) return;
@@ -465,7 +446,7 @@ function decideMerge(view: AccountView, command: Of<'beginMerge' | 'reportMerge'
     const put = [reportMerge(old, command, state)];
     return { change: { ...step(state), containers: { put } }, result: undefined };
   }
-  const offer = view.offerFor(old.rid);
+  const offer = sizingOffer(view, old);
   const rangesMin = offer === undefined ? 1 : rangesNeeded(throughputRate(offer.throughput));
   const { container, merge } = beginMerge(old, command.rangeId, { epoch: state.epoch, rangesMin });
   return { change: { ...step(state), containers: { put: [container] } }, result: merge };

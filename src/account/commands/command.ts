@@ -77,6 +77,8 @@ export type Command =
       readonly databaseRid: string;
       readonly definition: ContainerDefinition;
       readonly throughput?: Throughput | undefined;
+      /** Set by the coordinator: shards that get no range, unless it must lie with other containers. */
+      readonly avoidedShards?: readonly number[];
       readonly timeMs: number;
     }
   | {

@@ -34,6 +34,8 @@ export interface EmbeddedDirectoryOptions {
   readonly snapshotBytesMin?: number;
   /** Throws to refuse a command before it is decided. */
   readonly admit?: (command: Command) => void;
+  /** Adds to a command what only the deciding process knows. */
+  readonly amend?: <C extends Command>(command: C) => C;
 }
 
 const SNAPSHOT_BYTES_MIN = 1024 * 1024;
@@ -68,6 +70,7 @@ class EmbeddedDirectory extends AccountView implements Directory {
   readonly #runtime: EmbeddedDirectoryOptions['runtime'];
   readonly #log: Log;
   readonly #admit: EmbeddedDirectoryOptions['admit'];
+  readonly #amend: EmbeddedDirectoryOptions['amend'];
   readonly #snapshotBytesMin: number;
   /** With every command that was accepted; the directory itself follows as they become durable. */
   readonly #head: AccountView;
@@ -85,6 +88,7 @@ class EmbeddedDirectory extends AccountView implements Directory {
     this.#runtime = options.runtime;
     this.#log = options.log;
     this.#admit = options.admit;
+    this.#amend = options.amend;
     this.#snapshotBytesMin = options.snapshotBytesMin ?? SNAPSHOT_BYTES_MIN;
     this.#head = new AccountView(recovered.state);
     this.#tail = options.log.tail(DIRECTORY_PARTITION);
@@ -102,7 +106,7 @@ class EmbeddedDirectory extends AccountView implements Directory {
   async execute<C extends Command>(command: C): Promise<CommandResult<C>> {
     this.#admit?.(command);
     if (this.#isClosed) throw new DatabaseError('ServiceUnavailable', 'The account directory is closed.');
-    const decision = this.#decide(command);
+    const decision = this.#decide(this.#amend?.(command) ?? command);
     await this.#durable;
     if ('refusal' in decision) throw decision.refusal;
     return decision.result;

@@ -3,8 +3,9 @@ import { userContainers } from '../probe-container.ts';
 import { rangesOf } from '../ranges.ts';
 import type { ContainerRecord } from '../state.ts';
 import { collectionsByDatabase, homeShard, isGathering, isUnshardedCollection } from './homes.ts';
-import { isBusy, isPinnedRange, type MoveCommand, moveObstacle, movesOf, whyImmovable } from './moves.ts';
+import { isBusy, isPinnedRange, type MoveCommand, moveObstacle, movesOf } from './moves.ts';
 import { rangeCounts, shardNumbers, shardOf, shardsOf } from './shard-state.ts';
+import { staysWithKeyspace } from './shared-throughput.ts';
 
 /**
  * The move that best evens out the shards' ranges: first those of each container, then their totals.
@@ -21,16 +22,17 @@ export function balancingMove(
   const totals = rangeCounts(state, containers);
   const groups = collectionsByDatabase(state);
   const candidates = containers.flatMap((container) => {
+    if (staysWithKeyspace(account, container)) return [];
     // The whole group will follow, so it has to be together and free to move, and must fit into the gap.
     const group = (isUnshardedCollection(container) && groups.get(container.databaseRid)) || undefined;
     const size = group?.flatMap(rangesOf).length ?? 1;
-    if (group && size > 1 && (container !== group[0] || !isFreeToMove(account, group))) return [];
+    if (group && size > 1 && (container !== group[0] || !isFreeToMove(group))) return [];
     // The ranges of an unsharded collection stay together, and so count as one.
     const counts = rangeCounts(state, [container]).map((count) => (group ? Math.min(count, 1) : count));
     const [to = 0] = [...free].sort((a, b) => gap(counts, a, b) || gap(totals, a, b));
     return rangesOf(container).flatMap((range) => {
       const [partition] = range.partitions;
-      if (isPinnedRange(container, range) || whyImmovable(account, container)) return [];
+      if (isPinnedRange(container, range)) return [];
       const from = shardOf(container, partition);
       const [ownGap, totalGap] = [gap(counts, from, to), gap(totals, from, to)];
       if (!free.has(from) || ownGap < 1 || Math.max(ownGap, totalGap) <= size) return [];
@@ -77,15 +79,14 @@ function movesTo(
     const from = shardOf(container, partition);
     const path = { containerRid: container.rid, source: partition.number, from, to };
     if (from === to || isBusy(account.state, from) || isBusy(account.state, to)) return [];
-    if (whyImmovable(account, container) || moveObstacle(account.state, path)) return [];
+    if (moveObstacle(account.state, path)) return [];
     return [{ kind: 'beginMove', containerRid: container.rid, rangeId: range.id, to }];
   });
 }
 
-function isFreeToMove(account: Pick<AccountView, 'offerFor'>, group: readonly ContainerRecord[]): boolean {
+function isFreeToMove(group: readonly ContainerRecord[]): boolean {
   const isFree = (container: ContainerRecord) =>
-    !rangesOf(container).some((range) => isPinnedRange(container, range)) &&
-    whyImmovable(account, container) === undefined;
+    !rangesOf(container).some((range) => isPinnedRange(container, range));
   return new Set(group.flatMap(shardsOf)).size === 1 && group.every(isFree);
 }
 

@@ -34,14 +34,18 @@ export function collectionsByDatabase({ containers }: AccountState): Map<string,
   return groups;
 }
 
+/** Before the feature `shardBudgets`, one shard enforces shared throughput, and its containers stay there. */
+export function isFixed(state: AccountState, { rid }: ContainerRecord): boolean {
+  if (hasFeature(state, 'shardBudgets')) return false;
+  return !Object.values(state.offers).some(({ resourceRid }) => resourceRid === rid);
+}
+
 /** Where a database's unsharded collections belong; undefined if it has none. */
 export function homeShard(state: AccountState, group: readonly ContainerRecord[]): number | undefined {
   const [oldest] = group;
   if (oldest === undefined) return undefined;
   const shardOfOne = (container: ContainerRecord) => shardsOf(container)[0] ?? 0;
-  const owners = new Set(Object.values(state.offers).map(({ resourceRid }) => resourceRid));
-  // A collection with shared throughput cannot move.
-  const fixed = group.find(({ rid }) => !owners.has(rid));
+  const fixed = group.find((container) => isFixed(state, container));
   if (fixed !== undefined) return shardOfOne(fixed);
   const shards = group.flatMap(shardsOf);
   const chosen = state.databases[oldest.databaseRid]?.shard;

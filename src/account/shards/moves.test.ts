@@ -5,6 +5,7 @@ import {
   applyCommand,
   balancingMove,
   FEATURES,
+  gatheringMove,
   initialAccountState,
   movesOf,
   partsOf,
@@ -198,4 +199,42 @@ test('a merged range stays until every node has the feature', () => {
   const [rangeId] = ['3', '5'].map(merge);
   expect(() => begin({ rangeId })).toThrow('upgraded');
   expect(balance()).toEqual(['0000']);
+});
+
+/** Three containers that share their database's throughput, created in an account of three shards. */
+function sharingAccount(more = {}, features = FEATURES) {
+  const account = grownAccount([], 3, {}, features);
+  const throughput = { kind: 'manual', throughput: 400 };
+  const databaseRid = account.run({ kind: 'createDatabase', id: 'shared', throughput }).rid;
+  const [first] = ['a', 'b', 'c'].map((id) => {
+    const definition = { ...normalizeContainer({ id, partitionKey: { paths: ['/id'] } }), ...more };
+    return account.run({ kind: 'createContainer', databaseRid, definition });
+  });
+  return { ...account, move: () => account.begin({ containerRid: first.rid, rangeId: '0', to: 2 }) };
+}
+
+test('containers with shared throughput spread once every node has the feature', () => {
+  expect(sharingAccount().balance()).toEqual(['0', '1', '2']);
+  const { balance, move, run } = sharingAccount({}, ['shardGrowth']);
+  expect(balance()).toEqual(['0', '0', '0']);
+  expect(move).toThrow('upgraded');
+  run({ kind: 'enableFeatures', features: ['shardBudgets'] });
+  expect(balance().sort()).toEqual(['0', '1', '2']);
+});
+
+test('tables that share the throughput of a keyspace stay together until an operator moves one', () => {
+  const { balance, move, finish } = sharingAccount({ model: { api: 'cassandra' } });
+  expect(balance()).toEqual(['0', '0', '0']);
+  finish(move());
+  expect(balance()).toEqual(['2', '0', '0']);
+});
+
+test('unsharded MongoDB collections with shared throughput stay together, and follow the one that moves', () => {
+  const partitionKey = { paths: ['/_partitionKey'], kind: 'Hash', systemKey: true };
+  const { balance, move, finish, run, state } = sharingAccount({ model: { api: 'mongo' }, partitionKey });
+  expect(balance()).toEqual(['0', '0', '0']);
+  finish(move());
+  const next = () => gatheringMove(new AccountView(state()));
+  while (next() !== undefined) finish(run(next()));
+  expect(balance()).toEqual(['2', '2', '2']);
 });

@@ -10,14 +10,15 @@
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type { AccountLookups, AccountView } from '../account-view.ts';
+import type { AccountView } from '../account-view.ts';
 import { type Decision, find, step } from '../commands/decision.ts';
 import { mustTakeOver } from '../commands/fencing.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { hasFeature } from '../features.ts';
+import { isProbeContainer } from '../probe-container.ts';
 import { changeOf, type ListedRange, lineagesOf, rangeById, rangeIdOf } from '../ranges.ts';
 import type { AccountState, ContainerRecord, Fencing, PartitionRecord } from '../state.ts';
-import { homeShard, isUnshardedCollection, maySpan } from './homes.ts';
+import { collectionsByDatabase, homeShard, isFixed, isUnshardedCollection, maySpan } from './homes.ts';
 import { fencesOfPartitions, shardOf, shardState } from './shard-state.ts';
 
 type Position = readonly (readonly [Origin, number])[];
@@ -114,15 +115,6 @@ export function isPinnedRange({ placements }: ContainerRecord, { partitions }: L
   return partitions.every(({ id }) => placements?.[id]?.isPinned);
 }
 
-/** Why a container's ranges must stay in their shards; undefined if they may move. */
-export function whyImmovable(
-  account: Pick<AccountLookups, 'offerFor'>,
-  container: ContainerRecord,
-): string | undefined {
-  if (account.offerFor(container.rid) === undefined) return 'its container has no throughput of its own';
-  return undefined;
-}
-
 /** Why a move cannot begin or continue at present. */
 export function moveObstacle(
   state: AccountState,
@@ -138,6 +130,7 @@ export function moveObstacle(
     return 'a merged range moves only when every node has been upgraded';
   if (container.partitions.length > 1 && !maySpan(state, container))
     return 'a MongoDB collection spans shards only once every node is upgraded';
+  if (isBound(state, container, to)) return 'shared throughput moves only when every node has been upgraded';
   const views = [shardState(state, from), shardState(state, to)] as const;
   for (const view of views) {
     const absent = view.regions.find(({ phase }) => phase !== undefined);
@@ -221,8 +214,7 @@ function beginMove(
   const target = state.shards?.[to];
   if (state.shards === undefined || target === undefined)
     throw refusal('BadRequest', `the account has no shard ${to}`);
-  const reason = whyImmovable(view, container) ?? whyBound(view, container, to);
-  if (reason !== undefined) throw refusal('BadRequest', reason);
+  if (isProbeContainer(container)) throw refusal('BadRequest', 'the prober keeps a container in each shard');
   const path = { containerRid, source: partition.number, from, to };
   const obstacle =
     isBusy(state, from) || isBusy(state, to) ? 'another move is in progress' : moveObstacle(state, path);
@@ -254,13 +246,12 @@ function partOf(partition: PartitionRecord, number: PartitionNumber): MovePart {
   return { source: partition.number, copy, goal: [] };
 }
 
-/** The database's other unsharded collections must follow, and those with shared throughput cannot. */
-function whyBound(view: AccountView, container: ContainerRecord, to: number): string | undefined {
-  if (!isUnshardedCollection(container)) return undefined;
-  const group = view.containersOf(container.databaseRid).filter(isUnshardedCollection);
-  const isBound = group.some(({ rid }) => view.offerFor(rid) === undefined);
-  if (!isBound || homeShard(view.state, group) === to) return undefined;
-  return 'it stays with the collections that share the throughput of its database';
+/** Whether the container is fixed, or would leave a fixed collection that it must stay with. */
+function isBound(state: AccountState, container: ContainerRecord, to: number): boolean {
+  if (isFixed(state, container)) return true;
+  const group =
+    (isUnshardedCollection(container) && collectionsByDatabase(state).get(container.databaseRid)) || [];
+  return group.some((one) => isFixed(state, one)) && homeShard(state, group) !== to;
 }
 
 /** The copy needs the source's fences, and later fences must have a higher generation than those. */

@@ -3,7 +3,6 @@
 import type { Origin } from '../../causality/index.ts';
 import type { Fence } from '../../merge/index.ts';
 import { fencesWithin } from '../commands/fencing.ts';
-import { userContainers } from '../probe-container.ts';
 import { familyOf, rangesOf } from '../ranges.ts';
 import type { AccountState, ContainerRecord, PartitionRecord, RegionRecord } from '../state.ts';
 import { inOrder } from '../topology/region-roles.ts';
@@ -145,16 +144,6 @@ export function fencesOfPartitions(state: AccountState, container: ContainerReco
       fences[family] = [...(fences[family] ?? []), ...fencesWithin(known, partition.range)];
   }
   return fences;
-}
-
-/** Spreads `count` partitions, in contiguous runs, over at most `width` of the emptiest shards. */
-export function placePartitions(state: AccountState, count: number, width: number): number[] {
-  const loads = rangeCounts(state, userContainers(state)).map((load, shard) => ({ shard, load }));
-  const chosen = loads.sort((a, b) => a.load - b.load).slice(0, width);
-  return Array.from(
-    { length: count },
-    (_, index) => chosen[Math.floor((index * chosen.length) / count)]?.shard ?? 0,
-  );
 }
 
 /** The same account with all containers in one shard. */

@@ -26,6 +26,7 @@ import { demandFeatures } from '../release-gate.ts';
 import { ClusterFaults } from './cluster-faults.ts';
 import { regionAccess } from './region-access.ts';
 import { ShardGrowth } from './shard-growth.ts';
+import { unservedShards } from './unserved-shards.ts';
 
 /** The flags of the management listener. Those of the coordinator count. */
 export interface ManagementFlags {
@@ -79,7 +80,17 @@ export class AccountTerm {
       if (kind === 'beginMove' && !seat.members.allKnowMoves())
         throw new DatabaseError('Conflict', 'Ranges can move only when every node has been upgraded.');
     };
-    const directory = await openEmbeddedDirectory({ runtime: seat.runtime, log, initial, admit });
+    const amend = <C extends Command>(command: C): C =>
+      command.kind === 'createContainer'
+        ? { ...command, avoidedShards: unservedShards(directory.state, seat.members) }
+        : command;
+    const directory: Directory = await openEmbeddedDirectory({
+      runtime: seat.runtime,
+      log,
+      initial,
+      admit,
+      amend,
+    });
     const term = new AccountTerm(seat, log, directory);
     term.#listener = await seat.network.listen(`${seat.address}/${DIRECTORY_SERVICE}`, (channel) => {
       serveDirectory(directory, channel, (before) => term.#awaitDefinitions(before));

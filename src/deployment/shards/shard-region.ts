@@ -6,6 +6,9 @@ import {
   type ShardOutcome,
   ShardServer,
   type ShardTransport,
+  SharedBudgets,
+  type ShareReading,
+  type ShareRequest,
 } from '../../engine/index.ts';
 import {
   type CopyRequest,
@@ -34,12 +37,14 @@ export class ShardRegion {
 
   constructor(options: ShardRegionOptions) {
     const directory = shardDirectory(options.directory, options.shard);
+    const sharedBudgets = sharedBudgetsOf(options);
     const route: LocalRegionOptions['route'] = (region, onFault) => {
       const { runtime, engine } = region;
       const isServing = () => this.local.region === region && this.local.isServing && options.holdsLease();
       const copy = (_path: unknown, partition: number, request: CopyRequest) =>
         region.storage?.serveCopy(partition, request);
-      this.#server = new ShardServer({ copy, runtime, directory, engine, isServing, onFault });
+      const shares = (_path: unknown, request: ShareRequest) => sharedBudgets.serve(request);
+      this.#server = new ShardServer({ copy, shares, runtime, directory, engine, isServing, onFault });
       return createRoutedEngine({ ...options, runtime });
     };
     this.directory = directory;
@@ -51,6 +56,7 @@ export class ShardRegion {
             directory,
             route,
             moves: moveLinks(options),
+            sharedBudgets,
             // The engine counts the failure of an operation that reads from other shards.
             otherShards: createRoutedEngine({ ...options, unserved: undefined }).items,
           },
@@ -68,6 +74,34 @@ export class ShardRegion {
   }
 }
 
+function sharedBudgetsOf({
+  runtime,
+  directory,
+  transport,
+  region,
+  shard,
+}: ShardRegionOptions): SharedBudgets {
+  // A share needs no container, and no particular revision of the account.
+  const call = {
+    name: 'shares',
+    request: { path: { database: '', container: '' } },
+    elapsedMs: 0,
+    revision: 0,
+  } as const;
+  return new SharedBudgets(runtime, {
+    account: directory,
+    shard,
+    ask: async (other, request) =>
+      resultOf(await transport.send(region, { ...call, shard: other, rest: [request] })) as
+        | ShareReading[]
+        | undefined,
+  });
+}
+
+function resultOf(outcome: ShardOutcome): unknown {
+  return typeof outcome === 'object' && 'result' in outcome ? outcome.result : undefined;
+}
+
 function moveLinks(options: ShardRegionOptions): MoveLinks {
   const { directory: account, transport, region, mayBalance, isServed } = options;
   const ask = async (shard: number, name: ShardCall['name'], containerRid: string, ...rest: unknown[]) => {
@@ -81,7 +115,7 @@ function moveLinks(options: ShardRegionOptions): MoveLinks {
       elapsedMs: 0,
       revision,
     });
-    return typeof outcome === 'object' && 'result' in outcome ? outcome.result : undefined;
+    return resultOf(outcome);
   };
   return {
     account,

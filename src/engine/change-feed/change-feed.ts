@@ -2,7 +2,7 @@
  * The change feed: readers come again and again, each time with the place at which their last answer ended,
  * in whichever region they like. What they are promised: decision 110.
  */
-import type { Directory, PartitionRecord } from '../../account/index.ts';
+import { type Directory, hasFeature, type PartitionRecord } from '../../account/index.ts';
 import { assert, murmur3x86Hash32 } from '../../base/index.ts';
 import { hybridTime, type Origin, unixMs, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -32,7 +32,7 @@ import { scopeOf } from '../feeds/feed-scope.ts';
 import { ownRecords } from '../feeds/feed-sources.ts';
 import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
-import { changesCharge } from '../requests/charge.ts';
+import { changesCharge, rowsCharge } from '../requests/charge.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
 import {
   advanced,
@@ -391,7 +391,12 @@ export class ChangeFeed {
     );
     const last = heads.at(-1);
     assert(last !== undefined, 'a request touches at least one range');
-    return { ...last, charge, sessionToken: heads.map((head) => head.sessionToken).join(',') };
+    const remote = read.flatMap((step) => ('partition' in step ? [] : (step.head ?? [])));
+    const paid = hasFeature(state, 'shardBudgets')
+      ? remote.reduce((sum, head) => sum + rowsCharge(head), 0)
+      : 0;
+    const sessionToken = heads.map((head) => head.sessionToken).join(',');
+    return { ...last, charge, chargedElsewhere: Math.min(paid, charge), sessionToken };
   }
 }
 

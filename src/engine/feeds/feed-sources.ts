@@ -1,10 +1,11 @@
-import { type AccountState, isInShard, type PartitionRecord } from '../../account/index.ts';
+import { type AccountState, hasFeature, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
 import { bandSize, JoinedSource, type QuerySource, SourcesApart } from '../../scan/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { FeedScope, OtherShards } from '../engine.ts';
 import { RemoteSource } from '../remote/remote-source.ts';
+import { loadCharge } from '../requests/charge.ts';
 
 /** A partition that a step reads from. */
 export interface Part {
@@ -23,6 +24,8 @@ export interface PartsScope {
   readonly withUnindexed: boolean;
   /** The open transaction whose snapshot the page reads. */
   readonly transaction?: string | undefined;
+  /** See OpenRequest. */
+  readonly waitsForBudget?: boolean;
 }
 
 export interface OpenParts {
@@ -74,8 +77,34 @@ export async function openParts(
   };
 }
 
+/**
+ * Divides a page's charge, before its sources close: each partition pays for the items that it loaded, and
+ * all share the rest equally. Returns the part of the other shards.
+ */
+export function billOtherShards(
+  state: AccountState,
+  { members }: OpenParts,
+  page: { readonly charge: number; readonly retrievedCount: number; readonly retrievedBytes: number },
+): number {
+  if (members.length === 1 || !hasFeature(state, 'shardBudgets')) return 0;
+  const remotes = members.flatMap(({ source }) => (source instanceof RemoteSource ? source : []));
+  const forItems = Math.min(page.charge, loadCharge(page.retrievedCount, page.retrievedBytes));
+  const loaded = remotes.reduce((sum, remote) => sum + remote.loadCharge, 0);
+  // The client does not pay for items that were loaded ahead and not used.
+  const scale = loaded > forItems ? forItems / loaded : 1;
+  for (const remote of remotes)
+    remote.due = scale * remote.loadCharge + (page.charge - forItems) / members.length;
+  return remotes.reduce((sum, { due }) => sum + due, 0);
+}
+
 function openRemote(
-  { handle, request: { path, sessionToken, consistency }, withUnindexed, transaction }: PartsScope,
+  {
+    handle,
+    request: { path, sessionToken, consistency, priority },
+    withUnindexed,
+    transaction,
+    waitsForBudget,
+  }: PartsScope,
   { range }: PartitionRecord,
   otherShards: OtherShards | undefined,
 ): Promise<QuerySource> {
@@ -88,6 +117,8 @@ function openRemote(
     ...(sessionToken && { sessionToken }),
     ...(consistency && { consistency }),
     ...(transaction && { transaction }),
+    ...(priority && { priority }),
+    ...(waitsForBudget && { waitsForBudget }),
   });
 }
 

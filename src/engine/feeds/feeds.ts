@@ -60,7 +60,7 @@ import {
   scopeOf,
   shareOf,
 } from './feed-scope.ts';
-import { openParts, ownRecords, type Part } from './feed-sources.ts';
+import { billOtherShards, openParts, ownRecords, type Part } from './feed-sources.ts';
 import {
   decodeFeedToken,
   encodeFeedToken,
@@ -103,6 +103,7 @@ interface Page {
   readonly tokens: string[];
   bytes: number;
   charge: number;
+  chargedElsewhere: number;
   retrievedCount: number;
   retrievedBytes: number;
   hits: number;
@@ -184,10 +185,8 @@ export class Feeds {
     const page = emptyPage();
     const environment = beginEnvironment(runtime, { ...handle, ...startOf(token) });
     const wanted = wantedCount(request.itemCountMax);
-    const stepsMax = Math.min(steps.length, RANGES_MAX);
     let answer: FeedResult | undefined;
-    for (let place = 0; place < stepsMax; place++) {
-      const step = steps[place] as FeedStep<PartitionRecord>;
+    for (const [place, step] of steps.slice(0, RANGES_MAX).entries()) {
       // A page ends at the edge of its shard.
       if (answer !== undefined && !isInShard(directory.state, handle.record, step.records[0])) break;
       const parts: Part[] = [];
@@ -218,6 +217,7 @@ export class Feeds {
         ...(heads[0] as ResultHead),
         // A client has seen all of these ranges, and must not be shown anything older of any.
         sessionToken: page.tokens.join(','),
+        chargedElsewhere: page.chargedElsewhere,
         rows: page.rows,
         examinedCount: page.retrievedCount,
         continuation: left.length === 0 ? undefined : encodeFeedToken(seal, identity, rest),
@@ -391,6 +391,7 @@ export class Feeds {
       page.retrievedCount += part.retrievedCount;
       page.retrievedBytes += part.retrievedBytes;
       page.charge += part.charge;
+      page.chargedElsewhere += billOtherShards(directory.state, opened, part);
       page.hits += part.indexHits;
       return part;
     } catch (error) {
@@ -416,7 +417,7 @@ function resumedPart(
 }
 
 function emptyPage(): Page {
-  const counts = { bytes: 0, charge: 0, retrievedCount: 0, retrievedBytes: 0, hits: 0 };
+  const counts = { bytes: 0, charge: 0, chargedElsewhere: 0, retrievedCount: 0, retrievedBytes: 0, hits: 0 };
   const times = { functionMs: 0, indexLookupMs: 0, documentLoadMs: 0 };
   return { rows: [], tokens: [], explanations: [], ...counts, ...times };
 }

@@ -17,7 +17,7 @@ import type { ForwardedCall, Forwarder } from '../consistency/forwarding.ts';
 import { headOf, sessionDemand } from '../consistency/request-gate.ts';
 import type { FeedResult, OtherShards, ResultHead } from '../engine.ts';
 import { scopeOf } from '../feeds/feed-scope.ts';
-import { openParts, ownRecords, type Part, type PartsScope } from '../feeds/feed-sources.ts';
+import { billOtherShards, openParts, ownRecords, type Part, type PartsScope } from '../feeds/feed-sources.ts';
 import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import type {
@@ -186,6 +186,7 @@ export class ModelReads {
       records,
       parts,
       withUnindexed: false,
+      waitsForBudget: request.continuation !== undefined,
       remoteTokens,
       epkRange,
       page,
@@ -200,12 +201,13 @@ export class ModelReads {
     } = await (isPathOrder(order)
       ? this.#byIndex(context, request, order)
       : this.#byKey(context, request, order));
-    const { rows, count, examinedCount, examinedBytes, meter } = page;
+    const { rows, count, examinedCount, meter } = page;
     const next = window.positionAt(reached);
-    const head = this.#headOf(handle, parts, scanCharge(examinedCount, examinedBytes, meter.postings));
+    const head = this.#headOf(handle, parts, page.charge);
     // Properties that follow a spread are added one by one, which took 5 % of a small query.
     return Object.assign(head, {
       sessionToken: [head.sessionToken, ...remoteTokens].join(','),
+      chargedElsewhere: page.chargedElsewhere,
       rows,
       table: page.table,
       count,
@@ -253,13 +255,10 @@ export class ModelReads {
     order: readonly PathOrder[],
   ): Promise<ScanOutcome> {
     const { handle, epkRange, page, start } = context;
-    const { otherShards } = this.#options;
+    const { directory, otherShards } = this.#options;
     const isFiltered = sorted === undefined && page.columns === undefined;
-    const { source, remoteTokens } = await openParts(
-      context,
-      (one) => this.#openSource(one, context, isFiltered),
-      otherShards,
-    );
+    const opened = await openParts(context, (one) => this.#openSource(one, context, isFiltered), otherShards);
+    const { source, remoteTokens } = opened;
     context.remoteTokens.push(...remoteTokens);
     try {
       if (sorted !== undefined) {
@@ -296,6 +295,12 @@ export class ModelReads {
       const next = await new OrderedScan(scope, index, page, start as OrderPosition | undefined).run();
       return { next, isOrdered: true, indexPaths };
     } finally {
+      const { charge, examinedCount: retrievedCount, examinedBytes: retrievedBytes } = page;
+      page.chargedElsewhere = billOtherShards(directory.state, opened, {
+        charge,
+        retrievedCount,
+        retrievedBytes,
+      });
       await source.close();
     }
   }

@@ -2,6 +2,7 @@ import type { Json } from '../../base/index.ts';
 import type { Filter } from '../../resource/index.ts';
 import { type ColumnTable, filterPredicate, PostingMeter } from '../../scan/index.ts';
 import type { ColumnRequest, ScanRequest } from '../model-operations.ts';
+import { scanCharge } from '../requests/charge.ts';
 import type { Pace } from '../requests/pace.ts';
 import { compileRegex } from './filter-regex.ts';
 
@@ -23,6 +24,8 @@ export class ScanPage {
   count = 0;
   examinedCount = 0;
   examinedBytes = 0;
+  /** See ResultHead. */
+  chargedElsewhere = 0;
   #bytes = 0;
   readonly #countMax: number;
   #matches: ((item: Json) => boolean) | undefined;
@@ -38,6 +41,10 @@ export class ScanPage {
     this.isCountOnly = countOnly;
     const fallback = countOnly ? Number.POSITIVE_INFINITY : ITEM_COUNT_DEFAULT;
     this.#countMax = itemCountMax >= 1 ? Math.floor(itemCountMax) : fallback;
+  }
+
+  get charge(): number {
+    return scanCharge(this.examinedCount, this.examinedBytes, this.meter.postings);
   }
 
   /** How many more items the page takes. */

@@ -14,6 +14,7 @@ import type {
 import type { PartialGroups } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { OtherShards } from '../engine.ts';
+import { loadCharge } from '../requests/charge.ts';
 import type {
   CursorScan,
   GroupingTask,
@@ -30,6 +31,10 @@ export class RemoteSource implements QuerySource {
   readonly sessionToken: string;
   /** A local partition of the same container. Estimates are synchronous, so they scale its statistics. */
   sample: QuerySource | undefined;
+  /** What the partition's shard pays when the source closes, in request units. */
+  due = 0;
+  #loadCharge = 0;
+  readonly #request: OpenRequest;
   readonly #itemCount: number;
   readonly #send: (read: SnapshotRead, closed: number[]) => Promise<SnapshotResult>;
   readonly #closed: number[] = [];
@@ -43,13 +48,20 @@ export class RemoteSource implements QuerySource {
     return new RemoteSource(shards, handle, request, await shards.snapshot(request));
   }
 
-  constructor(shards: OtherShards, handle: ContainerHandle, { path }: OpenRequest, opened: SnapshotResult) {
+  constructor(shards: OtherShards, handle: ContainerHandle, request: OpenRequest, opened: SnapshotResult) {
+    const { path } = request;
+    this.#request = request;
     const { address, state, indexRules, itemCount } = opened.value as OpenedSnapshot;
     this.indexer = coverageOfRules(indexRules, handle.indexer);
     this.state = state;
     this.sessionToken = opened.sessionToken;
     this.#itemCount = itemCount;
     this.#send = (read, closed) => shards.snapshot({ ...address, path, read, closed });
+  }
+
+  /** The charge for the items that the partition's shard has loaded so far. */
+  get loadCharge(): number {
+    return this.#loadCharge;
   }
 
   scanIndex(scan: IndexScan): PostingCursor {
@@ -94,17 +106,22 @@ export class RemoteSource implements QuerySource {
       items = items.concat(
         await this.#read<typeof items>({ kind: 'load', numbers: numbers.slice(items.length) }),
       );
+    for (const item of items) if (item !== undefined) this.#loadCharge += loadCharge(1, item.text.length);
     return items;
   }
 
   /** Filters and aggregates in the partition's own shard. */
-  group(task: GroupingTask): Promise<PartialGroups | undefined> {
-    return this.#read({ kind: 'group', task });
+  async group(task: GroupingTask): Promise<PartialGroups | undefined> {
+    const groups = await this.#read<PartialGroups | undefined>({ kind: 'group', task });
+    if (groups !== undefined) this.#loadCharge += loadCharge(groups.retrievedCount, groups.retrievedBytes);
+    return groups;
   }
 
   /** Does not wait: a snapshot expires if this message is lost. */
   async close(): Promise<void> {
-    this.#read({ kind: 'close' }).catch(() => undefined);
+    const { epkRange, priority } = this.#request;
+    const bill = { charge: this.due, epkRange, ...(priority && { priority }) };
+    this.#read({ kind: 'close', ...(this.due > 0 && { bill }) }).catch(() => undefined);
   }
 
   async #read<T>(read: SnapshotRead): Promise<T> {

@@ -34,7 +34,12 @@ export type SnapshotRead =
   /** Returns as many of the first items as fit a message. */
   | { readonly kind: 'load'; readonly numbers: readonly ItemNumber[] }
   | { readonly kind: 'group'; readonly task: GroupingTask }
-  | { readonly kind: 'close' };
+  | { readonly kind: 'close'; readonly bill?: SnapshotBill };
+
+/** The partition's part of the page's charge. Needs the feature `shardBudgets`. */
+export interface SnapshotBill extends Pick<OpenRequest, 'epkRange' | 'priority'> {
+  readonly charge: number;
+}
 
 /** Where a snapshot is held. The consistency level may have led to another region. */
 export interface SnapshotAddress {
@@ -50,6 +55,8 @@ export interface OpenRequest extends RequestContext {
   readonly withUnindexed: boolean;
   /** Shows the partition as this open transaction of its shard sees it. */
   readonly transaction?: string;
+  /** The shard waits for its budget to refill, as for any later page of a scan. */
+  readonly waitsForBudget?: boolean;
 }
 
 export interface ReadRequest extends RequestContext, SnapshotAddress {

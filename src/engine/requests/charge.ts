@@ -59,6 +59,16 @@ export function changesCharge(itemCount: number, sizeBytes: number): number {
   return roundCharge(LOOKUP_CHARGE + 0.02 * itemCount + (0.02 * sizeBytes) / 1024);
 }
 
+/** What the rows of such a page add to a page that merges several. */
+export function rowsCharge({ charge }: { readonly charge: number }): number {
+  return Math.max(0, charge - LOOKUP_CHARGE);
+}
+
+/** What loading items adds to the charge of a query or a scan. */
+export function loadCharge(itemCount: number, sizeBytes: number): number {
+  return 0.02 * itemCount + (0.02 * sizeBytes) / 1024;
+}
+
 /** Of a page of a scan, by the items that it loaded and the index entries that it read. */
 export function scanCharge(itemCount: number, sizeBytes: number, postings: number): number {
   return roundCharge(changesCharge(itemCount, sizeBytes) + 0.001 * postings);

@@ -1,7 +1,8 @@
 import type { Conflicts } from '../conflicts/conflict-feed.ts';
-import type { Items } from '../engine.ts';
+import type { Items, OtherShards } from '../engine.ts';
 import { defineItems, OPERATIONS, operationOf } from '../operations.ts';
 import { rethrowUnwrapped, wrappingErrors } from './callback-errors.ts';
+import { rowsCharge } from './charge.ts';
 import type { OperationRunner } from './operation-runner.ts';
 
 /** Admits, times and counts every operation of `inner`. */
@@ -14,12 +15,12 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
       return runner.run(name, dated, (inward) => operation(inward, argument), isRead);
     };
   });
+  const parts = chargedParts(inner, runner);
   return {
     ...timed,
     read: (target) => runner.read(inner, target),
-    // A shard that reads from another has already admitted and translated its client's request.
-    snapshot: inner.snapshot,
-    changes: (request) => (request.roomBytes === undefined ? timed : inner).changes(request),
+    snapshot: parts.snapshot,
+    changes: (request) => (request.roomBytes === undefined ? timed : parts).changes(request),
     // It is part of a write, which is admitted and counted.
     readRetry: inner.readRetry,
     // The commit is admitted and counted for the whole transaction.
@@ -36,6 +37,29 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
     modify: (target, change) => timed.modify(target, wrappingErrors(change)).catch(rethrowUnwrapped),
     transact: (scope, body) => timed.transact(scope, wrappingErrors(body)).catch(rethrowUnwrapped),
     transactMany: (scope, body) => timed.transactMany(scope, wrappingErrors(body)).catch(rethrowUnwrapped),
+  };
+}
+
+/** The reads of another shard, which translates and counts its client's request. This shard pays its part. */
+function chargedParts(inner: Items, runner: OperationRunner): OtherShards {
+  return {
+    async snapshot(request) {
+      if (!('read' in request)) {
+        if (request.waitsForBudget) await runner.awaitBudget(request);
+        runner.parts?.admitPart(request);
+      } else if (request.read.kind === 'close' && request.read.bill !== undefined) {
+        const { charge, ...scope } = request.read.bill;
+        runner.parts?.payPart({ path: request.path, ...scope }, charge);
+      }
+      return inner.snapshot(request);
+    },
+    async changes(request) {
+      // Without room, the request only asks for a position.
+      if (request.roomBytes !== 0) runner.parts?.admitPart(request);
+      const result = await inner.changes(request);
+      runner.parts?.payPart(request, rowsCharge(result));
+      return result;
+    },
   };
 }
 

@@ -5,14 +5,7 @@ import { atItsLevel } from '../consistency/request-gate.ts';
 import type { ItemResult, Items, ItemTarget, RequestContext, ResultHead } from '../engine.ts';
 import { isRedirect } from '../routing/redirect.ts';
 import type { ChargedRequest } from '../throughput/container-budgets.ts';
-import {
-  type ChargedResult,
-  type Governor,
-  refund,
-  settle,
-  settleFailure,
-  type Ticket,
-} from '../throughput/governor.ts';
+import { type ChargedResult, type Governor, refund, settle, type Ticket } from '../throughput/governor.ts';
 import { isRepeated } from './callback-errors.ts';
 import { type Deadlines, tooLate, tooLateToBegin } from './deadlines.ts';
 import type { MergedRanges } from './merged-ranges.ts';
@@ -81,11 +74,22 @@ export class OperationRunner {
   }
 
   /** Resolves when the request's budget has refilled; undefined if it has, or would take too long. */
-  awaitBudget(request: ChargedRequest): Promise<void> | undefined {
-    const { governor, runtime, deadlines } = this.#options;
+  awaitBudget(
+    request: ChargedRequest,
+    leftMs = this.#options.deadlines.lengthMs / 2,
+  ): Promise<void> | undefined {
+    const { governor, runtime } = this.#options;
     const waitMs = governor?.waitMs(request) ?? 0;
-    if (waitMs === 0 || waitMs > deadlines.lengthMs / 2) return undefined;
-    return new Promise<void>((resolve) => runtime.after(waitMs + TIMER_SLACK_MS, resolve));
+    if (waitMs === 0 || waitMs > leftMs) return undefined;
+    // A share of a database's budget may refill more slowly than the whole.
+    return new Promise<void>((resolve) => runtime.after(waitMs + TIMER_SLACK_MS, resolve)).then(() =>
+      this.awaitBudget(request, leftMs - waitMs - TIMER_SLACK_MS),
+    );
+  }
+
+  /** The budgets, for this shard's part of a read that another shard coordinates. */
+  get parts(): Pick<Governor, 'admitPart' | 'payPart'> | undefined {
+    return this.#options.governor;
   }
 
   /** With the moment from which its deadline counts: what may take long must not write after it. */
@@ -145,7 +149,7 @@ export class OperationRunner {
       return;
     }
     meter.failed(nowMs - startMs, error);
-    if (ticket !== undefined) settleFailure(ticket, error, nowMs);
+    if (ticket !== undefined) this.#options.governor?.settleFailure(ticket, error, nowMs);
   }
 
   #inTime<A extends { readonly charge: number }>(

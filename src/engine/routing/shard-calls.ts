@@ -82,8 +82,8 @@ export type OperationName = keyof ShardOperations;
 
 export interface ShardCall {
   readonly shard: number;
-  /** `copy` is no client's operation: the target of a move reads from the source. */
-  readonly name: OperationName | 'copy';
+  /** No client asks for `copy`, by which a move's target reads from its source, or for `shares`. */
+  readonly name: OperationName | 'copy' | 'shares';
   readonly request: Addressed;
   readonly rest: readonly unknown[];
   /** How much of its timeout the request has used: monotonic clocks differ between processes. */

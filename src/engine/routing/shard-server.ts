@@ -11,8 +11,9 @@ export interface ShardServerOptions {
   /** The shard's own view of the account, and its engine. */
   readonly directory: Directory;
   readonly engine: Engine;
-  /** Answers the calls named `copy`. */
+  /** These answer the calls of the same names. */
   readonly copy: (request: ShardCall['request'], ...rest: never[]) => unknown;
+  readonly shares: ShardServerOptions['copy'];
   /** Whether the engine is open and admitted, and no other process can be leading the shard. */
   readonly isServing: () => boolean;
   readonly onFault: (error: unknown) => void;
@@ -33,7 +34,7 @@ export async function awaitRevision(runtime: Runtime, directory: Directory, revi
 /** Answers the calls that are routed to one shard. */
 export class ShardServer {
   readonly #options: ShardServerOptions;
-  readonly #operations: ShardOperations & Pick<ShardServerOptions, 'copy'>;
+  readonly #operations: ShardOperations & Pick<ShardServerOptions, 'copy' | 'shares'>;
   /** A shard that is cut from the directory waits only once for each revision. */
   #awaitedRevision = 0;
   #running = 0;
@@ -41,7 +42,7 @@ export class ShardServer {
 
   constructor(options: ShardServerOptions) {
     this.#options = options;
-    this.#operations = { ...shardOperations(options.engine), copy: options.copy };
+    this.#operations = { ...shardOperations(options.engine), copy: options.copy, shares: options.shares };
   }
 
   /** Never rejects. */

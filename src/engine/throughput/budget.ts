@@ -10,14 +10,22 @@ const PEAK_SECONDS = 11;
  * may overdraw it; the debt carries over to the following windows.
  */
 export class Budget {
-  /** Request units per second. */
+  /** Request units per second, of which this shard may spend its `share`. */
   rate = 0;
   /** The number of operations refused so far. */
   throttled = 0;
+  /** What the other shards that share the rate have spent in their last window. It counts only in `peak`. */
+  usedElsewhere = 0;
+  /** Called while over half of a partial share is spent, so that the share can grow in time. */
+  onScarce: (() => void) | undefined;
+  #share = 1;
   #startMs: number;
   #isEnforced = false;
   #allowsBurst = false;
   #used = 0;
+  #usedBefore = 0;
+  /** The start of the latest window that refused an operation. */
+  #refusedInMs = Number.NEGATIVE_INFINITY;
   #debt = 0;
   #burstCredit = 0;
   #usedByHigh = 0;
@@ -40,6 +48,25 @@ export class Budget {
       this.#debt = Math.min(this.#debt, this.#limit - this.#used);
   }
 
+  /** Above 0, and at most 1. */
+  get share(): number {
+    return this.#share;
+  }
+
+  /** Consumption beyond a lowered share becomes debt, since another shard now has that part of the rate. */
+  resize(nowMs: number, share: number): void {
+    this.#advance(nowMs);
+    this.#share = share;
+  }
+
+  /** The last window's consumption, and the share that this and the last window called for. */
+  demand(nowMs: number): { readonly used: number; readonly need: number } {
+    this.#advance(nowMs);
+    const units = Math.max(this.#usedBefore, this.#debt + this.#used);
+    const wasRefused = this.#startMs - this.#refusedInMs < 2 * WINDOW_MS;
+    return { used: this.#usedBefore, need: wasRefused ? 1 : units > 0 ? Math.min(1, units / this.rate) : 0 };
+  }
+
   /** 0 if an operation may start now; otherwise the time until a window has room, in milliseconds. */
   waitMs(nowMs: number, isLowPriority: boolean): number {
     this.#advance(nowMs);
@@ -49,8 +76,11 @@ export class Budget {
     const reserved = isLowPriority ? Math.max(0, this.#usedByHighBefore - this.#usedByHigh) : 0;
     const excess = spent + reserved - this.#limit;
     if (excess < 0) return 0;
+    this.#refusedInMs = this.#startMs;
+    if (this.#share < 1) this.onScarce?.();
     // Once high-priority operations are refused, the whole next window is reserved for them.
     if (!isLowPriority) this.#usedByHigh = Math.max(this.#usedByHigh, this.#limit);
+    // By the whole rate, because a share grows while its shard is in debt.
     const windows = 1 + Math.max(0, Math.floor((spent - this.#limit) / this.rate));
     return Math.ceil(this.#startMs + windows * WINDOW_MS - nowMs);
   }
@@ -60,6 +90,7 @@ export class Budget {
     this.#advance(nowMs);
     this.#used += units;
     if (!isLowPriority) this.#usedByHigh += units;
+    if (this.#share < 1 && this.#isEnforced && this.#used > this.#limit / 2) this.onScarce?.();
   }
 
   /** The highest consumption of any recent second. */
@@ -69,20 +100,23 @@ export class Budget {
   }
 
   get #limit(): number {
-    if (!this.#allowsBurst) return this.rate;
-    return Math.max(this.rate, Math.min(BURST_RATE_MAX, this.rate + this.#burstCredit));
+    const rate = this.rate * this.#share;
+    if (!this.#allowsBurst) return rate;
+    return Math.max(rate, Math.min(BURST_RATE_MAX * this.#share, rate + this.#burstCredit));
   }
 
   #advance(nowMs: number): void {
     if (nowMs - this.#startMs < WINDOW_MS) return;
     const windows = Math.floor((nowMs - this.#startMs) / WINDOW_MS);
+    const rate = this.rate * this.#share;
     const spent = this.#isEnforced ? this.#debt + this.#used : 0;
-    const burst = Math.max(0, Math.min(spent, this.#limit) - this.rate);
-    const balance = windows * this.rate + burst - spent;
+    const burst = Math.max(0, Math.min(spent, this.#limit) - rate);
+    const balance = windows * rate + burst - spent;
     this.#debt = Math.max(0, -balance);
-    this.#burstCredit = Math.min(BURST_SECONDS * this.rate, this.#burstCredit - burst + Math.max(0, balance));
+    this.#burstCredit = Math.min(BURST_SECONDS * rate, this.#burstCredit - burst + Math.max(0, balance));
     const idle = new Array<number>(Math.min(windows - 1, PEAK_SECONDS)).fill(0);
-    this.#recent = [...this.#recent, this.#used, ...idle].slice(-PEAK_SECONDS);
+    this.#recent = [...this.#recent, this.#used + this.usedElsewhere, ...idle].slice(-PEAK_SECONDS);
+    this.#usedBefore = windows === 1 ? this.#used : 0;
     this.#usedByHighBefore = windows === 1 ? this.#usedByHigh : 0;
     this.#usedByHigh = 0;
     this.#used = 0;

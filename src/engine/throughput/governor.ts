@@ -4,6 +4,8 @@ import {
   type AccountState,
   type ContainerRecord,
   type Directory,
+  hasFeature,
+  isInShard,
   isProbeContainer,
   isRateLimited,
   type ListedRange,
@@ -21,12 +23,15 @@ import { LATENCY_BOUNDS_MS } from '../requests/meter.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { Budget } from './budget.ts';
 import { budgetsFor, type ChargedRequest } from './container-budgets.ts';
+import type { SharedBudgets } from './shared-budgets.ts';
 import type { RangeUsage, RegionUsage, RequestCounts } from './usage.ts';
 
 export interface GovernorOptions {
   readonly settings?: Settings | undefined;
   readonly runtime: Pick<Runtime, 'monotonicMs' | 'nowMs'>;
   readonly directory: Pick<Directory, 'state' | 'findContainer' | 'offerFor'>;
+  /** Absent in an account with one shard. */
+  readonly sharedBudgets?: Pick<SharedBudgets, 'budgetOf'> | undefined;
   readonly sizeOf: (range: ListedRange) => Pick<RangeUsage, 'bytes' | 'items'>;
 }
 
@@ -52,12 +57,15 @@ interface ContainerLedger {
   /** The state from which `budgets` was derived. */
   readonly state: AccountState;
   readonly budgets: readonly Budget[];
+  /** Those of `budgets` whose ranges all lie in other shards, which enforce them; undefined for none. */
+  readonly foreign: ReadonlySet<Budget> | undefined;
   readonly operations: Map<string, OperationLedger>;
 }
 
 /** The parts of an operation's result that are counted. */
 export interface ChargedResult {
   readonly charge: number;
+  readonly chargedElsewhere?: number | undefined;
   readonly status?: number;
   readonly body?: Buffer | undefined;
 }
@@ -80,6 +88,7 @@ const POINT_CHARGE_MAX = 11;
 /** One expensive operation must not make the following cheap ones reserve a whole budget. */
 const ESTIMATE_MAX = 100;
 const SMOOTHING = 0.25;
+const REFUSAL = 'Request rate is large';
 
 export class Governor {
   readonly #options: GovernorOptions;
@@ -105,16 +114,13 @@ export class Governor {
     if (isProbeContainer(record)) throw ownerNotFound();
     const container = this.#ledgerOf(record, nowMs);
     const ledger = container.operations.get(operation) ?? this.#addOperation(container, operation);
-    const budgets = budgetsFor(request, record, container.budgets);
+    const budgets = ownBudgets(request, record, container);
     const isLowPriority = request.priority === 'Low';
-    for (const budget of budgets) {
-      const retryAfterMs = budget.waitMs(nowMs, isLowPriority);
-      if (retryAfterMs === 0) continue;
-      budget.throttled++;
+    const refusal = refusalBy(budgets, nowMs, isLowPriority);
+    if (refusal !== undefined) {
       this.#rateLimited++;
       count(ledger, 429, 0);
-      const message = `Request rate is large: the budget of ${Math.round(budget.rate)} RU/s is used up.`;
-      throw new DatabaseError('TooManyRequests', message, { retryAfterMs });
+      throw refusal;
     }
     const weight = request.body === undefined ? 1 : createCharge(request.body.length) / createCharge(0);
     const ticket = { budgets, isLowPriority, estimate: weight * ledger.typicalCharge, weight, ledger };
@@ -124,12 +130,47 @@ export class Governor {
 
   /** The time until the request's budgets have room; 0 if they have now. */
   waitMs(request: ChargedRequest): number {
+    const nowMs = this.#options.runtime.monotonicMs();
+    return Math.max(0, ...this.#budgetsOf(request, nowMs).map((budget) => budget.waitMs(nowMs, false)));
+  }
+
+  /**
+   * Admits this shard's part of a read that another shard coordinates and counts.
+   * @throws DatabaseError `TooManyRequests`
+   */
+  admitPart(request: ChargedRequest): void {
     const { directory, runtime } = this.#options;
-    const record = directory.findContainer(request.path.database, request.path.container);
-    if (record === undefined || record.dropped !== undefined) return 0;
+    if (!hasFeature(directory.state, 'shardBudgets')) return;
     const nowMs = runtime.monotonicMs();
-    const budgets = budgetsFor(request, record, this.#ledgerOf(record, nowMs).budgets);
-    return Math.max(...budgets.map((budget) => budget.waitMs(nowMs, false)));
+    const refusal = refusalBy(this.#budgetsOf(request, nowMs), nowMs, request.priority === 'Low');
+    if (refusal !== undefined) throw refusal;
+  }
+
+  /** Pays for such a part; see `ResultHead.chargedElsewhere`. */
+  payPart(request: ChargedRequest, units: number): void {
+    const { directory, runtime } = this.#options;
+    if (!hasFeature(directory.state, 'shardBudgets')) return;
+    const nowMs = runtime.monotonicMs();
+    spend(
+      { budgets: this.#budgetsOf(request, nowMs), isLowPriority: request.priority === 'Low' },
+      nowMs,
+      units,
+    );
+  }
+
+  /** Like `settle`, for an operation that failed. */
+  settleFailure(ticket: Ticket, error: unknown, nowMs: number): void {
+    const charge = error instanceof ResultError ? error.head.charge : 0;
+    spend(ticket, nowMs, charge - ticket.estimate);
+    count(ticket.ledger, error instanceof DatabaseError ? error.kind.status : 500, charge);
+    // Another shard's budget has refused its part.
+    if (error instanceof DatabaseError && error.message.startsWith(REFUSAL)) this.#rateLimited++;
+  }
+
+  #budgetsOf(request: ChargedRequest, nowMs: number): readonly Budget[] {
+    const record = this.#options.directory.findContainer(request.path.database, request.path.container);
+    if (record === undefined || record.dropped !== undefined) return [];
+    return ownBudgets(request, record, this.#ledgerOf(record, nowMs));
   }
 
   /** Drops the counts and budgets of a deleted container. */
@@ -148,7 +189,8 @@ export class Governor {
       const ranges = rangesOf(record).map((range, index) => {
         const budget = (budgets[index] ?? budgets[0]) as Budget;
         const { rate: provisioned, throttled } = budget;
-        return { id: range.id, provisioned, peak: budget.peak(nowMs), throttled, ...sizeOf(range) };
+        const peak = isInShard(directory.state, record, range.partitions[0]) ? budget.peak(nowMs) : 0;
+        return { id: range.id, provisioned, peak, throttled, ...sizeOf(range) };
       });
       return { rid: record.rid, requests: requests.map((counts) => ({ ...counts })), ranges };
     });
@@ -160,22 +202,26 @@ export class Governor {
     const { state } = this.#options.directory;
     const known = this.#ledgers.get(record.rid);
     if (known?.state === state) return known;
-    const ledger = {
-      state,
-      budgets: this.#provision(record, nowMs),
-      operations: known?.operations ?? new Map(),
-    };
+    const budgets = this.#provision(record, nowMs);
+    const foreign = new Set(budgets);
+    for (const [index, { partitions }] of rangesOf(record).entries())
+      if (isInShard(state, record, partitions[0])) foreign.delete((budgets[index] ?? budgets[0]) as Budget);
+    const operations = known?.operations ?? new Map();
+    const ledger = { state, budgets, foreign: foreign.size > 0 ? foreign : undefined, operations };
     this.#ledgers.set(record.rid, ledger);
     return ledger;
   }
 
   /** Applies the current offer and ranges. A budget that remains keeps its consumption. */
   #provision(record: ContainerRecord, nowMs: number): Budget[] {
-    const { directory, settings } = this.#options;
+    const { directory, settings, sharedBudgets } = this.#options;
     const owner = directory.offerFor(record.rid) === undefined ? record.databaseRid : record.rid;
     const rate = throughputRate(directory.offerFor(owner)?.throughput ?? DEFAULT_THROUGHPUT);
     const ids = owner === record.rid ? rangesOf(record).map(({ id }) => id) : ['shared'];
-    const budgets = new Map(ids.map((id) => [id, this.#budgets.get(owner)?.get(id) ?? new Budget(nowMs)]));
+    const shared = owner === record.rid ? undefined : sharedBudgets?.budgetOf(owner);
+    const budgets = new Map(
+      ids.map((id) => [id, shared ?? this.#budgets.get(owner)?.get(id) ?? new Budget(nowMs)]),
+    );
     for (const budget of budgets.values()) {
       budget.provision(nowMs, {
         rate: rate / ids.length,
@@ -205,18 +251,12 @@ export class Governor {
 /** Replaces the estimate with the charge of an operation that succeeded after `elapsedMs`. */
 export function settle(ticket: Ticket, result: ChargedResult, nowMs: number, elapsedMs: number): void {
   const { ledger, estimate, weight } = ticket;
-  const { charge, status = 200, body } = result;
-  if (charge !== estimate) spend(ticket, nowMs, charge - estimate);
-  ledger.typicalCharge += SMOOTHING * (Math.min(charge / weight, ESTIMATE_MAX) - ledger.typicalCharge);
+  const { charge, chargedElsewhere = 0, status = 200, body } = result;
+  const due = charge - chargedElsewhere;
+  if (due !== estimate) spend(ticket, nowMs, due - estimate);
+  ledger.typicalCharge += SMOOTHING * (Math.min(due / weight, ESTIMATE_MAX) - ledger.typicalCharge);
   count(ledger, status, charge);
   if (charge <= POINT_CHARGE_MAX && (body?.length ?? 0) <= POINT_BYTES_MAX) ledger.latencyMs?.add(elapsedMs);
-}
-
-/** Like `settle`, for an operation that failed. */
-export function settleFailure(ticket: Ticket, error: unknown, nowMs: number): void {
-  const charge = error instanceof ResultError ? error.head.charge : 0;
-  spend(ticket, nowMs, charge - ticket.estimate);
-  count(ticket.ledger, error instanceof DatabaseError ? error.kind.status : 500, charge);
 }
 
 /** Returns the estimate of an operation that another attempt will count and pay for. */
@@ -224,7 +264,36 @@ export function refund(ticket: Ticket, nowMs: number): void {
   spend(ticket, nowMs, -ticket.estimate);
 }
 
-function spend({ budgets, isLowPriority }: Ticket, nowMs: number, units: number): void {
+function ownBudgets(
+  request: ChargedRequest,
+  record: ContainerRecord,
+  { budgets, foreign }: ContainerLedger,
+): readonly Budget[] {
+  const addressed = budgetsFor(request, record, budgets);
+  return foreign === undefined ? addressed : addressed.filter((budget) => !foreign.has(budget));
+}
+
+/** The refusal of the first budget that has no room. */
+function refusalBy(
+  budgets: readonly Budget[],
+  nowMs: number,
+  isLowPriority: boolean,
+): DatabaseError | undefined {
+  for (const budget of budgets) {
+    const retryAfterMs = budget.waitMs(nowMs, isLowPriority);
+    if (retryAfterMs === 0) continue;
+    budget.throttled++;
+    const message = `${REFUSAL}: the budget of ${Math.round(budget.rate)} RU/s is used up.`;
+    return new DatabaseError('TooManyRequests', message, { retryAfterMs });
+  }
+  return undefined;
+}
+
+function spend(
+  { budgets, isLowPriority }: Pick<Ticket, 'budgets' | 'isLowPriority'>,
+  nowMs: number,
+  units: number,
+): void {
   for (const budget of budgets) budget.spend(nowMs, units / budgets.length, isLowPriority);
 }
 

@@ -12,6 +12,7 @@ import {
   shardOf,
   shardState,
   shardsOf,
+  sizingOffer,
 } from '../../account/index.ts';
 import type { Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -86,7 +87,7 @@ export class AutomaticMerges {
     const nowMs = runtime.monotonicMs();
     const merging = Object.values(state.containers).map(async (container) => {
       const { rid, splits = [], merges = [] } = container;
-      const offer = this.#account.offerFor(rid);
+      const offer = sizingOffer(this.#account, container);
       if (container.dropped || rangesOf(container).length <= initialRangeCount(offer?.throughput)) return;
       // A merge needs a report from every region, and blocks splits until then.
       if (shardsOf(container).some((one) => shardState(state, one).regions.some(({ phase }) => phase)))

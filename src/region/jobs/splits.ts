@@ -8,6 +8,7 @@ import {
   rangesOf,
   type SplitRecord,
   shardsOf,
+  sizingOffer,
 } from '../../account/index.ts';
 import type { Settings } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
@@ -199,10 +200,10 @@ export class Splits {
    */
   #overloaded(container: ContainerRecord): readonly Overloaded[] {
     const { directory, bytesOf, rangeBytesMax } = this.#options;
-    const { rid, splits = NONE } = container;
+    const { splits = NONE } = container;
     if (container.dropped !== undefined) return NONE;
     const ranges = rangesOf(container);
-    const offer = directory.offerFor(rid);
+    const offer = sizingOffer(directory, container);
     const needed = offer === undefined ? 1 : rangesNeeded(throughputRate(offer.throughput));
     const lacking = needed - ranges.length - splits.length;
     const bytesIn = ({ partitions }: ListedRange) =>

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
+import { rangesOf } from '../../../src/account/index.ts';
 import { ClusterHistory } from '../../kit/cluster-history.ts';
-import { account, addShards, placement } from './growth-kit.ts';
+import { account, addShards, containerOf, placement } from './growth-kit.ts';
 import { NODES, REGIONS, SimulatedCluster } from './simulated-cluster.ts';
 import { SimulatedObjects } from './simulated-objects.ts';
 import { keysIn } from './simulated-rows.ts';
@@ -143,6 +144,7 @@ async function playWorld(
   isStrong: boolean,
   kinds = Object.keys(FAULTS),
   beside = async (_isOver) => undefined,
+  prepare = async () => undefined,
 ) {
   const history = new ClusterHistory(() => cluster.runtime.elapsedMs);
   let isOver = false;
@@ -164,6 +166,7 @@ async function playWorld(
     return handover === null && cluster.nodes.every((name) => cluster.running.get(name).node.isReady);
   };
   await cluster.play(async () => {
+    await prepare();
     const clients = Promise.all([...cluster.nodes.map(runClient), beside(() => isOver)]);
     await injectFaults(cluster, kinds);
     await cluster.sleep(10_000);
@@ -225,6 +228,45 @@ test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed === 2)
       }
     });
     expect(moved).toBeGreaterThan(0);
+  },
+);
+
+test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed <= 2))(
+  'seed %i loses nothing while merged ranges with shared throughput move',
+  async (seed) => {
+    const isStrong = seed % 2 === 0;
+    const cluster = new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session', {
+      shards: 3,
+      sharedThroughput: 4_000,
+    });
+    const { random } = cluster;
+    const kinds = [...Object.keys(FAULTS), 'split', 'crash', 'crash', ...(isStrong ? ['shardFailover'] : [])];
+    let mergedMoves = 0;
+    const reshape = async () => {
+      const ranges = rangesOf(containerOf(cluster));
+      const { id, partitions } = random.pick(ranges);
+      const isMerged = ranges.some((range) => range.partitions.length > 1);
+      const reshapes = !isMerged || random.next() < 0.15;
+      const action = reshapes ? (ranges.length < 3 ? 'split' : 'merge') : 'move';
+      const order = { container: 'c', range: id, shard: random.pick([0, 1, 2]) };
+      const { body } = await cluster.manage(random.pick(NODES), 'POST', `/${action}`, order);
+      cluster.note(`${action}: ${JSON.stringify(body)}`);
+      if (action === 'move' && body?.isDone && partitions.length > 1) mergedMoves++;
+    };
+    const prepare = async () => {
+      await cluster.manage('A1', 'PATCH', '/account', { rateLimit: true });
+      await cluster.until(() => reshape().then(() => mergedMoves > 0));
+    };
+    await playWorld(
+      cluster,
+      isStrong,
+      kinds,
+      async (isOver) => {
+        for (; !isOver(); await cluster.sleep(random.between(100, 900))) void reshape();
+      },
+      prepare,
+    );
+    expect(mergedMoves).toBeGreaterThan(1);
   },
 );
 

@@ -71,6 +71,27 @@ test('new shards even out the groups, and each keeps its log in its own', () =>
     ]);
   }));
 
+test('a new container gets no range in a group that is down in a region', () =>
+  play('Session', TWO_REGIONS, async (cluster) => {
+    await growInto(cluster);
+    const create = async (id) => {
+      const body = { id, partitionKey: { paths: ['/id'] } };
+      const made = await cluster.request('A1', 'POST', '/dbs/d/colls', body, {
+        'x-ms-offer-throughput': '12000',
+      });
+      expect(made.status).toBe(201);
+      return placement(cluster, id).sort().join('');
+    };
+    const leaderless = async () =>
+      (await cluster.manage('A1', 'GET', '/log-groups')).body[1].regions[1].leaderless;
+    cluster.groups.b.B.isDown = true;
+    await cluster.until(async () => (await leaderless()).length === 1);
+    expect(await create('during')).toBe('00');
+    cluster.groups.b.B.isDown = false;
+    await cluster.until(async () => (await leaderless()).length === 0);
+    expect(await create('after')).toBe('01');
+  }));
+
 test('no shard is added in a group for which a node has no URL, or a wrong one', () =>
   play('Session', ONE_REGION, async (cluster) => {
     const { b, c } = cluster.groups;

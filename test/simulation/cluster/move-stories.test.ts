@@ -194,21 +194,19 @@ const CRASHES = ['copying', 'sealing', 'draining'].flatMap((step, row) =>
     .map((actor) => ({ step, actor })),
 );
 
+async function crashDuringMoves(cluster, range) {
+  for (const { step, actor } of CRASHES) {
+    await moveUntil(cluster, range, step);
+    const victim = cluster[actor] ?? cluster.leader('A', movesOf(account(cluster))[0][actor]) ?? 'A1';
+    cluster.crash(victim, { losesDisk: actor === 'to' });
+    await cluster.start(victim);
+    await cluster.until(() => !movesOf(account(cluster))[0] && cluster.running.get(victim).node.isReady);
+  }
+}
+
 test('a crash of the source, the target or the coordinator completes or aborts the move', () =>
   play('Strong', async (cluster) => {
-    await underLoad(cluster, async () => {
-      for (const { step, actor } of CRASHES) {
-        for (let waitedMs = 0; movesOf(account(cluster))[0]?.step !== step; waitedMs++) {
-          const body = { container: 'c', range: '0', shard: 1 - Number(placement(cluster)[0]) };
-          if (waitedMs % 500 === 0) void cluster.manage('C1', 'POST', '/move', body);
-          await cluster.sleep(1);
-        }
-        const victim = cluster[actor] ?? cluster.leader('A', movesOf(account(cluster))[0][actor]) ?? 'A1';
-        cluster.crash(victim, { losesDisk: actor === 'to' });
-        await cluster.start(victim);
-        await cluster.until(() => !movesOf(account(cluster))[0] && cluster.running.get(victim).node.isReady);
-      }
-    });
+    await underLoad(cluster, () => crashDuringMoves(cluster, '0'));
   }));
 
 /** Region A writes the value 2, a forced failover of shard 0 cancels that, and the shard fails back. */
@@ -317,6 +315,113 @@ test.each([
       { multipleWriteRegions },
     ),
 );
+
+/** Range 3, merged from two, of a container with its database's throughput. It lies in shard 0. */
+const playShared = (level, story, plan = {}) =>
+  play(
+    level,
+    async (cluster) => {
+      await cluster.manage('A1', 'PATCH', '/account', { rateLimit: true });
+      await writeAll(cluster, 1);
+      await order(cluster, 'split', { range: '0' });
+      await order(cluster, 'merge', { range: '1' });
+      await underLoad(cluster, () => story(cluster));
+      expect(['00', '11']).toContain(placement(cluster));
+      expect(valuesOf((await cluster.items('B1')).filter(({ id }) => IDS.includes(id)))).toEqual(
+        IDS.map(() => 1),
+      );
+    },
+    { sharedThroughput: 4_000, ...plan },
+  );
+
+/** Orders the range to the other shard until its move is at `step`. */
+async function moveUntil(cluster, range, step) {
+  for (let waitedMs = 0; movesOf(account(cluster))[0]?.step !== step; waitedMs++) {
+    const body = { container: 'c', range, shard: 1 - Number(placement(cluster)[0]) };
+    if (waitedMs % 500 === 0) void cluster.manage('C1', 'POST', '/move', body);
+    await cluster.sleep(1);
+  }
+}
+
+test('a merged range with shared throughput outlives crashes of the source, the target and the coordinator', () =>
+  playShared('Strong', (cluster) => crashDuringMoves(cluster, '3')));
+
+test('a region cut, a forced failover and a planned one abort the move of such a range, which then moves', () =>
+  playShared('Strong', async (cluster) => {
+    const change = (action, region) =>
+      cluster.until(
+        async () => (await cluster.manage('B1', 'POST', `/regions/${action}`, { region })).status === 200,
+      );
+    const ended = () => cluster.until(() => movesOf(account(cluster)).length === 0);
+    await moveUntil(cluster, '3', 'sealing');
+    const rejoin = cluster.isolate(['C1', 'C2']);
+    await ended();
+    rejoin();
+    await moveUntil(cluster, '3', 'draining');
+    const heal = cluster.isolate(['A1', 'A2']);
+    await cluster.until(() => cluster.coordinator[0] !== 'A');
+    await change('offline', 'A');
+    heal();
+    await change('online', 'A');
+    await moveUntil(cluster, '3', 'copying');
+    await change('failover', 'A');
+    await ended();
+    const body = { container: 'c', range: '3', shard: 1 - Number(placement(cluster)[0]) };
+    await cluster.until(async () => (await cluster.manage('A1', 'POST', '/move', body)).body?.isDone);
+  }));
+
+test('unique keys, expiry, and vector and full-text indexes work after a move, and the prober stays', () =>
+  play(
+    'Session',
+    async (cluster) => {
+      const { items, resources } = cluster.engine('A1');
+      const path = { database: 'd', container: 'rich' };
+      await resources.createContainer('d', {
+        id: 'rich',
+        partitionKey: { paths: ['/pk'] },
+        defaultTtl: -1,
+        uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/text'] }] },
+        vectorEmbeddingPolicy: {
+          vectorEmbeddings: [
+            { path: '/v', dataType: 'float32', dimensions: 2, distanceFunction: 'euclidean' },
+          ],
+        },
+        fullTextPolicy: { defaultLanguage: 'en-US', fullTextPaths: [{ path: '/text', language: 'en-US' }] },
+        indexingPolicy: {
+          includedPaths: [{ path: '/*' }],
+          excludedPaths: [{ path: '/v/*' }],
+          vectorIndexes: [{ path: '/v', type: 'diskANN' }],
+          fullTextIndexes: [{ path: '/text' }],
+        },
+      });
+      const create = (item) =>
+        items.create({ path, partitionKey: [item.pk], body: Buffer.from(JSON.stringify(item)) });
+      const ids = async (text) =>
+        (await items.query({ path, spec: { query: text, parameters: [] }, mergesRanges: true })).rows.map(
+          (row) => JSON.parse(String(row)),
+        );
+      for (let n = 0; n < 8; n++)
+        await create({ id: `${n}`, pk: `${n}`, text: `word${n}`, v: [n, n], ttl: n < 4 ? 8 : -1 });
+      await order(cluster, 'split', { container: 'rich', range: '0' });
+      await order(cluster, 'merge', { container: 'rich', range: '1' });
+      await order(cluster, 'move', { container: 'rich', range: '3', shard: 0 });
+      for (const n of [4, 5, 6, 7])
+        await expect(create({ id: 'twin', pk: `${n}`, text: `word${n}` })).rejects.toThrow('nique');
+      expect(await ids('SELECT TOP 2 VALUE c.id FROM c ORDER BY VectorDistance(c.v, [5.2, 5.2])')).toEqual([
+        '5',
+        '6',
+      ]);
+      expect(await ids("SELECT VALUE c.id FROM c WHERE FullTextContains(c.text, 'word7')")).toEqual(['7']);
+      await cluster.until(async () => (await resources.usage(path)).itemCount === 4);
+
+      await cluster.running.get('A1').node.directory.execute({ kind: 'createProbeContainer', timeMs: 0 });
+      expect(await cluster.manage('A1', 'POST', '/move', { container: '#probes', shard: 1 })).toMatchObject({
+        status: 400,
+        body: { message: expect.stringContaining('prober') },
+      });
+    },
+    { sharedThroughput: 400 },
+  ));
 
 test('a backup restores the moments around the move of a merged range', () =>
   play('Session', async (cluster) => {

@@ -139,6 +139,16 @@ export class SimulatedCluster {
       this.nodes.map((name) => this.sleep(this.random.between(0, 1_500)).then(() => this.start(name))),
     );
     await this.until(() => this.nodes.every((name) => this.running.get(name).node.isReady));
+    // A new container avoids the shards whose leaders the coordinator has not heard of.
+    await this.until(() => {
+      if (this.#account.shards === undefined) return true;
+      const { account, members } = this.running.get(this.coordinator)?.node ?? {};
+      return account?.regions.every(
+        ({ name, origin }) =>
+          !this.nodes.some((node) => this.#nameOf(node[0]) === name) ||
+          (account.shards ?? []).every((_, shard) => members.leaderOf(origin, shard)),
+      );
+    });
     const offer = (rate) => rate && { 'x-ms-offer-throughput': String(rate) };
     const shared = offer(this.#sharedThroughput);
     expect((await this.request('A1', 'POST', '/dbs', { id: 'd' }, shared)).body).toMatchObject({ id: 'd' });

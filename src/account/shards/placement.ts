@@ -1,0 +1,39 @@
+import type { AccountView } from '../account-view.ts';
+import type { Command } from '../commands/command.ts';
+import { hasFeature } from '../features.ts';
+import { userContainers } from '../probe-container.ts';
+import { homeShard, isUnshardedCollection, maySpan } from './homes.ts';
+import { rangeCounts, shardsOf } from './shard-state.ts';
+import { staysWithKeyspace } from './shared-throughput.ts';
+
+/** The shard of each of a new container's `count` ranges: contiguous runs over the emptiest shards. */
+export function placeContainer(
+  view: AccountView,
+  { databaseRid, definition, avoidedShards }: Extract<Command, { kind: 'createContainer' }>,
+  count: number,
+  isShared: boolean,
+): number[] {
+  const { state } = view;
+  const others = view.containersOf(databaseRid);
+  const sibling = others.find((one) =>
+    hasFeature(state, 'shardBudgets')
+      ? definition.model?.api === 'cassandra' && staysWithKeyspace(view, one)
+      : view.offerFor(one.rid) === undefined,
+  );
+  if (isShared && sibling !== undefined) return Array(count).fill(shardsOf(sibling)[0]);
+  const home = homeShard(
+    state,
+    isUnshardedCollection({ definition }) ? others.filter(isUnshardedCollection) : [],
+  );
+  if (home !== undefined) return Array(count).fill(home);
+  const width = maySpan(state, { definition }) && !isUnshardedCollection({ definition }) ? count : 1;
+  const avoided = new Set(avoidedShards);
+  const chosen = rangeCounts(state, userContainers(state))
+    .flatMap((load, shard) => (avoided.has(shard) ? [] : { shard, load }))
+    .sort((a, b) => a.load - b.load)
+    .slice(0, width);
+  return Array.from(
+    { length: count },
+    (_, index) => chosen[Math.floor((index * chosen.length) / count)]?.shard ?? 0,
+  );
+}

@@ -1,0 +1,15 @@
+import { type AccountState, servingRegions, shardNumbers } from '../../account/index.ts';
+import type { LiveMembers } from '../members.ts';
+
+/**
+ * The shards that lack a leader in more regions than others do, as those of a log group that is down.
+ * A region that is down altogether counts against all shards alike, so some shard always remains.
+ */
+export function unservedShards(state: AccountState, members: LiveMembers): number[] {
+  const regions = servingRegions(state);
+  const gaps = shardNumbers(state).map(
+    (shard) => regions.filter(({ origin }) => members.leaderOf(origin, shard) === undefined).length,
+  );
+  const least = Math.min(...gaps);
+  return gaps.flatMap((count, shard) => (count > least ? shard : []));
+}

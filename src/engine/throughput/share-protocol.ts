@@ -1,0 +1,38 @@
+/** How the shards of a region divide a database's throughput among themselves. Decision 181. */
+import type { Directory } from '../../account/index.ts';
+
+/** One shard's part in one database's budget. Shares and needs are fractions of the database's rate. */
+export interface ShareReading {
+  readonly databaseRid: string;
+  /** A grant counts only with the ticket of the latest reading, so a delayed one changes nothing. */
+  readonly ticket: number;
+  readonly share: number;
+  readonly need: number;
+  /** The request units of the shard's last window. */
+  readonly used: number;
+}
+
+export interface ShareGrant extends Pick<ShareReading, 'databaseRid' | 'ticket' | 'share'> {
+  readonly usedElsewhere: number;
+}
+
+/** A holder answers `read` with its readings, and `grant` with those of the grants that it took. */
+export type ShareRequest =
+  | { readonly kind: 'read'; readonly databaseRids: readonly string[] }
+  | { readonly kind: 'grant'; readonly grants: readonly ShareGrant[] }
+  /** Asks the divider for a round at once. */
+  | { readonly kind: 'hurry' };
+
+export interface ShareLinks {
+  /** The whole account. */
+  readonly account: Pick<Directory, 'state' | 'offerFor'>;
+  readonly shard: number;
+  /** Asks a shard of this region; undefined if it does not answer. Never rejects. */
+  readonly ask: (shard: number, request: ShareRequest) => Promise<readonly ShareReading[] | undefined>;
+}
+
+/**
+ * In a long silence all shards return to equal shares, in an order that keeps the sum within the rate:
+ * a holder gives up its excess, the divider hands that out, and last a holder with less takes its share.
+ */
+export const SILENCE_MS = { giveUp: 30_000, handOut: 35_000, take: 40_000 } as const;
