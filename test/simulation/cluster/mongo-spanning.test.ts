@@ -1,6 +1,7 @@
 // A sharded MongoDB collection whose ranges lie in several shards.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { rangeIdOf, shardOf, shardsOf } from '../../../src/account/index.ts';
+import { NodeShards } from '../../../src/cluster/routing/node-shards.ts';
 import { shardFor } from '../../../src/engine/index.ts';
 import RECORDED from '../../integration/api/mongo/index-work.json' with { type: 'json' };
 import { messageOf } from '../../kit/mongo-client.ts';
@@ -351,6 +352,18 @@ test('a write whose snapshot is lost fails with the label on which drivers repea
       await expect(statement(writes[at])).rejects.toMatchObject({
         errorLabels: ['TransientTransactionError'],
       });
+  }));
+
+test('a write in a transaction gets that label too if its shard does not answer', () =>
+  play({ ...ONE_REGION, shards: 2 }, async ({ run }) => {
+    const { send } = NodeShards.prototype;
+    const spy = vi.spyOn(NodeShards.prototype, 'send').mockImplementation(async function (region, call) {
+      return call.name === 'stage' ? 'unknown' : send.call(this, region, call);
+    });
+    const writing = transactionOf(run)({ insert: 's', documents: [{ k: 1 }] }).finally(() =>
+      spy.mockRestore(),
+    );
+    await expect(writing).rejects.toMatchObject({ errorLabels: ['TransientTransactionError'] });
   }));
 
 describe.each([3, 9])('transactions over %i shards', (shards) => {

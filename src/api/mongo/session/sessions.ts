@@ -112,9 +112,13 @@ export class Sessions {
   }
 }
 
-/** A write of unknown outcome, as in a takeover, is safe to send again if it carries a retry record. */
-function asRetryable({ retry }: Operation, error: unknown): unknown {
-  if (retry === undefined || !isEngineError(error, 'RequestTimeout')) return error;
+/**
+ * A write of unknown outcome, as in a takeover, is safe to send again if it carries a retry record. So is a
+ * transaction that has not begun to commit.
+ */
+function asRetryable({ retry, transaction, name }: Operation, error: unknown): unknown {
+  const isSafe = retry !== undefined || (transaction !== undefined && name !== 'commitTransaction');
+  if (!isSafe || !isEngineError(error, 'RequestTimeout')) return error;
   return new MongoError('HostUnreachable', (error as Error).message);
 }
 
