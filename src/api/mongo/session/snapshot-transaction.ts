@@ -184,7 +184,7 @@ function requireOneCommit({ services }: Operation, first: DocumentPlace, next: D
   throw new MongoError(
     'OperationNotSupportedInTransaction',
     `A transaction writes to one shard, but ${describe(first)} and ${describe(next)}. ` +
-      remedy(services, first, next),
+      remedy(first, next),
   );
 }
 
@@ -197,11 +197,7 @@ function rangeOf({ collection: { record }, key }: DocumentPlace): string | undef
   return record.partitions.length === 1 ? undefined : rangeIdOf(partitionOfKey(record, key.partitionKey));
 }
 
-function remedy({ engine }: Operation['services'], a: DocumentPlace, b: DocumentPlace): string {
-  const isMovable = ({ collection: { record } }: DocumentPlace) =>
-    Object.values(engine.account.offers).some(({ resourceRid }) => resourceRid === record.rid);
-  const [moved, staying] = isMovable(b) ? [b, a] : [a, b];
-  if (!isMovable(moved)) return 'Neither can move: they have shared throughput.';
+function remedy(staying: DocumentPlace, moved: DocumentPlace): string {
   const { database, container } = moved.collection.path;
   const range = rangeOf(moved) === undefined ? '' : ` --range ${rangeOf(moved)}`;
   const command = `orrery move ${database}/${container}${range} --shard ${shardOfPlace(staying)}`;
