@@ -301,7 +301,12 @@ export class Shard {
       });
       const shard = this.#createRegion(leadership, account, endTerm);
       const { local } = shard;
-      await local.open();
+      // The region may leave the account before the node closes its shards, even while this one opens.
+      this.#demandMembership(account);
+      await local.open().catch((error: unknown) => {
+        this.#demandMembership(account);
+        throw error;
+      });
       this.#begin({ leadership, account: shard.directory, local, shard });
       const failure = await ended;
       if (isOutgrown && failure === undefined) {
@@ -327,6 +332,12 @@ export class Shard {
       void offloading?.stop();
       await account.close();
     }
+  }
+
+  #demandMembership({ state }: Directory): void {
+    const { shared, origin } = this.#options;
+    if (findRegion(state, shared.region)?.origin !== origin)
+      throw new ClusterError('the region has left the account');
   }
 
   #begin(term: ShardTerm): void {
