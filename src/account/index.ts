@@ -85,6 +85,7 @@ export {
   partsOf,
   sealingMove,
 } from './shards/moves.ts';
+export { concernsShard } from './shards/shard-changes.ts';
 export { shardDirectory } from './shards/shard-directory.ts';
 export {
   isInShard,

@@ -1,4 +1,4 @@
-import { type Directory, DirectoryReplica, findRegion, logAccount } from '../account/index.ts';
+import { concernsShard, type Directory, DirectoryReplica, findRegion, logAccount } from '../account/index.ts';
 import { AssertionError, assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import { ShardRegion } from '../deployment/index.ts';
@@ -366,7 +366,7 @@ export class Shard {
   }
 
   async #openAccount({ log, identity }: Leadership): Promise<DirectoryReplica> {
-    const { shared, supervision, account } = this.#options;
+    const { shared, supervision, account, number } = this.#options;
     // A supervised node ends with the directory, so it never restarts from a copy.
     if (supervision !== undefined) return new DirectoryReplica(createMemoryLog(shared), account.state);
     let state = await readableAccount(log);
@@ -376,7 +376,7 @@ export class Shard {
       state = account.state;
       await logAccount(log, state);
     }
-    return new DirectoryReplica(log, state);
+    return new DirectoryReplica(log, state, (...change) => concernsShard(number, ...change));
   }
 
   #createRegion(leadership: Leadership, account: Directory, onFatal: (reason: unknown) => void): ShardRegion {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { DatabaseError } from '../../errors/index.ts';
-import type { Log } from '../../log/index.ts';
+import { ENTRY_BYTES_MAX, type Log } from '../../log/index.ts';
 import { AccountView } from '../account-view.ts';
 import type { Command, CommandResult } from '../commands/command.ts';
 import type { AccountState } from '../state.ts';
@@ -22,21 +22,28 @@ export async function logAccount(log: Log, state: AccountState): Promise<void> {
   await log.trim(DIRECTORY_PARTITION, tail);
 }
 
+/** Whether the owner of a replica must not restart from a state before this change. */
+export type ChangeFilter = (change: AccountChange, before: AccountState, after: AccountState) => boolean;
+
 /**
- * A durable copy of a directory that outlives its connections to the original. It logs each change before
- * showing it, so its owner restarts from a state at least as new as any that it has acted on.
+ * A durable copy of a directory that outlives its connections to the original. It logs each change that
+ * concerns its owner before showing it, so the owner restarts with all that it has acted on.
  */
 export class DirectoryReplica extends AccountView implements Directory {
   readonly closed: Promise<unknown>;
   readonly #log: Log;
+  readonly #mustLog: ChangeFilter;
+  #logged: AccountState;
   #source: Directory | undefined;
   #unsubscribe: (() => void) | undefined;
   #end: (reason: unknown) => void = () => undefined;
   #applied = Promise.resolve();
 
-  /** `state` is the state in `log`. */
-  constructor(log: Log, state: AccountState) {
+  /** `state` is the state in `log`. Changes that fail `mustLog` are logged with the next that passes it. */
+  constructor(log: Log, state: AccountState, mustLog: ChangeFilter = () => true) {
     super(state);
+    this.#mustLog = mustLog;
+    this.#logged = state;
     this.#log = log;
     this.closed = new Promise((resolve) => {
       this.#end = resolve;
@@ -86,12 +93,27 @@ export class DirectoryReplica extends AccountView implements Directory {
     const change = isNext ? given : difference(this.state, target);
     // Not `target` itself: listeners recognise unchanged parts by their identity.
     const state = withChanges({ ...this.state, revision: revision - 1 }, [change]);
-    if (isNext && revision % CHANGES_PER_SNAPSHOT !== 0)
-      await this.#log.append(DIRECTORY_PARTITION, this.#log.tail(DIRECTORY_PARTITION), [
-        encodeChange(change),
-      ]);
-    else await logAccount(this.#log, state);
+    if (this.#mustLog(change, this.state, state)) {
+      const entries = isNext ? this.#entriesUpTo(change) : undefined;
+      if (entries === undefined) await logAccount(this.#log, state);
+      else await this.#log.append(DIRECTORY_PARTITION, this.#log.tail(DIRECTORY_PARTITION), entries);
+      this.#logged = state;
+    }
     this.moveTo(state, change);
+  }
+
+  /**
+   * Undefined if a snapshot is due. A log has an entry for every revision, so those that were left out get
+   * empty ones, and the last of them gets their sum. One append makes them durable together.
+   */
+  #entriesUpTo(change: AccountChange): Buffer[] | undefined {
+    const first = this.#logged.revision + 1;
+    if (change.revision - (change.revision % CHANGES_PER_SNAPSHOT) >= first) return undefined;
+    const changes: AccountChange[] = [];
+    for (let revision = first; revision < this.state.revision; revision++) changes.push({ revision });
+    if (first < change.revision) changes.push(difference(this.#logged, this.state));
+    const entries = [...changes, change].map(encodeChange);
+    return entries.every(({ length }) => length <= ENTRY_BYTES_MAX) ? entries : undefined;
   }
 }
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { DIRECTORY_PARTITION } from '../../../src/account/index.ts';
 import { uniqueViolationOf } from '../../../src/engine/index.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 
@@ -184,5 +185,36 @@ test('a failover in the first second of a link reports a time at risk', () => {
     await cluster.sleep(100);
     const { atRisk } = (await cluster.manage('B1', 'POST', '/regions/offline', { region: 'A' })).body;
     expect(atRisk).toMatchObject({ writes: 0, isExact: true, windowMs: expect.any(Number) });
+  });
+});
+
+test("a shard logs only its own containers, and restarts without the directory and the others'", () => {
+  const cluster = new SimulatedCluster(1, 'Session', { shards: 4, nodes: ['A1', 'A2'], regions: ['A'] });
+  const ids = Array.from({ length: 8 }, (_, index) => `small-${index}`);
+  const appends = () =>
+    [...cluster.logs.A.streams.values()].map(
+      ({ batches }) => batches.filter(({ partition }) => partition === DIRECTORY_PARTITION).length,
+    );
+  const write = (id) =>
+    cluster.request(
+      'A1',
+      'POST',
+      `/dbs/d/colls/${id}/docs`,
+      { id },
+      { 'x-ms-documentdb-partitionkey': `["${id}"]` },
+    );
+  return cluster.play(async () => {
+    await cluster.until(() => cluster.isSettled());
+    await cluster.sleep(5_000);
+    const before = appends();
+    for (const id of ids) {
+      await cluster.request('A1', 'POST', '/dbs/d/colls', { id, partitionKey: { paths: ['/id'] } });
+      expect((await write(id)).status).toBe(201);
+    }
+    expect(appends().map((count, index) => count - before[index])).toEqual([2, 2, 2, 2]);
+    cluster.directory.isDown = true;
+    for (const name of cluster.nodes) cluster.crash(name);
+    await cluster.start('A1');
+    for (const id of ids) await cluster.until(async () => (await write(id)).status === 409);
   });
 });

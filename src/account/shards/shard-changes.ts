@@ -1,0 +1,43 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { AccountChange, Edits } from '../directory/account-change.ts';
+import type { AccountState } from '../state.ts';
+import { moveOf } from './moves.ts';
+import { shardsOf } from './shard-state.ts';
+
+/** The fields of which `concernsShard` compares the shard's own part, or that only the directory reads. */
+const DIVISIBLE_FIELDS = ['next', 'shards', 'move', 'moves'];
+
+/**
+ * False if a change from `before` to `after` only affects other shards, so that this one may restart without
+ * it. The shard then uses the change for routing alone. Whatever is not known to be foreign concerns it.
+ */
+export function concernsShard(
+  shard: number,
+  change: AccountChange,
+  before: AccountState,
+  after: AccountState,
+): boolean {
+  if (before.shards === undefined || before.shards.length !== after.shards?.length) return true;
+  if (!isDeepStrictEqual(before.shards[shard], after.shards[shard])) return true;
+  if (moveOf(before, shard) !== undefined || moveOf(after, shard) !== undefined) return true;
+  const { revision: _revision, atMs: _atMs, shards: _shards, fields = {}, ...edits } = change;
+  if (Object.keys(fields).some((name) => !DIVISIBLE_FIELDS.includes(name))) return true;
+  const isForeign = (rid: string | undefined) => {
+    const records = [before, after].flatMap(({ containers }) => containers[rid ?? ''] ?? []);
+    return records.length > 0 && records.every((record) => !shardsOf(record).includes(shard));
+  };
+  const uncounted = ({ databases }: AccountState, rid: string) => ({ ...databases[rid], containersMade: 0 });
+  const isForeignEdit: Record<string, ((rid: string) => boolean) | undefined> = {
+    containers: isForeign,
+    offers: (rid) => isForeign((after.offers[rid] ?? before.offers[rid])?.resourceRid),
+    scripts: (rid) => isForeign((after.scripts[rid] ?? before.scripts[rid])?.containerRid),
+    databases: (rid) => isDeepStrictEqual(uncounted(before, rid), uncounted(after, rid)),
+  };
+  return Object.entries(edits).some(([kind, edit]) =>
+    ridsOf(edit).some((rid) => !isForeignEdit[kind]?.(rid)),
+  );
+}
+
+function ridsOf({ put = [], removed = [] }: Edits<{ readonly rid: string }> = {}): string[] {
+  return [...put.map(({ rid }) => rid), ...removed];
+}
