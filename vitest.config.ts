@@ -44,6 +44,8 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/cluster/mongo-spanning.test.ts',
     'test/simulation/cluster/mongo-transactions.test.ts',
     'test/simulation/cluster/control-plane.test.ts',
+    'test/simulation/cluster/control-traffic.test.ts',
+    'test/simulation/cluster/registrar-stories.test.ts',
     'test/simulation/cluster/growth-stories.test.ts',
     'test/simulation/cluster/injected-faults.test.ts',
     'test/simulation/cluster/log-groups.test.ts',

@@ -85,6 +85,9 @@ export class RealCluster {
       ...node,
       pid: this.local.workspace.programs.get(node.name).pid,
       isCoordinator: node.address === coordinator,
+      isRegistrar: nodes.some(
+        ({ address, registrar, isLive }) => address === node.address && isLive && registrar === 'acting',
+      ),
       held: nodes.find(({ address }) => address === node.address)?.holdings?.held ?? [],
       isLeader: nodes.some(
         ({ address, leads, isLive }) => address === node.address && isLive && leads.length > 0,

@@ -9,6 +9,7 @@ const LONG = [
   'cluster/mongo-spanning.test.ts',
   'cluster/moves.test.ts',
   'cluster/objects.test.ts',
+  'cluster/registrar.test.ts',
   DOCUMENTED,
 ];
 /** The machines of the documented set-up have users and mounts of their own. */

@@ -29,6 +29,7 @@ export const FEATURES: readonly Feature[] = [
   'mergedMoves',
   'spanningCollections',
   'shardBudgets',
+  'registrars',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

@@ -347,6 +347,7 @@ export type Feature =
   | 'shardGrowth'
   | 'objectRows'
   | 'logGroups'
+  | 'registrars'
   | 'hiddenCollections'
   | 'mergedMoves'
   | 'spanningCollections'

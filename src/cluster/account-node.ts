@@ -7,6 +7,7 @@ import {
   DirectoryReplica,
   FEATURES,
   findRegion,
+  hasFeature,
   isGone,
   lackedFeatures,
   logGroupsOf,
@@ -19,7 +20,7 @@ import type { ApiPorts } from '../deployment/index.ts';
 import { UnservedRequests } from '../engine/index.ts';
 import type { Log } from '../log/index.ts';
 import { SlowLog } from '../monitor/index.ts';
-import { AccountAccess, type ApiAddressOf } from '../region/index.ts';
+import { AccountAccess } from '../region/index.ts';
 import type { Channel, Network, NetworkListener } from '../runtime/index.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
 import type { AccountSeat, ManagementFlags } from './control/account-term.ts';
@@ -30,12 +31,14 @@ import { streamOf } from './logs/log-home.ts';
 import { LoggedValue } from './logs/logged-value.ts';
 import { Loop } from './loop.ts';
 import { type Member, Members } from './members.ts';
+import { PeerWatch } from './membership/peer-watch.ts';
 import { NodeFaults } from './node-faults.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
 import { demandFeatures, readableAccount } from './release-gate.ts';
 import { RegionApiNodes } from './routing/api-nodes.ts';
 import { ClientRouter } from './routing/client-router.ts';
 import { NodeShards } from './routing/node-shards.ts';
+import { regionEndpoints } from './routing/region-endpoints.ts';
 import { TUNNEL_SERVICE } from './routing/tunnel.ts';
 import { Shard, type ShardOptions, type SharedRegionOptions } from './shard.ts';
 import { ShardBalancer } from './shard-balancer.ts';
@@ -117,17 +120,11 @@ export class AccountNode {
     this.#options = options;
     this.#slowLog = new SlowLog(runtime, settings);
     this.#network = network;
-    this.peers = new Peers(runtime, network, supervision !== undefined);
-    const common = { runtime, logger, network, peers: this.peers, self: () => this.#self() };
-    const admits = (member: Member) => lackedFeatures(this.account ?? {}, member).length === 0;
-    const members = new Members({
-      ...common,
-      address,
-      region,
-      saved,
-      admits,
-      onChange: () => this.#membersChanged(),
-    });
+    const isSupervised = supervision !== undefined;
+    const watch = isSupervised ? undefined : this.#createWatch();
+    this.peers = new Peers(runtime, network, isSupervised, watch);
+    const common = { runtime, logger, network, peers: this.peers };
+    const members = this.#createMembers(saved);
     this.members = members;
     const isAllowed = management.allowFaults;
     const faults = new NodeFaults({
@@ -172,6 +169,7 @@ export class AccountNode {
     });
     this.router = new ClientRouter({
       ...common,
+      network: watch?.network(network) ?? network,
       region,
       apiPorts: options.apiPorts,
       unserved: this.unserved,
@@ -212,6 +210,11 @@ export class AccountNode {
     return this.#options.coordinator();
   }
 
+  /** Whether the coordinator has lately answered this node's heartbeat. */
+  get isCoordinated(): boolean {
+    return this.#link.isAnswered === true;
+  }
+
   /** Whether the node serves clients, itself or through a leader. */
   get isReady(): boolean {
     if (this.#faults.isPaused) return false;
@@ -244,6 +247,7 @@ export class AccountNode {
 
   /** Hands its shards to other nodes, with a flush unless there is a `failure`. It still answers calls. */
   async stop(failure?: unknown): Promise<void> {
+    this.members.retire();
     await this.#loop.stop();
     await Promise.all([this.#closeShards(failure), this.#link.close()]);
   }
@@ -259,6 +263,29 @@ export class AccountNode {
     await Promise.all(this.#listeners.map((listener) => listener.close()));
   }
 
+  #createWatch(): PeerWatch {
+    return new PeerWatch({
+      runtime: this.#options.shared.runtime,
+      onSilence: (address) => this.members.check(address, false),
+      onFailure: (address) => this.members.check(address, true),
+    });
+  }
+
+  #createMembers(saved: LoggedValue<readonly Member[]>): Members {
+    const { shared, address, supervision } = this.#options;
+    return new Members({
+      ...shared,
+      peers: this.peers,
+      address,
+      saved,
+      isSupervised: supervision !== undefined,
+      self: () => this.#self(),
+      admits: (member) => lackedFeatures(this.account ?? {}, member).length === 0,
+      hasRegistrars: () => hasFeature(this.account ?? {}, 'registrars'),
+      onChange: () => this.#membersChanged(),
+    });
+  }
+
   #handlers(roles: Partial<NodeHandlers>): Partial<NodeHandlers> {
     const leased = (shard: number) => this.shards.get(shard)?.leased;
     return {
@@ -270,7 +297,11 @@ export class AccountNode {
       gossip: (caller) => {
         this.members.hear(caller);
         demandFeatures(this.account, caller);
-        return this.#self();
+        return this.members.own();
+      },
+      list: (call) => {
+        demandFeatures(this.account, call.registrar);
+        return this.members.takeList(call);
       },
       status: (shard) => leased(shard)?.status(),
       metrics: (shard) => leased(shard)?.metrics(),
@@ -442,31 +473,12 @@ export class AccountNode {
   }
 
   #sharedOptions(): SharedRegionOptions {
-    const memberOf = (name: string) =>
-      [...this.members.live(), ...this.members.all()].find(({ region }) => region === name);
-    // Clients send bearer tokens over TLS only. An endpoint that names its port takes TLS on the same one.
-    const endpoints: SharedRegionOptions['endpoints'] = ({ secure }) =>
-      (this.account?.regions ?? []).flatMap(({ name }) => {
-        const known = memberOf(name) ?? this.#options.endpoints.find((one) => one.name === name);
-        if (known === undefined) return [];
-        return [
-          {
-            name,
-            endpoint: secure ? known.endpoint.replace(/^http:(?=.*:\d+\/?$)/, 'https:') : known.endpoint,
-          },
-        ];
-      });
-    const apiAddressOf: ApiAddressOf = (api, region) => {
-      const member = memberOf(region);
-      return member && { host: new URL(member.endpoint).hostname, port: member.apiPorts[api] };
-    };
     return {
       ...this.#options.shared,
       network: this.#faults.network(this.#network),
       unserved: this.unserved,
       slowLog: this.#slowLog,
-      endpoints,
-      apiAddressOf,
+      ...regionEndpoints(this.members, () => this.account, this.#options.endpoints),
       // On one machine, a region's first process has all connections.
       apiNodes: this.#options.supervision === undefined ? this.#apiNodes : undefined,
       regionsInProcess: () => 1,

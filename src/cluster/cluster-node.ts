@@ -7,6 +7,7 @@ import { AccountNode, type AccountNodeOptions } from './account-node.ts';
 import { Coordinator } from './coordinator.ts';
 import type { Bindings } from './logs/log-bindings.ts';
 import type { LogHome } from './logs/log-home.ts';
+import type { Members } from './members.ts';
 import { NodeMemory } from './node-memory.ts';
 import { ServiceNetwork } from './routing/service-network.ts';
 import { type OpenTenantFront, TenantNodes } from './tenants/tenant-nodes.ts';
@@ -39,10 +40,17 @@ export class ClusterNode {
     const { clusterId, log, directoryHome: home, seed, bindings, onFatal } = options;
     const network = new ServiceNetwork({ ...options.shared, clusterId });
     const shared = { ...options.shared, network };
-    const common = { ...options, shared, coordinator: home.leader, memory: new NodeMemory() };
+    let members: Members | undefined;
+    const common = {
+      ...options,
+      shared,
+      coordinator: () => members?.coordinator() ?? home.leader(),
+      memory: new NodeMemory(),
+    };
     const listener = await network.open(options.listenAddress);
     const tenants = await TenantNodes.open(common);
     const main = await AccountNode.open({ ...common, onRoster: tenants.noteRoster });
+    members = main.members;
     const localMonitor = new Files({ ...options.shared, folder: `${options.data}/monitor` });
     const coordinator = new Coordinator({ main, tenants, home, seed, bindings, localMonitor, onFatal });
     await main.listen(coordinator.handlersOf());

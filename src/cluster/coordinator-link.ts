@@ -4,9 +4,9 @@ import type { Log } from '../log/index.ts';
 import { type Network, NoResponseError, type Runtime } from '../runtime/index.ts';
 import { ClusterError, problemReporter } from './cluster-error.ts';
 import { Loop } from './loop.ts';
-import type { Member, Members } from './members.ts';
+import type { Members } from './members.ts';
 import type { NodeFaults } from './node-faults.ts';
-import type { Peers } from './peers.ts';
+import type { NodeCalls, Peers } from './peers.ts';
 import { isTooOld } from './release-gate.ts';
 import { WriteLease } from './write-lease.ts';
 
@@ -14,6 +14,8 @@ export const DIRECTORY_SERVICE = 'directory';
 const HEARTBEAT_MS = 1_000;
 /** While the node has no channel to a coordinator. */
 const RECONNECT_MS = 500;
+/** Longer than an election takes, and short enough for a second one within the write lease. */
+const SILENCE_MS = 5_000;
 const COMMAND_TIMEOUT_MS = 10_000;
 
 export interface CoordinatorLinkOptions {
@@ -27,7 +29,6 @@ export interface CoordinatorLinkOptions {
   readonly onFatal: (reason: unknown) => void;
   /** Gets the version of the coordinator's list of tenants with each heartbeat. */
   readonly onRoster?: (version: number, coordinator: string) => void;
-  readonly self: () => Member;
   readonly coordinator: () => string | undefined;
   /** The node's own log, and the copy of the account in it, which a new node lacks. */
   readonly log: Log;
@@ -38,8 +39,12 @@ export interface CoordinatorLinkOptions {
 export interface AccountLink {
   readonly account: Directory | undefined;
   readonly lease: Pick<WriteLease, 'isHeld'>;
+  /** Whether a coordinator has lately answered a heartbeat. */
+  readonly isAnswered?: boolean;
   close(): Promise<void>;
 }
+
+type Heartbeat = ReturnType<NodeCalls['renew']> & Partial<ReturnType<NodeCalls['heartbeat']>>;
 
 /** Keeps a node's copy of the account current and its write lease renewed, whichever node coordinates. */
 export class CoordinatorLink implements AccountLink {
@@ -49,6 +54,7 @@ export class CoordinatorLink implements AccountLink {
   #account: DirectoryReplica | undefined;
   #connection: { readonly address: string; readonly directory: Directory } | undefined;
   #grantedRevision = 0;
+  #answeredAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: CoordinatorLinkOptions) {
     const { runtime, logger } = options;
@@ -69,6 +75,10 @@ export class CoordinatorLink implements AccountLink {
     return this.#account;
   }
 
+  get isAnswered(): boolean {
+    return this.#options.runtime.monotonicMs() - this.#answeredAtMs < SILENCE_MS;
+  }
+
   async close(): Promise<void> {
     await this.#loop.stop();
     this.#disconnect();
@@ -76,7 +86,7 @@ export class CoordinatorLink implements AccountLink {
   }
 
   async #beat(): Promise<void> {
-    const { runtime, peers, members, self, coordinator } = this.#options;
+    const { runtime, peers, members, coordinator } = this.#options;
     const address = coordinator();
     // A channel that has not delivered the revision of the previous heartbeat is probably dead.
     const isBehind = (this.#connection?.directory.state.revision ?? 0) < this.#grantedRevision;
@@ -84,13 +94,15 @@ export class CoordinatorLink implements AccountLink {
     if (address === undefined) return;
     const askedAtMs = runtime.monotonicMs();
     const known = this.#account?.state.revision ?? 0;
-    const answer = await peers.call(address, 'heartbeat', self()).catch((error: unknown) => {
+    const name = members.wantsDiscovery() ? 'heartbeat' : 'renew';
+    const answer: Heartbeat = await peers.call(address, name, members.own()).catch((error: unknown) => {
       if (error instanceof NoResponseError) this.#disconnect();
       throw error;
     });
     if (answer.revision < known)
       throw new ClusterError(`its account is at revision ${answer.revision}, behind this node's ${known}`);
     this.#grantedRevision = answer.revision;
+    this.#answeredAtMs = askedAtMs;
     this.lease.grant(answer.revision, askedAtMs);
     members.discover(answer.members);
     this.#options.faults.apply(answer.faults);

@@ -1,4 +1,4 @@
-import type { AccountState } from '../account/index.ts';
+import { type AccountState, hasFeature } from '../account/index.ts';
 import { AssertionError, assert } from '../base/index.ts';
 import type { Documents } from '../monitor/index.ts';
 import type { Service } from '../server/index.ts';
@@ -11,6 +11,7 @@ import { Binder, type Bindings } from './logs/log-bindings.ts';
 import { type Leadership, type LogHome, TermHistory } from './logs/log-home.ts';
 import { LoggedValue } from './logs/logged-value.ts';
 import { Loop } from './loop.ts';
+import type { Member } from './members.ts';
 import { describeCluster } from './node-management.ts';
 import type { NodeHandlers } from './peers.ts';
 import { isTooOld, readableAccount } from './release-gate.ts';
@@ -22,8 +23,10 @@ export const COORDINATOR_LEASE_MS = 3_000;
 const POLL_MS = 500;
 /** While the coordinator answers this node's calls. */
 const CALM_POLL_MS = 1_000;
+/** How many nodes of a region watch the directory while a coordinator answers. */
+const CANDIDATES = 3;
 
-export type CoordinatorHandlers = Pick<NodeHandlers, 'heartbeat' | 'bind' | 'manage' | 'roster'>;
+export type CoordinatorHandlers = Pick<NodeHandlers, 'heartbeat' | 'renew' | 'bind' | 'manage' | 'roster'>;
 
 export interface CoordinatorOptions {
   /** The node's parts in the default account and in the tenants. */
@@ -49,7 +52,7 @@ interface Term {
   readonly service: Promise<Service>;
 }
 
-/** Every node is a candidate. The leader of the directory's log runs the accounts and their failovers. */
+/** The node that wins the directory's log is the coordinator. It runs the accounts and their failovers. */
 export class Coordinator {
   readonly #options: CoordinatorOptions;
   readonly #loop: Loop;
@@ -61,7 +64,7 @@ export class Coordinator {
     const report = problemReporter(options.main.seat.logger, 'directory');
     this.#loop = new Loop(
       options.main.seat.runtime,
-      () => (options.main.members.isLive(options.home.leader()) ? CALM_POLL_MS : POLL_MS),
+      () => (options.main.members.isLive(options.main.coordinator) ? CALM_POLL_MS : POLL_MS),
       () => this.#campaign(),
       (error) =>
         error instanceof AssertionError || isTooOld(error) ? options.onFatal(error) : report(error),
@@ -74,13 +77,15 @@ export class Coordinator {
       const term = this.#leasedTerm();
       return tenant === undefined ? term.account : term.tenants.termOf(tenant);
     };
+    const renew = async (caller: Member) => {
+      const account = await accountTerm();
+      // A grant needs the lease now, and a tenant's term may have taken long to open.
+      const { tenants } = this.#leasedTerm();
+      return { ...account.renew(caller), roster: tenants.roster.version };
+    };
     return {
-      heartbeat: async (caller) => {
-        const account = await accountTerm();
-        // A grant needs the lease now, and a tenant's term may have taken long to open.
-        const { tenants } = this.#leasedTerm();
-        return { ...account.heartbeat(caller), roster: tenants.roster.version };
-      },
+      renew,
+      heartbeat: async (caller) => ({ ...(await renew(caller)), members: (await accountTerm()).live() }),
       bind: async ({ stream, identity }) => {
         await accountTerm();
         await this.#leasedTerm().binder.bind(stream, identity);
@@ -103,7 +108,16 @@ export class Coordinator {
     throw new ClusterError(`${this.#options.main.seat.address} is not the coordinator now`);
   }
 
+  /** The others learn of a new coordinator from their registrar, and join in if none answers them. */
+  #isCandidate(): boolean {
+    const { main, home } = this.#options;
+    const { account, members, isCoordinated, seat } = main;
+    if (!isCoordinated || !hasFeature(account ?? {}, 'registrars')) return true;
+    return members.rank() < CANDIDATES || home.leader() === seat.address;
+  }
+
   async #campaign(): Promise<void> {
+    if (!this.#isCandidate()) return;
     const leadership = await this.#options.home.poll();
     if (leadership === undefined) return;
     try {
@@ -136,10 +150,12 @@ export class Coordinator {
     );
     service.catch((error: unknown) => logger.warn(`management is down in this term: ${reasonOf(error)}`));
     this.#term = { leadership, account, tenants, binder: new Binder(bindings), service };
+    members.coordinate(leadership.term);
     logger.info(`this node is the coordinator in term ${leadership.term}`);
     if (this.#loop.isStopped) await account.directory.close();
     const reason = await account.directory.closed;
     this.#term = undefined;
+    members.coordinate(undefined);
     await Promise.all([account.close(), tenants.close()]);
     await service.then((opened) => opened.close()).catch(() => undefined);
     throw reason;

@@ -1,12 +1,10 @@
 import type { Feature } from '../account/index.ts';
-import type { Logger } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { ApiPorts } from '../deployment/index.ts';
-import type { Runtime } from '../runtime/index.ts';
-import { problemReporter } from './cluster-error.ts';
 import type { LoggedValue } from './logs/logged-value.ts';
-import { Loop } from './loop.ts';
-import type { Peers } from './peers.ts';
+import { type Contact, Contacts, type ContactsOptions, isLive } from './membership/contacts.ts';
+import { Gossip, type GossipOptions } from './membership/gossip.ts';
+import type { ListCall, ListReply } from './membership/member-list.ts';
 
 /** The shards that a node stores. */
 export interface Holdings {
@@ -41,58 +39,64 @@ export interface Member {
   /** The account features that the node's release can read. */
   readonly features?: readonly Feature[];
   readonly leads: readonly { readonly origin: Origin; readonly shard: number; readonly term: number }[];
+  /** The node keeps its region's list of nodes, or could. Absent while it stops, and from older releases. */
+  readonly registrar?: 'acting' | 'ready' | undefined;
+  /** Its term as the coordinator. Only in the default account. */
+  readonly coordinates?: number | undefined;
+  /** Orders the records of one run of the node, which reach others on several paths. */
+  readonly stamp?: { readonly life: string; readonly serial: number } | undefined;
 }
 
-export interface MembersOptions {
-  readonly runtime: Runtime;
-  readonly logger: Logger;
-  readonly peers: Peers;
-  readonly address: string;
-  readonly region: string;
-  readonly self: () => Member;
+export interface MembersOptions extends Omit<GossipOptions, 'contacts'>, Pick<ContactsOptions, 'admits'> {
   /** The nodes known at the last run, so that a restart needs no coordinator. */
   readonly saved: LoggedValue<readonly Member[]>;
-  /** False for a node whose release is too old for the account. */
-  readonly admits: (member: Member) => boolean;
+  /** A supervisor names the nodes, through `adopt`. */
+  readonly isSupervised: boolean;
   readonly onChange: () => void;
 }
 
 /** The nodes that a coordinator can call. */
 export type LiveMembers = Pick<Members, 'live' | 'leaderOf'>;
 
-interface Contact {
-  member: Member;
-  isLive: boolean;
-  heardAtMs: number;
-  /** Absent for an adopted node. */
-  readonly loop?: Loop;
-}
-
-const GOSSIP_MS = 1_000;
-/** For a live node of another region, which has no part in this region's takeovers. */
-const REMOTE_GOSSIP_MS = 2_000;
 const FORGET_MS = 3_600_000;
+/** A registrar asks the coordinator for its nodes this often, in case two groups have never met. */
+const DISCOVER_MS = 30_000;
 
 /**
- * The other nodes and the shards that they lead. Nodes tell each other directly, so a takeover is noticed
- * without the directory. This is only a hint for routing: leadership is decided in the log.
+ * The other nodes and the shards that they lead. The news passes through each region's registrar, so a
+ * takeover is noticed without the directory. This is only a hint for routing: the log decides who leads.
  */
 export class Members {
   readonly #options: MembersOptions;
-  readonly #contacts = new Map<string, Contact>();
+  readonly #contacts: Contacts;
+  readonly #gossip: Gossip | undefined;
   /** Every routed request asks for a leader, so the answers are kept until a node changes. */
   #leaders: Map<string, { readonly member: Member; readonly term: number }> | undefined;
+  /** By address. Most changes of a record leave its saved part as it is. */
+  readonly #savedTexts = new Map<string, string>();
+  #isSaveDue = false;
+  #coordinates: number | undefined;
+  #discoveredAtMs = Number.NEGATIVE_INFINITY;
   #isStopped = false;
 
   constructor(options: MembersOptions) {
     this.#options = options;
-    for (const member of options.saved.value) this.#contact(member);
+    const contacts = new Contacts({ ...options, onChange: (...change) => this.#changed(...change) });
+    this.#contacts = contacts;
+    if (options.isSupervised) return;
+    this.#gossip = new Gossip({ ...options, contacts, self: () => this.#self() });
+    this.#gossip.introduce(options.saved.value);
+  }
+
+  /** This node's record, to be sent to another. */
+  own(): Member {
+    return this.#gossip?.own() ?? this.#self();
   }
 
   /** Every known node, this one first. */
   all(): (Member & { readonly isLive: boolean })[] {
-    const others = [...this.#contacts.values()].map(({ member, isLive }) => ({ ...member, isLive }));
-    return [{ ...this.#options.self(), isLive: true }, ...others];
+    const others = [...this.#contacts.values()].map((one) => ({ ...one.member, isLive: isLive(one) }));
+    return [{ ...this.#self(), isLive: true }, ...others];
   }
 
   /** False during an upgrade from a release without partition moves. */
@@ -100,16 +104,16 @@ export class Members {
     return this.all().every(({ knowsMoves }) => knowsMoves);
   }
 
-  /** This node, and those that answered the last call. */
+  /** This node, and those that answer it or its registrar. */
   live(): Member[] {
-    const found = [this.#options.self()];
-    for (const { member, isLive } of this.#contacts.values()) if (isLive) found.push(member);
+    const found = [this.#self()];
+    for (const contact of this.#contacts.values()) if (isLive(contact)) found.push(contact.member);
     return found;
   }
 
-  /** Whether another node answered the last call. */
+  /** Whether another node is among the live ones. */
   isLive(address: string | undefined): boolean {
-    return this.#contacts.get(address ?? '')?.isLive === true;
+    return isLive(this.#contacts.get(address ?? ''));
   }
 
   /** The live node that reports the highest term for a shard of a region. */
@@ -127,92 +131,138 @@ export class Members {
     return this.#leaders.get(`${origin}/${shard}`)?.member;
   }
 
-  /** Takes a node's own word. One that is too old is forgotten, so that no request goes to it. */
-  hear(member: Member): void {
-    if (!this.#options.admits(member)) {
-      this.#forget(member.address);
-      return;
+  /** The live node that reports the highest term as the coordinator, once all nodes would report one. */
+  coordinator(): string | undefined {
+    if (!this.#options.hasRegistrars()) return undefined;
+    let found = { address: this.#options.address, term: this.#coordinates ?? -1 };
+    for (const contact of this.#contacts.values()) {
+      const { address, coordinates: term = -1 } = contact.member;
+      if (term > found.term && isLive(contact)) found = { address, term };
     }
-    const contact = this.#contact(member);
-    if (contact === undefined) return;
-    const isNews = !contact.isLive || JSON.stringify(contact.member) !== JSON.stringify(member);
-    Object.assign(contact, { member, isLive: true, heardAtMs: this.#options.runtime.monotonicMs() });
-    if (isNews) this.#changed();
+    return found.term < 0 ? undefined : found.address;
   }
 
-  /** Takes the coordinator's list. A node that has long been silent is forgotten if its region has others. */
-  discover(members: readonly Member[]): void {
+  /** How many live nodes of this region have a lower address. */
+  rank(): number {
+    const { address, region } = this.#options;
+    return [...this.#contacts.values()].filter(
+      (one) => isLive(one) && one.member.region === region && one.member.address < address,
+    ).length;
+  }
+
+  /** Whether the next heartbeat should fetch the coordinator's list. */
+  wantsDiscovery(): boolean {
+    if (this.#gossip?.role !== 'acting') return this.#gossip?.isFollowing !== true;
+    return this.#options.runtime.monotonicMs() - this.#discoveredAtMs >= DISCOVER_MS;
+  }
+
+  /** Takes a node's own word. */
+  hear(member: Member): void {
+    if (!this.#isStopped) this.#contacts.hear(member);
+  }
+
+  /** Answers a registrar. */
+  takeList(call: ListCall): ListReply {
+    return this.#gossip?.takeList(call) ?? { member: this.own() };
+  }
+
+  /** Pings a node. One that has failed a call is not live unless it answers soon. */
+  check(address: string, hasFailed: boolean): void {
+    this.#gossip?.suspect(address, hasFailed ? 'lost' : undefined);
+  }
+
+  /**
+   * Call it when the coordinator has answered, with its list if it sent one. A node that has long been
+   * silent is forgotten if its region has others.
+   */
+  discover(members: readonly Member[] | undefined): void {
     const nowMs = this.#options.runtime.monotonicMs();
-    for (const [address, { member, heardAtMs }] of this.#contacts) {
-      if (nowMs - heardAtMs < FORGET_MS || !members.some(({ region }) => region === member.region)) continue;
-      this.#forget(address);
+    for (const contact of this.#contacts.values()) {
+      if (isLive(contact) || nowMs - contact.atMs < FORGET_MS) continue;
+      const { address, region } = contact.member;
+      if ((members ?? this.live()).some((one) => one.region === region)) this.#contacts.forget(address);
     }
-    for (const member of members) this.#contact(member);
+    if (members === undefined) return;
+    this.#discoveredAtMs = nowMs;
+    this.#gossip?.introduce(members);
   }
 
   /** Replaces the list by a supervisor's, which knows its nodes without gossip. */
   adopt(members: readonly Member[]): void {
-    const { runtime, address } = this.#options;
-    this.#contacts.clear();
-    for (const member of members.filter((one) => one.address !== address))
-      this.#contacts.set(member.address, { member, isLive: true, heardAtMs: runtime.monotonicMs() });
-    this.#notify();
+    const contacts = this.#contacts;
+    contacts.batch(() => {
+      for (const { member } of contacts.values()) contacts.forget(member.address);
+      for (const member of members) contacts.hear(member);
+    });
   }
 
   /** Tells every node of a change here at once. */
   announce(): void {
-    for (const { loop } of this.#contacts.values()) loop?.wake();
+    this.#gossip?.announce();
     this.#notify();
+  }
+
+  /** Announces that this node's term as the coordinator has begun, or ended. */
+  coordinate(term: number | undefined): void {
+    this.#coordinates = term;
+    this.announce();
+  }
+
+  /** Leaves the registrar's job to other nodes, before this one hands over its shards. */
+  retire(): void {
+    this.#gossip?.retire();
   }
 
   stop(): void {
     this.#isStopped = true;
-    for (const { loop } of this.#contacts.values()) void loop?.stop();
+    this.#gossip?.stop();
   }
 
-  #contact(member: Member): Contact | undefined {
-    const { runtime, logger, peers, self } = this.#options;
-    const { address } = member;
-    if (this.#isStopped || address === this.#options.address) return undefined;
-    const known = this.#contacts.get(address);
-    if (known !== undefined) return known;
-    const gossip = async () => {
-      try {
-        this.hear(await peers.call(address, 'gossip', self()));
-      } catch (error) {
-        const wasLive = contact.isLive;
-        contact.isLive = false;
-        if (wasLive) this.#notify();
-        throw error;
-      }
+  #self(): Member {
+    const [registrar, coordinates] = [this.#gossip?.role, this.#coordinates];
+    return {
+      ...this.#options.self(),
+      ...(registrar !== undefined && { registrar }),
+      ...(coordinates !== undefined && { coordinates }),
     };
-    const isRemote = member.region !== this.#options.region;
-    const pauseMs = (): number => (isRemote && contact.isLive ? REMOTE_GOSSIP_MS : GOSSIP_MS);
-    const loop = new Loop(runtime, pauseMs, gossip, problemReporter(logger, `node ${address}`));
-    const contact: Contact = { member, isLive: false, heardAtMs: runtime.monotonicMs(), loop };
-    this.#contacts.set(address, contact);
-    return contact;
   }
 
-  #forget(address: string): void {
-    void this.#contacts.get(address)?.loop?.stop();
-    if (this.#contacts.delete(address)) this.#changed();
-  }
-
-  #changed(): void {
-    const { saved } = this.#options;
-    const members = [...this.#contacts.values()].map(({ member }) => ({
-      ...member,
-      leads: [],
-      holdings: undefined,
-    }));
-    // The node watches its log for failures.
-    saved.update(() => members).catch(() => undefined);
+  #changed(addresses: readonly string[], isUrgent: boolean): void {
+    this.#leaders = undefined;
+    if (this.#gossip !== undefined) {
+      this.#gossip.noteChanges(addresses, isUrgent);
+      this.#save(addresses);
+    }
     this.#notify();
+  }
+
+  #save(addresses: readonly string[]): void {
+    let isNews = false;
+    for (const address of addresses) {
+      const contact = this.#contacts.get(address);
+      const text = contact && JSON.stringify(lastingPartOf(contact));
+      isNews ||= text === undefined || text !== this.#savedTexts.get(address);
+      if (text === undefined) this.#savedTexts.delete(address);
+      else this.#savedTexts.set(address, text);
+    }
+    if (!isNews || this.#isSaveDue) return;
+    this.#isSaveDue = true;
+    const lasting = () => {
+      this.#isSaveDue = false;
+      return [...this.#contacts.values()].map(lastingPartOf);
+    };
+    // The node watches its log for failures.
+    this.#options.saved.update(lasting).catch(() => undefined);
   }
 
   #notify(): void {
     this.#leaders = undefined;
     this.#options.onChange();
   }
+}
+
+/** Every change of the result is a write to the node's disk. */
+function lastingPartOf(contact: Contact): Member {
+  const { holdings: _holdings, coordinates: _term, stamp: _stamp, registrar, ...member } = contact.member;
+  return { ...member, leads: [], ...(registrar === 'acting' && isLive(contact) && { registrar }) };
 }

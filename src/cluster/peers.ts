@@ -17,6 +17,8 @@ import {
 import { ClusterError, reasonOf } from './cluster-error.ts';
 import type { GroupProbes } from './logs/log-groups.ts';
 import type { Member } from './members.ts';
+import type { ListCall, ListReply } from './membership/member-list.ts';
+import type { PeerWatch } from './membership/peer-watch.ts';
 import type { FaultPlan } from './node-faults.ts';
 import type { CollectedHorizon } from './standby.ts';
 import type { SupervisionCalls } from './supervision.ts';
@@ -26,6 +28,8 @@ import type { Roster } from './tenants/roster.ts';
 export interface NodeCalls {
   /** Exchanges the two nodes' own records. */
   gossip(caller: Member): Member;
+  /** The same from a registrar, which adds the changes of its list. */
+  list(call: ListCall): ListReply;
   operate(call: ShardCall): ShardOutcome;
   status(shard: number): RegionStatus | undefined;
   metrics(shard: number): RegionMetrics | undefined;
@@ -60,6 +64,8 @@ export interface NodeCalls {
     /** The version of the list of tenants. */
     readonly roster?: number;
   };
+  /** Coordinator only: a heartbeat of a node that has its list from a registrar. */
+  renew(caller: Member): Omit<ReturnType<NodeCalls['heartbeat']>, 'members'>;
   /** Coordinator only: the list of tenants. */
   roster(): Roster;
   /** Coordinator only: records which log holds a shard, and refuses any other. */
@@ -98,9 +104,11 @@ export class Peers {
   readonly #network: Network;
   readonly #callers = new Map<string, Promise<Caller>>();
   readonly #isBatching: boolean;
+  readonly #watch: PeerWatch | undefined;
 
   /** See Caller for `isBatching`, which needs nodes of one release. */
-  constructor(runtime: Runtime, network: Network, isBatching = false) {
+  constructor(runtime: Runtime, network: Network, isBatching = false, watch?: PeerWatch) {
+    this.#watch = watch;
     this.#isBatching = isBatching;
     this.#runtime = runtime;
     this.#network = network;
@@ -118,12 +126,15 @@ export class Peers {
   ): Promise<Result<N>> {
     const connecting = this.#callers.get(address) ?? this.#connect(address);
     const caller = await connecting;
+    const endWait = timeoutMs > TIMEOUT_MS ? this.#watch?.begin(address) : undefined;
     const answer = await caller.call([name, argument], timeoutMs).catch((error: unknown) => {
+      endWait?.();
       if (error instanceof UnsendableError) throw error;
       this.#forget(address, connecting);
       caller.close();
       throw error;
     });
+    endWait?.();
     const { result, refusal } = answer as { result: Result<N>; refusal?: string };
     if (refusal !== undefined) throw new ClusterError(refusal);
     return result;
@@ -146,6 +157,8 @@ export class Peers {
   }
 
   #forget(address: string, connecting: Promise<Caller>): void {
-    if (this.#callers.get(address) === connecting) this.#callers.delete(address);
+    if (this.#callers.get(address) !== connecting) return;
+    this.#callers.delete(address);
+    this.#watch?.noteFailure(address);
   }
 }

@@ -3,6 +3,7 @@ import {
   type Command,
   type Directory,
   enableFeatures,
+  FEATURES,
   hasFeature,
   openEmbeddedDirectory,
   serveDirectory,
@@ -132,19 +133,20 @@ export class AccountTerm {
     }
   }
 
-  heartbeat(caller: Member): ReturnType<NodeCalls['heartbeat']> {
+  live(): Member[] {
+    return this.#seat.members.live();
+  }
+
+  renew(caller: Member): ReturnType<NodeCalls['renew']> {
     const { runtime, members } = this.#seat;
     demandFeatures(this.directory.state, caller);
     this.#grants.set(caller.region, runtime.monotonicMs());
     members.hear(caller);
     // If the directory refuses, the next heartbeat tries again.
-    if (runtime.monotonicMs() - this.#startedAtMs > DISCOVERY_MS)
+    const isLacking = FEATURES.some((feature) => !hasFeature(this.directory.state, feature));
+    if (isLacking && runtime.monotonicMs() - this.#startedAtMs > DISCOVERY_MS)
       enableFeatures(this.directory, members.all()).catch(() => undefined);
-    return {
-      revision: this.directory.state.revision,
-      members: members.live(),
-      faults: this.#deployment.faults.plan,
-    };
+    return { revision: this.directory.state.revision, faults: this.#deployment.faults.plan };
   }
 
   /** Call it at most once, and close the result before the log. */

@@ -44,7 +44,7 @@ export interface ClientRouterOptions {
 
 type HttpApiName = 'sql' | 'table';
 
-/** Only a backstop: the leader has its own deadlines, and gossip notices one that hangs. */
+/** Only a backstop: the leader has its own deadlines, and a ping notices one that hangs. */
 export const RELAY_TIMEOUT_MS = 660_000;
 /** A node that has just handed over its last shard passes a request on once more. */
 const HOPS_MAX = 2;

@@ -43,6 +43,10 @@ const FAULTS: Record<string, (cluster: SimulatedCluster, node: string) => () => 
     return () => cluster.sleep(5_000).then(() => ends.map((end) => end()));
   },
   isolateNode: (cluster, node) => cluster.isolate([node]),
+  cutLinks(cluster, node) {
+    const some = cluster.nodes.filter((name) => name !== node && cluster.random.next() < 0.4);
+    return cluster.cut([node], some);
+  },
   isolateRegion: (cluster, node) => cluster.isolate(cluster.nodes.filter((name) => name[0] === node[0])),
   split(cluster, node) {
     void cluster
@@ -119,6 +123,8 @@ async function injectFaults(cluster: SimulatedCluster, kinds: string[]): Promise
       const targets = [
         cluster.coordinator,
         ...REGIONS.map((region) => cluster.leader(region)),
+        ...cluster.registrars(random.pick(REGIONS)),
+        ...cluster.registrars('A'),
         random.pick(cluster.nodes),
       ];
       const [node, kind] = [random.pick(targets.filter(Boolean)), random.pick(kinds)];
@@ -176,6 +182,7 @@ async function playWorld(
       () => REGIONS.filter((region) => history.firstWrite(region, healedAtMs)).length >= (isStrong ? 1 : 3),
     );
     if (cluster.running.get('A1').node.account.shards) await cluster.until(() => cluster.isSettled());
+    await cluster.until(() => cluster.hasMembersInStep());
     isOver = true;
     await clients;
     await cluster.sleep(5_000);

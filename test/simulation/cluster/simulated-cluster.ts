@@ -49,8 +49,10 @@ export class SimulatedCluster {
   readonly settings = { strict: false, cors: [], checkpointBytes: 8_000 };
   readonly management = { requireSignIn: false, allowFaults: false };
   readonly fatal: unknown[] = [];
+  /** The time over which `play` starts the nodes. */
+  startMs = 1_500;
   /** Plants a bug in the home of a shard's log. */
-  tamper = (home, _stream: string) => home;
+  tamper = (home, _stream: string, _address: string) => home;
   /** The `--objects` of the nodes that start from now on. */
   objects: SimulatedObjects | undefined;
   readonly #disks = new Map();
@@ -136,7 +138,7 @@ export class SimulatedCluster {
     await logAccount(log, this.#account);
     await log.close();
     await Promise.all(
-      this.nodes.map((name) => this.sleep(this.random.between(0, 1_500)).then(() => this.start(name))),
+      this.nodes.map((name) => this.sleep(this.random.between(0, this.startMs)).then(() => this.start(name))),
     );
     await this.until(() => this.nodes.every((name) => this.running.get(name).node.isReady));
     // A new container avoids the shards whose leaders the coordinator has not heard of.
@@ -245,7 +247,7 @@ export class SimulatedCluster {
       },
       management: { ...this.management },
       directoryHome: homeIn(this.directory, 'directory', COORDINATOR_LEASE_MS),
-      shardHome: (stream) => this.tamper(homeIn(engine, stream, 2_000), stream),
+      shardHome: (stream) => this.tamper(homeIn(engine, stream, 2_000), stream, address),
       logGroups: new Map(
         Object.entries(groups).map(([group, server]) => [group, (stream) => homeIn(server, stream, 2_000)]),
       ),
@@ -285,9 +287,23 @@ export class SimulatedCluster {
     return this.directory.streams.get('directory').head.owner.split(':')[0];
   }
 
-  /** Cuts nodes from all others and from the directory. Returns the cure. */
-  isolate(names: string[]): () => void {
-    const others = this.nodes.filter((name) => !names.includes(name));
+  /** The running nodes of a region that act as its registrar. */
+  registrars(region: string): string[] {
+    const acts = (name: string) => this.running.get(name).node.members.all()[0].registrar === 'acting';
+    return [...this.running.keys()].filter((name) => name[0] === region && acts(name));
+  }
+
+  /** Whether each region has one registrar, and each node counts exactly the running ones as live. */
+  hasMembersInStep(): boolean {
+    const expected = `${[...this.running.keys()].map((name) => `${name}:1`).sort()}`;
+    return [...this.running].every(([name, { node }]) => {
+      const live = node.members.live().map(({ address }) => address);
+      return `${live.sort()}` === expected && this.registrars(name[0]).length === 1;
+    });
+  }
+
+  /** Cuts the links between two sets of nodes. Returns the cure. */
+  cut(names: string[], others: string[]): () => void {
     const links = names.flatMap((one) =>
       others.flatMap((other) => [
         [one, other],
@@ -295,9 +311,18 @@ export class SimulatedCluster {
       ]),
     );
     for (const [from, to] of links) this.network.cut(from, to);
-    for (const name of names) this.directory.cut.add(name);
     return () => {
       for (const [from, to] of links) this.network.heal(from, to);
+    };
+  }
+
+  /** Cuts nodes from all others and from the directory. Returns the cure. */
+  isolate(names: string[]): () => void {
+    const others = this.nodes.filter((name) => !names.includes(name));
+    const heal = this.cut(names, others);
+    for (const name of names) this.directory.cut.add(name);
+    return () => {
+      heal();
       for (const name of names) this.directory.cut.delete(name);
     };
   }

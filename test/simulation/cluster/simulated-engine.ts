@@ -33,6 +33,8 @@ export class SimulatedEngine {
   isDown = false;
   /** Whether requests for this stream get no response. */
   hangs = (_stream: string) => false;
+  /** Sees each request, with the name of the machine that sends it. */
+  onCall: ((machine: string) => void) | undefined;
   /** The share of requests that arrive late or lose their response. */
   mishaps = 0;
   readonly counts = { fenced: 0, unknown: 0, undone: 0, purged: 0 };
@@ -123,6 +125,7 @@ export class SimulatedEngine {
   }
 
   #call<T>(machine: SimulatedMachine, name: string, kind: 'read' | 'write', effect: () => T): Promise<T> {
+    this.onCall?.(machine.name);
     return new Promise((resolve, reject) => {
       const cancel = machine.after(TIMEOUT_MS, () => reject(new LogEngineError('timeout')));
       if (this.isDown || this.cut.has(machine.name) || this.hangs(name)) return;

@@ -46,6 +46,8 @@ export class SimulatedNetwork {
   #channels = 0;
   /** Sees each frame that a region gets, before the region does. */
   onReceived: ((from: string, to: string, frame: Buffer) => void) | undefined;
+  /** Sees each attempt to connect, also one that fails. */
+  onConnect: ((from: string) => void) | undefined;
   /** How often each thing happened: faults that never strike prove nothing. */
   readonly counts = { delivered: 0, lost: 0, duplicated: 0, reordered: 0, swallowed: 0, broken: 0, held: 0 };
 
@@ -161,6 +163,7 @@ export class SimulatedNetwork {
   }
 
   #connect(machine: SimulatedMachine, address: string): Promise<Channel> {
+    this.onConnect?.(machine.name);
     return new Promise((resolve, reject) => {
       const refuse = (delayMs: number) =>
         machine.schedule(delayMs, 'refused', () =>

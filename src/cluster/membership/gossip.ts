@@ -1,0 +1,366 @@
+/**
+ * Decides which nodes this one calls. Without a registrar it calls all of them. With one, it calls only those
+ * of which it knows something else than the list says, so a wrong list costs calls and never a wrong belief.
+ */
+import type { Logger } from '../../base/index.ts';
+import type { Cancel, Runtime } from '../../runtime/index.ts';
+import { problemReporter } from '../cluster-error.ts';
+import { Loop } from '../loop.ts';
+import type { Member } from '../members.ts';
+import type { Peers } from '../peers.ts';
+import { type Contact, type Contacts, isLive } from './contacts.ts';
+import { ListCopies } from './list-copies.ts';
+import { type ListCall, type ListChanges, type ListReply, MemberList } from './member-list.ts';
+
+export interface GossipOptions {
+  readonly runtime: Runtime;
+  readonly logger: Logger;
+  readonly peers: Pick<Peers, 'call'>;
+  readonly contacts: Contacts;
+  readonly address: string;
+  readonly region: string;
+  /** The node's record, with its `role` and without a stamp. */
+  readonly self: () => Member;
+  /** Whether every node of the account understands lists. */
+  readonly hasRegistrars: () => boolean;
+}
+
+/** The calls to one node. */
+interface Line {
+  readonly report: (error: unknown) => void;
+  /** Set while there are calls. */
+  loop?: Loop | undefined;
+  /** One call is to be made, whatever the lists say. */
+  isDue: boolean;
+  /** The version of this registrar's list that the other node has. */
+  version?: number | undefined;
+}
+
+const GOSSIP_MS = 1_000;
+/** For a live node of another region, which has no part in this region's takeovers. */
+const REMOTE_GOSSIP_MS = 2_000;
+/** A node that has just started gets this long to find its region's registrar. */
+const CANDIDACY_MS = 1_500;
+/** For this long, a node that knows more than SMALL_CLUSTER_MAX others calls only the likely registrars. */
+const START_MS = 3_000;
+const SMALL_CLUSTER_MAX = 12;
+const FIRST_CALLS = 3;
+/** A registrar collects the changes that do not affect routing for this long. */
+const COLLECT_MS = 250;
+/** If the registrar takes longer to hear of a new leader, that leader tells all nodes itself. */
+const CONFIRM_MS = 500;
+/** How long a node may take to answer once it is under suspicion, before it gets this state. */
+const PATIENCE_MS = { slow: 1_000, lost: 1_500 };
+
+export class Gossip {
+  readonly #options: GossipOptions;
+  readonly #copies: ListCopies;
+  readonly #lines = new Map<string, Line>();
+  readonly #timers = new Set<Cancel>();
+  readonly #life: string;
+  /** Set while this node is the registrar. */
+  #list: MemberList | undefined;
+  #candidacy: 'early' | 'ready' | 'retired' = 'early';
+  /** The region's registrar, or else the node that is to become it, unless that is this node. */
+  #registrar: Contact | undefined;
+  #heir: Contact | undefined;
+  #own: { readonly text: string; readonly member: Member } | undefined;
+  #serial = 0;
+  /** The newest record of this node that its registrar has. */
+  #confirmedSerial = 0;
+  /** While it is set, the node begins calls only to these addresses. */
+  #firstCalls: readonly string[] | undefined;
+  #hasStarted = false;
+  #isCollecting = false;
+  #isStopped = false;
+
+  constructor(options: GossipOptions) {
+    this.#options = options;
+    this.#life = options.runtime.uuid().slice(-12);
+    this.#copies = new ListCopies({
+      ...options,
+      pauseMs: (region) => this.#pauseMs(region),
+      onOverdue: (registrar) => this.suspect(registrar, 'slow'),
+      onRemoved: (address) => this.suspect(address, 'lost'),
+      onChange: () => this.review(),
+    });
+    this.#awaitCandidacy();
+  }
+
+  get role(): Member['registrar'] {
+    if (this.#list !== undefined) return 'acting';
+    // An early node counts, or all nodes that start together would find no lower candidate.
+    return this.#candidacy === 'retired' ? undefined : 'ready';
+  }
+
+  /** Whether the node has a list of its region's registrar, or awaits its first. */
+  get isFollowing(): boolean {
+    return this.#list === undefined && this.#copies.has(this.#options.region);
+  }
+
+  /** The node's record as others get it. */
+  own(): Member {
+    const record = this.#options.self();
+    const text = JSON.stringify(record);
+    if (this.#own?.text === text) return this.#own.member;
+    const member = { ...record, stamp: { life: this.#life, serial: ++this.#serial } };
+    this.#own = { text, member };
+    this.#list?.put(member);
+    return member;
+  }
+
+  /** Takes nodes that may or may not run. A node that has heard none yet first asks only the registrar. */
+  introduce(members: readonly Member[]): void {
+    const { contacts, region } = this.#options;
+    const isFirst = [...contacts.values()].length === 0;
+    const added = members.flatMap((one) => (contacts.get(one.address) ? [] : (contacts.add(one) ?? [])));
+    if (added.length === 0) return;
+    const registrar = added.find(({ member }) => member.region === region && member.registrar === 'acting');
+    if (isFirst && registrar !== undefined) this.#copies.expect(registrar.member);
+    if (isFirst) this.#after(START_MS, () => this.#endStart());
+    if (this.#list !== undefined) for (const contact of added) this.#call(contact);
+    this.#chooseFirstCalls();
+    this.review();
+  }
+
+  /** Answers a registrar. */
+  takeList(call: ListCall): ListReply {
+    const { contacts, region } = this.#options;
+    const { registrar } = call;
+    if (this.#isStopped) return { member: this.own() };
+    contacts.hear(registrar);
+    const isLocal = registrar.region === region;
+    const version = isLocal && this.#list !== undefined ? undefined : this.#copies.take(call);
+    const contact = contacts.get(registrar.address);
+    // The channel of this call breaks when the registrar dies, which tells this node at once.
+    if (isLocal && version !== undefined && call.changes?.since === 0 && contact) this.#call(contact);
+    return { member: this.own(), version };
+  }
+
+  /** Passes on changes of the table, if this node is the registrar. */
+  noteChanges(addresses: readonly string[], isUrgent: boolean): void {
+    for (const address of addresses) {
+      const contact = this.#options.contacts.get(address);
+      if (contact !== undefined && isLive(contact)) this.#list?.put(contact.member);
+      else this.#list?.remove(address);
+      if (contact !== undefined) continue;
+      void this.#lines.get(address)?.loop?.stop();
+      this.#lines.delete(address);
+    }
+    this.review();
+    if (isUrgent) this.#spread();
+    else if (this.#list !== undefined && !this.#isCollecting) {
+      this.#isCollecting = true;
+      this.#after(COLLECT_MS, () => {
+        this.#isCollecting = false;
+        this.#spread();
+      });
+    }
+  }
+
+  /** Sends the node's own record on its way to every node. */
+  announce(): void {
+    const { contacts, region } = this.#options;
+    for (const contact of contacts.values())
+      if (this.#isNeeded(contact) || this.#copies.isFrom(contact.member)) this.#call(contact);
+    if (!this.isFollowing) return;
+    this.own();
+    const serial = this.#serial;
+    this.#after(this.#copies.isOverdue(region) ? 0 : CONFIRM_MS, () => {
+      if (this.#confirmedSerial >= serial || this.#list !== undefined) return;
+      for (const contact of contacts.values()) if (isLive(contact)) this.#call(contact);
+    });
+  }
+
+  /** Calls a live node once. With a `verdict`, it gets that state unless it answers soon. */
+  suspect(address: string, verdict?: keyof typeof PATIENCE_MS): void {
+    const { contacts } = this.#options;
+    const contact = contacts.get(address);
+    if (contact === undefined || !isLive(contact)) return;
+    this.#call(contact);
+    if (verdict === undefined) return;
+    const { atMs, member } = contact;
+    this.#after(PATIENCE_MS[verdict], () => {
+      const isSilent = contact.atMs === atMs && contact.member.stamp?.life === member.stamp?.life;
+      if (isSilent) contacts.demote(contact, verdict);
+    });
+  }
+
+  /** Chooses the registrar, and begins the calls that are needed now. */
+  review(): void {
+    if (this.#isStopped) return;
+    this.#elect();
+    for (const contact of this.#options.contacts.values()) if (this.#isNeeded(contact)) this.#open(contact);
+  }
+
+  /** The node is about to stop, and leaves the list to another. */
+  retire(): void {
+    const wasActing = this.#list !== undefined;
+    this.#candidacy = 'retired';
+    this.#list = undefined;
+    if (wasActing) this.announce();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#copies.stop();
+    for (const cancel of this.#timers) cancel();
+    for (const { loop } of this.#lines.values()) void loop?.stop();
+  }
+
+  /** When a large cluster starts, its nodes wait for a registrar instead of connecting to each other. */
+  #chooseFirstCalls(): void {
+    const { contacts, region } = this.#options;
+    const known = [...contacts.values()].map(({ member }) => member);
+    if (this.#hasStarted || known.length <= SMALL_CLUSTER_MAX) return;
+    const local = known.filter((member) => member.region === region).map(({ address }) => address);
+    this.#firstCalls = local.sort().slice(0, FIRST_CALLS);
+  }
+
+  #endStart(): void {
+    this.#hasStarted = true;
+    this.#firstCalls = undefined;
+    this.review();
+  }
+
+  #awaitCandidacy(): void {
+    this.#after(CANDIDACY_MS, () => {
+      if (this.#candidacy !== 'early') return;
+      if (!this.#options.hasRegistrars()) return this.#awaitCandidacy();
+      this.#candidacy = 'ready';
+      this.review();
+    });
+  }
+
+  /** A registrar stays until it meets one with a lower address. The lowest candidate fills a vacancy. */
+  #elect(): void {
+    const { contacts, address, region } = this.#options;
+    const lowest: { acting?: Contact; ready?: Contact } = {};
+    for (const contact of contacts.values()) {
+      const { member, state } = contact;
+      const isAwaited = this.#copies.awaits(member);
+      // Dropping the copy leads here again.
+      if (isAwaited && (state === 'lost' || member.registrar !== 'acting')) this.#copies.drop(region);
+      if (state !== 'live' || member.region !== region || member.registrar === undefined) continue;
+      const other = lowest[member.registrar];
+      if (other === undefined || member.address < other.member.address) lowest[member.registrar] = contact;
+    }
+    const precedes = (contact: Contact | undefined) =>
+      contact !== undefined && contact.member.address < address;
+    if (precedes(lowest.acting)) this.#list = undefined;
+    const isVacant = lowest.acting === undefined && this.#list === undefined;
+    const isOwnTurn = isVacant && this.#candidacy === 'ready' && !precedes(lowest.ready);
+    const heir = isVacant && !isOwnTurn ? lowest.ready : undefined;
+    if (heir !== undefined && heir !== this.#heir) this.#call(heir);
+    this.#heir = heir;
+    this.#registrar = lowest.acting;
+    if (isOwnTurn) this.#promote();
+  }
+
+  #promote(): void {
+    const { runtime, logger, contacts } = this.#options;
+    const list = new MemberList(runtime.uuid().slice(-12));
+    this.#list = list;
+    logger.info('this node is the registrar of its region');
+    for (const line of this.#lines.values()) line.version = undefined;
+    for (const contact of contacts.values()) if (isLive(contact)) list.put(contact.member);
+    list.put(this.own());
+    this.announce();
+  }
+
+  #isNeeded(contact: Contact): boolean {
+    const { region } = this.#options;
+    const { member } = contact;
+    if (isLive(contact) !== this.#copies.isListed(member.address)) return true;
+    if (this.#list === undefined) {
+      if (this.#copies.has(region)) return contact === this.#heir || this.#copies.awaits(member);
+      return this.#firstCalls?.includes(member.address) ?? true;
+    }
+    if (member.region === region) return true;
+    return isLive(contact) ? member.registrar === 'acting' : !this.#copies.has(member.region);
+  }
+
+  #spread(): void {
+    if (this.#list === undefined) return;
+    for (const contact of this.#options.contacts.values()) {
+      const changes = isLive(contact) && this.#isNeeded(contact) ? this.#changesFor(contact) : undefined;
+      if (changes !== undefined && changes.put.length + changes.removed.length > 0) this.#call(contact);
+    }
+  }
+
+  /** Another region gets only this region's nodes, so that no record can go round in a circle. */
+  #changesFor({ member }: Contact): ListChanges | undefined {
+    const { region } = this.#options;
+    const version = this.#lines.get(member.address)?.version;
+    if (version === undefined) return undefined;
+    return this.#list?.changesSince(version, member.region === region ? undefined : region);
+  }
+
+  #call(contact: Contact): void {
+    if (this.#isStopped) return;
+    const line = this.#open(contact);
+    line.isDue = true;
+    line.loop?.wake();
+  }
+
+  #open(contact: Contact): Line {
+    const { runtime, logger } = this.#options;
+    const { address } = contact.member;
+    const line = this.#lines.get(address) ?? {
+      report: problemReporter(logger, `node ${address}`),
+      isDue: false,
+    };
+    this.#lines.set(address, line);
+    if (line.loop !== undefined) return line;
+    const step = async () => {
+      if (line.isDue || this.#isNeeded(contact)) return this.#exchange(contact, line);
+      void line.loop?.stop();
+      line.loop = undefined;
+    };
+    const pauseMs = () => (isLive(contact) ? this.#pauseMs(contact.member.region) : GOSSIP_MS);
+    line.loop = new Loop(runtime, pauseMs, step, line.report);
+    return line;
+  }
+
+  async #exchange(contact: Contact, line: Line): Promise<void> {
+    const { peers, contacts, region } = this.#options;
+    const { address } = contact.member;
+    const list = this.#list;
+    const own = this.own();
+    const serial = this.#serial;
+    line.isDue = false;
+    const changes = this.#changesFor(contact);
+    let reply: ListReply;
+    try {
+      reply =
+        list === undefined
+          ? { member: await peers.call(address, 'gossip', own) }
+          : await peers.call(address, 'list', { registrar: own, id: list.id, changes });
+    } catch (error) {
+      if (!this.#isStopped) contacts.demote(contact, 'lost');
+      throw error;
+    }
+    if (this.#isStopped) return;
+    const { member, version } = reply;
+    if (list === this.#list) line.version = version;
+    contacts.hear(member);
+    if (contact === this.#registrar) this.#confirmedSerial = serial;
+    // An ordinary node of another region gets a list only if it still lacks one at the next call.
+    if (version === undefined || (member.region !== region && member.registrar !== 'acting')) return;
+    const next = this.#changesFor(contact);
+    if (next !== undefined && next.put.length + next.removed.length > 0) this.#call(contact);
+  }
+
+  #pauseMs(region: string): number {
+    return region === this.#options.region ? GOSSIP_MS : REMOTE_GOSSIP_MS;
+  }
+
+  #after(delayMs: number, task: () => void): void {
+    if (this.#isStopped) return;
+    const cancel = this.#options.runtime.after(delayMs, () => {
+      this.#timers.delete(cancel);
+      task();
+    });
+    this.#timers.add(cancel);
+  }
+}
