@@ -304,7 +304,7 @@ export class AccountNode {
         return this.members.takeList(call);
       },
       status: (shard) => leased(shard)?.status(),
-      metrics: (shard) => leased(shard)?.metrics(),
+      metrics: (shard) => this.shards.get(shard)?.metrics(),
       fill: (shard) => leased(shard)?.fill(),
       takeUnserved: () => this.unserved.take(),
       slowOperations: () => this.#slowLog.list(),

@@ -16,6 +16,7 @@ import {
   type RegionHosts,
   ShardBackup,
   waitAtMost,
+  withOrderedRanges,
 } from '../deployment/index.ts';
 import type { UnservedCounts } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
@@ -220,7 +221,8 @@ export class ClusterDeployment implements Deployment {
   async metrics(region: string): Promise<RegionMetrics | undefined> {
     const sum = this.#metrics.get(region) ?? new MetricsSum();
     this.#metrics.set(region, sum);
-    return sum.update(await this.#ask(region, 'metrics'), this.#options.runtime.nowMs());
+    const total = sum.update(await this.#ask(region, 'metrics'), this.#options.runtime.nowMs());
+    return total && withOrderedRanges(total, this.directory.state);
   }
 
   takeUnserved(region: string): Promise<UnservedCounts[]> {

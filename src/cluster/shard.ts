@@ -1,7 +1,8 @@
 import { concernsShard, type Directory, DirectoryReplica, findRegion, logAccount } from '../account/index.ts';
+import type { RegionMetrics } from '../api/management/index.ts';
 import { AssertionError, assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
-import { ShardRegion } from '../deployment/index.ts';
+import { ShardRegion, withOwnRanges } from '../deployment/index.ts';
 import type { ShardTransport } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { createMemoryLog } from '../log/index.ts';
@@ -155,6 +156,12 @@ export class Shard {
 
   get reachesLog(): boolean {
     return !this.#loop.isStopped && this.#reachedSinceMs !== undefined && !this.#isMisplaced;
+  }
+
+  /** Undefined unless this node leads the shard. */
+  metrics(): RegionMetrics | undefined {
+    const metrics = this.leased?.metrics();
+    return metrics && this.#term && withOwnRanges(metrics, this.#term.account.state);
   }
 
   /** Looks at the log at once if the shard has just lost its leader. */

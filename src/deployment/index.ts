@@ -19,6 +19,7 @@ export { createLogger, type LoggingOptions } from './logging.ts';
 export { RegionChanges, type RegionHosts } from './region-changes.ts';
 export { combineStatus } from './shards/combine.ts';
 export { MetricsSum } from './shards/metrics-sum.ts';
+export { withOrderedRanges, withOwnRanges } from './shards/own-ranges.ts';
 export { type Placement, placementId, placeShards } from './shards/placement.ts';
 export { ShardBackup } from './shards/shard-backup.ts';
 export { ShardRegion } from './shards/shard-region.ts';

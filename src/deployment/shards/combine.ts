@@ -67,7 +67,7 @@ function addUsage(a: RegionUsage, b: RegionUsage): RegionUsage {
   };
 }
 
-/** Each shard lists all ranges of a container, those of other shards as empty. */
+/** A shard may list a range of another shard too, with what it has counted for it. */
 function addConsumption(a: ContainerConsumption, b: ContainerConsumption): ContainerConsumption {
   return {
     rid: a.rid,

@@ -218,3 +218,24 @@ test("a shard logs only its own containers, and restarts without the directory a
     for (const id of ids) await cluster.until(async () => (await write(id)).status === 409);
   });
 });
+
+test("a shard reports only its own ranges, and the region's metrics have all in key order", () => {
+  const cluster = new SimulatedCluster(1, 'Session', { shards: 3, nodes: ['A1', 'A2'], regions: ['A'] });
+  return cluster.play(async () => {
+    await cluster.until(() => cluster.isSettled());
+    await cluster.manage('A1', 'POST', '/move', { container: 'c', range: '0', shard: 2 });
+    const reported = async (shard) => {
+      const { peers } = cluster.running.get('A1').node;
+      const { usage } = await peers.call(`${cluster.leader('A', shard)}:1`, 'metrics', shard);
+      return usage.containers.flatMap(({ ranges }) => ranges.map(({ id }) => id));
+    };
+    await cluster.sleep(1_000);
+    expect(await Promise.all([0, 1, 2].map(reported))).toEqual([[], ['1'], ['0', '2']]);
+    const { peers } = cluster.running.get('A1').node;
+    const request = { method: 'GET', target: '/metrics', headers: {}, body: Buffer.alloc(0) };
+    await cluster.sleep(10_000);
+    const { body } = await peers.call(`${cluster.coordinator}:1`, 'manage', request);
+    const ids = [...`${Buffer.from(body)}`.matchAll(/container="c".*(?:range|partition)="(\d)"/g)];
+    expect(ids.slice(0, 3).map(([, id]) => id)).toEqual(['0', '1', '2']);
+  });
+});
