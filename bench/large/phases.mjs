@@ -96,7 +96,8 @@ async function queries({ engines, meter, state: { orders }, timed }) {
       numbers.slice(-10),
     ],
     'an indexed count': [() => count('c.status = "open"'), Math.ceil(orders / 4)],
-    'a scan of all items': [() => count('c.lines[38].quantity > 0'), orders],
+    // Not an aggregate, which would have to end within one operation's timeout.
+    'a scan of all items': [() => ask('VALUE c.number FROM c WHERE c.lines[38].quantity > 0'), numbers],
   };
   await timed(orders * ITEM_BYTES, async () => {
     const figures = {};
