@@ -3,7 +3,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import { Checkpoint, parseCheckpointName, renamedCheckpoint } from '../../partition/index.ts';
 import { TransferClient, TransferError } from '../../replication/index.ts';
-import { type Network, sleep } from '../../runtime/index.ts';
+import { type Cancel, type Network, sleep } from '../../runtime/index.ts';
 import { copyBlob, PIECES_IN_FLIGHT } from './copy-blob.ts';
 import type { Offer, SeedRequest } from './seed-source.ts';
 import type { StorageContext } from './storage-options.ts';
@@ -17,6 +17,8 @@ export class SeedsReadyError extends Error {
 /** The shards of a process share these. Each gets at least one partition and one piece. */
 const PARALLEL = { partitions: 8, pieces: 64 };
 const POLL_MS = 50;
+/** Shorter than the silence after which a TransferClient gives up. */
+const PING_MS = 2_000;
 
 /** Copies checkpoints of the partitions for which another region's log no longer reaches back far enough. */
 export class Seeder {
@@ -161,6 +163,7 @@ export class Seeder {
     if (this.#isOvertaken(partition, lsn)) return;
     if (!this.#ceilings.has(partition)) this.#ceilings.set(partition, lsn);
     await this.removeDownloads(partition, download);
+    const stopPinging = this.#ping(client);
     const isCopied = await copyBlob({
       blobs,
       name: download,
@@ -171,11 +174,23 @@ export class Seeder {
         this.#progress.set(partition, { copiedBytes, totalBytes: sizeBytes });
         tally?.noteCopied(partition, (itemBytes * copiedBytes) / sizeBytes);
       },
-    });
+    }).finally(stopPinging);
     if (!isCopied || this.#isOvertaken(partition, lsn)) return;
     if (mustAnnounce && !(await this.#announce(partition, download))) return;
     await blobs.rename(download, renamedCheckpoint(download, { stage: 'seed' }));
     this.#seeded.add(partition);
+  }
+
+  /** A source may wait long for its object store. Its empty answers show that it is alive meanwhile. */
+  #ping(client: TransferClient<SeedRequest>): Cancel {
+    const { runtime } = this.#context;
+    let cancel: Cancel;
+    const ping = () => {
+      cancel = runtime.after(PING_MS, ping);
+      void client.ask({ kind: 'read', name: '', offset: 0 });
+    };
+    cancel = runtime.after(PING_MS, ping);
+    return () => cancel();
   }
 
   #isOvertaken(partition: PartitionNumber, seedLsn: Lsn): boolean {

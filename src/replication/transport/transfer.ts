@@ -61,7 +61,8 @@ export class TransferClient<Request = never> {
       this.#channel?.send(Buffer.concat([head, Buffer.from(JSON.stringify(request))])),
     );
     if (this.#isClosed) this.close();
-    else this.#restartTimeout();
+    // A further question must not put off the verdict on a silent peer.
+    else if (this.#pending.size === 1) this.#restartTimeout();
     return response;
   }
 

@@ -185,3 +185,12 @@ test('a checkpoint that is damaged at the source is replaced, and copied again',
     expect(await cluster.items('B1')).toHaveLength(IDS.length);
   });
 });
+
+test('a source whose storage takes 8 s for each piece is not taken for dead', async () => {
+  const cluster = world();
+  await cluster.play(async () => {
+    await fill(cluster, SHARDS);
+    watchPieces(cluster, () => cluster.sleep(8_000));
+    expectRisingToWhole(await seed(cluster));
+  });
+});
