@@ -6,6 +6,8 @@ import type { ListCall } from './member-list.ts';
 export interface ListCopiesOptions {
   readonly runtime: Pick<Runtime, 'after'>;
   readonly contacts: Contacts;
+  /** This node's. */
+  readonly region: string;
   /** The time between two calls of a registrar in this region. */
   readonly pauseMs: (region: string) => number;
   readonly onOverdue: (registrar: string) => void;
@@ -68,12 +70,16 @@ export class ListCopies {
     copy.cancelTimer = this.#options.runtime.after(FIRST_LIST_MS, () => this.drop(region));
   }
 
-  /** Returns the version for the reply. Of two registrars in a region, the lower address counts. */
+  /**
+   * Returns the version for the reply. Of two registrars in this region, the lower address counts. In
+   * another region the last caller does, because this node would be slow to notice that the other hangs.
+   */
   take({ registrar, id, changes }: ListCall): number | undefined {
     const { contacts, onRemoved, onChange } = this.#options;
     const { region, address } = registrar;
     const held = this.#copies.get(region);
-    if (held !== undefined && held.registrar < address && this.#isCurrent(held)) return undefined;
+    const isLocal = region === this.#options.region;
+    if (isLocal && held !== undefined && held.registrar < address && this.#isCurrent(held)) return undefined;
     const version = held?.id === id ? held.version : 0;
     if (changes === undefined || changes.since > version || changes.version < version) return version;
     const copy = held?.id === id && changes.since > 0 ? held : this.#begin(region, address, id);

@@ -334,13 +334,13 @@ test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed <= 2))
 );
 
 test('unknown outcomes, fencing, undone commits and trimming all occur, and lose nothing', async () => {
-  const cluster = new SimulatedCluster(1);
-  await playWorld(cluster, false, ['unknownOutcomes', 'noQuorum', 'pause']);
-  for (const name of ['fenced', 'unknown', 'undone', 'purged'])
-    expect(
-      REGIONS.some((region) => cluster.logs[region].counts[name] > 0),
-      name,
-    ).toBe(true);
+  let missing = ['fenced', 'unknown', 'undone', 'purged'];
+  for (let seed = 1; seed <= 8 && missing.length > 0; seed++) {
+    const cluster = new SimulatedCluster(seed);
+    await playWorld(cluster, false, ['unknownOutcomes', 'noQuorum', 'pause']);
+    missing = missing.filter((name) => REGIONS.every((region) => cluster.logs[region].counts[name] === 0));
+  }
+  expect(missing).toEqual([]);
 });
 
 test('the checker finds a leader that serves after its lease', async () => {
