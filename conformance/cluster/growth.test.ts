@@ -9,9 +9,9 @@ import { ENTRY, until } from './real-cluster.ts';
 import { SdkLoad } from './sdk-load.ts';
 import { freePort, SingleServers } from './single-servers.ts';
 
-const REGIONS = ['A'];
+const REGIONS = ['A', 'B'];
 const HOST = '127.0.0.1';
-const eventually = (work) => vi.waitFor(work, { timeout: 180_000, interval: 4_000 });
+const eventually = (work) => vi.waitFor(work, { timeout: 180_000, interval: 1_000 });
 const urlOf = ({ port }) => `postgres://plain@${HOST}:${port}/orrery`;
 
 /** What the command prints, also when it fails. */
@@ -77,11 +77,11 @@ test('under load a cluster gains a log group and shards, and outlives that group
       () => false,
     ),
   );
-  for (const region of REGIONS)
+  for (const region of [...REGIONS, ...REGIONS])
     nodes.push(new Node(servers.path, region, [await freePort(), await freePort(), await freePort()]));
   await orrery(
     ...['cluster', 'init', `${servers.path}/prod`, `--directory=etcd://${etcd}`, `--key=${WELL_KNOWN_KEY}`],
-    ...nodes.map(({ region, ports }) => `--region=${region}=http://${HOST}:${ports.sql}`),
+    ...nodes.slice(0, 2).map(({ region, ports }) => `--region=${region}=http://${HOST}:${ports.sql}`),
   );
   const [log, group] = [`--log=${urlOf(first)}`, `--log-group=second=${urlOf(second)}`];
   await Promise.all(nodes.map((node) => node.start([log])));
@@ -91,15 +91,22 @@ test('under load a cluster gains a log group and shards, and outlives that group
   const load = new SdkLoad(nodes, false);
   await eventually(() => load.setUp());
   const { acknowledged, statuses } = load.history;
-  const moreWrites = (goal = acknowledged.length + 5) => until(() => acknowledged.length >= goal);
+  const moreWrites = (goal = acknowledged.length + 30) => until(() => acknowledged.length >= goal);
+
+  const missedInB = (addresses) =>
+    eventually(async () => expect((await get('/log-groups'))[1].regions[1].missedBy).toEqual(addresses));
 
   await load.during(async () => {
     await moreWrites();
     for (const node of nodes) {
+      if (node === nodes.at(-1)) {
+        await missedInB([`${HOST}:${node.ports.peers}`]);
+        expect(await order('shards', 'add', '2')).toContain('needs --log-group second=URL');
+      }
       await node.stop();
       await node.start([log, group]);
     }
-    await eventually(async () => expect((await get('/log-groups'))[1].regions[0].missedBy).toEqual([]));
+    await missedInB([]);
     expect(await order('shards', 'add', '2')).toContain(
       'added shards 1 to 2 in the log groups second, default',
     );
@@ -134,6 +141,6 @@ test('under load a cluster gains a log group and shards, and outlives that group
       .sort()
       .join('');
   };
-  expect([await shardsIn(first), await shardsIn(second)]).toEqual(['02', '1']);
+  expect([await shardsIn(first), await shardsIn(second)]).toEqual(['0022', '11']);
   process.stdout.write(`${acknowledged.length} writes were acknowledged; statuses: ${[...statuses]}\n`);
 });

@@ -1,12 +1,13 @@
 /** `--objects` and `backup --to s3://…` against real SeaweedFS and PostgreSQL. */
 import { execFile } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
-import { rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { loggerOf } from '../../src/base/index.ts';
 import { remoteHome } from '../../src/cluster/index.ts';
-import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
+import { readOptions, WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import {
   BlobWriter,
   ENTRY_BYTES_MAX,
@@ -17,7 +18,8 @@ import {
   openObjectStore,
 } from '../../src/log/index.ts';
 import { createNodeRuntime } from '../../src/runtime/index.ts';
-import { ENTRY, HOST } from './real-cluster.ts';
+import { startServer } from '../../src/server/index.ts';
+import { ENTRY, HOST, REGIONS, RealCluster, until } from './real-cluster.ts';
 import { clientAt, SdkLoad } from './sdk-load.ts';
 import { Seaweed } from './seaweed.ts';
 import { freePort, SingleServers } from './single-servers.ts';
@@ -180,4 +182,117 @@ test('two nodes lose no write when the store, then the leader, and then both dis
   const { resources } = await container.items.query('SELECT VALUE SUM(LENGTH(c.pad)) FROM c').fetchAll();
   expect(resources).toEqual([2_000_000]);
   process.stdout.write(`${load.history.acknowledged.length} writes were acknowledged\n`);
+});
+
+describe('a cluster under load', () => {
+  const cluster = new RealCluster();
+  const PAD = 'x'.repeat(200_000);
+  const storage = () =>
+    until(() =>
+      cluster.local.manage('GET', '/storage').then(
+        (response) => response.ok && response.json(),
+        () => undefined,
+      ),
+    );
+  const leaderOfA = () =>
+    until(async () => (await cluster.nodes()).find((node) => node.region === 'A' && node.isLeader));
+  let load: SdkLoad;
+  let unfinished = 0;
+
+  beforeAll(async () => {
+    await cluster.start(
+      ['--shards=1', '--objects=s3://cluster/up', '--pack-seconds=2'],
+      undefined,
+      seaweed.env,
+    );
+    load = new SdkLoad(cluster.local.nodes.all, false);
+    await eventually(() => load.setUp());
+  });
+  afterAll(() => cluster.close({ keepsFiles: unfinished > 0 }));
+
+  const bulkAt = (endpoint: string) => clientAt(endpoint).database('d').container('bulk');
+
+  /** Writes 200 KB for each id, in region A. */
+  async function fill(from: number, to: number) {
+    const { host, ports } = await leaderOfA();
+    const container = bulkAt(`http://${host}:${ports.sql}/`);
+    const definition = { id: 'bulk', partitionKey: '/id', throughput: 10_000 };
+    await eventually(() => container.database.containers.createIfNotExists(definition));
+    for (let id = from; id < to; id++) await eventually(() => container.items.upsert({ id: `${id}`, PAD }));
+  }
+
+  const countIn = async (container) =>
+    (
+      await container.items
+        .query(`SELECT VALUE COUNT(1) FROM c WHERE LENGTH(c.PAD) = ${PAD.length}`)
+        .fetchAll()
+    ).resources[0];
+
+  const drained = () =>
+    eventually(async () => {
+      const rows = await storage();
+      for (const { objects } of rows) expect(objects).toMatchObject({ outageMs: 0 });
+      for (const { objects } of rows) expect(objects.waitingBytes).toBeLessThan(1_500_000);
+      return rows[0];
+    });
+
+  test('an outage, a takeover within it and the loss of all disks of a region lose no write', async () => {
+    unfinished++;
+    await load.during(async () => {
+      await fill(0, 90);
+      await eventually(async () => expect((await drained()).checkpointBytes).toBeGreaterThan(5_000_000));
+      await seaweed.kill();
+      await fill(90, 115);
+      const restart = await cluster.kill([await leaderOfA()]);
+      await load.writeEverywhere(['A']);
+      const during = await eventually(async () => {
+        const [{ objects }] = await storage();
+        expect([objects.waitingBytes > 4_000_000, objects.outageMs > 0]).toEqual([true, true]);
+        return objects;
+      });
+      restart();
+      await seaweed.start();
+      const after = await drained();
+      process.stdout.write(`${JSON.stringify({ during, after })}\n`);
+      const nodes = cluster.local.nodes.all.filter(({ region }) => region === 'A');
+      const restartBoth = await cluster.kill(nodes);
+      for (const { name } of nodes) rmSync(`${cluster.path}/nodes/${name}`, { recursive: true });
+      restartBoth();
+      await load.writeEverywhere(['A']);
+      await until(() => cluster.local.isReady());
+      await sleep(1_000);
+    });
+    await eventually(() => load.check());
+    const { host, ports } = await leaderOfA();
+    expect(await countIn(bulkAt(`http://${host}:${ports.sql}/`))).toBe(115);
+    const logs = readdirSync(`${cluster.path}/logs`).map((name) =>
+      readFileSync(`${cluster.path}/logs/${name}`),
+    );
+    expect(logs.join('')).toContain('works again');
+    for (const secret of Object.values(seaweed.keys)) expect(logs.join('')).not.toContain(secret);
+    process.stdout.write(`${load.history.acknowledged.length} writes in ${REGIONS} were acknowledged\n`);
+    unfinished--;
+  });
+
+  test('a backup in another bucket restores after the cluster and its objects are gone', async () => {
+    unfinished++;
+    const staged = (await keysBelow('cluster', 'up')).length;
+    const admin = `--cluster=${cluster.path}/credentials/admin.json`;
+    const backup = await orrery('backup', '--to=s3://backups/b', admin);
+    expect(backup.stderr).not.toContain('management listener');
+    expect((await keysBelow('cluster', 'up')).length).toBeGreaterThan(staged);
+    await cluster.local.nodes.stop();
+    const store = await openObjectStore(runtime, seaweed.location('cluster', 'up'));
+    for (const key of await keysBelow('cluster', 'up')) await store.remove(key);
+    store.close();
+    const data = `${servers.path}/restored`;
+    await orrery('restore', '--from=s3://backups/b', `--data=${data}`);
+    const { options } = readOptions(['--data', data, '--port=0', '--apis=sql'], {});
+    const server = await startServer(options, { logger, entry: '' });
+    onTestFinished(() => server.close());
+    expect(await countIn(bulkAt(server.endpoint))).toBe(115);
+    const { items } = clientAt(server.endpoint).database('d').container('c');
+    load.history.check([(await items.readAll().fetchAll()).resources]);
+    unfinished--;
+  });
 });
