@@ -177,7 +177,7 @@ export class AccountNode {
       shard: () => this.#placement.front(),
       leader: () => this.#placement.firstLeader(),
       spreadsMongo: () => this.#apiNodes.isEnabled,
-      writer: () => (this.writesElsewhere ? (this.#firstRegionLeader() ?? null) : undefined),
+      writer: () => (this.writesElsewhere ? this.#firstRegionLeader() : undefined),
       held: () => this.shards.get(0)?.hold.ended,
       isGone: () => this.account !== undefined && isGone(this.account, region),
     });

@@ -34,8 +34,8 @@ export interface ClientRouterOptions {
   readonly leader: () => string | undefined;
   /** Whether every node takes MongoDB connections, and passes each command to the node of its session. */
   readonly spreadsMongo: () => boolean;
-  /** Undefined in a write region. Otherwise a leader in the first region, or null while it has none. */
-  readonly writer: () => string | null | undefined;
+  /** The address of a leader in the write region, if that is another region and has one. */
+  readonly writer: () => string | undefined;
   /** See `ClientHold.ended`. */
   readonly held: () => Promise<void> | undefined;
   /** Whether the region is offline or has left the account. */
@@ -102,11 +102,10 @@ export class ClientRouter {
     return this.#target.apis;
   };
 
-  /** For the global Cassandra port, which leads to a write region from any node. */
+  /** For the global Cassandra port. It leads to a write region, and while that is down serves reads here. */
   readonly globalApis = (): ApiTarget | undefined => {
     const address = this.#options.writer();
     if (address === undefined) return this.apis();
-    if (address === null) return undefined;
     if (this.#writer?.address !== address) {
       const accept: ApiTarget['accept'] = (api, client) => this.#tunnel(address, api, client);
       this.#writer = { address, apis: { accept, handle: (_api, request) => this.#route('table', request) } };
