@@ -6,6 +6,7 @@ export { LocalCluster } from './local/local-cluster.ts';
 export { remoteHome } from './logs/log-home.ts';
 export { MachineDeployment } from './machine/machine-deployment.ts';
 export { createNodeManagement } from './node-management.ts';
+export { NodeShards } from './routing/node-shards.ts';
 export { askCoordinator } from './setup/admin-client.ts';
 export { renewCredentials } from './setup/credentials.ts';
 export { engineWarnings } from './setup/engine-watch.ts';

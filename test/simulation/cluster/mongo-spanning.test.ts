@@ -1,7 +1,7 @@
 // A sharded MongoDB collection whose ranges lie in several shards.
 import { describe, expect, test, vi } from 'vitest';
 import { rangeIdOf, shardOf, shardsOf } from '../../../src/account/index.ts';
-import { NodeShards } from '../../../src/cluster/routing/node-shards.ts';
+import { NodeShards } from '../../../src/cluster/index.ts';
 import { shardFor } from '../../../src/engine/index.ts';
 import RECORDED from '../../integration/api/mongo/index-work.json' with { type: 'json' };
 import { messageOf } from '../../kit/mongo-client.ts';
