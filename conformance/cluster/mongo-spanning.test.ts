@@ -148,5 +148,6 @@ test('a range moves and a node dies, and no write is lost or applied twice', {
   expect(acknowledged.filter((field) => !counts.has(field))).toEqual([]);
   expect([...counts].filter(([, times]) => times > 1)).toEqual([]);
   expect(acknowledged.filter((field) => !streamed.has(field))).toEqual([]);
+  expect(failures.filter((failure) => failure.startsWith('transaction'))).toEqual([]);
   process.stdout.write(`${acknowledged.length} writes were acknowledged; failures: ${failures}\n`);
 });
