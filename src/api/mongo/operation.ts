@@ -24,6 +24,8 @@ import type { Scram, ScramChallenge } from './wire/scram.ts';
 import type { Topology } from './wire/topology.ts';
 
 const TIMEOUT_MS_DEFAULT = 60_000;
+/** A retryable write must end well within the 30 minutes for which its first retry records are kept. */
+const RETRYABLE_MS_MAX = 20 * 60_000;
 
 /** What all connections to one region share; in a cluster, those to one node. */
 export interface Services extends Omit<ApiContext, 'nodes'> {
@@ -160,10 +162,12 @@ export class Operation extends Fields {
     return Math.max(0, this.#deadlineMs - this.services.runtime.monotonicMs());
   }
 
-  /** Charges a write, and notes its position for the write concern. */
+  /** Charges a write, counts it as progress, and notes its position for the write concern. */
   recordWrite(scope: PartitionScope, { charge, containerRid, rangeId, sessionToken }: ResultHead): void {
     this.charge += charge;
     this.written.set(containerRid + rangeId, { scope, head: { rangeId, sessionToken } });
+    const elapsedMs = this.services.runtime.monotonicMs() - this.arrivedMs;
+    if (this.retry === undefined || elapsedMs < RETRYABLE_MS_MAX) this.noteProgress();
   }
 
   /** Yields to other clients if due, and enforces the timeout and `killOp`. */

@@ -15,7 +15,7 @@ import {
   unsupported,
   type Value,
 } from '../bson/index.ts';
-import { errorReply } from '../error-reply.ts';
+import { errorReply, isEngineError } from '../error-reply.ts';
 import { type Client, type Command, Operation, type Services } from '../operation.ts';
 import { originOf, timestampAfter } from '../session/cluster-time.ts';
 import { onceReplicated, writeConcernOf } from '../write/write-concern.ts';
@@ -68,6 +68,7 @@ const GENERIC_FIELDS = new Set([
   ...['readConcern', 'writeConcern', 'comment', 'maxTimeMS', 'apiVersion', 'apiStrict'],
   'apiDeprecationErrors',
 ]);
+const RETRYABLE_READS = new Set(['aggregate', 'count', 'distinct', 'find']);
 const READ_CONCERNS = ['local', 'available', 'majority', 'linearizable', 'snapshot'];
 const OK = double(1);
 const SIGNATURE = new RawDocument(encodeDocument(doc({ hash: new Binary(Buffer.alloc(20), 0), keyId: 0n })));
@@ -102,10 +103,22 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
     return reply.set('$clusterTime', clusterTime).set('operationTime', time);
   } catch (error) {
     if (running !== undefined) noteIfSlow(running, undefined);
-    return errorReply(error, services, body);
+    const isLateRead = running !== undefined && isEngineError(error, 'RequestTimeout') && mayRepeat(running);
+    const failure = isLateRead ? new MongoError('HostUnreachable', 'A shard did not answer in time') : error;
+    return errorReply(failure, services, body);
   } finally {
     services.activity.end(opid);
   }
+}
+
+/** Whether the command only reads and has time left, so that its driver may retry it or resume its stream. */
+function mayRepeat({ name, body, remainingMs }: Operation): boolean {
+  // The `maxTimeMS` of a `getMore` only limits its wait for new events.
+  if (name === 'getMore') return true;
+  const pipeline = body.get('pipeline');
+  const last = Array.isArray(pipeline) ? pipeline.at(-1) : undefined;
+  const writes = last instanceof Map && (last.has('$out') || last.has('$merge'));
+  return RETRYABLE_READS.has(name) && !writes && remainingMs > 0;
 }
 
 export function needsSignIn(name: string): boolean {

@@ -147,6 +147,5 @@ async function commit(
     for (const put of puts) insertInto(items, collection, put);
   });
   operation.recordWrite(scope, head);
-  operation.noteProgress();
   await operation.pause();
 }
