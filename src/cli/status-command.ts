@@ -102,7 +102,7 @@ function describeReplication(lines: readonly ReplicationLine[]): string[] {
     return (
       `${region.padEnd(width)}  ${own[0]?.role ?? ''}  partitions ${own.length}` +
       `  lag ${Math.max(0, ...lags.map((lag) => lag.operations))} operations` +
-      ` ${Math.max(0, ...lags.map((lag) => lag.ms))} ms` +
+      ` ${Math.round(Math.max(0, ...lags.map((lag) => lag.ms)))} ms` +
       `  siblings ${sum('siblings')}  tombstones ${sum('tombstones')}  conflicts ${sum('conflicts')}`
     );
   });

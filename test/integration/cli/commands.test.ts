@@ -153,7 +153,7 @@ describe('orrery status', () => {
     answers['GET /replication'] = {
       status: 200,
       body: [
-        { ...line, region: 'West US', lag: { 'North Europe': { operations: 3, ms: 40 } } },
+        { ...line, region: 'West US', lag: { 'North Europe': { operations: 3, ms: 40.0563 } } },
         { ...line, region: 'North Europe', lag: {} },
         { ...line, region: 'West US', lag: { 'North Europe': { operations: 9, ms: 10 } } },
       ],
