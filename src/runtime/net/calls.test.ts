@@ -61,6 +61,10 @@ test('closing fails the calls that wait, and those that come later, at once', as
   caller.close();
   call();
   await expect.poll(() => failures).toEqual([expect.any(NoResponseError), expect.any(NoResponseError)]);
+  expect(failures).toMatchObject([
+    { message: 'the channel is closed' },
+    { message: 'the channel is closed' },
+  ]);
 });
 
 test('a batching caller sends one frame a turn, and fails only the calls that cannot be sent', async () => {

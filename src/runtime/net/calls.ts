@@ -108,7 +108,7 @@ export class Caller {
 
   #failAll(): void {
     this.#isClosed = true;
-    for (const { fail } of [...this.#pending.values()]) fail();
+    for (const { fail } of [...this.#pending.values()]) fail(new NoResponseError('the channel is closed'));
   }
 }
 
