@@ -167,9 +167,7 @@ for (const state of ['refusing', 'hanging'] as const)
       cluster.crash(world.leader);
       expect(await cluster.until(() => world.leader)).toBeLessThan(3_000);
       const { term } = world.stream.head;
-      await cluster.until(
-        () => cluster.running.get(world.leader).node.account && cluster.coordinator === world.leader,
-      );
+      await cluster.until(async () => (await cluster.manage(world.leader, 'GET', '/account')).status === 200);
       void cluster.manage(world.leader, 'POST', '/split', { container: 'c' });
       await world.write(25);
       expect(world.checkpoints).toEqual(before);
