@@ -181,11 +181,8 @@ function requireOneCommit({ services }: Operation, first: DocumentPlace, next: D
     const part = range === undefined ? '' : `range ${range} of `;
     return `${part}${nameOf(one.collection.path)} is in shard ${shardOfPlace(one)}`;
   };
-  throw new MongoError(
-    'OperationNotSupportedInTransaction',
-    `A transaction writes to one shard, but ${describe(first)} and ${describe(next)}. ` +
-      remedy(first, next),
-  );
+  const problem = `A transaction writes to one shard, but ${describe(first)} and ${describe(next)}.`;
+  throw new MongoError('OperationNotSupportedInTransaction', `${problem} ${remedy(first, next)}`);
 }
 
 function shardOfPlace({ collection, key }: DocumentPlace): number {
