@@ -19,6 +19,8 @@ const PARALLEL = { partitions: 8, pieces: 64 };
 const POLL_MS = 50;
 /** Shorter than the silence after which a TransferClient gives up. */
 const PING_MS = 2_000;
+/** After this long without progress a piece counts as lost: pings end, and the client times out. */
+const PIECE_WAIT_MS = 14_000;
 
 /** Copies checkpoints of the partitions for which another region's log no longer reaches back far enough. */
 export class Seeder {
@@ -163,7 +165,7 @@ export class Seeder {
     if (this.#isOvertaken(partition, lsn)) return;
     if (!this.#ceilings.has(partition)) this.#ceilings.set(partition, lsn);
     await this.removeDownloads(partition, download);
-    const stopPinging = this.#ping(client);
+    let stopPinging = this.#ping(client);
     const isCopied = await copyBlob({
       blobs,
       name: download,
@@ -171,10 +173,12 @@ export class Seeder {
       read: (offset) => client.ask({ kind: 'read', name, offset }),
       piecesMax: () => Math.min(PIECES_IN_FLIGHT, this.#share('pieces')),
       onProgress: (copiedBytes) => {
+        stopPinging();
+        stopPinging = this.#ping(client);
         this.#progress.set(partition, { copiedBytes, totalBytes: sizeBytes });
         tally?.noteCopied(partition, (itemBytes * copiedBytes) / sizeBytes);
       },
-    }).finally(stopPinging);
+    }).finally(() => stopPinging());
     if (!isCopied || this.#isOvertaken(partition, lsn)) return;
     if (mustAnnounce && !(await this.#announce(partition, download))) return;
     await blobs.rename(download, renamedCheckpoint(download, { stage: 'seed' }));
@@ -184,9 +188,10 @@ export class Seeder {
   /** A source may wait long for its object store. Its empty answers show that it is alive meanwhile. */
   #ping(client: TransferClient<SeedRequest>): Cancel {
     const { runtime } = this.#context;
+    const endMs = runtime.monotonicMs() + PIECE_WAIT_MS;
     let cancel: Cancel;
     const ping = () => {
-      cancel = runtime.after(PING_MS, ping);
+      if (runtime.monotonicMs() < endMs) cancel = runtime.after(PING_MS, ping);
       void client.ask({ kind: 'read', name: '', offset: 0 });
     };
     cancel = runtime.after(PING_MS, ping);

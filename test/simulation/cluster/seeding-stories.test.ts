@@ -194,3 +194,14 @@ test('a source whose storage takes 8 s for each piece is not taken for dead', as
     expectRisingToWhole(await seed(cluster));
   });
 });
+
+test('a piece that never comes is asked for again, although its source answers pings', async () => {
+  const cluster = world();
+  await cluster.play(async () => {
+    await fill(cluster, SHARDS);
+    let pieces = 0;
+    watchPieces(cluster, () => cluster.sleep(++pieces === 1 ? 3_600_000 : 0));
+    await seed(cluster);
+    expect(await cluster.items('B1')).toHaveLength(IDS.length);
+  });
+});
