@@ -29,7 +29,7 @@ export type SeedingRow = SeedingFigures & {
 const NOTHING: SeedingFigures = { totalBytes: 0, copiedBytes: 0, loadedBytes: 0 };
 
 /**
- * Compares each region that catches up with the others, when somebody asks. It keeps the highest figures, so
+ * Compares each region that catches up with the others, on each request. It keeps the highest figures, so
  * none falls while a shard has no leader, or repeats a part of its copy.
  */
 export class SeedingWatch {
