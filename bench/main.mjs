@@ -353,9 +353,9 @@ function rowsOfQuerying({ plans = {}, members = {} }) {
     const times = [uncachedUs, cachedUs, newStringUs, newValuesUs].map((us) => number(us));
     return [`plan, new text / same string / new string / new values: ${name}`, `${times.join(' / ')} us`];
   });
-  const read = Object.entries(members).map(([name, { wholeUs, membersUs }]) => [
-    `parsing / reading ${name}`,
-    `${number(wholeUs)} / ${number(membersUs)} us`,
+  const read = Object.entries(members).map(([name, { wholeUs, scalarUs, membersUs }]) => [
+    `parsing / scalar search / SIMD search of ${name}`,
+    `${number(wholeUs)} / ${number(scalarUs)} / ${number(membersUs)} us`,
   ]);
   return [...planned, ...read];
 }

@@ -1,22 +1,27 @@
-// `npm run build:wasm`: compiles the vector kernel into a TypeScript module, which tests and bundles import like
-// any other. With `--check`, fails if the committed module differs from its source.
+// `npm run build:wasm`: compiles each kernel into a TypeScript module, which tests and bundles import like any
+// other. With `--check`, fails if a committed module differs from its source.
 import { readFile, writeFile } from 'node:fs/promises';
+import { basename } from 'node:path';
 import loadWabt from 'wabt';
 
-const SOURCE = new URL('../src/index/vector/distance.wat', import.meta.url);
-const TARGET = new URL('../src/index/vector/distance-wasm.ts', import.meta.url);
+const KERNELS = ['src/index/vector/distance', 'src/base/fields/search'];
 
-const parsed = (await loadWabt()).parseWat('distance.wat', await readFile(SOURCE, 'utf8'), { simd: true });
-parsed.validate();
-const base64 = Buffer.from(parsed.toBinary({}).buffer).toString('base64');
-const text = `/** distance.wat, compiled by \`npm run build:wasm\`, in base64. Do not edit. */
-export const DISTANCE_WASM: string = \`
+const wabt = await loadWabt();
+for (const kernel of KERNELS) {
+  const name = basename(kernel);
+  const source = await readFile(new URL(`../${kernel}.wat`, import.meta.url), 'utf8');
+  const target = new URL(`../${kernel}-wasm.ts`, import.meta.url);
+  const parsed = wabt.parseWat(`${name}.wat`, source, { simd: true });
+  parsed.validate();
+  const base64 = Buffer.from(parsed.toBinary({}).buffer).toString('base64');
+  const text = `/** ${name}.wat, compiled by \`npm run build:wasm\`, in base64. Do not edit. */
+export const ${name.toUpperCase()}_WASM: string = \`
 ${base64.match(/.{1,100}/g).join('\n')}
 \`;
 `;
-
-if (!process.argv.includes('--check')) await writeFile(TARGET, text);
-else if ((await readFile(TARGET, 'utf8')).replaceAll('\r', '') !== text) {
-  process.stderr.write('distance-wasm.ts is out of date: run npm run build:wasm\n');
-  process.exitCode = 1;
+  if (!process.argv.includes('--check')) await writeFile(target, text);
+  else if ((await readFile(target, 'utf8')).replaceAll('\r', '') !== text) {
+    process.stderr.write(`${name}-wasm.ts is out of date: run npm run build:wasm\n`);
+    process.exitCode = 1;
+  }
 }

@@ -1,5 +1,5 @@
 // What a query looks at of an item, read from its bytes, against parsing the item. No server.
-import { MemberReader } from '../../dist/sql/execution/member-reader.js';
+import { FieldExtractor } from '../../dist/base/index.js';
 
 const SIZES = [300, 1_000, 4_000, 16_000, 64_000];
 const PATHS = {
@@ -24,10 +24,10 @@ export function measureMembers() {
         Buffer.from(JSON.stringify(itemOf(kind, bytes, n))),
       );
       for (const [name, paths] of Object.entries(PATHS)) {
-        const reader = new MemberReader(paths);
         figures[`${kind} of ${bytes} bytes, ${name}`] = compare(texts, {
-          wholeUs: (text) => JSON.parse(text.toString('utf8')),
-          membersUs: (text) => reader.read(text),
+          wholeUs: { expect() {}, read: (text) => JSON.parse(text.toString('utf8')) },
+          scalarUs: new FieldExtractor(paths, { simd: null }),
+          membersUs: new FieldExtractor(paths),
         });
       }
     }
@@ -53,7 +53,7 @@ function itemOf(kind, bytes, n) {
 function compare(texts, readers) {
   const times = Object.fromEntries(Object.keys(readers).map((name) => [name, []]));
   for (let round = 0; round < ROUNDS; round++) {
-    for (const [name, read] of Object.entries(readers)) times[name].push(timeOf(texts, read));
+    for (const [name, reader] of Object.entries(readers)) times[name].push(timeOf(texts, reader));
   }
   const medians = Object.entries(times).map(([name, all]) => {
     const warm = all.slice(WARM_UP_ROUNDS).sort((a, b) => a - b);
@@ -62,12 +62,15 @@ function compare(texts, readers) {
   return Object.fromEntries(medians);
 }
 
-function timeOf(texts, read) {
+function timeOf(texts, reader) {
   const bytes = texts.reduce((sum, text) => sum + text.length, 0);
   const times = Math.ceil(BYTES_PER_ROUND / bytes);
   let numbers = 0;
   const before = process.cpuUsage();
-  for (let i = 0; i < times; i++) for (const text of texts) numbers += read(text).n;
+  for (let i = 0; i < times; i++) {
+    reader.expect(texts);
+    for (const text of texts) numbers += reader.read(text).n;
+  }
   const { user, system } = process.cpuUsage(before);
   if (Number.isNaN(numbers)) throw new Error('every item has the property');
   return (user + system) / times / texts.length;

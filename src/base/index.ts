@@ -17,6 +17,7 @@ export {
   restoreDigits,
   restoreMovedIntegers,
 } from './exact-json.ts';
+export { FieldExtractor } from './fields/field-extractor.ts';
 export { addCounts, FINE_BOUNDS, Histogram, type HistogramSnapshot } from './histogram.ts';
 export { isJsonObject, type Json, type JsonObject, stringifyJson } from './json.ts';
 export {

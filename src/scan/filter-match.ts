@@ -33,6 +33,21 @@ export function filterPredicate(filter: Filter, compileRegex?: RegexCompiler): P
   }
 }
 
+/** The paths that `filterPredicate` reads, each up to its first array. */
+export function filterPaths(filter: Filter): string[][] {
+  const paths = new Map<string, string[]>();
+  const note = (term: Filter): void => {
+    if ('terms' in term) term.terms.forEach(note);
+    else if (term.kind !== 'words' && term.kind !== 'near') {
+      const end = term.path.indexOf(ANY_ELEMENT);
+      const path = term.path.slice(0, end < 0 ? undefined : end) as string[];
+      paths.set(JSON.stringify(path), path);
+    }
+  };
+  note(filter);
+  return [...paths.values()];
+}
+
 /** Whether `filterPredicate` accepts only items that match. */
 export function isDecidable(filter: Filter): boolean {
   if ('terms' in filter) return filter.terms.every(isDecidable);

@@ -18,7 +18,7 @@ export { listRows, readColumns } from './column-reader.ts';
 export { type Column, type ColumnTable, itemOfRow, RowMemo } from './columns.ts';
 export { equalTo, equalToAny, equalToManySteps, scanPath } from './equal-access.ts';
 export { conjuncts, type FilterTarget, planFilter, valueRangeOf } from './filter-access.ts';
-export { filterPredicate, isDecidable, isWithin } from './filter-match.ts';
+export { filterPaths, filterPredicate, isDecidable, isWithin } from './filter-match.ts';
 export {
   type CandidateScope,
   estimateAccess,

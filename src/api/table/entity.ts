@@ -1,5 +1,5 @@
 /** How an entity is stored as an item. */
-import type { JsonObject } from '../../base/index.ts';
+import { FieldExtractor, type JsonObject } from '../../base/index.ts';
 import { hybridTime, unixMs } from '../../causality/index.ts';
 import { originOfEtag, timeOfEtag } from '../../resource/index.ts';
 import { EDM, type EdmValue, encodeTicks, formatTicks, isEdmValue } from './edm.ts';
@@ -58,6 +58,17 @@ export function entityEtag(itemEtag: string): string {
   return etagOfTimestamp(formatTicks(ticksOf(itemEtag)));
 }
 
+/** Reads an entity's key, and what `Entity.get` needs for these names. */
+export function propertyExtractor(names: Iterable<string>): FieldExtractor {
+  const paths = [['$pk'], ['id']];
+  for (const name of names) {
+    if (name === 'Timestamp') paths.push(['_etag']);
+    else if (name !== 'PartitionKey' && name !== 'RowKey')
+      paths.push([storedName(name), '$t'], [storedName(name), '$v']);
+  }
+  return new FieldExtractor(paths);
+}
+
 /** A stored item, read as an entity. */
 export class Entity implements EntityKey {
   readonly item: JsonObject;
@@ -65,8 +76,9 @@ export class Entity implements EntityKey {
   readonly rowKey: string;
   #timestamp: string | undefined;
 
-  constructor(body: Buffer) {
-    this.item = JSON.parse(body.toString()) as JsonObject;
+  /** With `fields`, from `propertyExtractor`, the entity has only its key and those properties. */
+  constructor(body: Buffer, fields?: FieldExtractor) {
+    this.item = fields?.read(body) ?? (JSON.parse(body.toString()) as JsonObject);
     this.partitionKey = this.item.$pk as string;
     this.rowKey = this.item.id === EMPTY_ID ? '' : (this.item.id as string);
   }

@@ -35,6 +35,13 @@ export function matches(condition: Condition, row: { get(name: string): EdmValue
   }
 }
 
+/** The properties that a condition compares. */
+export function namesIn(condition: Condition, names = new Set<string>()): Set<string> {
+  if (condition.kind === 'compare') return names.add(condition.name);
+  for (const term of condition.kind === 'not' ? [condition.term] : condition.terms) namesIn(term, names);
+  return names;
+}
+
 /** The value of an Int32, Int64 or Double; undefined for the other types. */
 export function numberOf({ $t, $v }: EdmValue): number | bigint | undefined {
   if ($t === EDM.Int64) return decodeInt64(String($v));

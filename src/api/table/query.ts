@@ -3,9 +3,9 @@
 import type { Engine, IdRange, ScanRequest } from '../../engine/index.ts';
 import type { Bound, Filter } from '../../resource/index.ts';
 import { scanPages } from '../protocol/index.ts';
-import { Entity, type EntityKey, idOf } from './entity.ts';
+import { Entity, type EntityKey, idOf, propertyExtractor } from './entity.ts';
 import { TableError } from './errors.ts';
-import { type Condition, matches } from './filter.ts';
+import { type Condition, matches, namesIn } from './filter.ts';
 import { indexFilter } from './index-filter.ts';
 import { pathOf } from './tables.ts';
 
@@ -39,19 +39,21 @@ export async function queryPage(engine: Engine, query: Query): Promise<Page> {
   const { rows } = page;
   let examined = 0;
   let length = 0;
+  const tested = propertyExtractor(namesIn(query.condition));
   // One more than fits shows whether a next page exists. Scans grow as the condition rejects entities.
   const scanSize = () => Math.min(SCAN_SIZE_MAX, query.top - rows.length + 1 + (examined - rows.length));
   for await (const { rows: items, charge, examinedCount } of scanAll(engine, query, scanSize)) {
     page.charge += charge;
     page.examined += examinedCount;
+    tested.expect(items);
     for (const item of items) {
-      const entity = new Entity(item);
+      const entity = new Entity(item, tested);
       // The SQL API can write items without a PartitionKey.
       if (typeof entity.partitionKey !== 'string') continue;
       if (++examined > EXAMINED_MAX) return { ...page, next: entity };
       if (!matches(query.condition, entity)) continue;
       if (rows.length === query.top || length > PAGE_LENGTH_MAX) return { ...page, next: entity };
-      const text = query.render(entity);
+      const text = query.render(new Entity(item));
       length += text.length;
       rows.push(text);
     }

@@ -1,5 +1,5 @@
 /** Scans in the order of an index. Ties are broken by item number. */
-import { type Json, type JsonObject, prefixEnd } from '../../base/index.ts';
+import { FieldExtractor, type Json, prefixEnd } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   allRange,
@@ -41,12 +41,14 @@ export class OrderedScan {
   readonly #index: OrderIndex;
   readonly #page: ScanPage;
   readonly #start: OrderPosition | undefined;
+  readonly #keys: FieldExtractor;
 
   constructor(scope: CandidateScope, index: OrderIndex, page: ScanPage, start: OrderPosition | undefined) {
     this.#scope = scope;
     this.#index = index;
     this.#page = page;
     this.#start = start;
+    this.#keys = new FieldExtractor(index.parts.map(({ path }) => path));
   }
 
   /** Fills the page. Returns the position after which the next page starts; undefined at the end. */
@@ -142,6 +144,7 @@ export class OrderedScan {
     const positions: OrderPosition[] = [];
     let length = 0;
     for await (const items of this.#loaded(numbers, POSTINGS_BATCH_SIZE)) {
+      this.#keys.expect(items.map(({ text }) => text));
       for (const position of items.map((item) => this.#positionOf(item))) {
         if (this.#start !== undefined && this.#compare(position, this.#start) <= 0) continue;
         positions.push(position);
@@ -156,7 +159,7 @@ export class OrderedScan {
   }
 
   #positionOf({ text, number }: SourceItem): OrderPosition {
-    const item = JSON.parse(text.toString()) as JsonObject;
+    const item = this.#keys.read(text);
     return { number, keys: this.#index.parts.map(({ path }) => ({ value: sortKeyOf(valueAt(item, path)) })) };
   }
 

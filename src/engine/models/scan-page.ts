@@ -1,6 +1,6 @@
-import type { Json } from '../../base/index.ts';
+import { FieldExtractor, type Json } from '../../base/index.ts';
 import type { Filter } from '../../resource/index.ts';
-import { type ColumnTable, filterPredicate, PostingMeter } from '../../scan/index.ts';
+import { type ColumnTable, filterPaths, filterPredicate, PostingMeter } from '../../scan/index.ts';
 import type { ColumnRequest, ScanRequest } from '../model-operations.ts';
 import { scanCharge } from '../requests/charge.ts';
 import type { Pace } from '../requests/pace.ts';
@@ -28,7 +28,10 @@ export class ScanPage {
   chargedElsewhere = 0;
   #bytes = 0;
   readonly #countMax: number;
-  #matches: ((item: Json) => boolean) | undefined;
+  /** Made for the first item that no index has shown to match. */
+  #test: { readonly fields: FieldExtractor; readonly matches: (item: Json) => boolean } | undefined;
+  /** The entries that `fill` is passing, until the first of them is tested. */
+  #batch: readonly unknown[] | undefined;
 
   constructor(
     { filter = NO_FILTER, countOnly = false, itemCountMax = -1, columns }: ScanRequest,
@@ -61,11 +64,19 @@ export class ScanPage {
   offer(text: Buffer, isMatch = false): void {
     this.examinedCount++;
     this.examinedBytes += text.length;
-    if (!isMatch && this.filter !== NO_FILTER) {
-      this.#matches ??= filterPredicate(this.filter, compileRegex);
-      if (!this.#matches(JSON.parse(text.toString()) as Json)) return;
-    }
-    this.add(text);
+    if (isMatch || this.filter === NO_FILTER || this.#matches(text)) this.add(text);
+  }
+
+  #matches(text: Buffer): boolean {
+    const { filter } = this;
+    this.#test ??= {
+      fields: new FieldExtractor(filterPaths(filter)),
+      matches: filterPredicate(filter, compileRegex),
+    };
+    const { fields, matches } = this.#test;
+    if (this.#batch !== undefined) fields.expect(textsOf(this.#batch));
+    this.#batch = undefined;
+    return matches(fields.read(text));
   }
 
   /** Adds a row that did not have to be loaded. */
@@ -81,6 +92,7 @@ export class ScanPage {
     let last: T | undefined;
     for await (const batch of batches) {
       if (last !== undefined && this.pace.isOverdue()) return last;
+      this.#batch = batch;
       for (const entry of batch) {
         if (this.room === 0) return last;
         take(entry);
@@ -90,4 +102,12 @@ export class ScanPage {
     }
     return undefined;
   }
+}
+
+/** The texts of the entries that are loaded items. */
+function textsOf(entries: readonly unknown[]): Buffer[] {
+  const texts: Buffer[] = [];
+  for (const { text } of entries as readonly { readonly text?: Buffer }[])
+    if (text !== undefined) texts.push(text);
+  return texts;
 }

@@ -70,8 +70,11 @@ async function fewMatches(scope: CandidateScope): Promise<Gathered | undefined> 
 }
 
 /** Whether the item lies in the key range that the scan is confined to. */
-export function isInScope({ epk }: SourceItem, { epkRange }: CandidateScope): boolean {
-  return epkRange === undefined || (epk >= epkRange.min && epk < epkRange.max);
+export function isInScope(item: SourceItem, { epkRange }: CandidateScope): boolean {
+  if (epkRange === undefined) return true;
+  // A stored item decodes its key for this.
+  const { epk } = item;
+  return epk >= epkRange.min && epk < epkRange.max;
 }
 
 /** Undefined unless the matches are all items, or those in or outside a range with one posting per item. */

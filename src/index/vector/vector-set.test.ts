@@ -56,6 +56,6 @@ test('distances stay right when memory grows and when the slot of the probe is r
   expect(set.distance(set.add(filled(37)), 39)).toBe(4_095 * 4);
 });
 
-test('the committed kernel is compiled from distance.wat', () => {
+test('the committed kernels are compiled from their sources', () => {
   expect(() => execFileSync(process.execPath, ['scripts/build-wasm.js', '--check'])).not.toThrow();
 });

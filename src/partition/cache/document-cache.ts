@@ -80,6 +80,12 @@ export class DocumentCache {
     return new StoredDocument(number, { bytes, start, textStart, end, isUnindexed }, lsn);
   }
 
+  /** Whether `get` would find the document. */
+  has(owner: number, number: Incarnation, asOf: number): boolean {
+    const found = this.#find(owner, number);
+    return found !== undefined && found.slab.view.getFloat64(found.at + FIELD.since) <= asOf;
+  }
+
   /** Counts a miss, and says whether a document of `length` bytes is to be cached. */
   admits(length: number): boolean {
     if (this.#bytes + this.#slabBytes + length <= this.#bytesMax) return true;

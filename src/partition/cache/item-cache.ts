@@ -140,6 +140,11 @@ export class PartitionCache {
     return this.#shared.documents.get(this.#owner, number, flushes, 'view');
   }
 
+  /** Whether `document` would find it. */
+  has(number: Incarnation, flushes: number): boolean {
+    return this.#shared.documents.has(this.#owner, number, flushes);
+  }
+
   /** May cache a document of such a snapshot, unless a later flush could have changed it. */
   offer(document: StoredDocument, flushes: number): void {
     const { documents } = this.#shared;

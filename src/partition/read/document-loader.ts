@@ -9,6 +9,11 @@ import type { PartitionReader } from '../partition-interfaces.ts';
 /** So few reads cost less on this thread than a hop to the thread pool does. */
 const SYNC_READS_MAX = 4;
 
+/** `areCached` looks at so many numbers of a batch. */
+const SAMPLE_SIZE = 16;
+/** A lookup in the store costs about as much as this many records from a cursor. */
+const RECORDS_PER_LOOKUP = 3;
+
 /** Reads a snapshot's documents through the cache. Create it in the same step as the snapshot. */
 export class DocumentLoader {
   readonly #partition: PartitionNumber;
@@ -21,6 +26,20 @@ export class DocumentLoader {
     this.#cache = cache;
     this.#snapshot = snapshot;
     this.#flushes = cache.flushes;
+  }
+
+  /** Whether `load` is cheaper than a cursor over these documents, which are neighbours in the store. */
+  areCached(numbers: readonly Incarnation[]): boolean {
+    const stride = Math.ceil(numbers.length / SAMPLE_SIZE);
+    let misses = 0;
+    for (let place = 0; place < numbers.length; place += stride)
+      if (!this.#cache.has(numbers[place] as Incarnation, this.#flushes)) misses += stride;
+    return misses <= Math.max(SYNC_READS_MAX, numbers.length / RECORDS_PER_LOOKUP);
+  }
+
+  /** May cache a document that a cursor of the snapshot has read. As for `load`, it must not be dirty. */
+  offer(document: StoredDocument): void {
+    if (!this.#cache.has(document.number, this.#flushes)) this.#cache.offer(document, this.#flushes);
   }
 
   /**

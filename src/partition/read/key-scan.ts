@@ -41,6 +41,7 @@ export async function* scanKeys(
     .sort(compare);
   const shadowed = new Set(dirty.map(({ key }) => key));
   const shown = partition.expiry.asOfNow();
+  const expires = partition.expiry.hides;
   const rowOf = (key: ItemKey, put: StoredPut | undefined): KeyedText => {
     const body = shown(put)?.body;
     return { key, text: body && asBuffer(body) };
@@ -55,9 +56,11 @@ export async function* scanKeys(
     const last = records[batchSize - 1];
     const current = shadowed.size === 0 ? records : records.filter(({ key }) => !shadowed.has(key));
     const documents = await loader.load(current.map(({ state }) => settledNumber(state)));
-    const rows = current.map(({ key }, index) =>
-      rowOf(key, documents[index]?.put ?? loadItem(snapshot, number, key)?.visible),
-    );
+    const rows = current.map(({ key }, index) => {
+      const document = documents[index];
+      if (document !== undefined && !expires) return { key, text: document.text };
+      return rowOf(key, document?.put ?? loadItem(snapshot, number, key)?.visible);
+    });
     const beyond = last === undefined ? -1 : dirty.findIndex((item) => compare(item, last) > 0);
     for (const item of dirty.splice(0, beyond < 0 ? dirty.length : beyond))
       rows.push(rowOf(item.key, item.hold().visible));

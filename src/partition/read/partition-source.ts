@@ -50,6 +50,7 @@ import type { VectorViews } from '../indexing/vector-views.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import type { TransactionOverlay } from '../write/transaction.ts';
 import { DocumentLoader } from './document-loader.ts';
+import { FullScan } from './full-scan.ts';
 import {
   ConvertedCursor,
   comparePostings,
@@ -124,6 +125,7 @@ export async function openSource(
   // All of one moment, though there is more in it than others should have to wait for.
   const source = new PartitionSource(partition, store, dependencies, view);
   const unstored = found ?? partition.dirty.list();
+  source.mayShowOutdated = unstored.length < partition.dirty.size;
   const shown = view.withExpired === true ? (put?: StoredPut) => put : partition.expiry.asOfNow();
   const { indexer } = partition;
   const { lsn } = partition.applied;
@@ -139,6 +141,8 @@ export async function openSource(
 }
 
 class PartitionSource implements QuerySource {
+  /** Some dirty items are not hidden (see `SourceView.matching`), so a full scan must not fill the cache. */
+  mayShowOutdated = false;
   readonly #number: PartitionNumber;
   readonly #snapshot: StoreSnapshot;
   readonly #documents: DocumentLoader;
@@ -341,9 +345,12 @@ class PartitionSource implements QuerySource {
       );
       return new KeyedNumbers(scans, epkRange, after, this.#passing);
     }
-    if (isBare !== true || this.#withUnindexed) return this.#allNumbers(after);
+    if (this.#withUnindexed || (isBare !== true && this.mayShowOutdated)) return this.#allNumbers(after);
     const parts = this.#reader.scan({ ...ALL_RANGE, after: { term: ALL_TERM, number: after } });
-    return new StoredNumbers(parts, this.#passing);
+    const listed = new StoredNumbers(parts, this.#passing);
+    if (isBare === true) return listed;
+    const areCached = (numbers: readonly ItemNumber[]) => this.#documents.areCached(numbers);
+    return new FullScan({ listed, areCached, readAfter: (number) => this.#allNumbers(number) }, after);
   }
 
   #allNumbers(after: ItemNumber): NumberCursor {
@@ -359,6 +366,7 @@ class PartitionSource implements QuerySource {
     if (this.#hidden.has(number)) return undefined;
     const item = this.#sourceItem(number, value);
     if (item === undefined) return undefined;
+    if (!this.#withUnindexed && !this.mayShowOutdated) this.#documents.offer(item);
     // Whoever scans without loading must not fill the memory with what it passes by.
     if (this.#met.size >= MET_MAX) this.#met = new Map();
     this.#met.set(number, item);
@@ -398,11 +406,11 @@ class PartitionSource implements QuerySource {
     return stored.map((document, place) => (document ? this.#unlessLeftOut(document) : known[place]));
   }
 
-  #sourceItem(number: ItemNumber, value: Buffer): SourceItem | undefined {
+  #sourceItem(number: ItemNumber, value: Buffer): StoredDocument | undefined {
     return this.#unlessLeftOut(StoredDocument.of(number, value));
   }
 
-  #unlessLeftOut(document: StoredDocument): SourceItem | undefined {
+  #unlessLeftOut(document: StoredDocument): StoredDocument | undefined {
     return this.#isLeftOut(document.layout) ? undefined : document;
   }
 

@@ -24,7 +24,7 @@ import {
 import { unsupported } from '../syntax/syntax-error.ts';
 import { checkValueDepth } from '../syntax/value-depth.ts';
 import { type Binder, type Evaluator, type Frame, type GroupKey, ITEM_SLOT } from './binder.ts';
-import { withPath } from './touched-paths.ts';
+import { type TouchedPaths, withPath } from './touched-paths.ts';
 
 /** A query made ready to read rows. */
 export interface Block {
@@ -32,6 +32,8 @@ export interface Block {
   readonly inner: { readonly block: Block; readonly slot: number } | undefined;
   /** What of the condition is known before the sources have values; undefined when that is nothing. */
   readonly predicate: Predicate | undefined;
+  /** The properties of the item that `predicate` looks at. */
+  readonly tested: TouchedPaths;
   /** Sources of FROM, but for the item itself. */
   readonly levels: readonly Level[];
   /** Undefined when each row stays a row. */
@@ -70,7 +72,7 @@ export function* blockSteps(
   checkValueDepth(query);
   const from = yield* fromSteps(query.from ?? [], binder, readsItem);
   checkSelection(query, binder);
-  const { predicate, levels } = yield* whereSteps(query.where, from, binder);
+  const { predicate, tested, levels } = yield* whereSteps(query.where, from, binder);
   const expressionsBefore = binder.steps.total;
   const keys: GroupKey[] = [];
   for (const expression of query.groupBy ?? []) {
@@ -86,7 +88,7 @@ export function* blockSteps(
   const grouping = isGrouped ? { keys, aggregates: binder.aggregates, site } : undefined;
   const { isDistinct } = query;
   const effort = EFFORT_OF_ROW + effortOfExpressions(binder.steps.total - expressionsBefore);
-  return { inner: from.inner, predicate, levels, grouping, isDistinct, site, projection, effort };
+  return { inner: from.inner, predicate, tested, levels, grouping, isDistinct, site, projection, effort };
 }
 
 function checkSelection({ selection, from, groupBy }: Query, binder: Binder): void {
@@ -256,7 +258,7 @@ function* whereSteps(
   where: Expression | undefined,
   from: From,
   binder: Binder,
-): Steps<Pick<Block, 'predicate' | 'levels'>> {
+): Steps<Pick<Block, 'predicate' | 'tested' | 'levels'>> {
   const terms = where?.kind === 'logical' && where.operator === 'AND' ? where.terms : where ? [where] : [];
   // First those that look at no level.
   const byDepth = [[], ...from.levels.map((): Expression[] => [])];
@@ -268,7 +270,12 @@ function* whereSteps(
     const effort = EFFORT_OF_STEP + effortOfExpressions(binder.steps.total - before);
     levels.push({ slot, values, filter, effort });
   }
-  return { predicate: yield* filterSteps(byDepth[0], binder), levels };
+  const { touched } = binder;
+  binder.touched = [];
+  const predicate = yield* filterSteps(byDepth[0], binder);
+  const tested: TouchedPaths = binder.touched;
+  binder.touched = tested?.reduce(withPath, touched);
+  return { predicate, tested, levels };
 }
 
 function* filterSteps(terms: readonly Expression[] = [], binder: Binder): Steps<Predicate | undefined> {

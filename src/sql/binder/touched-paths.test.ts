@@ -31,7 +31,16 @@ test.each([
   'SELECT VALUE x FROM c JOIN x IN c',
   'SELECT VALUE MAKELIST(c) FROM c',
   'SELECT VALUE c.constructor FROM c',
-  'SELECT c.a, c.b, c.d, c.e, c.f, c.g, c.h, c.i, c.j FROM c',
+  `SELECT ${Array.from({ length: 33 }, (_, n) => `c.p${n}`)} FROM c`,
 ])('%s looks at more', (query) => {
   expect(compileQuery(query).touched).toBeUndefined();
+});
+
+test.each<[query: string, paths: string[] | undefined]>([
+  ['SELECT VALUE {all: c} FROM c WHERE c.a.b = 1 OR c.n > 2', ['a.b', 'n']],
+  ['SELECT VALUE t FROM c JOIN t IN c.tags WHERE t.n = c.m AND c.a = 1', ['a']],
+  ['SELECT c.id FROM c WHERE EXISTS(SELECT VALUE t FROM t IN c.tags WHERE c.z = 1)', ['tags', 'z']],
+  ['SELECT c.id FROM c WHERE c.a = 1 AND c != {}', undefined],
+])('the condition of %s looks at %j', (query, paths) => {
+  expect(compileQuery(query).reader.tested?.map((path) => path.join('.'))).toEqual(paths);
 });

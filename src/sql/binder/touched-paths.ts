@@ -4,8 +4,8 @@ import { type DocumentPath, isSamePath } from './document-path.ts';
 /** Properties of an item, each once; undefined when more of it is looked at. */
 export type TouchedPaths = readonly DocumentPath[] | undefined;
 
-/** Looking for more names than this takes as long as parsing the item. */
-const PATHS_MAX = 8;
+/** Decoding more values than this takes about as long as parsing a common item. */
+const PATHS_MAX = 32;
 const STEPS_MAX = 16;
 
 /** The same and one path more; the item itself is the path without steps. */

@@ -1,11 +1,11 @@
 import { createHook } from 'node:async_hooks';
 import { describe, expect, test, vi } from 'vitest';
 import { ArraySource, DEFAULT_POLICY, NO_POLICY, page, values } from '../../../test/kit/array-source.ts';
-import type { JsonObject } from '../../base/index.ts';
+import { watchBuilding } from '../../../test/kit/watched-building.ts';
+import { FieldExtractor, type JsonObject } from '../../base/index.ts';
 import { beginEnvironment } from '../eval/environment.ts';
 import type { FunctionCaller } from '../eval/user-functions.ts';
 import { CarryOvers } from './carry-over.ts';
-import { MemberReader } from './member-reader.ts';
 
 const callFunctions: FunctionCaller = async (calls) => calls.map(({ operands: [x] }) => Number(x) + 1);
 
@@ -80,6 +80,23 @@ describe('promises come with chunks of items and not with each', () => {
   });
 });
 
+test.each([
+  ['SELECT VALUE {all: c} FROM c WHERE c.n % 50 = 0', 0],
+  ['SELECT VALUE c.lines FROM c WHERE c.n % 50 = 0', 0],
+  ['SELECT VALUE c.lines FROM c WHERE c.n % 50 = 0', 20_000],
+  ['SELECT c.lines[0].sku, COUNT(1) AS n FROM c WHERE c.n % 50 = 0 GROUP BY c.lines[0].sku', 0],
+  ['SELECT VALUE l FROM c JOIN l IN c.lines WHERE c.n % 50 = 0', 0],
+])('%s builds only the items that pass (padded by %i)', async (query, padding) => {
+  const item = (n) => ({ id: String(n), n, lines: [{ sku: `built ${n}` }], padding: 'x'.repeat(padding) });
+  const source = new ArraySource(
+    Array.from({ length: 200 }, (_, n) => item(n)),
+    NO_POLICY,
+  );
+  const { result, built } = await watchBuilding(() => page(source, query));
+  expect(result.rows).toHaveLength(4);
+  expect(built).toEqual([0, 50, 100, 150]);
+});
+
 describe('queries that call functions', () => {
   const items = (count: number, more: JsonObject = {}) =>
     Array.from({ length: count }, (_, n) => ({ id: String(n), n, ...more }));
@@ -94,7 +111,7 @@ describe('queries that call functions', () => {
   ])('%s: each item is read once (padded by %i)', async (query, padding) => {
     const source = new ArraySource(items(100, { padding: 'x'.repeat(padding) }), NO_POLICY);
     const parse = vi.spyOn(JSON, 'parse');
-    const read = vi.spyOn(MemberReader.prototype, 'read');
+    const read = vi.spyOn(FieldExtractor.prototype, 'read');
     try {
       await page(source, query, { callFunctions });
       const parsed = parse.mock.calls.filter(([text]) => text.includes('"id"'));

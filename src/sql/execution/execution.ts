@@ -131,7 +131,7 @@ export class Execution {
     });
     this.gathered = carried?.gathered;
     this.sorted = carried?.sorted;
-    this.reader = new ItemReader(compiled.touched);
+    this.reader = new ItemReader(compiled);
     this.neededCalls = compiled.callsFunctions ? new NeededCalls(this) : undefined;
     const isDistinct = block.isDistinct && !isGathering;
     this.#distinct = isDistinct
@@ -186,6 +186,7 @@ export class Execution {
 
   async load(numbers: readonly number[]): Promise<(SourceItem | undefined)[]> {
     const items = await this.source.load(numbers);
+    this.reader.expect(items);
     this.#retrievedCount += items.length;
     let bytes = 0;
     for (const item of items) bytes += item?.text.length ?? 0;
@@ -276,13 +277,9 @@ export class Execution {
    */
   admit(item: SourceItem, known: { isExact: boolean; isConfined: boolean; isParsed: boolean }): boolean {
     if (!known.isConfined && !this.isInRange(item)) return false;
-    const { predicate } = this.compiled;
+    const predicate = known.isExact ? undefined : this.compiled.predicate;
     this.#sincePause += this.#itemWeight + item.text.length / BYTES_LIKE_AN_ITEM;
-    const needsFilter = !known.isExact && predicate !== undefined;
-    const { slots, work } = this.frame;
-    if (needsFilter || known.isParsed) slots[ITEM_SLOT] = this.reader.read(item, work);
-    work.beginRow();
-    return !needsFilter || predicate(this.frame);
+    return this.reader.admit(item, this.frame, predicate, known.isParsed);
   }
 
   /**

@@ -1,9 +1,18 @@
-import { assert, type JsonObject, parseWithLongs, type Steps } from '../../base/index.ts';
+import {
+  assert,
+  FieldExtractor,
+  type Json,
+  type JsonObject,
+  parseWithLongs,
+  type Steps,
+} from '../../base/index.ts';
 import type { SourceItem } from '../../scan/index.ts';
+import { type Frame, ITEM_SLOT } from '../binder/binder.ts';
+import type { CompiledQuery } from '../binder/compiled-query.ts';
 import type { TouchedPaths } from '../binder/touched-paths.ts';
+import type { Predicate } from '../eval/evaluate.ts';
 import { parseSteps, textSteps } from '../eval/long-json.ts';
 import type { LongWork } from '../eval/long-work.ts';
-import { MemberReader } from './member-reader.ts';
 
 /** Items that are larger are parsed in pieces where it takes long. */
 const LARGE_ITEM_BYTES = 16_384;
@@ -12,70 +21,125 @@ const PARSED_LIKE_EFFORT = 2;
 const PASSED_LIKE_EFFORT = 16;
 /** Texts of items that are kept, together: as much as the largest item has. */
 export const KEPT_BYTES_MAX = 2 * 1024 * 1024;
-/** Items parsed whole after one of which most was wanted, before some of them are read again. */
-const WHOLE_ITEMS = 64;
 /** No place in a text has it. */
 const READ_SITE = -1;
+const WITH_LONGS = { withLongs: true };
+
+type Loaded = readonly (SourceItem | undefined)[];
 
 export function parseItem(item: SourceItem): JsonObject {
   return parseWithLongs(item.text.toString('utf8')) as JsonObject;
 }
 
 /** The same piece by piece. */
-export function* parseItemSteps(item: SourceItem): Steps<JsonObject> {
-  return (yield* parseSteps(yield* textSteps(item.text))) as JsonObject;
+export function parseItemSteps(item: SourceItem): Steps<JsonObject> {
+  return valueSteps(item.text) as Steps<JsonObject>;
 }
 
-/** Reads items for the expressions of one execution: what these look at, or all where that is no slower. */
+function* valueSteps(text: Buffer): Steps<Json> {
+  return yield* parseSteps(yield* textSteps(text));
+}
+
+/** Reads items for one execution: first what the condition looks at, and the rest only if the item passes. */
 export class ItemReader {
-  readonly #touched: TouchedPaths;
-  #members: MemberReader | undefined;
-  /** Items parsed whole since one was read by its members. */
-  #whole = 0;
+  readonly #tested: PathReader;
+  readonly #touched: PathReader;
+  /** The items that were loaded last, until the first of them is read. */
+  #loaded: Loaded | undefined;
+
+  constructor({ touched, reader: { tested } }: CompiledQuery) {
+    this.#touched = new PathReader(touched);
+    const isLess = tested !== undefined && tested.length < (touched?.length ?? Number.POSITIVE_INFINITY);
+    this.#tested = isLess ? new PathReader(tested) : this.#touched;
+  }
+
+  /** Announces the items that are likely to be read next, in this order. */
+  expect(items: Loaded): void {
+    this.#loaded = items;
+  }
+
+  /** Keeps the items that are read next, as far as memory allows, in place of those before. */
+  keepNext(): void {
+    this.#tested.keepNext();
+    this.#touched.keepNext();
+  }
+
+  /** All that expressions look at. Within an evaluation, which may be put off for it. */
+  read(item: SourceItem, work: LongWork): JsonObject {
+    return this.#announced(this.#touched).read(item, work);
+  }
+
+  /** Begins the item's row in the frame, and tests it. `isRead`: further expressions look at the item. */
+  admit(item: SourceItem, frame: Frame, predicate: Predicate | undefined, isRead: boolean): boolean {
+    const { slots, work } = frame;
+    if (predicate !== undefined) slots[ITEM_SLOT] = this.#announced(this.#tested).read(item, work);
+    else if (isRead) slots[ITEM_SLOT] = this.read(item, work);
+    work.beginRow();
+    if (predicate === undefined) return true;
+    if (!predicate(frame)) return false;
+    if (isRead && this.#tested !== this.#touched) slots[ITEM_SLOT] = this.#touched.read(item, work);
+    return true;
+  }
+
+  /** Only the first reader of a batch searches all of it: the second may get few of its items. */
+  #announced(reader: PathReader): PathReader {
+    if (this.#loaded !== undefined) reader.expect(this.#loaded);
+    this.#loaded = undefined;
+    return reader;
+  }
+}
+
+/** Reads some paths of items, or whole items. */
+class PathReader {
+  readonly #paths: TouchedPaths;
+  /** Made on first use: a query that an index answers reads no item. */
+  #extractor: FieldExtractor | undefined;
   /** Undefined unless items are looked at more than once. */
   #kept: Map<SourceItem, JsonObject> | undefined;
   #keptBytes = 0;
 
-  constructor(touched: TouchedPaths) {
-    this.#touched = touched;
+  constructor(paths: TouchedPaths) {
+    this.#paths = paths;
   }
 
-  /** Keeps the items that are read next, as far as memory allows, in place of those before. */
+  get #fields(): FieldExtractor | undefined {
+    this.#extractor ??= this.#paths && new FieldExtractor(this.#paths, WITH_LONGS);
+    return this.#extractor;
+  }
+
+  expect(items: Loaded): void {
+    const texts: Buffer[] = [];
+    for (const item of items) if (item !== undefined) texts.push(item.text);
+    this.#fields?.expect(texts);
+  }
+
   keepNext(): void {
     this.#kept = new Map();
     this.#keptBytes = 0;
   }
 
-  /** Within an evaluation, which may be put off for it. */
   read(item: SourceItem, work: LongWork): JsonObject {
     const known = this.#kept?.get(item);
     if (known !== undefined) return known;
-    const read = this.#read(item, work);
+    const { text } = item;
+    const read = text.length > LARGE_ITEM_BYTES ? this.#readLarge(item, work) : this.#readNow(item);
     if (this.#kept !== undefined) {
-      this.#keptBytes += item.text.length;
+      this.#keptBytes += text.length;
       if (this.#keptBytes <= KEPT_BYTES_MAX) this.#kept.set(item, read);
     }
     return read;
   }
 
-  #read(item: SourceItem, work: LongWork): JsonObject {
-    const members = this.#nextMembers();
-    const readNow = () => members?.read(item.text) ?? parseItem(item);
-    const { length } = item.text;
-    if (length <= LARGE_ITEM_BYTES) return readNow();
-    const effort = length / (members === undefined ? PARSED_LIKE_EFFORT : PASSED_LIKE_EFFORT);
-    const readSteps = () => members?.readSteps(item.text) ?? parseItemSteps(item);
-    const read = work.valueOf(READ_SITE, effort, readNow, readSteps);
-    assert(typeof read === 'object', 'an item is an object');
-    return read as JsonObject;
+  #readNow(item: SourceItem): JsonObject {
+    return this.#fields?.read(item.text) ?? parseItem(item);
   }
 
-  /** Undefined when the next item is to be parsed whole. */
-  #nextMembers(): MemberReader | undefined {
-    if (this.#touched === undefined) return undefined;
-    this.#members ??= new MemberReader(this.#touched);
-    if (this.#members.wantsMost && this.#whole++ < WHOLE_ITEMS) return undefined;
-    this.#whole = 0;
-    return this.#members;
+  #readLarge(item: SourceItem, work: LongWork): JsonObject {
+    const fields = this.#fields;
+    const effort = item.text.length / (fields === undefined ? PARSED_LIKE_EFFORT : PASSED_LIKE_EFFORT);
+    const readSteps = () => fields?.readSteps(item.text, valueSteps) ?? parseItemSteps(item);
+    const read = work.valueOf(READ_SITE, effort, () => this.#readNow(item), readSteps);
+    assert(typeof read === 'object', 'an item is an object');
+    return read as JsonObject;
   }
 }

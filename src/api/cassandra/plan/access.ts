@@ -9,7 +9,7 @@ import type { Row } from '../rows/row.ts';
 import type { Access } from '../rows/row-reader.ts';
 import { analyzerOf } from '../schema/indexes.ts';
 import type { StoredIndex } from '../schema/stored.ts';
-import type { Table } from '../schema/table.ts';
+import type { Column, Table } from '../schema/table.ts';
 import { isText } from '../types/arithmetic.ts';
 import { isCollection } from '../types/cql-type.ts';
 import { combinationsOf, hashRangeOf, slicesOf } from './key-ranges.ts';
@@ -31,6 +31,8 @@ const NEEDS_FILTERING =
 export interface BoundAccess extends Access {
   /** Applies the restrictions that the access does not guarantee. */
   matches(row: Row): boolean;
+  /** The columns that `matches` reads. */
+  readonly tested: readonly Column[];
 }
 
 /** The kind of index that serves a restriction other than a bound. */
@@ -153,6 +155,7 @@ export function compileAccess(
   const withStaticRows = all.every(
     ({ columns: [{ kind }] }) => kind === 'partition_key' || kind === 'static',
   );
+  const testedColumns = tested.flatMap(({ columns }) => columns);
   const ranged = indexedBounds(table, unserved);
   return (request) => {
     const hashes = hashRangeOf(tokens, request);
@@ -177,6 +180,7 @@ export function compileAccess(
       filter: allOf(indexed.map((each) => indexFilter(each, request))),
       narrowing: allOf(ranged.flatMap((each) => rangeFilter(each, request))),
       withStaticRows,
+      tested: testedColumns,
       matches: (row) => tests.every((test) => test(row)),
     };
   };

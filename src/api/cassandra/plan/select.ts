@@ -6,7 +6,7 @@ import type { Request, Rows } from '../request.ts';
 import { readCovered } from '../rows/covered-reader.ts';
 import { rowIdOf, STATIC_ID } from '../rows/keys.ts';
 import { columnValue, type Row } from '../rows/row.ts';
-import { RowReader, type Verdict } from '../rows/row-reader.ts';
+import { RowReader, type Screen, type Verdict } from '../rows/row-reader.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { compareText } from '../types/values.ts';
@@ -33,6 +33,10 @@ export function compileSelect(select: Select, scope: Scope) {
     ? () => 1
     : compileLimit(select.partitionLimit, '[per_partition_limit]', scope);
   const covered = coveredColumns(table, select, selection, where);
+  const isAggregated = selection.aggregates.length > 0 && !selection.readsCells;
+  // Groups, and the merge of ordered partitions, compare the clustering columns.
+  const keyColumns = groupKey ? table.clustering : [];
+  const aggregated = isAggregated ? [...selection.columns, ...keyColumns] : undefined;
   const read = async (request: Request, access: BoundAccess, rules: PageRules): Promise<Rows> => {
     if (covered !== undefined && request.options.pagingState === undefined) {
       const totals = new Page(request, rules);
@@ -50,6 +54,7 @@ export function compileSelect(select: Select, scope: Scope) {
       expected: page.expected,
       after: page.after,
       visit,
+      screen: screenOf(access, aggregated),
     }).read();
     return page.finish();
   };
@@ -80,6 +85,12 @@ export function compileSelect(select: Select, scope: Scope) {
   };
 }
 
+/** `read`: the only columns that the statement needs of a matching row. Undefined if no screen helps. */
+function screenOf({ tested, matches }: BoundAccess, read?: readonly Column[]): Screen | undefined {
+  if (read !== undefined) return { columns: [...tested, ...read], matches: undefined };
+  return tested.length > 0 ? { columns: tested, matches } : undefined;
+}
+
 /** The result is one page, as in Cassandra. */
 async function readNearest(
   table: Table,
@@ -93,7 +104,7 @@ async function readNearest(
     return 'next row';
   };
   const options = { isReversed: false, expected: Number.POSITIVE_INFINITY, after: undefined, visit };
-  await new RowReader(table, request, access, options).read();
+  await new RowReader(table, request, access, { ...options, screen: screenOf(access) }).read();
   return {
     kind: 'rows',
     columns: selection.specs,

@@ -12,12 +12,14 @@ export interface Selection {
   readonly specs: readonly ColumnSpec[];
   /** The table's columns that the selectors read. */
   readonly columns: readonly Column[];
+  /** Whether a selector reads the timestamps or expiries of cells. */
+  readonly readsCells: boolean;
   readonly aggregates: readonly Aggregate[];
   readonly project: Evaluate<Json[]>;
 }
 
 export function compileSelection({ selectors, isJson }: Select, { table, variables }: Scope): Selection {
-  const scope = { table, variables, columns: new Set<Column>(), aggregates: [] };
+  const scope = { table, variables, columns: new Set<Column>(), cellCalls: [], aggregates: [] };
   const star = () =>
     table.columns.map(({ name }) => ({ term: { kind: 'column', name } as const, alias: name }));
   const specs = (selectors.length > 0 ? selectors : star()).map(({ term, alias }) => ({
@@ -29,6 +31,7 @@ export function compileSelection({ selectors, isJson }: Select, { table, variabl
   return {
     specs: isJson ? [{ name: '[json]', type: TYPES.text, table }] : specs,
     columns: [...scope.columns],
+    readsCells: scope.cellCalls.length > 0,
     aggregates: scope.aggregates,
     project: isJson ? (request, row) => [toJsonObject(specs, project(request, row))] : project,
   };

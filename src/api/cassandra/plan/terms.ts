@@ -54,6 +54,8 @@ export interface Scope {
   /** The columns that were read. Without it, a term may read none; likewise for aggregates. */
   readonly columns?: Set<Column>;
   readonly aggregates?: Aggregate[] | undefined;
+  /** The calls of `writetime`, `maxwritetime` and `ttl`. */
+  readonly cellCalls?: Term[];
 }
 
 const HINT_ADVICE = "use type hint to disambiguate, example '(int) ?'";
@@ -407,8 +409,10 @@ function compileCall(call: TermOf<'call'>, scope: Scope, receiver: ColumnSpec | 
   const argument = () => (items.length === 1 ? (items[0] as Term) : wrongCount());
   if (AGGREGATE_NAMES.includes(name))
     return compileAggregate(name, name === 'count' && items.length === 0 ? undefined : argument(), scope);
-  if (name === 'writetime' || name === 'maxwritetime' || name === 'ttl')
+  if (name === 'writetime' || name === 'maxwritetime' || name === 'ttl') {
+    scope.cellCalls?.push(call);
     return compileCellFunction(name, argument(), scope);
+  }
   const builtin = name === 'token' ? () => [tokenFunctionOf(scope.table)] : builtinOf(name, receiver?.type);
   const typed = items.map((item) => (isUntyped(item) ? undefined : compileTerm(item, scope)));
   // A vector literal takes its type from the other vector.

@@ -5,11 +5,11 @@ import { type EpkRange, type Filter, pointRange } from '../../../resource/index.
 import { scanPages } from '../../protocol/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
-import type { Table } from '../schema/table.ts';
+import type { Column, Table } from '../schema/table.ts';
 import { compareText } from '../types/values.ts';
 import { readContextOf } from './consistency.ts';
 import { afterPrefix, hashOf, type ItemKey, type Slice, STATIC_ID } from './keys.ts';
-import { liveItem, parseItem, type Row, rangeDeletionOf } from './row.ts';
+import { columnExtractor, hasDeadCells, liveItem, parseItem, type Row, rangeDeletionOf } from './row.ts';
 import { systemItems } from './system-rows.ts';
 
 /** The rows to read. The slices apply only to listed partitions of user tables. */
@@ -34,6 +34,14 @@ export interface ReadOptions {
   /** The last row of the previous page. */
   readonly after: Pick<ItemKey, 'id' | '_pk'> | undefined;
   readonly visit: (row: Row) => Verdict;
+  readonly screen?: Screen | undefined;
+}
+
+/** Lets a scan decode only some columns of each row. The visitor may still get rows that do not match. */
+export interface Screen {
+  readonly columns: readonly Column[];
+  /** Whether a row is worth building. Undefined if the visitor reads nothing but `columns` and the key. */
+  readonly matches: ((row: Row) => boolean) | undefined;
 }
 
 export type Verdict = 'next row' | 'next partition' | 'stop';
@@ -126,19 +134,23 @@ export class RowReader {
       this.#verdict = this.#options.visit({ item: statics, statics });
   }
 
-  /** Returns whether more rows of the open partition are wanted. */
-  #offer(stored: ItemKey): boolean {
+  /** Returns whether more rows of the open partition are wanted. With a `body`, `stored` is a part of it. */
+  #offer(stored: ItemKey, body?: Buffer): boolean {
     if (this.#verdict !== 'next row') return false;
     if (stored.id === STATIC_ID) return true;
     const partition = this.#partition as OpenPartition;
-    const item = liveItem(
-      this.#table,
-      stored,
-      this.#request.nowSeconds,
-      rangeDeletionOf(partition.staticItem, stored.id),
-    );
+    const { nowSeconds } = this.#request;
+    const deletedAt = rangeDeletionOf(partition.staticItem, stored.id);
+    if (body !== undefined && hasDeadCells(this.#table, stored, nowSeconds, deletedAt))
+      return this.#offer(parseItem(body));
+    let item = liveItem(this.#table, stored, nowSeconds, deletedAt);
     if (item === undefined) return true;
     partition.hasRows = true;
+    const matches = this.#options.screen?.matches;
+    if (body !== undefined && matches !== undefined) {
+      if (!matches({ item, statics: partition.statics })) return true;
+      item = parseItem(body);
+    }
     this.#verdict = this.#options.visit({ item, statics: partition.statics });
     return this.#verdict === 'next row';
   }
@@ -154,14 +166,25 @@ export class RowReader {
     return rows.map(parseItem);
   }
 
-  #scan(scope: Partial<ScanRequest>, take: (item: ItemKey, bytes: number) => boolean): Promise<void> {
-    const itemCountMax = Math.min(BATCH_MAX, this.#options.expected);
+  /** `take` also gets the body if the item has only the columns of the screen. */
+  #scan(
+    scope: Partial<ScanRequest>,
+    take: (item: ItemKey, body: Buffer | undefined, bytes: number) => boolean,
+  ): Promise<void> {
+    const { expected, screen } = this.#options;
+    const itemCountMax = Math.min(BATCH_MAX, expected);
+    const fields = screen && columnExtractor(this.#table, screen.columns);
     return scanTable(
       this.#request,
       { path: this.#table.path, itemCountMax, ...scope, ...this.#context },
       (bodies) => {
         if (this.#request.session.isClosed) refuse('The connection has closed');
-        return bodies.every((body) => take(parseItem(body), body.length));
+        fields?.expect(bodies);
+        return bodies.every((body) => {
+          const part = fields?.read(body) as ItemKey | undefined;
+          const isWhole = part === undefined || part.id === STATIC_ID;
+          return isWhole ? take(parseItem(body), undefined, body.length) : take(part, body, body.length);
+        });
       },
     );
   }
@@ -190,8 +213,8 @@ export class RowReader {
     for (const item of items) this.#offer(item);
     for (const slice of arePoints ? [] : slices) {
       if (this.#verdict !== 'next row') return;
-      await this.#scan({ partitionKey, order: idRangeOf(slice, this.#options.isReversed) }, (item) =>
-        this.#offer(item),
+      await this.#scan({ partitionKey, order: idRangeOf(slice, this.#options.isReversed) }, (item, body) =>
+        this.#offer(item, body),
       );
     }
   }
@@ -202,10 +225,10 @@ export class RowReader {
     if (after !== undefined) await this.#readPartition(after._pk);
     const min = after === undefined ? this.#access.hashes.min : pointRange(hashOf(after._pk)).max;
     if (this.#isStopped || min >= max) return;
-    await this.#scan({ epkRange: { min, max }, order: {} }, (item) => {
+    await this.#scan({ epkRange: { min, max }, order: {} }, (item, body) => {
       if (item._pk !== this.#partition?.key)
         this.#openPartition(item._pk, item.id === STATIC_ID ? item : undefined);
-      this.#offer(item);
+      this.#offer(item, body);
       return !this.#isStopped;
     });
   }
@@ -213,21 +236,23 @@ export class RowReader {
   /** Returns false, having visited nothing, if there are too many matches. */
   async #readByIndex(filter: Filter): Promise<boolean> {
     const items: ItemKey[] = [];
+    const bodies = new Map<ItemKey, Buffer>();
     let total = 0;
     const fits = () => items.length <= INDEX_MATCHES_MAX.count && total <= INDEX_MATCHES_MAX.bytes;
-    await this.#scan({ filter, itemCountMax: BATCH_MAX }, (item, bytes) => {
+    await this.#scan({ filter, itemCountMax: BATCH_MAX }, (item, body, bytes) => {
       items.push(item);
+      if (body !== undefined) bodies.set(item, body);
       total += bytes;
       return fits();
     });
     if (!fits()) return false;
     const partitions = this.#table.clustering.length === 0 ? [] : [...new Set(items.map(({ _pk }) => _pk))];
     const keys = partitions.map((key) => ({ partitionKey: [key], id: STATIC_ID }));
-    this.#offerUnordered(items, keys.length === 0 ? [] : await this.#lookUp(keys));
+    this.#offerUnordered(items, keys.length === 0 ? [] : await this.#lookUp(keys), bodies);
     return true;
   }
 
-  #offerUnordered(items: ItemKey[], staticItems: ItemKey[]): void {
+  #offerUnordered(items: ItemKey[], staticItems: ItemKey[], bodies?: ReadonlyMap<ItemKey, Buffer>): void {
     const { after, isReversed } = this.#options;
     const statics = new Map(staticItems.map((item) => [item._pk, item]));
     const positionOf = ({ _pk, id }: Pick<ItemKey, 'id' | '_pk'>) => hashOf(_pk) + id;
@@ -239,7 +264,7 @@ export class RowReader {
     for (const { item, position } of sorted) {
       if (start !== undefined && compare(position, start) <= 0) continue;
       if (item._pk !== this.#partition?.key) this.#openPartition(item._pk, statics.get(item._pk));
-      this.#offer(item);
+      this.#offer(item, bodies?.get(item));
     }
   }
 }

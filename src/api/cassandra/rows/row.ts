@@ -1,5 +1,5 @@
 /** Stored items as CQL sees them: without expired cells, dropped columns and deleted ranges. */
-import type { Json } from '../../../base/index.ts';
+import { FieldExtractor, type Json } from '../../../base/index.ts';
 import {
   type CellRow,
   type CellTime,
@@ -24,6 +24,14 @@ export interface Row {
 
 export const parseItem = (body: Buffer): ItemKey => JSON.parse(body.toString());
 
+/** Reads an item's key, these columns, and what `hasDeadCells` and `liveItem` need if it has none. */
+export function columnExtractor({ stored }: Table, columns: readonly Column[]): FieldExtractor {
+  const own = columns.filter(({ kind }) => kind !== 'static').map(({ property }) => property);
+  const names = new Set(['id', '_pk', ...own, ...stored.droppedProperties]);
+  const metadata = ['empty', 'firstExpiry', 'deleted', 'marker'].map((name) => ['_cql', name]);
+  return new FieldExtractor([...Array.from(names, (name) => [name]), ...metadata]);
+}
+
 export function itemOf(row: Row | undefined, column: Column): ItemKey | undefined {
   return column.kind === 'static' ? row?.statics : row?.item;
 }
@@ -47,6 +55,15 @@ export function removeDroppedColumns({ stored }: Table, row: CellRow): void {
   }
 }
 
+/** Whether expiry, a range tombstone or a dropped column may take cells from an item that has some. */
+export function hasDeadCells(table: Table, item: ItemKey, nowSeconds: number, deletedAt: CellTime): boolean {
+  const { empty, firstExpiry = Number.POSITIVE_INFINITY, deleted = NEVER_DELETED, marker } = metadataOf(item);
+  if (empty) return false;
+  // A row without a marker exists only through its cells, and those of dropped columns do not count.
+  const hasDropped = !marker && table.stored.droppedProperties.some((property) => property in item);
+  return firstExpiry <= table.expiryTime(nowSeconds) || deletedAt > cellTimeOf(deleted) || hasDropped;
+}
+
 /** The item with only its live cells; undefined if it has none. */
 export function liveItem(
   table: Table,
@@ -55,14 +72,10 @@ export function liveItem(
   deletedAt: CellTime = NEVER_DELETED,
 ): ItemKey | undefined {
   if (item === undefined || metadataOf(item).empty) return undefined;
-  const { firstExpiry = Number.POSITIVE_INFINITY, deleted = NEVER_DELETED, marker } = metadataOf(item);
-  // A row without a marker exists only through its cells, and those of dropped columns do not count.
-  const hasDropped = !marker && table.stored.droppedProperties.some((property) => property in item);
-  const expiryTime = table.expiryTime(nowSeconds);
-  if (firstExpiry > expiryTime && deletedAt <= cellTimeOf(deleted) && !hasDropped) return item;
+  if (!hasDeadCells(table, item, nowSeconds, deletedAt)) return item;
   const row = decodeRow(item);
   deleteCells(row, deletedAt);
-  purgeCells(row, expiryTime);
+  purgeCells(row, table.expiryTime(nowSeconds));
   removeDroppedColumns(table, row);
   return liveItem(table, encodeRow(row) as ItemKey, nowSeconds);
 }

@@ -78,6 +78,12 @@ export function filtersOf(conditions: readonly Condition[], isEdge: boolean): Fi
   });
 }
 
+/** Whether many elements that fail the condition may pass its filter. */
+export function isLoose(condition: Condition, isEdge: boolean): boolean {
+  const name = condition.predicate?.name;
+  return name === 'and' || name === 'or' || filtersOf([condition], isEdge).length === 0;
+}
+
 /** The values to which the conditions restrict a field, if they do. */
 export function pinnedValues(conditions: readonly Condition[], field: string): Scalar[] | undefined {
   for (const { name, predicate } of conditions) {

@@ -16,8 +16,9 @@ import { Predicate } from '../language/predicate.ts';
 import { Edge, type Element, elementKey, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
 import { GROWTH } from '../traversal/demand.ts';
-import { type Condition, filtersOf, pinnedPartitions, pinnedValues } from './conditions.ts';
+import { type Condition, filtersOf, isLoose, pinnedPartitions, pinnedValues } from './conditions.ts';
 import { type ItemKey, Layout } from './layout.ts';
+import { fieldExtractor, partialElement } from './partial-elements.ts';
 import { ReadSet } from './read-set.ts';
 import type { ScanScheduler } from './scan-scheduler.ts';
 
@@ -143,7 +144,7 @@ export class Graph {
     let isTracked = this.#tracksReads && conditions.some(({ name }) => !this.layout.isFixed(name));
     const returned = new Set<string>();
     for await (const { rows } of pages) {
-      const elements = await this.#elements(isEdge, rows);
+      const elements = await this.#elements(isEdge, this.#screened(isEdge, rows, conditions));
       isTracked &&= returned.size + elements.length <= PAGE_ITEMS;
       if (isTracked) for (const { key } of elements) returned.add(key);
       yield elements.filter((element) => this.meets(element, conditions));
@@ -159,10 +160,24 @@ export class Graph {
     });
   }
 
+  /** Drops rows that fail conditions which the engine's filter lets through, before they become elements. */
+  #screened(isEdge: boolean, rows: readonly Buffer[], own: readonly Condition[]): readonly Buffer[] {
+    // The read set needs the elements that were tested, and the request's own writes may make one match.
+    if (this.#tracksReads || this.keepsIdentity) return rows;
+    const conditions = [...this.scope, ...own];
+    if (!conditions.some((condition) => isLoose(condition, isEdge))) return rows;
+    const fields = fieldExtractor(conditions.map(({ name }) => name));
+    fields.expect(rows);
+    return rows.filter((row) => {
+      const element = partialElement(isEdge, fields.read(row));
+      return element !== undefined && this.meets(element, conditions);
+    });
+  }
+
   /**
-   * Like `find` for vertices, for a caller that reads all of them and only the fields `names`. Vertices that
-   * are built from the indexes have no other fields and no identity. An index does not show how many
-   * entries a vertex property has, so this serves labels and plain fields; other vertices are loaded.
+   * Like `find` for vertices, for a caller that reads all of them and only the fields `names`. The vertices
+   * may have no other fields and no identity. An index does not show how many entries a vertex property
+   * has, so indexes give only labels and plain fields; for other fields the items are loaded.
    */
   async *findCovered(own: readonly Condition[], names: readonly string[]): AsyncGenerator<Element[]> {
     const conditions = [...own, ...this.scope];
@@ -172,13 +187,17 @@ export class Graph {
     const partitions = pinnedPartitions(conditions, this.layout);
     const partitionKey = partitions?.length === 1 ? partitions[0] : undefined;
     const convert = (item: JsonObject) => {
-      const vertex = new Vertex({ id: '', ...item }, []);
-      return item._isEdge === undefined && this.meets(vertex, conditions) ? vertex : null;
+      const vertex = partialElement(false, item);
+      return vertex !== undefined && this.meets(vertex, conditions) ? vertex : null;
     };
     const terms = [...filtersOf(conditions, false), IS_VERTEX];
+    const extractor = fieldExtractor(fields);
     for await (const page of this.#scan(terms, partitionKey, PAGE_ITEMS, { columns })) {
+      extractor.expect(page.rows);
       if (page.table !== undefined) yield* mapScanPage(page, convert, parseWithLongs);
-      else yield (await this.#elements(false, page.rows)).filter((vertex) => this.meets(vertex, own));
+      else if (this.keepsIdentity)
+        yield (await this.#elements(false, page.rows)).filter((vertex) => this.meets(vertex, own));
+      else yield page.rows.map((row) => convert(extractor.read(row))).filter((vertex) => vertex !== null);
     }
   }
 

@@ -3,6 +3,7 @@
  * scan takes a snapshot of the store, which would dominate a bulk load of edges.
  */
 
+import { FieldExtractor } from '../../../base/index.ts';
 import type { ContainerPath, ScanRequest, ScanResult } from '../../../engine/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { scanPages } from '../../protocol/index.ts';
@@ -64,11 +65,12 @@ export class ScanScheduler {
       itemCountMax: 1_000,
     };
     const found = { rows, charge: 0 };
+    const idReader = new FieldExtractor([['id']]);
     let bytes = 0;
     for await (const page of scanPages(this, request, { payer: found })) {
       for (const row of page.rows) {
         bytes += row.length;
-        rows.get(JSON.parse(row.toString()).id)?.push(row);
+        rows.get(idReader.read(row).id as string)?.push(row);
       }
       if (bytes >= BATCH_BYTES_MAX && page.continuation !== undefined) return undefined;
     }

@@ -25,6 +25,7 @@ function noteExpression(spec: Value, fields: Set<string>): boolean {
 function noteFilter(filter: Value, fields: Set<string>): boolean {
   if (!isDoc(filter)) return false;
   return [...filter].every(([name, operand]) => {
+    if (name === '$comment') return true;
     if (name === '$expr') return noteExpression(operand, fields);
     if (name === '$and' || name === '$or' || name === '$nor')
       return Array.isArray(operand) && operand.every((branch) => noteFilter(branch, fields));

@@ -1,15 +1,19 @@
 /** Sorts with the help of a scan over sorted indexes. */
 import { SortKeyEncoder } from '../../../index/index.ts';
-import { type Doc, doc } from '../bson/index.ts';
+import { Binary, type Doc, doc, isDoc } from '../bson/index.ts';
 import { compileSort, type SortOrder } from '../match/index.ts';
 import { type Batches, runPipeline } from '../pipeline/index.ts';
-import { type IndexScan, openIndexScan, type Wanted } from './index-scan.ts';
+import { type IndexPage, type IndexScan, openIndexScan, type Wanted } from './index-scan.ts';
 import { sortKeyOf } from './key-bounds.ts';
 import type { Query } from './query.ts';
 import { stageContext } from './stage-context.ts';
 
 /** Up to this many documents are held back while another plan may take over. */
 const HELD_MAX = 1_024;
+/** Up to this limit a sort holds stored rows. Each may keep a slab of the cache in memory. */
+const STORED_ROWS_MAX = 1_024;
+/** No sort key can name this field, because of its dot. */
+const STORED_ROW = 'stored.row';
 
 type Sorting = Wanted & { readonly sort: Doc };
 
@@ -23,17 +27,36 @@ export function sortInMemory(
   return runPipeline(stages, input, stageContext(operation, options.context));
 }
 
+/**
+ * Sorts the matches in `pages`, or else all matches. With a small limit it decodes only their sort keys, and
+ * builds just the documents that stay.
+ */
+export async function* sortMatches(
+  query: Query,
+  { sort, limit }: Sorting,
+  pages?: AsyncIterable<IndexPage>,
+): Batches {
+  query.stats.sortsInMemory = true;
+  const { options, operation } = query;
+  const hasScore = [...sort.values()].some(isDoc) || options.filter.has('$text');
+  const isSmall = limit !== undefined && limit <= STORED_ROWS_MAX;
+  if (!isSmall || hasScore || operation.buffer !== undefined)
+    return yield* sortInMemory(query, pages ? query.documentsOf(pages) : query.byPaths(), sort, limit);
+  const keys = query.partial([...sort.keys()], pages, (document, row) =>
+    document.set(STORED_ROW, new Binary(row, 0)),
+  );
+  for await (const batch of sortInMemory(query, keys, sort, limit))
+    yield query.build(batch.map((document) => (document.get(STORED_ROW) as Binary).bytes));
+}
+
 /** Only the first `limit` documents are guaranteed. */
 export async function* sortedByIndex(query: Query, scan: IndexScan, wanted: Sorting): Batches {
   const { sort, limit } = wanted;
   const { access, fallback } = scan;
   const hasTies = access.orderedFields < sort.size || access.cutAt !== undefined;
   const isFinal = !hasTies && access.unordered.length === 0;
+  if (access.orderedFields === 0) return yield* sortMatches(query, wanted, scan.pages);
   let input = isFinal ? query.resultsOf(scan) : query.documentsOf(scan.pages);
-  if (access.orderedFields === 0) {
-    query.stats.sortsInMemory = true;
-    return yield* sortInMemory(query, input, sort, limit);
-  }
   if (fallback !== undefined && limit !== undefined && limit <= HELD_MAX) {
     const started = await withinBudget(query, input, limit, fallback.entries / 2);
     const other = started ? undefined : await openIndexScan(query, { ...wanted, access: fallback.access });

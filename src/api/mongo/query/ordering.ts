@@ -19,7 +19,7 @@ import type { Batches } from '../pipeline/index.ts';
 import { firstEntryOf } from './hinted-range.ts';
 import { hasBsonOrder } from './index-order.ts';
 import { openIndexScan, pagesBackwards } from './index-scan.ts';
-import { sortedByIndex, sortInMemory, sortRuns } from './index-sort.ts';
+import { sortedByIndex, sortInMemory, sortMatches, sortRuns } from './index-sort.ts';
 import { allOf } from './lowering.ts';
 import type { Query } from './query.ts';
 import { lowerCircle, RADIUS_METERS_MAX } from './search-lowering.ts';
@@ -130,10 +130,7 @@ async function* bySort(query: Query, sort: Doc, limit?: number, fields?: readonl
   const paths = index && fieldPaths(field);
   if (isEligible) query.stats.sortField = field;
   if (scan !== undefined) return yield* sortedByIndex(query, scan, wanted);
-  if (!index || !paths || !(await hasBsonOrder(query, paths))) {
-    query.stats.sortsInMemory = true;
-    return yield* sortInMemory(query, query.byPaths(), sort, limit);
-  }
+  if (!index || !paths || !(await hasBsonOrder(query, paths))) return yield* sortMatches(query, wanted);
   if (!plan?.used.includes(index)) plan?.used.push(index);
   const order = [{ path: paths.direct, isDescending: isDescending(direction) }];
   const filter = plan?.filterWithoutArrays(field, paths);

@@ -15,13 +15,13 @@ import type { Context } from '../expression/index.ts';
 import type { Fields } from '../fields.ts';
 import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
-import { columnsFor } from './covered-fields.ts';
+import { columnsFor, filterFields } from './covered-fields.ts';
 import { firstEntryOf, type KeyLimits } from './hinted-range.ts';
 import type { IndexAccess } from './index-access.ts';
 import { type IndexPage, type IndexScan, openIndexScan, type Wanted } from './index-scan.ts';
 import { noteUse } from './index-usage.ts';
 import { Plan } from './plan.ts';
-import { rowDecoder } from './row-decoder.ts';
+import { RowDecoder, RowMatcher, type TopFields, topFieldsOf } from './row-matcher.ts';
 
 /** Pages grow, so that a small limit reads little and a long scan makes few requests. */
 const FIRST_PAGE_ITEMS = 128;
@@ -63,7 +63,6 @@ export class Query {
     sortsInMemory: false,
     sortField: undefined as string | undefined,
   };
-  readonly #decode: (row: Buffer) => Doc;
 
   constructor(operation: Operation, collection: Collection | undefined, options: QueryOptions) {
     const { filter, context } = options;
@@ -80,7 +79,6 @@ export class Query {
         }
       : matcher;
     if (collection && this.plan?.key) noteUse(this, collection.indexes[0] as Index);
-    this.#decode = rowDecoder(operation.transaction || confinesTo ? undefined : options.fields);
     const { queries } = operation;
     if (!queries.some((one) => one.collection?.record.rid === collection?.record.rid)) queries.push(this);
   }
@@ -97,8 +95,30 @@ export class Query {
   }
 
   /** The matching documents in the pages of a scan over sorted indexes. */
-  documentsOf(pages: AsyncIterable<IndexPage>): AsyncIterable<Doc[]> {
-    return this.#documents(this.#sliced(pages));
+  documentsOf(pages: AsyncIterable<IndexPage>, paths?: Iterable<string>): AsyncIterable<Doc[]> {
+    return this.#documents(this.#sliced(pages), paths);
+  }
+
+  /**
+   * Of each match in `pages`, or else in insertion order, what `keep` makes of its row and of a document with
+   * at least the dotted `paths`. Not for an operation with a buffer.
+   */
+  async *partial<T>(
+    paths: Iterable<string>,
+    pages: AsyncIterable<IndexPage> | undefined,
+    keep: (document: Doc, row: Buffer) => T,
+  ): AsyncIterable<T[]> {
+    const matcher = this.#rowMatcher(paths);
+    for await (const rows of pages ? this.#sliced(pages) : this.#rows(FIRST_PAGE_ITEMS, {}))
+      yield this.#matching(rows, matcher, keep);
+  }
+
+  /** The final documents of rows that match. */
+  build(rows: readonly Buffer[]): Doc[] {
+    if (this.options.isOnlySent) return rows.map((row) => new EncodedDocument(row));
+    const decoder = new RowDecoder(this.options.fields);
+    decoder.expect(rows);
+    return rows.map((row) => decoder.decode(row));
   }
 
   /** The same for results that nothing sorts again. If the index proves the match, none is decoded. */
@@ -127,11 +147,11 @@ export class Query {
     }
   }
 
-  #documents(pages: AsyncIterable<readonly Buffer[]>): AsyncIterable<Doc[]> {
+  #documents(pages: AsyncIterable<readonly Buffer[]>, paths?: Iterable<string>): AsyncIterable<Doc[]> {
     const { buffer } = this.operation;
     return buffer && this.collection
       ? buffer.overlay(pages, this.collection, (document) => this.matcher.test(document))
-      : this.#match(pages);
+      : this.#match(pages, paths);
   }
 
   /**
@@ -140,7 +160,7 @@ export class Query {
    */
   async *covered(fields: Iterable<string>, wanted: Wanted = {}): AsyncIterable<Doc[]> {
     const scan = await openIndexScan(this, { ...wanted, fields });
-    yield* scan === undefined ? this.#fromColumns(fields) : this.documentsOf(scan.pages);
+    yield* scan === undefined ? this.#fromColumns(fields) : this.documentsOf(scan.pages, fields);
   }
 
   /** At least one matching document for each value at a dotted path. It may have no other fields. */
@@ -152,7 +172,7 @@ export class Query {
     const { plan, operation, matcher } = this;
     const isScan = plan !== undefined && !plan.key && !plan.confinesTo && operation.transaction === undefined;
     const columns = isScan ? columnsFor(fields, this.options.filter, plan.usable) : undefined;
-    if (columns === undefined) return yield* this.byPaths();
+    if (columns === undefined) return yield* this.#documents(this.#rows(FIRST_PAGE_ITEMS, {}), fields);
     const convert = (item: JsonObject, isWhole: boolean) => {
       const document = isWhole ? fromItem(item, this.options.fields) : fromProperties(item);
       return matcher.test(document) ? document : null;
@@ -160,7 +180,7 @@ export class Query {
     for await (const page of this.pages(PAGE_ITEMS_MAX, { columns })) {
       this.#note(page);
       if (page.table === undefined) {
-        yield* this.#match(this.#slices(page));
+        yield* this.#match(this.#slices(page), fields);
         continue;
       }
       for (const row of page.rows) operation.matchedBytes += row.length;
@@ -174,7 +194,7 @@ export class Query {
 
   /** The result of a plan that has a key, without a buffer. */
   async readByKey(): Promise<Doc[]> {
-    return this.#matching(await this.#rowsByKey());
+    return this.#matching(await this.#rowsByKey(), this.#rowMatcher(), (document) => document);
   }
 
   /** Counts without loading documents if there is no filter, or the bounds of an index decide it. */
@@ -198,8 +218,11 @@ export class Query {
       for await (const page of scan.pages) yield page.count;
       return;
     }
-    const unsorted = () => (limit === undefined ? this.#fromColumns([]) : this.byPaths(limit));
-    for await (const batch of scan ? this.documentsOf(scan.pages) : unsorted()) yield batch.length;
+    const unsorted = () =>
+      limit === undefined
+        ? this.#fromColumns([])
+        : this.#documents(this.#rows(Math.min(limit, FIRST_PAGE_ITEMS), {}), []);
+    for await (const batch of scan ? this.documentsOf(scan.pages, []) : unsorted()) yield batch.length;
   }
 
   /** One page of a scan over sorted indexes, within the plan's partition. */
@@ -290,21 +313,33 @@ export class Query {
     }
   }
 
-  async *#match(pages: AsyncIterable<readonly Buffer[]>): AsyncIterable<Doc[]> {
-    for await (const rows of pages) yield this.#matching(rows);
+  /** Given dotted `paths`, the documents may lack all others. */
+  async *#match(pages: AsyncIterable<readonly Buffer[]>, paths?: Iterable<string>): AsyncIterable<Doc[]> {
+    const matcher = this.#rowMatcher(paths);
+    for await (const rows of pages) yield this.#matching(rows, matcher, (document) => document);
   }
 
-  #matching(rows: readonly Buffer[]): Doc[] {
+  #rowMatcher(paths?: Iterable<string>): RowMatcher {
+    const { operation, options, plan, matcher } = this;
+    // The entries of an index depend on fields that the filter does not name.
+    if (plan?.confinesTo) return new RowMatcher(matcher, undefined, undefined);
+    // A document that is read by its key nearly always matches.
+    const tested = plan?.key ? undefined : filterFields(options.filter, []);
+    let kept: TopFields = tested && paths ? topFieldsOf(paths) : options.fields;
+    // A transaction notes the key of each document that it reads.
+    if (operation.transaction) kept = undefined;
+    return new RowMatcher(matcher, tested && topFieldsOf(tested), kept);
+  }
+
+  #matching<T>(rows: readonly Buffer[], matcher: RowMatcher, keep: (document: Doc, row: Buffer) => T): T[] {
     const { operation, collection } = this;
-    const documents: Doc[] = [];
-    for (const row of rows) {
-      const document = this.#decode(row);
-      if (!this.matcher.test(document)) continue;
+    const kept: T[] = [];
+    matcher.match(rows, (document, row) => {
       if (collection) operation.transaction?.noteRead({ collection, key: collection.keyOf(document) }, row);
       operation.matchedBytes += row.length;
-      documents.push(document);
-    }
-    return documents;
+      kept.push(keep(document, row));
+    });
+    return kept;
   }
 }
 

@@ -1,0 +1,64 @@
+/** Tests stored items against a filter, and decodes no more of them than the filter and the caller read. */
+import { FieldExtractor } from '../../../base/index.ts';
+import { ANNOTATION, type Doc, fromItem, fromItemText, itemPath } from '../bson/index.ts';
+import type { Matcher } from '../match/index.ts';
+
+/** Top-level fields; undefined for all. */
+export type TopFields = ReadonlySet<string> | undefined;
+
+/** The top-level fields in which dotted paths begin. */
+export function topFieldsOf(paths: Iterable<string>): Set<string> {
+  const fields = new Set<string>();
+  for (const path of paths) fields.add(path.split('.', 1)[0] as string);
+  return fields;
+}
+
+/** Decodes some top-level fields of stored items. A field's type may depend on all that is inside it. */
+export class RowDecoder {
+  readonly #fields: TopFields;
+  readonly #extractor: FieldExtractor | undefined;
+
+  constructor(fields: TopFields) {
+    this.#fields = fields;
+    if (fields === undefined) return;
+    // An item that the NoSQL API wrote takes its `_id` from `id`, and has names that nobody escaped.
+    const names = new Set(fields.has('_id') ? ['id'] : []);
+    for (const field of fields)
+      for (const name of [field, ...itemPath([field])]) names.add(name).add(name + ANNOTATION);
+    this.#extractor = new FieldExtractor(Array.from(names, (name) => [name]));
+  }
+
+  /** Announces the rows that `decode` will get next. */
+  expect(rows: readonly Buffer[]): void {
+    this.#extractor?.expect(rows);
+  }
+
+  decode(row: Buffer): Doc {
+    return this.#extractor ? fromItem(this.#extractor.read(row), this.#fields) : fromItemText(row.toString());
+  }
+}
+
+export class RowMatcher {
+  readonly #matcher: Pick<Matcher, 'test'>;
+  readonly #tested: RowDecoder;
+  /** Undefined if the tested document has all that the caller reads. */
+  readonly #kept: RowDecoder | undefined;
+
+  /** `tested`: what the filter reads. If that is unknown, `kept` must include it. */
+  constructor(matcher: Pick<Matcher, 'test'>, tested: TopFields, kept: TopFields) {
+    this.#matcher = matcher;
+    const isOneStep = tested === undefined || tested.size === 0;
+    this.#tested = new RowDecoder(isOneStep ? kept : tested);
+    const isEnough = isOneStep || (kept !== undefined && [...kept].every((field) => tested.has(field)));
+    this.#kept = isEnough ? undefined : new RowDecoder(kept);
+  }
+
+  /** Passes each matching row to `take`, with a document that has at least the kept fields. */
+  match(rows: readonly Buffer[], take: (document: Doc, row: Buffer) => void): void {
+    this.#tested.expect(rows);
+    for (const row of rows) {
+      const document = this.#tested.decode(row);
+      if (this.#matcher.test(document)) take(this.#kept?.decode(row) ?? document, row);
+    }
+  }
+}

@@ -1,0 +1,43 @@
+import type { ItemNumber, NumberCursor } from '../../scan/index.ts';
+
+/** Two ways to list the same stored items, in ascending order of their numbers. */
+export interface FullScanWays {
+  /** Lists the numbers from the index, and leaves the documents to a later `load`. */
+  readonly listed: NumberCursor;
+  /** Whether that `load` will find most of the documents in the cache. */
+  areCached(numbers: readonly ItemNumber[]): boolean;
+  /** Reads the documents above a number through a cursor of the store. */
+  readAfter(number: ItemNumber): NumberCursor;
+}
+
+/**
+ * Lists all stored items for a caller that loads them. A cached document costs a small part of one from the
+ * store, so the scan opens a cursor only at the first batch with many misses, and then keeps to it.
+ */
+export class FullScan implements NumberCursor {
+  readonly #ways: FullScanWays;
+  #last: ItemNumber;
+  #reading: NumberCursor | undefined;
+
+  constructor(ways: FullScanWays, after: ItemNumber) {
+    this.#ways = ways;
+    this.#last = after;
+  }
+
+  async next(count: number): Promise<ItemNumber[]> {
+    if (this.#reading === undefined) {
+      const numbers = await this.#ways.listed.next(count);
+      if (this.#ways.areCached(numbers)) {
+        this.#last = numbers.at(-1) ?? this.#last;
+        return numbers;
+      }
+      this.#reading = this.#ways.readAfter(this.#last);
+    }
+    return this.#reading.next(count);
+  }
+
+  async close(): Promise<void> {
+    await this.#ways.listed.close();
+    await this.#reading?.close();
+  }
+}
