@@ -16,6 +16,7 @@ import { Prober } from './consistency/prober.ts';
 import { createItems, type SharedParts } from './create-items.ts';
 import type { Engine, Items } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
+import { SuspendedQueries } from './feeds/suspended-queries.ts';
 import { AttemptFences } from './models/attempt-fences.ts';
 import { SnapshotServer } from './remote/snapshot-server.ts';
 import { timedConflicts, withDeadlines } from './requests/deadline-layer.ts';
@@ -108,6 +109,7 @@ export function createEngine(options: EngineOptions): EngineParts {
       retention.stop();
       deadlines.stop();
       snapshots.stop();
+      shared.suspended.stop();
       keyProposals.stop();
       shared.transactions.stop();
     },
@@ -154,6 +156,7 @@ function createSharedParts(options: EngineOptions, partitions: RegionPartitions)
       transactions,
       operationTimeoutMs,
     }),
+    suspended: new SuspendedQueries(runtime),
     openSource: (partition, view) => host.openSource(partition, view),
   };
 }

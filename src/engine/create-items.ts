@@ -12,6 +12,7 @@ import type { Forwarder } from './consistency/forwarding.ts';
 import type { Items } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
 import { Feeds } from './feeds/feeds.ts';
+import type { SuspendedReads } from './feeds/range-reader.ts';
 import { runBatch } from './items/item-batch.ts';
 import { ItemOperations } from './items/item-operations.ts';
 import { deletePartitionKey } from './items/partition-key-deletion.ts';
@@ -35,6 +36,7 @@ export interface SharedParts {
   readonly transactions: OpenTransactions;
   readonly news: RangeBarrier;
   readonly snapshots: SnapshotServer;
+  readonly suspended: SuspendedReads;
   readonly openSource: ScriptTransactionOptions['openSource'];
 }
 
@@ -96,12 +98,12 @@ interface ItemContext
 
 function coreReads(
   { settings, origin, gate, runner, otherShards, onFailed }: EngineOptions,
-  { seal, news, snapshots, transactions, openSource }: SharedParts,
+  { seal, news, snapshots, suspended, transactions, openSource }: SharedParts,
   context: ItemContext,
   forwarder: Forwarder | undefined,
 ): Pick<Items, Exclude<ReadName, keyof TransactionOperations>> {
   const { items } = context;
-  const feeds = new Feeds({ ...context, settings, otherShards, runner, seal, openSource });
+  const feeds = new Feeds({ ...context, settings, otherShards, runner, seal, openSource, suspended });
   const changes = new ChangeFeed({ ...context, origin, otherShards, gate, seal, news, onFailed });
   const reads = new ModelReads({ ...context, otherShards, forwarder, seal, transactions });
   return {

@@ -92,6 +92,8 @@ export interface FeedResult extends ResultHead {
   readonly metrics: QueryMetrics | undefined;
   /** The number of items loaded for this page of a list, query or scan. */
   readonly examinedCount?: number;
+  /** Of an empty page of a query with `maySuspend`: what a client that follows a plan makes of its rows. */
+  readonly emptyPartOf?: 'groups' | 'ranking' | undefined;
 }
 
 export interface QueryMetrics {
@@ -188,6 +190,8 @@ export interface QueryRequest extends FeedScope {
   readonly mergesRanges?: boolean;
   /** Rejects a cross-partition query, unless it names one range or filters by one partition key. */
   readonly staysInOneKey?: boolean;
+  /** A query that has no row in time returns an empty page and continues, instead of timing out. */
+  readonly maySuspend?: boolean;
 }
 
 /** The start position of a change feed read. */

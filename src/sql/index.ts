@@ -13,6 +13,7 @@ export {
   isPlannedAsOne,
   isServableAcrossPartitions,
   isServableAsOne,
+  partOfPlan,
   planTextInTurns,
   soleKeyRange,
 } from './client-plan/client-plan.ts';
@@ -22,7 +23,7 @@ export { parseSteps, textSteps } from './eval/long-json.ts';
 export { isTooDeep } from './eval/long-values.ts';
 export type { FunctionCall, FunctionCaller } from './eval/user-functions.ts';
 export { CarryOvers } from './execution/carry-over.ts';
-export { executePage, executePartial } from './execution/execute.ts';
+export { executePage, executePartial, firstContinuation } from './execution/execute.ts';
 export type { ExecuteOptions, PartialGroups, QueryPage } from './execution/execute-options.ts';
 export { evaluateOverResources, matchesCondition, resourceSteps } from './execution/resource-query.ts';
 export {

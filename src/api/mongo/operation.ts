@@ -166,6 +166,11 @@ export class Operation extends Fields {
   recordWrite(scope: PartitionScope, { charge, containerRid, rangeId, sessionToken }: ResultHead): void {
     this.charge += charge;
     this.written.set(containerRid + rangeId, { scope, head: { rangeId, sessionToken } });
+    this.noteStep();
+  }
+
+  /** Counts a write, or a page of a long scan, as progress. A retryable write has a limit even so. */
+  noteStep(): void {
     const elapsedMs = this.services.runtime.monotonicMs() - this.arrivedMs;
     if (this.retry === undefined || elapsedMs < RETRYABLE_MS_MAX) this.noteProgress();
   }

@@ -217,6 +217,7 @@ export class ClientRouter {
 
   /** Clients repeat a request after 503, so a write that may have been applied must not get one. */
   #interrupted(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
-    return (request.method === 'GET' ? this.#unavailable : this.#timedOut)[api](request);
+    const isRead = request.method === 'GET' || (api === 'sql' && sqlRequestKind(request) === 'read');
+    return (isRead ? this.#unavailable : this.#timedOut)[api](request);
   }
 }

@@ -47,6 +47,10 @@ const TELLING_NOTHING: readonly ErrorCode[] = [
   'ServiceUnavailable',
 ];
 
+/** What a timeout says of a read, and of an operation that may write. */
+const NO_EFFECT = 'the read changed nothing';
+const UNKNOWN = 'the outcome of the operation is unknown';
+
 export class ConsistencyGuard {
   readonly #options: ConsistencyGuardOptions;
 
@@ -77,7 +81,7 @@ export class ConsistencyGuard {
       let answering: Promise<A>;
       if (needsLease && !gate.holdsLease()) answering = this.#askOthers<A>(call);
       else if (level === 'Strong')
-        answering = this.#unlessFenced(this.#onceCommitted(ask(), context), generation);
+        answering = this.#unlessFenced(this.#onceCommitted(ask(), context, NO_EFFECT), generation, NO_EFFECT);
       else answering = ask();
       const answer = await answering;
       return { ...answer, charge: answer.charge * factor };
@@ -143,11 +147,10 @@ export class ConsistencyGuard {
    * Fails an operation that a forced failover overtakes. Its result may rest on a write that is fenced, and
    * the commit position passes fenced writes too once all regions have them.
    */
-  #unlessFenced<A>(answering: Promise<A>, generation: number): Promise<A> {
+  #unlessFenced<A>(answering: Promise<A>, generation: number, effect = UNKNOWN): Promise<A> {
     const { directory, region } = this.#options;
     return new Promise((resolve, reject) => {
-      const fail = (reason: string) =>
-        reject(new DatabaseError('RequestTimeout', `${reason}; the outcome of the operation is unknown.`));
+      const fail = (reason: string) => reject(new DatabaseError('RequestTimeout', `${reason}; ${effect}.`));
       const stopListening = directory.onChange(({ fencing, regions }) => {
         if (findRegion({ regions }, region)?.phase === 'offline')
           fail(`The region '${region}' was taken offline`);
@@ -157,16 +160,20 @@ export class ConsistencyGuard {
     });
   }
 
-  #onceCommitted<A extends ResultHead>(answering: Promise<A>, context: RequestContext): Promise<A> {
+  #onceCommitted<A extends ResultHead>(
+    answering: Promise<A>,
+    context: RequestContext,
+    effect = UNKNOWN,
+  ): Promise<A> {
     return answering.then(
       async (answer) => {
-        await this.#committed(answer);
+        await this.#committed(answer, effect);
         const sessionToken = this.#committedToken(answer, context);
         return sessionToken === undefined ? answer : { ...answer, sessionToken };
       },
       async (error: unknown) => {
         if (!(error instanceof ResultError)) throw error;
-        if (!TELLING_NOTHING.includes(error.code)) await this.#committed(error.head);
+        if (!TELLING_NOTHING.includes(error.code)) await this.#committed(error.head, effect);
         const sessionToken = this.#committedToken(error.head, context);
         throw sessionToken === undefined ? error : ResultError.withToken(error, sessionToken);
       },
@@ -209,9 +216,9 @@ export class ConsistencyGuard {
   }
 
   /** Resolves when what the answer rests on is held by every region that is waited for. */
-  async #committed(answer: ResultHead | FeedResult | JointResult): Promise<void> {
+  async #committed(answer: ResultHead | FeedResult | JointResult, effect: string): Promise<void> {
     if ('parts' in answer)
-      return void (await Promise.all(answer.parts.map(({ head }) => this.#committed(head))));
+      return void (await Promise.all(answer.parts.map(({ head }) => this.#committed(head, effect))));
     const { directory, gate } = this.#options;
     const container = directory.state.containers[answer.containerRid];
     const isFeed = 'rows' in answer;
@@ -221,13 +228,13 @@ export class ConsistencyGuard {
       if (!isFeed && !isFrom(record, answer.rangeId)) continue;
       for (const number of lineOf(record)) {
         const wait = gate.committed(number, isFeed ? undefined : answer.basedOn);
-        if (wait !== undefined) waits.push(this.#waitAtMost(wait));
+        if (wait !== undefined) waits.push(this.#waitAtMost(wait, effect));
       }
     }
     await Promise.all(waits);
   }
 
-  async #waitAtMost(wait: CommitWait): Promise<void> {
+  async #waitAtMost(wait: CommitWait, effect: string): Promise<void> {
     const { runtime, commitTimeoutMs } = this.#options;
     let cancelTimer: () => void = () => undefined;
     const tooLate = new Promise<'too late'>((resolve) => {
@@ -240,7 +247,7 @@ export class ConsistencyGuard {
     // Durable here and perhaps elsewhere: it may well become committed later.
     throw new DatabaseError(
       'RequestTimeout',
-      'Not every region that has to has confirmed in time; the outcome of the operation is unknown.',
+      `Not every region that has to has confirmed in time; ${effect}.`,
     );
   }
 }

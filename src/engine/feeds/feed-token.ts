@@ -19,6 +19,8 @@ export interface FeedToken {
   readonly startedMs: number;
   /** By rising range, one or more; all keys above the last one are left too, not yet begun. */
   readonly segments: readonly FeedSegment[];
+  /** Names what a server may have kept of a long query. It comes last, where older releases ignore it. */
+  readonly runName?: string | undefined;
 }
 
 const FORMAT = 3;
@@ -38,13 +40,14 @@ export interface FeedIdentity {
 export function encodeFeedToken(
   seal: TokenSeal,
   identity: FeedIdentity,
-  { startedMs, segments }: FeedToken,
+  { startedMs, segments, runName }: FeedToken,
 ): string {
   const writer = new ByteWriter(128).u8(FORMAT).uint(startedMs).uint(segments.length);
   for (const { range, inner } of segments) {
     writer.string(range.min).string(range.max);
     writer.bytes(inner === undefined ? NOTHING : Buffer.from(inner, 'base64url'));
   }
+  if (runName !== undefined) writer.string(runName);
   return seal.seal(purposeOf(identity), writer.take());
 }
 
@@ -60,7 +63,7 @@ export function decodeFeedToken(seal: TokenSeal, identity: FeedIdentity, token: 
     const inner = Buffer.from(reader.bytes());
     segments.push({ range, inner: inner.length === 0 ? undefined : inner.toString('base64url') });
   }
-  return { startedMs, segments };
+  return reader.remaining === 0 ? { startedMs, segments } : { startedMs, segments, runName: reader.string() };
 }
 
 const NOTHING = new Uint8Array(0);

@@ -1,30 +1,21 @@
 /** Lists and queries: pages over one range after the other, each read from one snapshot of its partition. */
-import { type Directory, isInShard, type PartitionRecord } from '../../account/index.ts';
+import { isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert, type Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { PartitionReader, SourceView } from '../../partition/index.ts';
-import type { EpkRange } from '../../resource/index.ts';
-import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
-import type { QuerySource } from '../../scan/index.ts';
-import type { ScriptRunner } from '../../script/index.ts';
+import type { PartitionReader } from '../../partition/index.ts';
+import { CooperativeScheduler } from '../../runtime/index.ts';
 import {
   beginEnvironment,
-  CarryOvers,
   type CompiledQuery,
-  type ExecuteOptions,
   type Explanation,
-  executePage,
-  type FunctionCaller,
   isPlannedAsOne,
   isServableAcrossPartitions,
   isServableAsOne,
+  partOfPlan,
   planTextInTurns,
-  type QueryEnvironment,
-  type QueryPage,
   type QuerySpec,
   soleKeyRange,
   sumExplanations,
-  tracedPage,
 } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
@@ -36,55 +27,35 @@ import {
   headOf,
   sessionDemand,
 } from '../consistency/request-gate.ts';
-import type {
-  FeedResult,
-  FeedScope,
-  OtherShards,
-  QueryMetrics,
-  QueryRequest,
-  ResultHead,
-} from '../engine.ts';
+import type { FeedResult, FeedScope, QueryMetrics, QueryRequest, ResultHead } from '../engine.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
-import { LOOKUP_CHARGE } from '../requests/charge.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
-import { ResultError } from '../requests/result-error.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
-import { timedFunctionCaller } from '../scripts/function-caller.ts';
 import { compiledFor } from './compile-query.ts';
 import {
   checkResumption,
   checkSolePart,
   namesPlannedRange,
-  narrower,
   type RequestScope,
   scopeOf,
   shareOf,
 } from './feed-scope.ts';
-import { billOtherShards, openParts, ownRecords, type Part } from './feed-sources.ts';
+import { ownRecords, type Part } from './feed-sources.ts';
 import {
   decodeFeedToken,
   encodeFeedToken,
-  type FeedStep,
   type FeedToken,
   segmentsOf,
   stepOver,
   stepsAfter,
 } from './feed-token.ts';
-import { partitionGrouper } from './partition-groups.ts';
+import { type RangePage, RangeReader, type RangeReaderOptions } from './range-reader.ts';
 
-export interface FeedsOptions {
+export interface FeedsOptions extends RangeReaderOptions {
   readonly settings?: Settings | undefined;
-  readonly runtime: Runtime;
-  readonly directory: Directory;
   readonly containers: Containers;
   readonly items: ItemOperations;
-  readonly otherShards?: OtherShards | undefined;
   readonly seal: TokenSeal;
-  readonly openSource: (partition: PartitionReader, view: SourceView) => Promise<QuerySource>;
-  /** Upper bound of every operation, in milliseconds. */
-  readonly operationTimeoutMs: number;
-  /** What runs user-defined functions. */
-  readonly runner: ScriptRunner;
 }
 
 const ITEM_COUNT_DEFAULT = 100;
@@ -117,11 +88,12 @@ interface Page {
 
 export class Feeds {
   readonly #options: FeedsOptions;
-  readonly #carryOvers = new CarryOvers();
+  readonly #reader: RangeReader;
   readonly #turns: CooperativeScheduler;
 
   constructor(options: FeedsOptions) {
     this.#options = options;
+    this.#reader = new RangeReader(options);
     this.#turns = new CooperativeScheduler(options.runtime);
   }
 
@@ -155,6 +127,75 @@ export class Feeds {
     const compiledMs = runtime.monotonicMs();
     // Code that never ran before is slow: all of a first query in one turn is long, however small it is.
     await pace.turn();
+    const { identity, token, steps, confine } = await this.#stepsOf(handle, request, compiled, pace);
+    const page = emptyPage();
+    const environment = beginEnvironment(runtime, { ...handle, ...startOf(token) });
+    const wanted = wantedCount(request.itemCountMax);
+    const run = { name: token?.runName };
+    let answer: FeedResult | undefined;
+    for (const [place, step] of steps.slice(0, RANGES_MAX).entries()) {
+      // A page ends at the edge of its shard.
+      if (answer !== undefined && !isInShard(directory.state, handle.record, step.records[0])) break;
+      const parts: Part[] = [];
+      for (const record of ownRecords(directory.state, handle, step.records)) {
+        const partition = await containers.partition(handle, record);
+        if (!isReached(record, partition, request)) {
+          // The next page waits for this range, or goes where it can be read; this one has something to show.
+          if (answer !== undefined && page.rows.length > 0) return answer;
+          const elsewhere = await this.#reach(handle, record, partition, request, call);
+          if (elsewhere !== undefined) return elsewhere;
+          pace.resume();
+        }
+        parts.push({ record, partition });
+      }
+      for (const { record, partition } of parts) containers.requireOpen(handle, record, partition);
+      const isBegun = page.rows.length > 0;
+      const room = { itemCountMax: wanted - page.rows.length, bytesMax: bytesLeft(page), isBegun };
+      const withUnindexed = call.kind === 'list';
+      const range = {
+        handle,
+        step,
+        parts,
+        withUnindexed,
+        compiled,
+        request,
+        environment,
+        confine,
+        room,
+        run,
+      };
+      const part = await this.#reader.read(range, pace);
+      addPart(page, part);
+      const next = part.page.continuation;
+      const left = steps.slice(place + 1);
+      if (next !== undefined) left.unshift({ ...step, inner: next });
+      const heads = parts.map(({ record, partition }) =>
+        headOf(directory.state, handle, record, partition, page.charge),
+      );
+      page.tokens.push(...heads.map(({ sessionToken }) => sessionToken));
+      const times = { startMs: pace.startMs(), compiledMs, endMs: runtime.monotonicMs() };
+      const rest = { startedMs: environment.startedMs, segments: segmentsOf(left), runName: run.name };
+      answer = {
+        ...(heads[0] as ResultHead),
+        // A client has seen all of these ranges, and must not be shown anything older of any.
+        sessionToken: page.tokens.join(','),
+        chargedElsewhere: page.chargedElsewhere,
+        rows: page.rows,
+        examinedCount: page.retrievedCount,
+        continuation: left.length === 0 ? undefined : encodeFeedToken(seal, identity, rest),
+        metrics: request.metrics === undefined ? undefined : measure(page, times),
+      };
+      // A page with all its rows goes on until it finds one more, so that the last page has no continuation.
+      if (next !== undefined || bytesLeft(page) <= 0 || pace.isOverdue()) break;
+    }
+    assert(answer !== undefined, 'a request touches at least one range');
+    const emptyPartOf = page.rows.length === 0 && request.maySuspend ? partOfPlan(compiled) : undefined;
+    return emptyPartOf === undefined ? answer : { ...answer, emptyPartOf };
+  }
+
+  /** What the request has left to read. @throws DatabaseError if a client's plan has to divide that. */
+  async #stepsOf(handle: ContainerHandle, request: QueryRequest, compiled: CompiledQuery, pace: Pace) {
+    const { seal } = this.#options;
     const scope = scopeOf(handle, request);
     if (request.rangeId !== undefined && isPlannedAsOne(request.spec)) checkSolePart(scope);
     const { confine, asked, records, all, ...found } =
@@ -182,52 +223,7 @@ export class Feeds {
       throw await this.#notServable(handle, request.spec, pace);
     // A token of another key range, which the client took for this one.
     if (steps.length === 0) throw new DatabaseError('BadRequest', 'Invalid Continuation Token');
-    const page = emptyPage();
-    const environment = beginEnvironment(runtime, { ...handle, ...startOf(token) });
-    const wanted = wantedCount(request.itemCountMax);
-    let answer: FeedResult | undefined;
-    for (const [place, step] of steps.slice(0, RANGES_MAX).entries()) {
-      // A page ends at the edge of its shard.
-      if (answer !== undefined && !isInShard(directory.state, handle.record, step.records[0])) break;
-      const parts: Part[] = [];
-      for (const record of ownRecords(directory.state, handle, step.records)) {
-        const partition = await containers.partition(handle, record);
-        if (!isReached(record, partition, request)) {
-          // The next page waits for this range, or goes where it can be read; this one has something to show.
-          if (answer !== undefined && page.rows.length > 0) return answer;
-          const elsewhere = await this.#reach(handle, record, partition, request, call);
-          if (elsewhere !== undefined) return elsewhere;
-          pace.resume();
-        }
-        parts.push({ record, partition });
-      }
-      for (const { record, partition } of parts) containers.requireOpen(handle, record, partition);
-      const view = { withUnindexed: call.kind === 'list' };
-      const range = { handle, step, parts, view, compiled, request, environment, confine, pace };
-      const { continuation: next } = await this.#readRange(range, wanted, page);
-      const left = steps.slice(place + 1);
-      if (next !== undefined) left.unshift({ ...step, inner: next });
-      const heads = parts.map(({ record, partition }) =>
-        headOf(directory.state, handle, record, partition, page.charge),
-      );
-      page.tokens.push(...heads.map(({ sessionToken }) => sessionToken));
-      const times = { startMs: pace.startMs, compiledMs, endMs: runtime.monotonicMs() };
-      const rest = { startedMs: environment.startedMs, segments: segmentsOf(left) };
-      answer = {
-        ...(heads[0] as ResultHead),
-        // A client has seen all of these ranges, and must not be shown anything older of any.
-        sessionToken: page.tokens.join(','),
-        chargedElsewhere: page.chargedElsewhere,
-        rows: page.rows,
-        examinedCount: page.retrievedCount,
-        continuation: left.length === 0 ? undefined : encodeFeedToken(seal, identity, rest),
-        metrics: request.metrics === undefined ? undefined : measure(page, times),
-      };
-      // A page with all its rows goes on until it finds one more, so that the last page has no continuation.
-      if (next !== undefined || bytesLeft(page) <= 0 || pace.isOverdue()) break;
-    }
-    assert(answer !== undefined, 'a request touches at least one range');
-    return answer;
+    return { identity, token, steps, confine };
   }
 
   /** The hosted service refuses an undeclared cross-partition query even over one range. */
@@ -237,17 +233,6 @@ export class Feeds {
   ): boolean {
     if (!this.#options.settings?.strict || record.definition.partitionKey.systemKey) return false;
     return staysInOneKey === true && partitionKey === undefined && rangeId === undefined;
-  }
-
-  #functionCaller({ record }: ContainerHandle, page: Page, pace: Pace): FunctionCaller {
-    const { runtime } = this.#options;
-    const call = timedFunctionCaller(this.#options, record, pace.startMs);
-    return async (calls) => {
-      const startMs = runtime.monotonicMs();
-      const values = await call(calls);
-      page.functionMs += runtime.monotonicMs() - startMs;
-      return values;
-    };
   }
 
   /**
@@ -314,95 +299,23 @@ export class Feeds {
     if (outcome === false) throw items.sessionNotAvailable({ handle, record, partition });
     return outcome === true ? undefined : (outcome as FeedResult);
   }
+}
 
-  /** A part of the page, of which it notes what somebody wants to know. */
-  async #execute(
-    { compiled, request }: { readonly compiled: CompiledQuery; readonly request: QueryRequest },
-    options: ExecuteOptions,
-    page: Page,
-  ): Promise<QueryPage> {
-    const detail = request.metrics;
-    if (detail === undefined) return executePage(compiled, options);
-    const nowMs = () => this.#options.runtime.monotonicMs();
-    const traced = await tracedPage(compiled, options, { nowMs, detail });
-    page.indexLookupMs += traced.indexLookupMs;
-    page.documentLoadMs += traced.documentLoadMs;
-    if (traced.explanation !== undefined) page.explanations.push(traced.explanation);
-    return traced.page;
-  }
-
-  async #readRange(
-    range: {
-      readonly handle: ContainerHandle;
-      readonly step: FeedStep<PartitionRecord>;
-      readonly parts: readonly Part[];
-      readonly view: SourceView;
-      readonly compiled: CompiledQuery;
-      readonly request: QueryRequest;
-      readonly environment: QueryEnvironment;
-      readonly confine: EpkRange | undefined;
-      readonly pace: Pace;
-    },
-    wanted: number,
-    page: Page,
-  ): Promise<QueryPage> {
-    const { runtime, directory, openSource, otherShards } = this.#options;
-    const { handle, step, parts, view, compiled, request, environment, confine, pace } = range;
-    const { inner } = step;
-    const epkRange = narrower(step, confine);
-    const scope = {
-      handle,
-      request,
-      records: step.records,
-      parts,
-      withUnindexed: view.withUnindexed === true,
-    };
-    const opened = await openParts(scope, (partition) => openSource(partition, view), otherShards);
-    const { source, remoteTokens } = opened;
-    page.tokens.push(...remoteTokens);
-    // An explanation lists the reads of one execution.
-    const isParallel = remoteTokens.length > 0 && (request.metrics ?? 'times') === 'times';
-    try {
-      await pace.turn();
-      const options: ExecuteOptions = {
-        parameters: request.spec.parameters,
-        resumeFilter: request.spec.resumeFilter,
-        environment,
-        source,
-        indexer: source.indexer,
-        itemCountMax: wanted - page.rows.length,
-        bytesMax: bytesLeft(page),
-        isBegun: page.rows.length > 0,
-        looksAhead: true,
-        // A long scan lets other requests have their turns.
-        pause: pace.turn,
-        isOverdue: pace.isOverdue,
-        isLate: pace.isLate,
-        carryOvers: this.#carryOvers,
-        ...(isParallel && { groupPartitions: partitionGrouper({ runtime, handle, pace }, opened, epkRange) }),
-        ...(compiled.callsFunctions ? { callFunctions: this.#functionCaller(handle, page, pace) } : {}),
-        ...(epkRange === undefined ? {} : { epkRange }),
-        ...(inner === undefined ? {} : { continuation: inner }),
-      };
-      const part = await this.#execute(range, options, page);
-      if (page.rows.length === 0) page.rows = part.rows;
-      else for (const row of part.rows) page.rows.push(row);
-      page.bytes += part.bytes;
-      page.retrievedCount += part.retrievedCount;
-      page.retrievedBytes += part.retrievedBytes;
-      page.charge += part.charge;
-      page.chargedElsewhere += billOtherShards(directory.state, opened, part);
-      page.hits += part.indexHits;
-      return part;
-    } catch (error) {
-      const [first] = parts;
-      if (first === undefined) throw error;
-      const { record, partition } = first;
-      throw ResultError.withHead(error, headOf(directory.state, handle, record, partition, LOOKUP_CHARGE));
-    } finally {
-      await source.close();
-    }
-  }
+function addPart(page: Page, part: RangePage): void {
+  const { rows, bytes, retrievedCount, retrievedBytes, charge, indexHits } = part.page;
+  if (page.rows.length === 0) page.rows = rows;
+  else for (const row of rows) page.rows.push(row);
+  page.tokens.push(...part.remoteTokens);
+  page.bytes += bytes;
+  page.retrievedCount += retrievedCount;
+  page.retrievedBytes += retrievedBytes;
+  page.charge += charge;
+  page.chargedElsewhere += part.chargedElsewhere;
+  page.hits += indexHits;
+  page.functionMs += part.functionMs;
+  page.indexLookupMs += part.indexLookupMs;
+  page.documentLoadMs += part.documentLoadMs;
+  if (part.explanation !== undefined) page.explanations.push(part.explanation);
 }
 
 /** Groups and ranks are positions in the result of the whole parent, so one child returns all the rest. */

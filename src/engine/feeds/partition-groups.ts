@@ -67,7 +67,7 @@ export function partitionGrouper(
     };
     const running = members.map(async ({ source, firstNumber }) => {
       const part = await (source instanceof RemoteSource
-        ? source.group(task)
+        ? source.group(task, context.pace.turn)
         : groupPartition(context, source, task));
       return part && { ...part, firstNumber };
     });

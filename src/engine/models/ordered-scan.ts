@@ -34,6 +34,8 @@ const SORTED_CANDIDATES_MAX = 512;
 /** Limits the sort keys held in memory, in characters. */
 const SORT_KEYS_LENGTH_MAX = 64 * 1024 * 1024;
 const POSTINGS_BATCH_SIZE = 128;
+/** Loading and sorting a candidate costs about as much as passing over so many entries. */
+const POSTINGS_PER_MEMBER = 8;
 
 /** One page of an ordered scan. */
 export class OrderedScan {
@@ -42,6 +44,7 @@ export class OrderedScan {
   readonly #page: ScanPage;
   readonly #start: OrderPosition | undefined;
   readonly #keys: FieldExtractor;
+  #taken: SourceItem | undefined;
 
   constructor(scope: CandidateScope, index: OrderIndex, page: ScanPage, start: OrderPosition | undefined) {
     this.#scope = scope;
@@ -64,13 +67,14 @@ export class OrderedScan {
     const gathered =
       isIndexEnough && epkRange === undefined
         ? undefined
-        : await gatherCandidates({ ...this.#scope, valuesMax: GATHER_MAX }, GATHER_MAX);
+        : await gatherCandidates({ ...this.#scope, valuesMax: GATHER_MAX, isOptional: true }, GATHER_MAX);
     const isExact = gathered?.isExact ?? (isIndexEnough && access.isExact);
     const batches =
       gathered !== undefined && gathered.numbers.length <= SORTED_CANDIDATES_MAX
         ? this.#sorted([...gathered.numbers])
         : this.#inIndexOrder(gathered && new Set(gathered.numbers));
     const last = await this.#page.fill(batches, (item) => {
+      this.#taken = item;
       if (isInScope(item, this.#scope)) this.#page.offer(item.text, isExact);
     });
     return last && this.#positionOf(last);
@@ -78,6 +82,7 @@ export class OrderedScan {
 
   /** The index truncates long strings, so entries that share a truncated prefix are sorted by their items. */
   async *#inIndexOrder(members: ReadonlySet<ItemNumber> | undefined): AsyncGenerator<SourceItem[]> {
+    const { meter } = this.#page;
     let group: ItemNumber[] = [];
     let groupPrefix: string | undefined;
     const flush = () => (groupPrefix === undefined ? this.#loaded(group) : this.#sorted(group));
@@ -92,6 +97,9 @@ export class OrderedScan {
         }
         group.push(number);
       }
+      // Entries that are passed over give a page no position, and there may be millions of them.
+      if (members !== undefined && meter.isLate && meter.postings > members.size * POSTINGS_PER_MEMBER)
+        return yield* this.#sorted([...members], this.#taken && this.#positionOf(this.#taken));
     }
     yield* flush();
   }
@@ -140,13 +148,15 @@ export class OrderedScan {
     }
   }
 
-  async *#sorted(numbers: readonly ItemNumber[]): AsyncGenerator<SourceItem[]> {
+  /** The items behind `after`, in order. */
+  async *#sorted(numbers: readonly ItemNumber[], after?: OrderPosition): AsyncGenerator<SourceItem[]> {
     const positions: OrderPosition[] = [];
+    const passed = [this.#start, after].filter((one) => one !== undefined);
     let length = 0;
     for await (const items of this.#loaded(numbers, POSTINGS_BATCH_SIZE)) {
       this.#keys.expect(items.map(({ text }) => text));
       for (const position of items.map((item) => this.#positionOf(item))) {
-        if (this.#start !== undefined && this.#compare(position, this.#start) <= 0) continue;
+        if (passed.some((one) => this.#compare(position, one) <= 0)) continue;
         positions.push(position);
         length += JSON.stringify(position.keys).length;
       }

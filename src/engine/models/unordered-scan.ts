@@ -42,6 +42,7 @@ export async function scanUnordered(
     {
       ...scope,
       isWhole,
+      isOptional: true,
       isBare: page.isCountOnly && scope.access.isExact,
     },
     gathered,

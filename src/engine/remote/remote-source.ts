@@ -17,6 +17,7 @@ import type { OtherShards } from '../engine.ts';
 import { loadCharge } from '../requests/charge.ts';
 import type {
   CursorScan,
+  GroupingOutcome,
   GroupingTask,
   OpenedSnapshot,
   OpenRequest,
@@ -110,11 +111,18 @@ export class RemoteSource implements QuerySource {
     return items;
   }
 
-  /** Filters and aggregates in the partition's own shard. */
-  async group(task: GroupingTask): Promise<PartialGroups | undefined> {
-    const groups = await this.#read<PartialGroups | undefined>({ kind: 'group', task });
+  /** Filters and aggregates in the partition's own shard, in slices with a `turn` between them. */
+  async group(task: GroupingTask, turn: () => Promise<void>): Promise<PartialGroups | undefined> {
+    const slice = () => this.#read<GroupingOutcome>({ kind: 'group', task, isResumable: true });
+    let groups = await slice();
+    while (groups === 'pending') groups = await turn().then(slice);
     if (groups !== undefined) this.#loadCharge += loadCharge(groups.retrievedCount, groups.retrievedBytes);
     return groups;
+  }
+
+  /** Postpones the snapshot's expiry. If that fails, the next read reports it. */
+  renew(): void {
+    this.#send({ kind: 'load', numbers: [] }, []).catch(() => undefined);
   }
 
   /** Does not wait: a snapshot expires if this message is lost. */

@@ -1,7 +1,7 @@
 /** How one shard reads a snapshot of another shard's partition, for the length of one page. Decision 171. */
 import type { EpkRange } from '../../resource/index.ts';
 import type { IndexScope, ItemNumber, NearestRequest, QuerySource } from '../../scan/index.ts';
-import type { QuerySpec } from '../../sql/index.ts';
+import type { PartialGroups, QuerySpec } from '../../sql/index.ts';
 import type { ContainerPath, FeedResult, RequestContext } from '../engine.ts';
 
 type ScanMethod = 'scanIndex' | 'scanIndexNumbers' | 'scanValues' | 'scanNumbers';
@@ -20,6 +20,9 @@ export interface GroupingTask {
   readonly bytesMax: number;
 }
 
+/** Undefined if the groups exceed the task's limit. */
+export type GroupingOutcome = PartialGroups | undefined | 'pending';
+
 export type SnapshotRead =
   /** The first call opens the cursor. `sequence` counts its calls, which exposes a repeated one. */
   | {
@@ -33,7 +36,8 @@ export type SnapshotRead =
   | { readonly kind: 'nearest'; readonly request: NearestRequest }
   /** Returns as many of the first items as fit a message. */
   | { readonly kind: 'load'; readonly numbers: readonly ItemNumber[] }
-  | { readonly kind: 'group'; readonly task: GroupingTask }
+  /** With `isResumable`, the outcome may be `pending`, and the same call resumes the task. */
+  | { readonly kind: 'group'; readonly task: GroupingTask; readonly isResumable?: boolean }
   | { readonly kind: 'close'; readonly bill?: SnapshotBill };
 
 /** The partition's part of the page's charge. Needs the feature `shardBudgets`. */

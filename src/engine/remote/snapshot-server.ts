@@ -11,9 +11,11 @@ import { headOf, sessionDemand } from '../consistency/request-gate.ts';
 import type { FeedResult } from '../engine.ts';
 import { groupPartition } from '../feeds/partition-groups.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
-import { beginPace } from '../requests/pace.ts';
+import { beginPace, type Pace } from '../requests/pace.ts';
+import { ResumableWork, SUSPENDED } from '../requests/resumable-work.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import type {
+  GroupingOutcome,
   OpenedSnapshot,
   OpenRequest,
   ReadRequest,
@@ -44,14 +46,18 @@ interface HeldSnapshot {
   readonly page: FeedResult;
   readonly cursors: Map<number, HeldCursor>;
   readonly running: Set<Promise<unknown>>;
-  readonly cancelExpiry: () => void;
+  cancelExpiry: () => void;
+  /** Suspended until the other shard asks again. */
+  grouping?: ResumableWork<GroupingOutcome> | undefined;
 }
 
 /** A `load` ends with the item that reaches this size. */
 const LOAD_BYTES = 8 << 20;
 const LOAD_BATCH_SIZE = 64;
+/** Short, because the other shard can suspend its own query only between two slices. */
+const GROUPING_SLICE_SHARE = 0.1;
 
-/** Holds snapshots for other shards, until they close them or the operation timeout has passed. */
+/** Holds snapshots for other shards, until they close them or leave them unread for a whole timeout. */
 export class SnapshotServer {
   readonly #options: SnapshotServerOptions;
   readonly #turns: CooperativeScheduler;
@@ -64,7 +70,7 @@ export class SnapshotServer {
 
   /** @throws DatabaseError `PartitionKeyRangeGone` if the snapshot is lost: the caller restarts its page. */
   async serve(request: SnapshotRequest, items: ItemOperations): Promise<SnapshotResult> {
-    const { region, forwarder, operationTimeoutMs } = this.#options;
+    const { runtime, region, forwarder, operationTimeoutMs } = this.#options;
     if (!('read' in request)) return this.#open(request, items);
     if (request.region !== region) {
       const call = { kind: 'snapshot', request } as const;
@@ -72,6 +78,8 @@ export class SnapshotServer {
     }
     const held = this.#held.get(request.id);
     if (held === undefined) throw snapshotLost();
+    held.cancelExpiry();
+    held.cancelExpiry = runtime.after(operationTimeoutMs, () => void this.#release(request.id));
     const reading = this.#read(held, request);
     held.running.add(reading);
     try {
@@ -119,14 +127,12 @@ export class SnapshotServer {
     return { ...page, value };
   }
 
-  async #read(
-    { handle, source, cursors }: HeldSnapshot,
-    { id, read, closed }: ReadRequest,
-  ): Promise<unknown> {
+  async #read(held: HeldSnapshot, { id, read, closed }: ReadRequest): Promise<unknown> {
+    const { source, cursors } = held;
     for (const number of closed) {
-      const held = cursors.get(number);
+      const open = cursors.get(number);
       cursors.delete(number);
-      await held?.cursor.close();
+      await open?.cursor.close();
     }
     switch (read.kind) {
       case 'next':
@@ -137,13 +143,28 @@ export class SnapshotServer {
         return source.nearest?.(read.request);
       case 'load':
         return loadSome(source, read.numbers);
-      case 'group': {
-        const pace = beginPace(this.#options, this.#turns.begin());
-        return groupPartition({ runtime: this.#options.runtime, handle, pace }, source, read.task);
-      }
+      case 'group':
+        return this.#group(held, read);
       case 'close':
         return void this.#release(id);
     }
+  }
+
+  async #group(held: HeldSnapshot, read: Extract<SnapshotRead, { kind: 'group' }>): Promise<GroupingOutcome> {
+    const { runtime } = this.#options;
+    const { handle, source } = held;
+    const begin = (pace: Pace) => groupPartition({ runtime, handle, pace }, source, read.task);
+    const pace = beginPace(this.#options, this.#turns.begin());
+    if (read.isResumable !== true) return begin(pace);
+    const work = held.grouping ?? new ResumableWork<GroupingOutcome>(pace, GROUPING_SLICE_SHARE, begin);
+    held.grouping = undefined;
+    const outcome = await work.run(pace);
+    if (outcome !== SUSPENDED) return outcome;
+    // A call that the network repeated has begun the task a second time.
+    const other = (held as HeldSnapshot).grouping;
+    held.grouping = work;
+    await other?.abandon();
+    return 'pending';
   }
 
   /** Never rejects: a failed store reports itself. */
@@ -153,6 +174,7 @@ export class SnapshotServer {
     this.#held.delete(id);
     held.cancelExpiry();
     await Promise.allSettled(held.running);
+    await held.grouping?.abandon();
     await Promise.allSettled([...held.cursors.values()].map(({ cursor }) => cursor.close()));
     await held.source.close().catch(() => undefined);
   }

@@ -121,12 +121,13 @@ describe('timed items', () => {
     expect(counts).toMatchObject({ operation: 'read', charge: 2.5, outcomes: { ok: 1, failed: 0 } });
   });
 
-  test('an operation that never ends is a time-out with an unknown outcome', async () => {
+  test('a read that never ends is a time-out without an effect', async () => {
     const { read, run, meter } = over(() => new Promise(() => undefined));
     const reading = Promise.resolve(read());
     run(4_999);
     run(5_001);
     await expect(reading).rejects.toMatchObject({ code: 'RequestTimeout' });
+    await expect(reading).rejects.toThrow('it changed nothing');
     expect(meter.snapshot()[0]?.outcomes).toMatchObject({ ok: 0, timedOut: 1 });
   });
 

@@ -118,7 +118,12 @@ export function tooLateToBegin(ms: number): DatabaseError {
   );
 }
 
-/** What an operation is answered whose time is over. */
+/** The error of a read whose time is over. */
+export function readTooLate(ms: number): DatabaseError {
+  return new DatabaseError('RequestTimeout', `The read did not end within ${ms} ms; it changed nothing.`);
+}
+
+/** The error of any other operation whose time is over. */
 export function tooLate(ms: number): DatabaseError {
   return new DatabaseError(
     'RequestTimeout',

@@ -3,11 +3,12 @@ import type { Runtime } from '../../runtime/index.ts';
 import type { RangeBarrier } from '../catalog/range-barrier.ts';
 import { atItsLevel } from '../consistency/request-gate.ts';
 import type { ItemResult, Items, ItemTarget, RequestContext, ResultHead } from '../engine.ts';
+import { isReadOperation } from '../operations.ts';
 import { isRedirect } from '../routing/redirect.ts';
 import type { ChargedRequest } from '../throughput/container-budgets.ts';
 import { type ChargedResult, type Governor, refund, settle, type Ticket } from '../throughput/governor.ts';
 import { isRepeated } from './callback-errors.ts';
-import { type Deadlines, tooLate, tooLateToBegin } from './deadlines.ts';
+import { type Deadlines, readTooLate, tooLate, tooLateToBegin } from './deadlines.ts';
 import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
 
@@ -29,6 +30,7 @@ const TIMER_SLACK_MS = 2;
 interface Running {
   readonly meter: OperationMeter;
   readonly startMs: number;
+  readonly isRead: boolean;
   ticket: Ticket | undefined;
 }
 
@@ -53,7 +55,7 @@ export class OperationRunner {
     const { runtime, directory, ranges, governor } = this.#options;
     const target = ranges.inward(asked);
     const startMs = target.requestedAtMs ?? runtime.monotonicMs();
-    const running: Running = { meter: this.#reads, startMs, ticket: undefined };
+    const running: Running = { meter: this.#reads, startMs, isRead: true, ticket: undefined };
     let answer: ItemResult | Promise<ItemResult>;
     try {
       if (this.#isOver(target)) throw tooLateToBegin(this.#options.deadlines.lengthMs);
@@ -109,7 +111,7 @@ export class OperationRunner {
     // The answer's token is made with the request's in any case: see MergedRanges.
     const served = isRead ? atItsLevel(directory.state, request) : request;
     const startMs = request.requestedAtMs ?? runtime.monotonicMs();
-    const running: Running = { meter: meter.of(operation), startMs, ticket: undefined };
+    const running: Running = { meter: meter.of(operation), startMs, isRead, ticket: undefined };
     try {
       if (this.#isOver(request)) throw tooLateToBegin(deadlines.lengthMs);
       running.ticket = governor?.admit(operation, asked, runtime.monotonicMs());
@@ -124,7 +126,8 @@ export class OperationRunner {
   /** The same for what has neither a session nor a charge that anybody counts. */
   async runUncharged<A>(operation: string, begin: () => Promise<A>): Promise<A> {
     const { runtime, meter } = this.#options;
-    const running = { meter: meter.of(operation), startMs: runtime.monotonicMs(), ticket: undefined };
+    const isRead = isReadOperation(operation);
+    const running = { meter: meter.of(operation), startMs: runtime.monotonicMs(), isRead, ticket: undefined };
     const ending = async () => ({ answer: await begin(), charge: 0 });
     return (await this.#inTime(running, ending(), {})).answer;
   }
@@ -163,7 +166,8 @@ export class OperationRunner {
         this.#failed(running, error);
         reject(ranges.outwardFailure(error, request));
       };
-      const deadline = deadlines.begin(running.startMs, () => fail(tooLate(deadlines.lengthMs)));
+      const late = running.isRead ? readTooLate : tooLate;
+      const deadline = deadlines.begin(running.startMs, () => fail(late(deadlines.lengthMs)));
       answering.then(
         (answer) => {
           if (!deadline.end()) return;

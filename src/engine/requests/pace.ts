@@ -1,5 +1,5 @@
 import type { Runtime } from '../../runtime/index.ts';
-import { tooLate } from './deadlines.ts';
+import { readTooLate } from './deadlines.ts';
 
 /** A scan that finds little returns what it has, and a continuation, after this share of its time. */
 const PAGE_TIME_SHARE = 0.6;
@@ -8,9 +8,12 @@ const GATHERING_TIME_SHARE = 0.3;
 
 /** The time budget of one page of a query, list or change feed. */
 export interface Pace {
-  readonly startMs: number;
+  /** When the request began, on the monotonic clock. */
+  readonly startMs: () => number;
   /** Yields to other requests; rejects once the operation has timed out. */
   readonly turn: () => Promise<void>;
+  /** Whether this share of the request's time has passed. */
+  readonly hasUsed: (share: number) => boolean;
   readonly isOverdue: () => boolean;
   readonly isLate: () => boolean;
   /** After a wait for replication, shares count from now: otherwise a late page would come back empty. */
@@ -27,8 +30,9 @@ export function beginPace(
   let fromMs = startMs;
   const hasUsed = (share: number) => runtime.monotonicMs() > fromMs + share * (endMs - fromMs);
   return {
-    startMs,
-    turn: () => (hasUsed(1) ? Promise.reject(tooLate(operationTimeoutMs)) : turn()),
+    startMs: () => startMs,
+    hasUsed,
+    turn: () => (hasUsed(1) ? Promise.reject(readTooLate(operationTimeoutMs)) : turn()),
     isOverdue: () => hasUsed(PAGE_TIME_SHARE),
     isLate: () => hasUsed(GATHERING_TIME_SHARE),
     resume: () => {

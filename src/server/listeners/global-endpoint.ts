@@ -55,7 +55,8 @@ export function createGlobalEndpoint(options: GlobalEndpointOptions): GlobalEndp
     return proxy.forward(request, { host, port }).catch((error: { readonly code?: string }) => {
       if (error.code === 'ERR_INVALID_CHAR') return unforwardable(request);
       // Clients repeat a request after 503, so a write that may have been applied must not get one.
-      const hadNoEffect = request.method === 'GET' || error.code === 'ECONNREFUSED';
+      const hadNoEffect =
+        request.method === 'GET' || sqlRequestKind(request) === 'read' || error.code === 'ECONNREFUSED';
       return fail(hadNoEffect ? unavailable : interrupted);
     });
   };

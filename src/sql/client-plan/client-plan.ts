@@ -142,6 +142,23 @@ export function isPlannedAsOne({ query }: QuerySpec): boolean {
   return query.endsWith(AS_ONE);
 }
 
+/** Whether the query has the form in which plans ask a range for its groups, or for its best rows. */
+export function partOfPlan({
+  tree,
+  text,
+  isGathering,
+  ranking,
+}: CompiledQuery): 'groups' | 'ranking' | undefined {
+  const { selection } = tree;
+  if (ranking !== undefined) return 'ranking';
+  if (!isGathering || selection.kind === 'star' || text.endsWith(AS_ONE)) return undefined;
+  const isPart =
+    selection.kind === 'value'
+      ? selection.expression.kind === 'array'
+      : selection.items.at(-1)?.alias === 'payload';
+  return isPart ? 'groups' : undefined;
+}
+
 interface ClientPlan extends JsonObject {
   readonly queryRanges: PlanRange[];
 }

@@ -1,6 +1,10 @@
+import { createHash } from 'node:crypto';
+import { stringifyWithLongs } from '../../base/index.ts';
 import type { Gathered } from '../../scan/index.ts';
+import type { CompiledQuery } from '../binder/compiled-query.ts';
 import type { SortedRest } from '../binder/order-key.ts';
 import type { DistinctRows, GatheredRows } from '../eval/grouping.ts';
+import type { ExecuteOptions } from './execute-options.ts';
 import type { QueryMemory } from './query-memory.ts';
 
 /** What a page of a query leaves to the next one, which would otherwise read again what came before. */
@@ -66,4 +70,41 @@ export class CarryOvers {
 
 function bytesOf(candidates: CarryOver['candidates']): number {
   return typeof candidates === 'object' ? candidates.numbers.buffer.byteLength : 0;
+}
+
+interface Asked {
+  readonly compiled: CompiledQuery;
+  readonly options: ExecuteOptions;
+}
+
+/**
+ * A write ends what is kept under the source's state. A long query would then repeat its scan for each page,
+ * so it keeps its groups and distinct rows under its own name. Lists of items must follow writes.
+ */
+export function keepCarryOver(asked: Asked, token: string, left: CarryOver): void {
+  const { carryOvers, source, runName } = asked.options;
+  const outlastsWrites = left.sorted === undefined && (left.gathered ?? left.distinct) !== undefined;
+  const name = outlastsWrites ? runName?.() : undefined;
+  const { candidates: _, ...rows } = left;
+  carryOvers?.keep(keyOf(asked, name ?? source.state, token), name === undefined ? left : rows, nowOf(asked));
+}
+
+/** What the page before has left, if it is still there. */
+export function takeCarryOver(asked: Asked): CarryOver | undefined {
+  const { carryOvers, continuation, source, runName } = asked.options;
+  if (carryOvers === undefined || carryOvers.isEmpty || continuation === undefined) return undefined;
+  const take = (owner: string) => carryOvers.take(keyOf(asked, owner, continuation), nowOf(asked));
+  const name = runName?.();
+  return (name === undefined ? undefined : take(name)) ?? take(source.state);
+}
+
+/** Names the query, what it is given and what it reads: two that agree in all of it do the same. */
+function keyOf({ compiled, options }: Asked, owner: string, token: string): string {
+  const { parameters, epkRange } = options;
+  const hash = createHash('sha256').update(compiled.text).update(stringifyWithLongs(parameters));
+  return `${owner} ${epkRange?.min}-${epkRange?.max} ${hash.digest('base64')} ${token}`;
+}
+
+function nowOf({ options }: Asked): number {
+  return options.nowMs?.() ?? options.environment.nowMs;
 }

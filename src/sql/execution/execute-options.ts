@@ -38,6 +38,10 @@ export interface ExecuteOptions extends PageLimits {
   readonly callFunctions?: FunctionCaller;
   /** Where a page may leave what spares the next one work. */
   readonly carryOvers?: CarryOvers;
+  /** The wall clock, for the age of carry-overs: `environment.nowMs` stands still during a long page. */
+  readonly nowMs?: () => number;
+  /** The name of a query with a page that took long. Its groups and distinct rows then survive writes. */
+  readonly runName?: () => string | undefined;
   /**
    * Runs `executePartial` on each partition of the source, whose item numbers start at `firstNumber`.
    * Undefined if a partition has too many groups.

@@ -15,7 +15,7 @@ import { hasOneRowEach } from '../planner/one-row-each.ts';
 import { accessSteps, planOrder } from '../planner/plan.ts';
 import { executeGathering, groupItems } from './aggregate-execution.ts';
 import { type ColumnScan, scanDistinctColumns } from './column-scan.ts';
-import { type Continuation, decodeContinuation } from './continuation.ts';
+import { type Continuation, decodeContinuation, encodeContinuation } from './continuation.ts';
 import type { ExecuteOptions, PartialGroups, QueryPage } from './execute-options.ts';
 import { Execution } from './execution.ts';
 import { scanFirstValues } from './first-values.ts';
@@ -67,6 +67,18 @@ export async function executePage(given: CompiledQuery, options: ExecuteOptions)
   } finally {
     execution.memory.end();
   }
+}
+
+/** The continuation at which a query starts from its beginning. */
+export function firstContinuation(
+  compiled: CompiledQuery,
+  parameters: ExecuteOptions['parameters'],
+  environment: ExecuteOptions['environment'],
+): string {
+  return encodeContinuation({
+    after: -1,
+    ...windowOf(compiled, frameFor(compiled, parameters, environment)),
+  });
 }
 
 /** One partition's share of a grouping query; undefined if its groups take more than `bytesMax`. */

@@ -1,5 +1,4 @@
-import { createHash } from 'node:crypto';
-import { assert, finishInTurns, type JsonObject, type Steps, stringifyWithLongs } from '../../base/index.ts';
+import { assert, finishInTurns, type JsonObject, type Steps } from '../../base/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import { type ItemNumber, PostingMeter, type QuerySource, type SourceItem } from '../../scan/index.ts';
 import { type Frame, ITEM_SLOT } from '../binder/binder.ts';
@@ -10,7 +9,7 @@ import { DistinctRows, type GatheredRows } from '../eval/grouping.ts';
 import { EFFORT_AT_ONCE, LATER } from '../eval/long-work.ts';
 import { RowCursor } from '../eval/row-levels.ts';
 import { rowText } from '../eval/row-text.ts';
-import type { CarryOver } from './carry-over.ts';
+import { type CarryOver, keepCarryOver, takeCarryOver } from './carry-over.ts';
 import { type Continuation, encodeContinuation, type PartialItem } from './continuation.ts';
 import type { ExecuteOptions, QueryPage } from './execute-options.ts';
 import { ItemReader, KEPT_BYTES_MAX } from './item-reader.ts';
@@ -118,7 +117,7 @@ export class Execution {
       Math.floor(compiled.expressionCount / EXPRESSIONS_LIKE_AN_ITEM);
     const { reader, block, isGathering } = compiled;
     this.#cursor = reader.levels.length > 0 ? new RowCursor(reader.levels, true) : undefined;
-    const carried = this.#carriesOver ? this.#takeCarryOver() : undefined;
+    const carried = this.#carriesOver ? takeCarryOver(this) : undefined;
     this.#carried = carried;
     this.memory = carried?.memory.resume() ?? new QueryMemory({ isShared: true });
     frame.work.memory = this.memory;
@@ -440,11 +439,8 @@ export class Execution {
       ...{ after, skip, take, partials },
       ...(order === undefined ? {} : { order }),
     });
-    if (this.#carriesOver || rest.candidates !== undefined) {
-      const { carryOvers, environment } = this.options;
-      const left = { memory: this.memory, distinct: this.#distinct, ...rest };
-      carryOvers?.keep(this.#carryKey(token), left, environment.nowMs);
-    }
+    if (this.#carriesOver || rest.candidates !== undefined)
+      keepCarryOver(this, token, { memory: this.memory, distinct: this.#distinct, ...rest });
     return token;
   }
 
@@ -456,20 +452,7 @@ export class Execution {
 
   /** Candidates that the page before had gathered; for those who would otherwise gather them again. */
   takeCandidates(): CarryOver['candidates'] {
-    return (this.#carriesOver ? this.#carried : this.#takeCarryOver())?.candidates;
-  }
-
-  #takeCarryOver(): CarryOver | undefined {
-    const { carryOvers, continuation, environment } = this.options;
-    if (carryOvers === undefined || carryOvers.isEmpty || continuation === undefined) return undefined;
-    return carryOvers.take(this.#carryKey(continuation), environment.nowMs);
-  }
-
-  /** Names the query, what it is given and what it reads: two that agree in all of it do the same. */
-  #carryKey(token: string): string {
-    const { parameters, epkRange, source } = this.options;
-    const hash = createHash('sha256').update(this.compiled.text).update(stringifyWithLongs(parameters));
-    return `${source.state} ${epkRange?.min}-${epkRange?.max} ${hash.digest('base64')} ${token}`;
+    return (this.#carriesOver ? this.#carried : takeCarryOver(this))?.candidates;
   }
 
   /** Counts the items that another execution loaded for this one. */

@@ -66,7 +66,8 @@ test.each([
     });
     rows += page.rows.length;
     continuation = page.continuation;
-    if (continuation !== undefined) expect(continuation).toMatch(/^[\w-]{1,1024}$/);
+    // The name of a long query adds 12 characters.
+    if (continuation !== undefined) expect(continuation).toMatch(/^[\w-]{1,1012}$/);
   } while (continuation !== undefined);
   expect(rows).toBe(count);
 });

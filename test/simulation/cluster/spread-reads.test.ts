@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { mapScanPage } from '../../../src/engine/index.ts';
+import { watchReads } from '../../kit/watched-reads.ts';
 import { SeededRandom } from '../environment/seeded-random.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 
@@ -126,6 +127,31 @@ async function readEverything(shards: number) {
   });
   return results;
 }
+
+test('queries over three shards outlast the operation timeout', () =>
+  play('Session', 3, async (cluster, engine) => {
+    const put = (id: number) => {
+      const body = Buffer.from(JSON.stringify({ id: `${id}`, pk: `${id}`, v: [id, id % 3] }));
+      return engine.items.upsert({ path, partitionKey: [`${id}`], body });
+    };
+    for (let from = 0; from < 3_000; from += 500)
+      await Promise.all(Array.from({ length: 500 }, (_, at) => put(from + at)));
+    // Shards change their leaders during a cluster's first seconds, which starts a query again.
+    await cluster.sleep(20_000);
+    const texts = [
+      'SELECT c.v[1] AS g, COUNT(1) AS k FROM c GROUP BY c.v[1]',
+      'SELECT MAKELIST(c.id) AS ids FROM c WHERE c.v[0] % 500 = 0',
+    ];
+    const expected = [];
+    for (const text of texts) expected.push((await query(engine, text)).flat());
+    const { counts } = watchReads(() => cluster.sleep(900));
+    for (const [place, text] of texts.entries()) {
+      counts.items = 0;
+      const pages = await query(engine, text, { maySuspend: true });
+      expect([pages[0], pages.flat(), counts.items]).toEqual([[], expected[place], 3_000]);
+    }
+    await cluster.until(() => counts.openSources === 0);
+  }));
 
 test('three shards return the same pages as one', async () => {
   const expected = await readEverything(1);

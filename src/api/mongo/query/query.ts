@@ -241,6 +241,7 @@ export class Query {
     });
     operation.charge += page.charge;
     operation.examined += page.examinedCount;
+    if (continuation !== undefined) operation.noteStep();
     this.stats.examined += page.examinedCount;
     // A backward scan reads the list of all documents, which is no index to a client.
     if (!this.stats.isBackward) this.#noteKeys(page.examinedKeys);
@@ -265,6 +266,7 @@ export class Query {
       payer: operation,
       nextSize,
     })) {
+      if (page.continuation !== undefined) operation.noteStep();
       yield page;
       if (page.continuation !== undefined) await operation.pause();
     }

@@ -15,6 +15,7 @@ import { headerJson } from '../http/header-text.ts';
 import { longQuerySpecOf, querySpecOf } from '../http/query-request.ts';
 import { containerPath, feedScope, headerOf, isSet, type Mutable } from '../http/request-headers.ts';
 import { commonHeaders, feedResponse } from '../http/response.ts';
+import { queryPage } from './empty-pages.ts';
 
 /** Plans are free. */
 const PLAN_CHARGE = 0;
@@ -53,8 +54,8 @@ export function handleItemQuery(exchange: Exchange): Reply {
 }
 
 function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
-  const { request, route, service } = exchange;
-  const query: Mutable<QueryRequest> = { ...feedScope(request, route), spec };
+  const { request, route } = exchange;
+  const query: Mutable<QueryRequest> = { ...feedScope(request, route), spec, maySuspend: true };
   exchange.query = spec;
   if (asksForEver(request)) query.followsSplits = true;
   if (isSet(request, 'x-orrery-merge-ranges')) query.mergesRanges = true;
@@ -69,7 +70,7 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   else if (wantsIndexes || wantsFirstForm) query.metrics = 'indexes';
   else if (wantsMetrics) query.metrics = 'times';
   if (!isSet(request, 'x-ms-documentdb-query-enablecrosspartition')) query.staysInOneKey = true;
-  return service.engine.items.query(query).then((answer) => {
+  return queryPage(exchange, query).then((answer) => {
     const { metrics } = answer;
     const headers: string[] = [];
     if (wantsAdvice) headers.push('x-ms-cosmos-query-advice', adviceText(spec.query));

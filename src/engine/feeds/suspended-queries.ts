@@ -1,0 +1,62 @@
+import { DatabaseError } from '../../errors/index.ts';
+import type { Cancel, Runtime } from '../../runtime/index.ts';
+
+interface Suspended<W> {
+  readonly work: W;
+  readonly sinceMs: number;
+  readonly cancelExpiry: Cancel;
+}
+
+/** Long enough for a client that asks some thirty ranges in turn, each for most of the default timeout. */
+const IDLE_MS_MAX = 120_000;
+/** Each holds a snapshot and cursors. */
+const COUNT_MAX = 256;
+/** When there is no room, a query that has waited so long counts as abandoned. */
+const EVICTABLE_MS = 15_000;
+const RETRY_AFTER_MS = 1_000;
+
+/** Queries that wait for their client's next request. One that is lost starts again at its token's place. */
+export class SuspendedQueries<W extends { abandon(): Promise<void> }> {
+  readonly #runtime: Pick<Runtime, 'after' | 'monotonicMs'>;
+  /** The oldest first. */
+  readonly #waiting = new Map<string, Suspended<W>>();
+  #isStopped = false;
+
+  constructor(runtime: Pick<Runtime, 'after' | 'monotonicMs'>) {
+    this.#runtime = runtime;
+  }
+
+  /** @throws DatabaseError `TooManyRequests` if there is no room; the work is then abandoned. */
+  keep(key: string, work: W): void {
+    const nowMs = this.#runtime.monotonicMs();
+    this.#abandon(key);
+    const [oldest] = this.#waiting;
+    if (this.#waiting.size >= COUNT_MAX && oldest !== undefined && nowMs - oldest[1].sinceMs >= EVICTABLE_MS)
+      this.#abandon(oldest[0]);
+    if (this.#waiting.size >= COUNT_MAX) {
+      void work.abandon();
+      const message = `${COUNT_MAX} long queries are in progress on this shard. Try again later.`;
+      throw new DatabaseError('TooManyRequests', message, { retryAfterMs: RETRY_AFTER_MS });
+    }
+    const cancelExpiry = this.#runtime.after(IDLE_MS_MAX, () => this.#abandon(key));
+    this.#waiting.set(key, { work, sinceMs: nowMs, cancelExpiry });
+    if (this.#isStopped) this.#abandon(key);
+  }
+
+  take(key: string): W | undefined {
+    const found = this.#waiting.get(key);
+    this.#waiting.delete(key);
+    found?.cancelExpiry();
+    return found?.work;
+  }
+
+  /** A store closes only after its snapshots. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const key of [...this.#waiting.keys()]) this.#abandon(key);
+  }
+
+  #abandon(key: string): void {
+    void this.take(key)?.abandon();
+  }
+}
