@@ -41,6 +41,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/cluster/cluster-faults.test.ts',
     'test/simulation/cluster/mongo-snapshots.test.ts',
     'test/simulation/cluster/mongo-faults.test.ts',
+    'test/simulation/cluster/mongo-ordered-inserts.test.ts',
     'test/simulation/cluster/mongo-spanning.test.ts',
     'test/simulation/cluster/mongo-transactions.test.ts',
     'test/simulation/cluster/control-plane.test.ts',

@@ -30,6 +30,7 @@ export const FEATURES: readonly Feature[] = [
   'spanningCollections',
   'shardBudgets',
   'registrars',
+  'reservations',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

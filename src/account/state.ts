@@ -352,6 +352,7 @@ export type Feature =
   | 'mergedMoves'
   | 'spanningCollections'
   | 'shardBudgets'
+  | 'reservations'
   | 'logLimit'
   | 'sortedIndexes'
   | 'elementEdits'

@@ -71,6 +71,7 @@ export type {
 } from './model-operations.ts';
 export type { FenceCopy } from './models/attempt-fences.ts';
 export { mapScanPage } from './models/column-page.ts';
+export { RESERVATION_MS } from './models/reservations.ts';
 export type { IndexTraits, SortedBranch, SortedRequest } from './models/sorted-request.ts';
 export { isReadOperation } from './operations.ts';
 export { ITEM_QUOTA, itemUsage } from './requests/item-quota.ts';

@@ -6,15 +6,28 @@ import type { Change, ItemTransaction, ModifyTarget, PartitionScope, Retried } f
 
 export type LogicalPartition = Pick<PartitionScope, 'path' | 'partitionKey' | 'intendedContainerRid'>;
 
-/** Distinct logical partitions. The first one's budget pays for the operation. */
+/** Distinct logical partitions. The budgets of those in the first one's container pay for the operation. */
 export interface JointScope extends PartitionScope {
   readonly others: readonly LogicalPartition[];
+  /** The shard in which the caller expects them all. If one has moved, it gets `PartitionKeyRangeGone`. */
+  readonly shard?: number;
+  /** For each logical partition, the statements whose retry records count in place of that of `retry`. */
+  readonly statements?: readonly (readonly number[])[] | undefined;
+  /** The owner of reservations. A commit ends all that it has in these logical partitions. */
+  readonly reserver?: string;
+  /**
+   * `make` commits nothing: it checks the writes, and keeps other writers from their keys and unique values.
+   * `use` commits them, and no budget refuses that. Both need `reserver` and the feature `reservations`.
+   */
+  readonly reservation?: 'make' | 'use' | undefined;
 }
 
 /** The head is that of the first logical partition, with the charge of all. */
 export interface JointResult extends Retried {
   /** One for each physical partition, with one of its logical partitions. */
   readonly parts: readonly { readonly scope: LogicalPartition; readonly head: ResultHead }[];
+  /** With `earlier`: the statement that has the record. */
+  readonly earlierStatement?: number;
 }
 
 /** Addresses the shard of a container's first partition, and an open transaction in it. */

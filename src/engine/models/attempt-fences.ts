@@ -6,6 +6,7 @@
 import type { RetryKey } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { AttemptClaims } from './attempt-claims.ts';
+import { type ReservationCopy, Reservations } from './reservations.ts';
 
 const RETENTION_MS = 5 * 60_000;
 
@@ -14,16 +15,19 @@ export interface FenceCopy {
   readonly fences: readonly Omit<RetryKey, 'statement'>[];
   /** For how long the source has known every fence. */
   readonly completeForMs: number;
+  readonly reservations?: ReservationCopy;
 }
 
 export class AttemptFences {
   readonly claims: AttemptClaims;
+  readonly reservations: Reservations;
   readonly #runtime: Pick<Runtime, 'monotonicMs'>;
   #completeMs: number;
   /** By session, oldest first. */
   readonly #fences = new Map<string, { readonly sequence: number; readonly setMs: number }>();
 
-  constructor(runtime: Pick<Runtime, 'monotonicMs'>) {
+  constructor(runtime: Pick<Runtime, 'monotonicMs' | 'after'>) {
+    this.reservations = new Reservations(runtime);
     this.claims = new AttemptClaims(runtime);
     this.#runtime = runtime;
     this.#completeMs = runtime.monotonicMs();
@@ -56,10 +60,11 @@ export class AttemptFences {
     const fences = [...this.#fences].flatMap(([session, { sequence, setMs }]) =>
       nowMs - setMs > RETENTION_MS ? [] : { session, sequence },
     );
-    return { fences, completeForMs: nowMs - this.#completeMs };
+    return { fences, completeForMs: nowMs - this.#completeMs, reservations: this.reservations.copy() };
   }
 
-  adopt({ fences, completeForMs }: FenceCopy): void {
+  adopt({ fences, completeForMs, reservations = [] }: FenceCopy): void {
+    this.reservations.adopt(reservations);
     for (const fence of fences) this.set(fence);
     this.#completeMs = Math.max(this.#completeMs, this.#runtime.monotonicMs() - completeForMs);
   }

@@ -24,6 +24,7 @@ import type { ItemResult } from '../engine.ts';
 import { putIntent, readReplacement, writeCharge } from '../items/item-decision.ts';
 import type { Change, Item, ItemTransaction, PartitionScope, PutChange } from '../model-operations.ts';
 import { LOOKUP_CHARGE, readCharge, roundCharge } from '../requests/charge.ts';
+import type { Claimant, Reservations } from './reservations.ts';
 
 const NO_RESULT = Buffer.alloc(0);
 
@@ -77,14 +78,22 @@ export class ModelTransaction implements ItemTransaction {
     return Math.max(LOOKUP_CHARGE, roundCharge(sum));
   }
 
-  /** Commits what `body` writes. An error is reported only once the state that caused it is durable. */
-  run(body: (transaction: ItemTransaction) => void): Promise<unknown> {
+  /**
+   * Commits what `body` writes, unless that is reserved. An error is reported only once the state that caused
+   * it is durable.
+   */
+  run(body: (transaction: ItemTransaction) => void, reservations: Reservations): Promise<unknown> {
     try {
       body(this);
     } catch (error) {
       return this.#inner.rollBack().then(() => Promise.reject(error));
     }
-    return this.#inner.commit();
+    if (reservations.isEmpty || !reservations.blocks([this.claimant])) return this.#inner.commit();
+    return reservations.refuse([this.claimant]);
+  }
+
+  get claimant(): Claimant {
+    return { containerRid: this.#handle.record.rid, transaction: this.#inner };
   }
 
   get(id: string): Item | undefined {

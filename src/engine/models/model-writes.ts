@@ -73,7 +73,7 @@ export function transact(
     requireUnfenced(runtime, attempts, scope);
     const transaction = new ModelTransaction(handle, scope, partition.begin(epk), directory.state);
     try {
-      await transaction.run(body);
+      await transaction.run(body, attempts.reservations);
     } catch (error) {
       throw ResultError.withHead(error, head(LOOKUP_CHARGE));
     }

@@ -1,7 +1,7 @@
 /** Between a router and a shard, `transactMany` travels as a `transact` whose ids begin with their part. */
 import { DatabaseError } from '../../errors/index.ts';
 import type { ItemTransaction } from '../model-operations.ts';
-import type { JointResult, JointScope } from '../transaction-operations.ts';
+import type { JointResult, JointScope, LogicalPartition } from '../transaction-operations.ts';
 import { type ShardRouter, shardFor } from './shard-router.ts';
 
 export async function routeJoint(
@@ -10,7 +10,8 @@ export async function routeJoint(
   body: (parts: readonly ItemTransaction[]) => void,
 ): Promise<JointResult> {
   const all = [scope, ...scope.others];
-  if (new Set(all.map((one) => shardFor(router.containerOf(one.path), one))).size > 1)
+  const shardOf = (one: LogicalPartition) => shardFor(router.containerOf(one.path), one);
+  if (scope.shard === undefined && new Set(all.map(shardOf)).size > 1)
     throw new DatabaseError('BadRequest', 'The logical partitions of one transaction must be in one shard.');
   const result = await router.transact(scope, (whole) =>
     body(

@@ -3,10 +3,13 @@ import { DatabaseError } from '../../errors/index.ts';
 import { effectivePartitionKey, type PartitionKey } from '../../resource/index.ts';
 import type { FeedScope } from '../engine.ts';
 import type { ReadManyRequest } from '../model-operations.ts';
+import type { JointScope } from '../transaction-operations.ts';
 import type { Budget } from './budget.ts';
 
 /** The fields of a request that decide which budgets pay for it. */
-export interface ChargedRequest extends Pick<FeedScope, 'path' | 'priority' | 'rangeId' | 'epkRange'> {
+export interface ChargedRequest
+  extends Pick<FeedScope, 'path' | 'priority' | 'rangeId' | 'epkRange'>,
+    Partial<Pick<JointScope, 'others' | 'reservation'>> {
   readonly partitionKey?: PartitionKey | undefined;
   readonly body?: Buffer;
   readonly keys?: ReadManyRequest['keys'];
@@ -38,8 +41,11 @@ function rangeFilter(
   request: ChargedRequest,
   { definition }: ContainerRecord,
 ): (range: ListedRange) => boolean {
-  const { partitionKey, rangeId, epkRange } = request;
+  const { path, partitionKey, rangeId, epkRange, others } = request;
   const keys = partitionKey === undefined ? request.keys?.map((key) => key.partitionKey) : [partitionKey];
+  for (const other of others ?? [])
+    if (other.path.database === path.database && other.path.container === path.container)
+      keys?.push(other.partitionKey);
   if (keys?.every(({ length }) => length > 0 && length <= definition.partitionKey.paths.length)) {
     const epks = keys.map((key) => effectivePartitionKey(definition.partitionKey, key));
     // The prefix of a hierarchical key may span several ranges.

@@ -23,7 +23,8 @@ export function transactMany(
   body: (parts: readonly ItemTransaction[]) => void,
 ): Promise<JointResult> {
   const { runtime, attempts, directory, containers } = options;
-  const { retry } = scope;
+  const { retry, reserver, reservation } = scope;
+  const { reservations } = attempts;
   return throughSplits(async () => {
     demandJointCommits(directory);
     const places = await openAll(options, scope);
@@ -35,10 +36,10 @@ export function transactMany(
       return { ...headAt(places[0] as Place, charge), parts };
     };
     for (const { handle, record, partition } of physical) containers.requireOpen(handle, record, partition);
-    const earlier = retry && physical.map(({ partition }) => partition.retries.find(retry)).find(Boolean);
+    const earlier = findEarlier(scope, places, physical);
     if (earlier !== undefined) {
       await Promise.all(physical.map(({ partition }) => partition.settled(partition.applied.lsn)));
-      return { ...resultOf(LOOKUP_CHARGE), earlier };
+      return { ...resultOf(LOOKUP_CHARGE), ...earlier };
     }
     requireUnfenced(runtime, attempts, scope);
     const joint = new JointCommit();
@@ -54,7 +55,14 @@ export function transactMany(
           ),
       );
       body(parts);
+      const claimants = parts.map(({ claimant }) => claimant);
+      if (reserver !== undefined && reservation === 'make') {
+        reservations.make(claimants, reserver);
+        return resultOf(0);
+      }
+      if (reservations.blocks(claimants, reserver)) await reservations.refuse(claimants, reserver);
       await joint.commit();
+      if (reserver !== undefined) reservations.end(claimants, reserver);
       return resultOf(roundCharge(parts.reduce((sum, { charge }) => sum + charge, 0)));
     } catch (error) {
       // A refusal may tell of stored data, so it waits until that is durable.
@@ -62,6 +70,20 @@ export function transactMany(
       throw ResultError.withHead(error, resultOf(LOOKUP_CHARGE));
     }
   });
+}
+
+function findEarlier(
+  { retry, statements }: JointScope,
+  places: readonly Place[],
+  physical: readonly Place[],
+): Pick<JointResult, 'earlier' | 'earlierStatement'> | undefined {
+  if (retry === undefined) return undefined;
+  for (const [at, { partition }] of (statements === undefined ? physical : places).entries())
+    for (const statement of statements?.[at] ?? [retry.statement]) {
+      const earlier = partition.retries.find({ session: retry.session, sequence: retry.sequence, statement });
+      if (earlier !== undefined) return { earlier, earlierStatement: statement };
+    }
+  return undefined;
 }
 
 /** @throws DatabaseError `ServiceUnavailable` while a node of an older release remains. */

@@ -189,6 +189,12 @@ export class Transaction {
     return { hidden, shown };
   }
 
+  /** The keys and unique values of the items that it has put, which no other item may have. */
+  taken(): string[] {
+    const keys = [...this.#touched].filter(([, { intent }]) => intent !== undefined).map(([key]) => key);
+    return [...keys, ...this.#ownValues.keys()];
+  }
+
   /** Ends conflicts of an item, whatever becomes of the item itself. */
   settle(key: ItemKey, conflicts: readonly Dot[]): void {
     this.#touch(key).verdict = { kind: 'settle', conflicts };

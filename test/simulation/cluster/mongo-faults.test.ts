@@ -56,6 +56,11 @@ const increment = (q, field) => ({ update: 's', updates: [{ q, u: { $inc: { [fie
 /** Each adds 1 to a field of its own, and returns once that is acknowledged. */
 const WRITES = [
   (run, field, _k, next) => insist(run, { insert: 's', documents: [{ k: field, [field]: 1 }], ...next() }),
+  // The server chooses each `_id`, so a second execution would add documents.
+  (run, field, _k, next) => {
+    const documents = [1, 2, 3, 4, 5].map((part) => ({ k: `${field} ${part}`, part, of: field }));
+    return insist(run, { insert: 's', documents: [...documents, { k: field, [field]: 1 }], ...next() });
+  },
   (run, field, k, next) => insist(run, { ...increment({ _id: k, k }, field), ...next() }),
   // A second execution would choose another document.
   (run, field, _k, next) =>
@@ -169,6 +174,8 @@ test.each(SEEDS)('every write applies once, and cursors and streams miss nothing
     const { firstBatch } = (await insist(admin, { find: 's', batchSize: 10_000 })).cursor;
     const stored = firstBatch.flatMap(fieldsOf).map(([field, times]) => `${field}: ${times}`);
     expect(stored.sort()).toEqual(acknowledged.map((field) => `${field}: 1`).sort());
+    for (const field of new Set(firstBatch.flatMap(({ of }) => of ?? [])))
+      expect(firstBatch.flatMap(({ of, part }) => (of === field ? part : [])).sort()).toEqual([1, 2, 3, 4, 5]);
     expect(wholeReads).toBeGreaterThan(4);
   });
 });

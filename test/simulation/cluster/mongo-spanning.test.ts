@@ -1,67 +1,17 @@
 // A sharded MongoDB collection whose ranges lie in several shards.
 import { describe, expect, test, vi } from 'vitest';
-import { rangeIdOf, shardOf, shardsOf } from '../../../src/account/index.ts';
+import { shardsOf } from '../../../src/account/index.ts';
 import { NodeShards } from '../../../src/cluster/index.ts';
-import { shardFor } from '../../../src/engine/index.ts';
 import RECORDED from '../../integration/api/mongo/index-work.json' with { type: 'json' };
 import { messageOf } from '../../kit/mongo-client.ts';
 import { answerOf, COMMANDS, DOCUMENTS, INDEXES } from '../../kit/mongo-index-cases.mjs';
 import { connectTo, nextBatchOf, transactionOf } from './mongo-story.ts';
-import { SimulatedCluster } from './simulated-cluster.ts';
+import { eventsOf, ONE_REGION, outcomeOf, play, WATCH } from './spanning-story.ts';
 
 const KEYS = Array.from({ length: 24 }, (_, k) => k);
-const ONE_REGION = { regions: ['A'], nodes: ['A1', 'A2'] };
-const WATCH = { pipeline: [{ $changeStream: {} }], cursor: {} };
-
-/** Plays the story on the collection `s`, which has four ranges. */
-function play(plan, story, { shardKey = 'k', level = 'Session' } = {}) {
-  const cluster = new SimulatedCluster(Number(process.env.ORRERY_SEED ?? 1), level, plan);
-  return cluster.play(async () => {
-    await cluster.until(() => plan.shards === 1 || cluster.isSettled());
-    await cluster.manage('A1', 'PATCH', '/account', { balancing: false });
-    await cluster.sleep(2_000);
-    const client = await connectTo(cluster, 'A1');
-    await client.run({
-      customAction: 'CreateCollection',
-      collection: 's',
-      shardKey,
-      offerThroughput: 24_000,
-    });
-    const record = (id = 's') =>
-      Object.values([...cluster.running.values()][0].node.account.containers).find(
-        ({ definition }) => definition.id === id,
-      );
-    expect(shardsOf(record())).toHaveLength(Math.min(plan.shards, 4));
-    const shardOfKey = (k) => shardFor(record(), { partitionKey: [k] });
-    const manage = async (route, body) => {
-      const answer = await cluster.manage('A1', 'POST', route, { container: 'mongo/s', ...body });
-      expect(answer.status, answer.body.message).toBeLessThan(300);
-      await cluster.sleep(1_000);
-    };
-    /** Moves the range at this place to the next shard. */
-    const move = (place) => {
-      const partition = record().partitions[place];
-      const shard = (shardOf(record(), partition) + 1) % plan.shards;
-      return manage('/move', { range: rangeIdOf(partition), shard });
-    };
-    await story({ cluster, ...client, record, shardOfKey, manage, move });
-  });
-}
 
 const add = (q, n = 1) => ({ update: 's', updates: [{ q, u: { $inc: { n } } }] });
 const fill = (run) => run({ insert: 's', documents: KEYS.map((k) => ({ _id: k, k, n: 0 })), ordered: false });
-const outcomeOf = (reply) =>
-  reply.then(
-    ({ $clusterTime: _, operationTime: __, ...rest }) => rest,
-    ({ code, errmsg }) => ({ code, errmsg }),
-  );
-
-async function eventsOf(run, cursor, count) {
-  const events = [];
-  for (let round = 0; round < 40 && events.length < count; round++)
-    events.push(...(await run(nextBatchOf(cursor, { maxTimeMS: 500 }))).cursor.nextBatch);
-  return events;
-}
 
 test('over three shards, indexes answer as mongod does, and examine at most twice as much plus 20', () =>
   play(

@@ -19,6 +19,7 @@ import { collectionNameOf } from '../catalog/namespace.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { turnOf } from '../session/turns.ts';
+import { isInsertResult } from '../write/inserted-positions.ts';
 import type { ChangeRow } from './change-event.ts';
 import { type StreamPosition, seenText } from './resume-token.ts';
 
@@ -232,7 +233,7 @@ export class CollectionFeed {
     const resumedDigest = this.#position.delivered.get(this.rid);
     const hash = createHash('sha1');
     for (const text of page.rows) {
-      const row = JSON.parse(text.toString()) as ChangeRow;
+      const row = this.#rowOf(text);
       const { timeMs } = row.metadata;
       hash.update(identityOf(row));
       const digest = hash.copy().digest('base64url');
@@ -253,11 +254,19 @@ export class CollectionFeed {
     if (resumedDigest === undefined && this.#definitions[0]?.change.type !== 'create') this.#endPage();
   }
 
-  #stepOf({ metadata: { commit } }: ChangeRow): { readonly step?: Step } {
-    if (!commit?.result) return {};
+  /** A row keeps its `commit` only if that is a transaction's. */
+  #rowOf(text: Buffer | string): ChangeRow {
+    const row = JSON.parse(text.toString()) as ChangeRow;
+    const { commit, ...metadata } = row.metadata;
+    if (!commit?.result) return row;
     const name = `${commit.sequence} ${commit.result}`;
     if (this.#commit?.name !== name)
       this.#commit = { name, result: decodeDocument(Buffer.from(commit.result, 'base64')), writes: 0 };
+    return isInsertResult(this.#commit.result) ? { ...row, metadata } : row;
+  }
+
+  #stepOf({ metadata: { commit } }: ChangeRow): { readonly step?: Step } {
+    if (!commit?.result || this.#commit === undefined) return {};
     const { result } = this.#commit;
     const transaction = `${commit.sequence} ${keyOf(result.get('lsid') ?? null)}`;
     return { step: { transaction, turn: turnOf(result, this.#commit.writes++) } };

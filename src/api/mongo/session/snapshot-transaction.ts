@@ -4,7 +4,7 @@
  */
 
 import { hasFeature, isGathering, rangeIdOf } from '../../../account/index.ts';
-import type { JointResult, PartitionScope } from '../../../engine/index.ts';
+import { isOverload, type JointResult, type PartitionScope } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { doc, fromItemText, MongoError } from '../bson/index.ts';
 import { type Collection, type Creation, nameOf } from '../catalog/collection.ts';
@@ -134,8 +134,9 @@ export class SnapshotTransaction extends Transaction {
       operation.charge += charge;
       for (const { scope, head } of parts) operation.recordWrite(scope, head);
     } catch (error) {
-      // A collection was dropped or renamed.
-      throw isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch') ? writeConflict() : error;
+      // A collection was dropped or renamed, or an insert has reserved one of the documents.
+      const isConflict = isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch') || isOverload(error);
+      throw isConflict ? writeConflict() : error;
     }
   }
 

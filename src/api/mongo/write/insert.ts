@@ -1,9 +1,11 @@
+import { hasFeature } from '../../../account/index.ts';
 import type { ItemTransaction } from '../../../engine/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
 import { type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Operation } from '../operation.ts';
 import { type Insertion, insertDocument, insertInto, putOf, withId } from './documents.ts';
+import { OrderedInsert } from './ordered-insert.ts';
 import { throughOverload } from './overload.ts';
 import { earlierAttempt, RetryableStatement, recordAttempt } from './retry.ts';
 import { WRITES_AT_ONCE, WriteBatch } from './write-batch.ts';
@@ -26,9 +28,13 @@ export async function insert(operation: Operation): Promise<Doc> {
     }
   };
   const { isOrdered, statements } = batch;
-  if (isOrdered && statements.length > 1 && !operation.transaction && !statements.some(isUnplaced))
-    await insertInChunks(operation, collection, batch);
-  else await batch.run(insertOne, () => true);
+  const isSearched = operation.retry !== undefined && statements.some(isUnplaced);
+  if (!isOrdered || statements.length === 1 || operation.transaction || isSearched)
+    await batch.run(insertOne, () => true);
+  else if (collection.shardKey !== undefined && hasFeature(operation.services.engine.account, 'reservations')) {
+    const prepare = (given: Doc) => nextChunk(operation, collection, [given])[0] as Insertion;
+    await new OrderedInsert(operation, collection, batch, prepare).run();
+  } else await insertInChunks(operation, collection, batch);
   return batch.reply(doc({ n: batch.results.size }));
 }
 
