@@ -47,6 +47,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/cluster/control-plane.test.ts',
     'test/simulation/cluster/control-traffic.test.ts',
     'test/simulation/cluster/registrar-stories.test.ts',
+    'test/simulation/cluster/growth-connections.test.ts',
     'test/simulation/cluster/growth-stories.test.ts',
     'test/simulation/cluster/injected-faults.test.ts',
     'test/simulation/cluster/log-groups.test.ts',

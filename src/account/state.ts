@@ -275,6 +275,8 @@ export interface AccountState {
   readonly geoFences?: readonly GeoFence[];
   /** Undefined for an account with one shard. */
   readonly shards?: readonly ShardRecord[];
+  /** By node address: the shards that it led when the account last gained some. Placement prefers it for those. */
+  readonly keepers?: Readonly<Record<string, readonly number[]>>;
   /** Only in a shard's view of the account, which has no `shards`: that shard's number. */
   readonly shard?: number;
   /** Only in a shard's view: how many shards the account has. */

@@ -178,7 +178,7 @@ export class AccountNode {
       leader: () => this.#placement.firstLeader(),
       spreadsMongo: () => this.#apiNodes.isEnabled,
       writer: () => (this.writesElsewhere ? this.#firstRegionLeader() : undefined),
-      held: () => this.shards.get(0)?.hold.ended,
+      runsApis: (node) => this.#apiNodes.all().includes(node),
       isGone: () => this.account !== undefined && isGone(this.account, region),
     });
     const report = supervision?.onProblem ?? problemReporter(logger, 'node');
@@ -332,8 +332,8 @@ export class AccountNode {
     const { address, apiPorts, endpoints, logGroups } = this.#options;
     const { region } = this.#options.shared;
     const origin = this.#origin ?? 0;
-    const leads = [...this.shards].flatMap(([shard, { leadership }]) =>
-      leadership === undefined ? [] : [{ origin, shard, term: leadership.term }],
+    const leads = [...this.shards].flatMap(([shard, { term }]) =>
+      term === undefined ? [] : [{ origin, shard, term: term.leadership.term }],
     );
     const endpoint = endpoints.find(({ name }) => name === region)?.endpoint ?? '';
     return {
@@ -382,7 +382,6 @@ export class AccountNode {
     const { shared, supervision } = this.#options;
     const { account } = this.#link;
     if (account === undefined) return;
-    this.router.growth.note(account.state);
     await this.#closing;
     const origin = findRegion(account.state, shared.region)?.origin;
     if (origin !== this.#origin) await this.#closeShards();
@@ -407,7 +406,7 @@ export class AccountNode {
     const { shards } = this;
     const groups = logGroupsOf(account.state);
     const hasLeader = (number: number) => this.members.leaderOf(origin, number) !== undefined;
-    this.#balancer.rebalance(groups);
+    this.#balancer.rebalance(groups, account.state.keepers);
     this.#selection ??= new ShardSelection({ ...shared, policy: this.#balancer, shards, hasLeader });
     const { open, close, leftovers } = this.#selection.review(groups.length);
     for (const number of open) this.#openShard(number, origin, account);

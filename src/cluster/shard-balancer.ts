@@ -1,4 +1,4 @@
-import { DEFAULT_LOG_GROUP } from '../account/index.ts';
+import { type AccountState, DEFAULT_LOG_GROUP } from '../account/index.ts';
 import { type Placement, placementId, placeShards } from '../deployment/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import { exclusionOf, GroupReach } from './logs/group-reach.ts';
@@ -86,7 +86,7 @@ export class ShardBalancer implements ShardPolicy {
   }
 
   /** Updates the placement, and hands at most one shard to its planned leader. `groups`: each shard's. */
-  rebalance(groups: readonly string[]): void {
+  rebalance(groups: readonly string[], keepers?: AccountState['keepers']): void {
     const { runtime, address } = this.#options;
     const count = groups.length;
     this.#groups = groups;
@@ -95,7 +95,7 @@ export class ShardBalancer implements ShardPolicy {
     if (count < 2) return;
     const nodes = this.#placedNodes();
     const exclusions = this.#reach.update(nodes, this.#available, groups, runtime.monotonicMs());
-    const placement = renewed(this.#placement, nodes, groups, exclusions);
+    const placement = renewed(this.#placement, nodes, groups, exclusions, keepers);
     if (placement !== this.#placement)
       this.#planned = placement.holders.flatMap((held, shard) => (held.includes(address) ? shard : []));
     this.#placement = placement;
@@ -241,11 +241,12 @@ function renewed(
   nodes: readonly string[],
   groups: readonly string[],
   exclusions: ReadonlySet<string> = new Set(),
+  keepers?: AccountState['keepers'],
 ): Placement {
   const id = placementId([...nodes, ...exclusions]);
   if (last.id === id && last.holders.length === groups.length) return last;
   const mayHold = (node: string, shard: number) => !exclusions.has(exclusionOf(node, groups[shard]));
-  return { ...placeShards(nodes, groups.length, exclusions.size > 0 ? mayHold : undefined), id };
+  return { ...placeShards(nodes, groups.length, exclusions.size > 0 ? mayHold : undefined, keepers), id };
 }
 
 function leads(node: Member, shard: number): boolean {

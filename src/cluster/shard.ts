@@ -24,7 +24,6 @@ import type { NodeFaults } from './node-faults.ts';
 import type { NodeMemory } from './node-memory.ts';
 import type { Peers } from './peers.ts';
 import { readableAccount } from './release-gate.ts';
-import { ClientHold } from './routing/client-hold.ts';
 import { Standby } from './standby.ts';
 import type { Supervision } from './supervision.ts';
 import type { WriteLease } from './write-lease.ts';
@@ -94,7 +93,6 @@ const YIELD_MS = 1_000;
 
 /** A node's part in one shard of its region: none, standby, or leader until it resigns or the log fails. */
 export class Shard {
-  readonly hold: ClientHold;
   readonly #options: ShardOptions;
   readonly #name: string;
   readonly #loop: Loop;
@@ -103,8 +101,6 @@ export class Shard {
   /** The standby's store, until the region takes it. */
   #warmStore: Store | undefined;
   #term: ShardTerm | undefined;
-  /** Set while the region is closed only to open again. */
-  #reopening: Leadership | undefined;
   #endTerm: (failure?: unknown) => void = () => undefined;
   /** The last term ended in a failure. Until another node leads, the store is as warm as any. */
   #hasLostTerm = false;
@@ -120,7 +116,6 @@ export class Shard {
   constructor(options: ShardOptions) {
     const { runtime, logger, region } = options.shared;
     this.#options = options;
-    this.hold = new ClientHold(runtime);
     this.#name = `region ${region}, shard ${options.number}`;
     const pauseMs = () => (this.#isLed() ? LED_POLL_MS : POLL_MS);
     const report = options.supervision?.onProblem ?? problemReporter(logger, this.#name);
@@ -129,11 +124,6 @@ export class Shard {
 
   get term(): ShardTerm | undefined {
     return this.#term;
-  }
-
-  /** What other nodes are told: they keep sending their requests while the region reopens. */
-  get leadership(): Leadership | undefined {
-    return this.#term?.leadership ?? this.#reopening;
   }
 
   /** The region, while no other node can be leading the shard. */
@@ -212,17 +202,12 @@ export class Shard {
     try {
       this.#storeState = 'held';
       this.#hasLostTerm = false;
-      for (let isDue = true; isDue && !this.#loop.isStopped; ) isDue = await this.#lead(leadership);
+      if (!this.#loop.isStopped) await this.#lead(leadership);
     } catch (error) {
       this.#isMisplaced ||= isMisplaced(error);
       if (this.#options.supervision === undefined) this.#judge(error, leadership);
       throw error;
     } finally {
-      this.hold.end();
-      if (this.#reopening !== undefined) {
-        this.#reopening = undefined;
-        members.announce();
-      }
       await leadership.log.close();
       await this.#takeWarmStore()?.close();
       this.#yieldUntilMs = runtime.monotonicMs() + YIELD_MS;
@@ -277,8 +262,7 @@ export class Shard {
     void this.#loop.stop();
   }
 
-  /** True if the region has closed only to open again, as one of several shards. */
-  async #lead(leadership: Leadership): Promise<boolean> {
+  async #lead(leadership: Leadership): Promise<void> {
     let endTerm = this.#endTerm;
     const ended = new Promise<unknown>((resolve) => {
       endTerm = resolve;
@@ -298,14 +282,7 @@ export class Shard {
     void account.closed.then(endTerm);
     const offloading = offload(this.#options.shared, this.#name, leadership, account);
     try {
-      // A region that holds the whole account cannot route, so it must never see further shards.
-      const isWhole = [account, this.#options.account].every(({ state }) => state.shards === undefined);
-      let isOutgrown = false;
-      await account.follow(this.#options.account, ({ shards }) => {
-        isOutgrown ||= isWhole && shards !== undefined;
-        if (isOutgrown) endTerm();
-        return !isOutgrown;
-      });
+      await account.follow(this.#options.account);
       const shard = this.#createRegion(leadership, account, endTerm);
       const { local } = shard;
       // The region may leave the account before the node closes its shards, even while this one opens.
@@ -316,10 +293,6 @@ export class Shard {
       });
       this.#begin({ leadership, account: shard.directory, local, shard });
       const failure = await ended;
-      if (isOutgrown && failure === undefined) {
-        this.#reopening = leadership;
-        await this.hold.begin();
-      }
       // At once: the supervisor takes a region for running until its process has ended.
       this.#options.supervision?.onProblem(failure);
       this.#term = undefined;
@@ -330,7 +303,7 @@ export class Shard {
         const { region } = local;
         void leadership.log.failed.then(() => region?.abandon());
         await shard.close();
-        return isOutgrown && leadership.holdsLease();
+        return;
       }
       await local.kill().catch(() => undefined);
       throw failure;
@@ -365,8 +338,6 @@ export class Shard {
     }
     admitIfServing();
     term.account.onChange(admitIfServing);
-    this.#reopening = undefined;
-    this.hold.end();
     if (this.#options.faults.isPaused) term.local.pause();
     members.announce();
     shared.logger.info(`${this.#name}: this node leads in term ${term.leadership.term}`);
@@ -403,6 +374,7 @@ export class Shard {
         error: (...entry) => shared.logger[leadership.holdsLease() ? 'error' : 'debug'](...entry),
       },
       shard: number,
+      mayGrow: supervision === undefined,
       transport: this.#options.transport,
       mayBalance: () => members.allKnowMoves(),
       // A supervisor starts all shards of a region together, and names only a node's own peers.

@@ -3,10 +3,8 @@
 import { type ApiName, CQL_SETUP_MS, odataError, tableRequestKind } from '../api/protocol/index.ts';
 import type { ApiPort } from '../config/index.ts';
 import type { UnservedKind } from '../engine/index.ts';
-import { type RegionApis, UNAVAILABLE } from '../region/index.ts';
+import { UNAVAILABLE } from '../region/index.ts';
 import {
-  type Connection,
-  type ConnectionHandler,
   type HttpRefusal,
   type HttpRequest,
   type HttpResponse,
@@ -16,6 +14,7 @@ import {
   type TcpListener,
   type TcpProxy,
 } from '../runtime/index.ts';
+import { ApiConnections, type ApiTarget } from './api-connections.ts';
 import { BODY_BYTES_MAX } from './limits.ts';
 
 export type ApiPorts = Readonly<Partial<Record<ApiName, number>>>;
@@ -41,9 +40,6 @@ export interface ApiListeners {
   close(): Promise<void>;
 }
 
-/** What serves the clients of an endpoint. */
-export type ApiTarget = Pick<RegionApis, 'accept' | 'handle'>;
-
 const TRANSPORTS = { mongo: 'stream', cassandra: 'stream', gremlin: 'websocket', table: 'http' } as const;
 /** A proxy cannot answer the MongoDB writes under way, so it waits this long for their retries. */
 const MONGO_GRACE_MS = 5_000;
@@ -58,29 +54,7 @@ export async function listenApis(
   onUnserved?: (kind: UnservedKind | undefined) => void,
 ): Promise<ApiListeners> {
   const { host, tls, origins, proxies } = options;
-  const bound = new Map<
-    Connection,
-    { region: ApiTarget | undefined; handler: ConnectionHandler | undefined }
-  >();
-  let isClosing = false;
-  const accept = (api: ApiName, connection: Connection): ConnectionHandler => {
-    const region = target();
-    const handler = region?.accept(api, connection);
-    bound.set(connection, { region, handler });
-    if (region === undefined) onUnserved?.('connection');
-    return {
-      onData(data, isText) {
-        const isCurrent = target() === region && !isClosing;
-        if (handler !== undefined && (isCurrent || handler.linger?.() !== undefined))
-          handler.onData(data, isText);
-        else connection.close();
-      },
-      onClose() {
-        bound.delete(connection);
-        handler?.onClose();
-      },
-    };
-  };
+  const connections = new ApiConnections(target, () => onUnserved?.('connection'));
   const unavailable = (request: HttpRequest): HttpResponse => {
     onUnserved?.(tableRequestKind(request));
     return UNAVAILABLE;
@@ -96,7 +70,7 @@ export async function listenApis(
         proxies,
         transport,
         resets: needsResets(api),
-        accept: (client) => accept(api, client),
+        accept: (client) => connections.accept(api, client),
       });
     return listenHttp({
       host,
@@ -109,19 +83,11 @@ export async function listenApis(
       refuse,
     });
   });
-  const dropStale = (): void => {
-    for (const [connection, { region, handler }] of bound)
-      if (region !== target() && handler?.linger?.() === undefined)
-        void Promise.resolve(handler?.onShutdown?.()).then(() => connection.close());
+  return {
+    ports: listeners.ports,
+    dropStale: () => connections.dropStale(),
+    close: () => connections.shutDown().then(() => listeners.close()),
   };
-  const close = async (): Promise<void> => {
-    isClosing = true;
-    await Promise.all(
-      [...bound.values()].map(({ handler }) => handler?.linger?.() ?? handler?.onShutdown?.()),
-    );
-    await listeners.close();
-  };
-  return { ports: listeners.ports, dropStale, close };
 }
 
 /** The extra port of a region's process by which Cassandra recognizes clients of the global port. */

@@ -1,10 +1,10 @@
 /** The regions of an account in one process, and the joins, failovers and listeners of every deployment. */
 
+export { ApiConnections, type ApiTarget } from './api-connections.ts';
 export {
   type ApiListeners,
   type ApiListenOptions,
   type ApiPorts,
-  type ApiTarget,
   behindGlobalPorts,
   listenApis,
   proxyApis,

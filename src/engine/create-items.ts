@@ -80,7 +80,7 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
     ...transactionOperations({ ...context, transactions, rolledBack, lacksParts: options.lacksParts }),
   };
   const consistent = withConsistency(core, guard, (request, read) => pollChanges(context, request, read));
-  const held = directory.state.shard === undefined ? consistent : transactions.replies.around(consistent);
+  const held = options.otherShards === undefined ? consistent : transactions.replies.around(consistent);
   return {
     scripts,
     guard,

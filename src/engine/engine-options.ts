@@ -20,7 +20,7 @@ export interface EngineOptions {
   readonly directory: Directory;
   readonly host: PartitionHost;
   readonly forwarder: Forwarder;
-  /** Both are absent in an account with one shard. */
+  /** Both are absent where the account can have only one shard. */
   readonly otherShards?: OtherShards | undefined;
   readonly sharedBudgets?: SharedBudgets | undefined;
   readonly gate: LevelGate;

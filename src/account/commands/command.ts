@@ -44,6 +44,8 @@ export type Command =
       readonly logGroups?: readonly string[];
       /** The account's regions are running. */
       readonly isOnline?: boolean;
+      /** See `AccountState.keepers`. */
+      readonly keepers?: Readonly<Record<string, readonly number[]>>;
     }
   | { readonly kind: 'inShard'; readonly shard: number; readonly command: Command }
   | { readonly kind: 'reportFailover'; readonly report: FailoverReport }

@@ -50,6 +50,7 @@ export interface AccountChange {
       | 'move'
       | 'moves'
       | 'balancing'
+      | 'keepers'
       | 'failovers'
       | 'lastNameEndMs'
       | 'purged'

@@ -50,17 +50,12 @@ export class DirectoryReplica extends AccountView implements Directory {
     });
   }
 
-  /**
-   * Follows `source` from now on, never backwards. Missed changes are delivered as one. The replica neither
-   * logs nor shows a state that `accepts` refuses.
-   */
-  follow(source: Directory, accepts: (state: AccountState) => boolean = () => true): Promise<void> {
+  /** Follows `source` from now on, never backwards. Missed changes are delivered as one. */
+  follow(source: Directory): Promise<void> {
     this.#unsubscribe?.();
     this.#source = source;
-    this.#unsubscribe = source.onChange((state, _previous, change) => {
-      if (accepts(state)) this.#enqueue(state, change);
-    });
-    if (accepts(source.state)) this.#enqueue(source.state);
+    this.#unsubscribe = source.onChange((state, _previous, change) => this.#enqueue(state, change));
+    this.#enqueue(source.state);
     return this.#applied;
   }
 

@@ -30,7 +30,7 @@ export const SHARD_COMMANDS: Kinds = [
 /** Adds empty shards, up to `count`. */
 export function addShards(
   state: AccountState,
-  { count, isOnline, logGroups = [] }: Extract<Command, { kind: 'addShards' }>,
+  { count, isOnline, logGroups = [], keepers }: Extract<Command, { kind: 'addShards' }>,
 ): Decision<undefined> {
   const namesGroups = logGroups.some((name) => name !== DEFAULT_LOG_GROUP);
   if ((isOnline && !hasFeature(state, 'shardGrowth')) || (namesGroups && !hasFeature(state, 'logGroups')))
@@ -53,7 +53,7 @@ export function addShards(
     ...present,
     ...groups.map((logGroup) => (logGroup === DEFAULT_LOG_GROUP ? empty : { ...empty, logGroup })),
   ];
-  return { change: { ...step(state), fields: { shards } }, result: undefined };
+  return { change: { ...step(state), fields: { shards, ...(keepers && { keepers }) } }, result: undefined };
 }
 
 /** The same decision, with only those records of shards that it changes. */

@@ -7,9 +7,12 @@ import type { AccountState } from '../state.ts';
 import { SHARD_COMMANDS } from './shard-commands.ts';
 import { shardState } from './shard-state.ts';
 
-/** The directory as one shard sees it, for as long as `account` is open. */
-export function shardDirectory(account: Directory, shard: number): Directory {
-  return account.state.shards === undefined ? account : new ShardDirectory(account, shard);
+/**
+ * The directory as one shard sees it, for as long as `account` is open. For an account's only shard that is
+ * `account` itself, unless the account `mayGrow` meanwhile.
+ */
+export function shardDirectory(account: Directory, shard: number, mayGrow = false): Directory {
+  return account.state.shards === undefined && !mayGrow ? account : new ShardDirectory(account, shard);
 }
 
 class ShardDirectory extends AccountView implements Directory {
@@ -22,11 +25,14 @@ class ShardDirectory extends AccountView implements Directory {
     this.#account = account;
     this.#shard = shard;
     this.closed = account.closed;
-    account.onChange((state, _previous, change) => this.#follow(shardState(state, shard), change));
+    account.onChange((state, _previous, change) => {
+      if (state.shards === undefined) this.moveTo(state, change);
+      else this.#follow(shardState(state, shard), change);
+    });
   }
 
   execute<C extends Command>(command: C): Promise<CommandResult<C>> {
-    if (!SHARD_COMMANDS.includes(command.kind)) return this.#account.execute(command);
+    if (this.state.shard === undefined || !SHARD_COMMANDS.includes(command.kind)) return this.#account.execute(command);
     return this.#account.execute({ kind: 'inShard', shard: this.#shard, command }) as Promise<
       CommandResult<C>
     >;

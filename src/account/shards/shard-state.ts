@@ -148,7 +148,7 @@ export function fencesOfPartitions(state: AccountState, container: ContainerReco
 
 /** The same account with all containers in one shard. */
 export function withoutShards(state: AccountState): AccountState {
-  const { shards, move: _move, moves: _moves, ...account } = state;
+  const { shards, move: _move, moves: _moves, keepers: _keepers, ...account } = state;
   if (shards === undefined) return state;
   const containers = Object.values(state.containers).map(
     ({ shards: _shards, placements: _placements, ...record }) => [record.rid, record],

@@ -26,7 +26,7 @@ import type { NodeCalls, Peers } from '../peers.ts';
 import { demandFeatures } from '../release-gate.ts';
 import { ClusterFaults } from './cluster-faults.ts';
 import { regionAccess } from './region-access.ts';
-import { ShardGrowth } from './shard-growth.ts';
+import { keepersOf, ShardGrowth } from './shard-growth.ts';
 import { unservedShards } from './unserved-shards.ts';
 
 /** The flags of the management listener. Those of the coordinator count. */
@@ -112,6 +112,11 @@ export class AccountTerm {
     const faults = new ClusterFaults(seat, seat.faults.plan);
     const growth = seat.canGrow ? new ShardGrowth({ ...seat, directory }) : undefined;
     this.#deployment = new ClusterDeployment({ ...seat, faults, directory, grantedAtMs, growth });
+  }
+
+  /** See `AccountState.keepers`. */
+  keepers(): Record<string, number[]> {
+    return keepersOf(this.directory.state, this.#seat.members);
   }
 
   get hasEnded(): boolean {

@@ -1,4 +1,5 @@
 import {
+  type AccountState,
   chooseLogGroups,
   DEFAULT_LOG_GROUP,
   type Directory,
@@ -6,6 +7,7 @@ import {
   logGroupsOf,
   servingRegions,
   shardCountOf,
+  shardNumbers,
 } from '../../account/index.ts';
 import type { Growth, LogGroupStatus } from '../../api/management/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -30,7 +32,7 @@ export class ShardGrowth implements Growth {
   }
 
   async add(count: number, group: string | undefined): ReturnType<Growth['add']> {
-    const { directory, isTenant } = this.#options;
+    const { directory, members, isTenant } = this.#options;
     if (isTenant)
       throw new DatabaseError(
         'BadRequest',
@@ -48,7 +50,8 @@ export class ShardGrowth implements Growth {
     const first = shardCountOf(state);
     if (shardCountOf(directory.state) !== first)
       throw new DatabaseError('Conflict', 'Another request has added shards meanwhile.');
-    await directory.execute({ kind: 'addShards', count: first + count, logGroups, isOnline: true });
+    const keepers = keepersOf(directory.state, members);
+    await directory.execute({ kind: 'addShards', count: first + count, logGroups, isOnline: true, keepers });
     return { added: logGroups.map((_, index) => first + index), logGroups };
   }
 
@@ -113,6 +116,17 @@ export class ShardGrowth implements Growth {
       if (problem !== undefined) throw refusal(problem);
     }
   }
+}
+
+/** The present leaders. A node that keeps its shards also keeps its clients' connections and cursors. */
+export function keepersOf(state: AccountState, members: Members): Record<string, number[]> {
+  const keepers: Record<string, number[]> = {};
+  for (const { origin } of state.regions)
+    for (const shard of shardNumbers(state)) {
+      const address = members.leaderOf(origin, shard)?.address;
+      if (address !== undefined) keepers[address] = [...(keepers[address] ?? []), shard];
+    }
+  return keepers;
 }
 
 function disagreement(

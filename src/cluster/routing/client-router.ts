@@ -18,7 +18,6 @@ import {
 } from '../../runtime/index.ts';
 import type { NodeHandlers, Peers } from '../peers.ts';
 import type { Shard } from '../shard.ts';
-import { RecentGrowth } from './recent-growth.ts';
 import { openTunnel, serveTunnel, TUNNEL_SERVICE } from './tunnel.ts';
 
 export interface ClientRouterOptions {
@@ -36,8 +35,8 @@ export interface ClientRouterOptions {
   readonly spreadsMongo: () => boolean;
   /** The address of a leader in the write region, if that is another region and has one. */
   readonly writer: () => string | undefined;
-  /** See `ClientHold.ended`. */
-  readonly held: () => Promise<void> | undefined;
+  /** Whether that node of the region leads a shard, and may take any of its clients. */
+  readonly runsApis: (address: string) => boolean;
   /** Whether the region is offline or has left the account. */
   readonly isGone: () => boolean;
 }
@@ -54,17 +53,17 @@ const INTERRUPTED = 'The serving node changed; whether a write took effect is un
 
 /** Serves a client here if this node leads, and otherwise passes it to the leader. */
 export class ClientRouter {
-  readonly growth: RecentGrowth;
   readonly #options: ClientRouterOptions;
   readonly #unavailable: Record<HttpApiName, HttpHandler>;
   readonly #timedOut: Record<HttpApiName, HttpHandler>;
   #target: { readonly to: unknown; readonly first: unknown; readonly apis: ApiTarget } | undefined;
+  /** For each target that passes its connections on, the node that gets them. */
+  readonly #tunnelled = new WeakMap<ApiTarget, string>();
   #writer: { readonly address: string; readonly apis: ApiTarget } | undefined;
 
   constructor(options: ClientRouterOptions) {
     const { runtime, region, isGone } = options;
     this.#options = options;
-    this.growth = new RecentGrowth(runtime);
     const gone = createRefusal(runtime, regionGone(region));
     const down = createRefusal(
       runtime,
@@ -78,15 +77,18 @@ export class ClientRouter {
   }
 
   /** The SQL API. */
-  readonly handle: HttpHandler = (request) => this.#enter('sql', request);
+  readonly handle: HttpHandler = (request) => this.#route('sql', request);
 
-  /** The other APIs. The result is another object after a takeover, which ends the old connections. */
+  /**
+   * The other APIs. The result is another object after a takeover, which ends the old connections. Those that
+   * pass to another node stay for as long as it serves them, also when this node gets a shard.
+   */
   readonly apis = (): ApiTarget | undefined => {
-    const { shard, leader, held } = this.#options;
+    const { shard, leader } = this.#options;
     const own = shard()?.leased?.apis;
     const first = own !== undefined && this.#options.spreadsMongo() ? undefined : leader();
     const to = own ?? first;
-    if (to === undefined) return held() && this.#whileHeld;
+    if (to === undefined) return undefined;
     if (this.#target?.to !== to || this.#target.first !== first) {
       const accept: ApiTarget['accept'] = (api, client) => {
         // While older nodes remain, one node of the region holds all of MongoDB's cursors and transactions.
@@ -96,8 +98,9 @@ export class ClientRouter {
       this.#target = {
         to,
         first,
-        apis: { accept, handle: (_api, request) => this.#enter('table', request) },
+        apis: { accept, handle: (_api, request) => this.#route('table', request), keeps: this.#keeps },
       };
+      if (typeof to === 'string') this.#tunnelled.set(this.#target.apis, to);
     }
     return this.#target.apis;
   };
@@ -113,12 +116,9 @@ export class ClientRouter {
     return this.#writer.apis;
   };
 
-  readonly #whileHeld: ApiTarget = {
-    accept: (_api, client) => {
-      this.#options.runtime.soon(() => client.close());
-      return { onData: () => undefined, onClose: () => undefined };
-    },
-    handle: (_api, request) => this.#enter('table', request),
+  readonly #keeps = (earlier: ApiTarget): boolean => {
+    const address = this.#tunnelled.get(earlier);
+    return address !== undefined && this.#options.runsApis(address);
   };
 
   /** A request that another node passes on. */
@@ -148,17 +148,8 @@ export class ClientRouter {
     });
   };
 
-  #enter(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
-    this.growth.note(this.#options.account());
-    return this.growth.isRecent
-      ? this.growth.repeat(() => this.#route(api, request))
-      : this.#route(api, request);
-  }
-
   #route(api: HttpApiName, request: HttpRequest, hops = 0): HttpResponse | Promise<HttpResponse> {
-    const { peers, shard, leader, held } = this.#options;
-    const holding = held();
-    if (holding !== undefined) return holding.then(() => this.#route(api, request, hops));
+    const { peers, shard, leader } = this.#options;
     const address = shard()?.leased === undefined && hops < HOPS_MAX ? leader() : undefined;
     if (address === undefined) return this.#serve(api, request);
     return peers
@@ -206,13 +197,9 @@ export class ClientRouter {
     const { region } = local;
     const answer = api === 'sql' ? local.handle(request) : (local.apis?.handle(api, request) ?? UNAVAILABLE);
     if (!(answer instanceof Promise)) return answer;
-    shard.hold.running++;
-    return answer.then((response) => {
-      shard.hold.running--;
-      return response.status >= 500 && shard.leased?.region !== region
-        ? this.#interrupted(api, request)
-        : response;
-    });
+    return answer.then((response) =>
+      response.status >= 500 && shard.leased?.region !== region ? this.#interrupted(api, request) : response,
+    );
   }
 
   /** Clients repeat a request after 503, so a write that may have been applied must not get one. */

@@ -47,3 +47,23 @@ test('a node gets no shard that it may not hold, and every shard gets the holder
   expect(holders.map((held) => new Set(held).size)).toEqual(Array(16).fill(2));
   expect(placeShards(nodes, 2, (node) => node === nodes[3]).holders).toEqual([[nodes[3]], [nodes[3]]]);
 });
+
+test('new shards displace no leader, and the loads stay even', () => {
+  const nodes = ['a:1', 'b:1', 'c:1', 'd:1'];
+  for (const [before, after] of [
+    [1, 2],
+    [2, 3],
+    [5, 7],
+    [8, 21],
+  ]) {
+    const leaders = placeShards(nodes, before).holders.map(([leader]) => (before === 1 ? 'd:1' : leader));
+    const keepers = Object.fromEntries(
+      nodes.map((node) => [node, leaders.flatMap((leader, shard) => (leader === node ? shard : []))]),
+    );
+    const { holders } = placeShards(nodes, after, undefined, keepers);
+    expect(holders.slice(0, before).map(([leader]) => leader)).toEqual(leaders);
+    expect(holders.map((held) => new Set(held).size)).toEqual(Array(after).fill(2));
+    const loads = nodes.map((node) => holders.filter(([leader]) => leader === node).length);
+    expect(Math.max(...loads) - Math.min(...loads)).toBeLessThanOrEqual(1);
+  }
+});

@@ -1,6 +1,7 @@
 /**
  * Which nodes of a region should hold which shard: rendezvous hashing with bounded loads. The result depends
- * only on the set of nodes, so each node computes it alone, and most shards stay when that set changes.
+ * only on the set of nodes and on the account, so each node computes it alone. Most shards stay when that set
+ * changes.
  */
 import { murmur3x86Hash32 } from '../../base/index.ts';
 
@@ -18,19 +19,22 @@ export function placementId(nodes: readonly string[]): number {
 
 /**
  * Any two nodes differ by at most one in the shards that they lead, and in the shards that they hold. With
- * `mayHold`, a node gets more where that gives a shard its holders.
+ * `mayHold`, a node gets more where that gives a shard its holders. A node of `keepers` has the first choice
+ * of its shards, so new shards displace no leader.
  */
 export function placeShards(
   addresses: readonly string[],
   count: number,
   mayHold?: (node: string, shard: number) => boolean,
+  keepers: Readonly<Record<string, readonly number[]>> = {},
 ): Placement {
   const nodes = addresses.toSorted();
   const holders = Array.from({ length: count }, (): string[] => []);
   const loads = nodes.map(() => 0);
-  const pairs = rankedPairs(nodes, count);
+  const ranked = rankedPairs(nodes, count);
+  const kept = nodes.flatMap((node, index) => keepers[node]?.map((shard) => shard * nodes.length + index) ?? []);
   /** Gives each shard `copies` holders, as far as no node exceeds its share of `total`. */
-  const fill = (copies: number, total: number) => {
+  const fill = (copies: number, total: number, pairs: Iterable<number> = ranked) => {
     const share = Math.floor(total / nodes.length);
     let extras = (total % nodes.length) - loads.filter((load) => load > share).length;
     for (const pair of pairs) {
@@ -46,6 +50,7 @@ export function placeShards(
       if (load === share) extras--;
     }
   };
+  fill(1, count, kept);
   for (const copies of [1, 2]) fill(copies, copies * count);
   if (mayHold === undefined) tradeStandbys(holders);
   else fill(2, count * nodes.length);

@@ -2,6 +2,7 @@ import { type Directory, shardDirectory, shardOf } from '../../account/index.ts'
 import {
   type ContainerUsage,
   createRoutedEngine,
+  growingEngine,
   type ShardCall,
   type ShardOutcome,
   ShardServer,
@@ -20,6 +21,8 @@ import {
 
 export interface ShardRegionOptions extends LocalRegionOptions, Pick<MoveLinks, 'mayBalance' | 'isServed'> {
   readonly shard: number;
+  /** Whether an account with one shard may gain more while the region is open. */
+  readonly mayGrow?: boolean;
   readonly transport: ShardTransport;
   /** Whether no other process can be leading the shard. */
   readonly holdsLease: () => boolean;
@@ -27,7 +30,7 @@ export interface ShardRegionOptions extends LocalRegionOptions, Pick<MoveLinks, 
 
 /**
  * One shard of a region: a LocalRegion that stores the shard's containers, and whose APIs reach those of all
- * shards. In an account with one shard it is a plain LocalRegion.
+ * shards. In an account that stays at one shard it is a plain LocalRegion.
  */
 export class ShardRegion {
   readonly local: LocalRegion;
@@ -36,7 +39,7 @@ export class ShardRegion {
   #server: ShardServer | undefined;
 
   constructor(options: ShardRegionOptions) {
-    const directory = shardDirectory(options.directory, options.shard);
+    const directory = shardDirectory(options.directory, options.shard, options.mayGrow);
     const sharedBudgets = sharedBudgetsOf(options);
     const route: LocalRegionOptions['route'] = (region, onFault) => {
       const { runtime, engine } = region;
@@ -45,7 +48,8 @@ export class ShardRegion {
         region.storage?.serveCopy(partition, request);
       const shares = (_path: unknown, request: ShareRequest) => sharedBudgets.serve(request);
       this.#server = new ShardServer({ copy, shares, runtime, directory, engine, isServing, onFault });
-      return createRoutedEngine({ ...options, runtime });
+      const routed = createRoutedEngine({ ...options, runtime });
+      return directory.state.shard === undefined ? growingEngine(engine, routed) : routed;
     };
     this.directory = directory;
     this.local = new LocalRegion(

@@ -30,7 +30,7 @@ export interface GovernorOptions {
   readonly settings?: Settings | undefined;
   readonly runtime: Pick<Runtime, 'monotonicMs' | 'nowMs'>;
   readonly directory: Pick<Directory, 'state' | 'findContainer' | 'offerFor'>;
-  /** Absent in an account with one shard. */
+  /** Absent where the account can have only one shard. */
   readonly sharedBudgets?: Pick<SharedBudgets, 'budgetOf'> | undefined;
   readonly sizeOf: (range: ListedRange) => Pick<RangeUsage, 'bytes' | 'items'>;
 }

@@ -26,7 +26,7 @@ export interface AutomaticMergesOptions {
   readonly settings?: Settings | undefined;
   readonly runtime: Pick<Runtime, 'monotonicMs'>;
   readonly directory: Pick<Directory, 'state' | 'execute' | 'offerFor'>;
-  /** Absent in an account with one shard. */
+  /** Absent where the account can have only one shard. */
   readonly moves?: MoveLinks | undefined;
   readonly region: string;
   /** The bytes of a partition's items; undefined if it is not open. */

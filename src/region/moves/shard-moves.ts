@@ -47,7 +47,7 @@ export class ShardMoves {
         this.#join(state);
       }),
     );
-    if (directory.state.shard === 0) this.#balance(new Balancer(runtime, account, context.isServed));
+    if ((directory.state.shard ?? 0) === 0) this.#balance(new Balancer(runtime, account, context.isServed));
   }
 
   get attempts(): MoveContext['attempts'] {
@@ -80,7 +80,8 @@ export class ShardMoves {
   #balance(balancer: Balancer): void {
     const { directory, origin, mayBalance } = this.#context;
     this.#after(BALANCE_MS, async () => {
-      if (directory.state.regions[0]?.origin === origin && mayBalance?.() !== false) await balancer.tick();
+      const { shard, regions } = directory.state;
+      if (shard === 0 && regions[0]?.origin === origin && mayBalance?.() !== false) await balancer.tick();
       this.#balance(balancer);
     });
   }

@@ -27,7 +27,7 @@ test.each([
   ['Session', true],
   ['Strong', false],
   ['BoundedStaleness', false],
-])('at %s, no request fails while the only shard reopens as one of three', (level, multipleWriteRegions) =>
+])('at %s, no request fails while the only shard becomes one of three', (level, multipleWriteRegions) =>
   play(level, { multipleWriteRegions }, async (cluster) => {
     await cluster.sleep(3_000);
     const { statuses, acknowledged } = await underLoad(

@@ -16,6 +16,8 @@ export type NodeMessage =
   /** A client has got an error after which it waits for its monitor's next `hello`. */
   | { readonly kind: 'announce' }
   | { readonly kind: 'operations' | 'counts' | 'usages' }
+  /** Answered with the node's address if it has the session's transaction of this number. */
+  | { readonly kind: 'holds'; readonly session: string; readonly txnNumber: number }
   | { readonly kind: 'indexUses'; readonly rid: string };
 
 /** A cursor id is a tag of its node, times this, plus a random number. It stays below 2^52. */

@@ -81,6 +81,20 @@ function runHere({ services, client, command }: Request): Promise<Doc> {
   return dispatch(services, client, command);
 }
 
+/** An open transaction stays on its node when a node that joins takes over the session. */
+function runInSession(request: Request): Promise<Reply> {
+  const { services, command } = request;
+  const [session, number] = [sessionOf(command.get('lsid')), command.get('txnNumber')];
+  const isContinued = command.has('autocommit') && !command.has('startTransaction');
+  if (!isContinued || session === undefined || !isNumeric(number)) return runHere(request);
+  const txnNumber = toNumber(number);
+  if (services.sessions.knows(session, txnNumber)) return runHere(request);
+  return services.nodes.ask<string | undefined>({ kind: 'holds', session, txnNumber }).then(async (answers) => {
+    const holder = answers.find((address) => address !== undefined);
+    return (holder !== undefined && (await runOn(request, holder))) || runHere(request);
+  });
+}
+
 /** The key stays on the node that has checked it. */
 function messageOf({ client: { id, host, peer, appName, key }, payload }: Request): NodeMessage {
   const rights = { key: '', isReadOnly: key?.isReadOnly !== false };
@@ -90,7 +104,7 @@ function messageOf({ client: { id, host, peer, appName, key }, payload }: Reques
 /** Undefined if the node was not reached, so that the command had no effect. */
 async function runOn(request: Request, address: string): Promise<Reply | undefined> {
   const { services, client, command } = request;
-  if (address === services.nodes.self) return runHere(request);
+  if (address === services.nodes.self) return runInSession(request);
   const outcome = await services.nodes.call(address, messageOf(request));
   if (outcome === 'unreached') return undefined;
   if (outcome === 'unknown') {
@@ -160,9 +174,13 @@ export async function answerNode(services: Services, message: NodeMessage): Prom
   switch (message.kind) {
     case 'run': {
       const { client, payload } = message;
-      const reply = await dispatch(services, client, readCommand({ payload, isLegacy: false }));
+      const command = readCommand({ payload, isLegacy: false });
+      const reply = await runInSession({ services, client, command, payload });
       const { lastRequest } = client;
-      const answer = { reply: encodeDocument(reply), isError: reply.has('code') };
+      const answer =
+        reply instanceof Map
+          ? { reply: encodeDocument(reply), isError: reply.has('code') }
+          : { reply, isError: false };
       return { ...answer, ...(lastRequest && { lastRequest }) } satisfies RunAnswer;
     }
     case 'await':
@@ -172,6 +190,8 @@ export async function answerNode(services: Services, message: NodeMessage): Prom
         : nodes.spread(message.revision));
       // The other node may have dropped an index.
       return forgetUses(services);
+    case 'holds':
+      return services.sessions.holds(message.session, message.txnNumber) ? nodes.self : undefined;
     case 'announce':
       return topology.repeat();
     case 'operations':

@@ -62,6 +62,17 @@ export class Sessions {
     return session.attempt;
   }
 
+  /** Whether the session has come as far as this `txnNumber` here. */
+  knows(id: string, txnNumber: number): boolean {
+    return (this.#sessions.get(id)?.txnNumber ?? -1) >= txnNumber;
+  }
+
+  /** Whether the session's transaction of this number began here. */
+  holds(id: string, txnNumber: number): boolean {
+    const session = this.#sessions.get(id);
+    return session?.txnNumber === txnNumber && session.transaction !== undefined;
+  }
+
   /** Ends the given sessions, or all. */
   end(lsids?: readonly Doc[]): void {
     for (const id of lsids?.map(idOf) ?? this.#sessions.keys()) {

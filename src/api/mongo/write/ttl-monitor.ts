@@ -40,9 +40,9 @@ export async function deleteExpired(services: Services): Promise<void> {
 }
 
 /** Every shard runs this API once any documents expire. A collection's first shard sweeps it. */
-function isSweeper({ engine: { account, region }, shard }: Services, { record }: Collection): boolean {
+function isSweeper({ engine: { account, region }, shard = 0 }: Services, { record }: Collection): boolean {
   const first = shardsOf(record).find((one) => regionServing(account, one, region) === region);
-  return shard === undefined || first === undefined || first === shard;
+  return first === undefined || first === shard;
 }
 
 function expiriesOf({ indexes, expiry }: Collection): Expiry[] {

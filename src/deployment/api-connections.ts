@@ -1,0 +1,68 @@
+/** The open connections of one endpoint, each bound to what served the endpoint when it was opened. */
+
+import type { ApiName } from '../api/protocol/index.ts';
+import type { RegionApis } from '../region/index.ts';
+import type { Connection, ConnectionHandler } from '../runtime/index.ts';
+
+/** What serves the clients of an endpoint. */
+export interface ApiTarget extends Pick<RegionApis, 'accept' | 'handle'> {
+  /** Whether the connections to an earlier target of the endpoint may stay. By default they end. */
+  keeps?(earlier: ApiTarget): boolean;
+}
+
+interface Binding {
+  readonly target: ApiTarget | undefined;
+  readonly handler: ConnectionHandler | undefined;
+}
+
+export class ApiConnections {
+  readonly #target: () => ApiTarget | undefined;
+  readonly #onUnserved: (() => void) | undefined;
+  readonly #bound = new Map<Connection, Binding>();
+  #isClosing = false;
+
+  /** `target` is undefined while the region is down. */
+  constructor(target: () => ApiTarget | undefined, onUnserved?: () => void) {
+    this.#target = target;
+    this.#onUnserved = onUnserved;
+  }
+
+  accept(api: ApiName, connection: Connection): ConnectionHandler {
+    const target = this.#target();
+    const handler = target?.accept(api, connection);
+    this.#bound.set(connection, { target, handler });
+    if (target === undefined) this.#onUnserved?.();
+    return {
+      onData: (data, isText) => {
+        const isCurrent = this.#isCurrent(target) && !this.#isClosing;
+        if (handler !== undefined && (isCurrent || handler.linger?.() !== undefined))
+          handler.onData(data, isText);
+        else connection.close();
+      },
+      onClose: () => {
+        this.#bound.delete(connection);
+        handler?.onClose();
+      },
+    };
+  }
+
+  /** Drops the connections to a target that the endpoint no longer leads to. */
+  dropStale(): void {
+    for (const [connection, { target, handler }] of this.#bound)
+      if (!this.#isCurrent(target) && handler?.linger?.() === undefined)
+        void Promise.resolve(handler?.onShutdown?.()).then(() => connection.close());
+  }
+
+  /** Resolves when the APIs have told their clients of the end. */
+  async shutDown(): Promise<void> {
+    this.#isClosing = true;
+    await Promise.all(
+      [...this.#bound.values()].map(({ handler }) => handler?.linger?.() ?? handler?.onShutdown?.()),
+    );
+  }
+
+  #isCurrent(bound: ApiTarget | undefined): boolean {
+    const target = this.#target();
+    return target === bound || (bound !== undefined && target?.keeps?.(bound) === true);
+  }
+}

@@ -1,0 +1,52 @@
+import type { Engine } from '../engine.ts';
+import { defineItems, OPERATIONS, type Operation, operationOf } from '../operations.ts';
+import { isRedirect } from './redirect.ts';
+
+type Method = (...all: unknown[]) => unknown;
+
+/**
+ * The engine of an account's only shard, for APIs that outlive the account's growth. It calls `own` directly
+ * until the account has several shards, and `routed` from then on.
+ */
+export function growingEngine(own: Engine, routed: Engine): Engine {
+  const isWhole = (): boolean => routed.account.shards === undefined;
+  const either = <Part extends 'resources' | 'scripts' | 'conflicts'>(part: Part): Engine[Part] => {
+    const methods = methodsOf(own[part]).map((name) => {
+      const call: Method = (...all) => {
+        const target = (isWhole() ? own : routed)[part];
+        return Reflect.apply(Reflect.get(target, name) as Method, target, all);
+      };
+      return [name, call];
+    });
+    return Object.fromEntries(methods);
+  };
+  const items = defineItems((name): Operation => {
+    const [direct, byRoute] = [operationOf(own.items, name), operationOf(routed.items, name)];
+    if (!OPERATIONS[name].isLongRunning)
+      return (request, argument) => (isWhole() ? direct : byRoute)(request, argument);
+    // A long poll, for one, may last until its partition has moved.
+    return (request, argument) =>
+      isWhole()
+        ? direct(request, argument).catch((error: unknown) =>
+            isRedirect(error) ? byRoute(request, argument) : Promise.reject(error),
+          )
+        : byRoute(request, argument);
+  });
+  return {
+    get account() {
+      return routed.account;
+    },
+    region: own.region,
+    items,
+    access: routed.access,
+    resources: either('resources'),
+    scripts: either('scripts'),
+    conflicts: either('conflicts'),
+  };
+}
+
+/** Of a plain object, or of an instance of a class. */
+function methodsOf(holder: object): string[] {
+  const names = [...Object.keys(holder), ...Object.getOwnPropertyNames(Object.getPrototypeOf(holder))];
+  return names.filter((name) => !(name in Object.prototype) && typeof Reflect.get(holder, name) === 'function');
+}
