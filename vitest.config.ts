@@ -44,6 +44,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/cluster/mongo-ordered-inserts.test.ts',
     'test/simulation/cluster/mongo-spanning.test.ts',
     'test/simulation/cluster/mongo-transactions.test.ts',
+    'test/simulation/cluster/mongo-wide-streams.test.ts',
     'test/simulation/cluster/control-plane.test.ts',
     'test/simulation/cluster/control-traffic.test.ts',
     'test/simulation/cluster/registrar-stories.test.ts',

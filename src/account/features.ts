@@ -31,6 +31,7 @@ export const FEATURES: readonly Feature[] = [
   'shardBudgets',
   'registrars',
   'reservations',
+  'wideFeeds',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

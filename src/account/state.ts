@@ -275,7 +275,7 @@ export interface AccountState {
   readonly geoFences?: readonly GeoFence[];
   /** Undefined for an account with one shard. */
   readonly shards?: readonly ShardRecord[];
-  /** By node address: the shards that it led when the account last gained some. Placement prefers it for those. */
+  /** By node address: the shards that it led when the account last grew. Placement prefers it for those. */
   readonly keepers?: Readonly<Record<string, readonly number[]>>;
   /** Only in a shard's view of the account, which has no `shards`: that shard's number. */
   readonly shard?: number;
@@ -355,6 +355,7 @@ export type Feature =
   | 'spanningCollections'
   | 'shardBudgets'
   | 'reservations'
+  | 'wideFeeds'
   | 'logLimit'
   | 'sortedIndexes'
   | 'elementEdits'

@@ -4,6 +4,7 @@ import type { Containers } from './catalog/containers.ts';
 import type { RangeBarrier } from './catalog/range-barrier.ts';
 import { throughSplits } from './catalog/region-partitions.ts';
 import { ChangeFeed } from './change-feed/change-feed.ts';
+import { logMarks } from './change-feed/log-marks.ts';
 import { pollChanges } from './change-feed/long-poll.ts';
 import { ConsistencyGuard } from './consistency/consistency-guard.ts';
 import { withConsistency } from './consistency/consistency-layer.ts';
@@ -111,6 +112,7 @@ function coreReads(
     list: (scope) => feeds.list(scope),
     query: (request) => feeds.query(request),
     changes: (request) => changes.read(request),
+    logMarks: async (request) => logMarks(context, request),
     snapshot: (request) => snapshots.serve(request, items),
     readMany: (request) => throughSplits(() => reads.readMany(request)),
     readRetry: (request) => throughSplits(() => reads.readRetry(request)),

@@ -12,6 +12,7 @@ import type { Explanation, MissingIndexes, QuerySpec, TraceDetail } from '../sql
 import type { AccessResources } from './catalog/access-resources.ts';
 import type { ScriptResources } from './catalog/script-resources.ts';
 import type { KeyProposals } from './catalog/unique-key-proposal.ts';
+import type { LogMarks, LogMarksRequest } from './change-feed/log-marks.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
 import type { ModelOperations } from './model-operations.ts';
 import type { SnapshotRequest, SnapshotResult } from './remote/snapshot-protocol.ts';
@@ -216,6 +217,14 @@ export interface ChangeRequest extends FeedScope {
   readonly waitMs?: number;
   /** Set by a shard that reads one partition for its own page. With no room, it asks for the etag alone. */
   readonly roomBytes?: number;
+  /**
+   * With `withDetails`: the caller takes an etag of any length and pages of any count, so the request may
+   * cover any number of ranges. Needs the account feature `wideFeeds`.
+   */
+  readonly isWide?: boolean;
+  /** Set for one shard's part of a wide read: that shard, and its partitions. */
+  readonly shard?: number;
+  readonly rangeIds?: readonly string[];
 }
 
 export interface ChangeResult extends FeedResult {
@@ -250,6 +259,8 @@ export interface Items extends ModelOperations, TransactionOperations {
    * `all` for a start before the container's retention window.
    */
   changes(request: ChangeRequest): Promise<ChangeResult>;
+  /** Free of charge. Needs the account feature `wideFeeds`. */
+  logMarks(request: LogMarksRequest): Promise<LogMarks>;
   deletePartitionKey(scope: FeedScope): Promise<ResultHead>;
   /** Also resolves when an operation fails, which aborts the whole batch: check `isCommitted`. */
   batch(request: BatchRequest): Promise<BatchResult>;

@@ -15,6 +15,7 @@ export const OPERATIONS = {
   list: { isRead: true, isLongRunning: true },
   query: { isRead: true, isLongRunning: true },
   changes: { isRead: true, isLongRunning: true },
+  logMarks: { isRead: true, isLongRunning: false },
   scan: { isRead: true, isLongRunning: true },
   readMany: { isRead: true, isLongRunning: true },
   readRetry: { isRead: true, isLongRunning: false },

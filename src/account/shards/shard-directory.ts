@@ -32,7 +32,8 @@ class ShardDirectory extends AccountView implements Directory {
   }
 
   execute<C extends Command>(command: C): Promise<CommandResult<C>> {
-    if (this.state.shard === undefined || !SHARD_COMMANDS.includes(command.kind)) return this.#account.execute(command);
+    if (this.state.shard === undefined || !SHARD_COMMANDS.includes(command.kind))
+      return this.#account.execute(command);
     return this.#account.execute({ kind: 'inShard', shard: this.#shard, command }) as Promise<
       CommandResult<C>
     >;

@@ -122,7 +122,10 @@ export class TenantTerms {
     for (const term of this.#running) {
       const command = catchingUp(term.directory.state, this.#options.state());
       if (term.hasEnded) this.#running.delete(term);
-      else if (command) term.directory.execute({ ...command, isOnline: true, keepers: term.keepers() }).catch(() => undefined);
+      else if (command)
+        term.directory
+          .execute({ ...command, isOnline: true, keepers: term.keepers() })
+          .catch(() => undefined);
     }
   }
 

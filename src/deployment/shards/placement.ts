@@ -32,7 +32,9 @@ export function placeShards(
   const holders = Array.from({ length: count }, (): string[] => []);
   const loads = nodes.map(() => 0);
   const ranked = rankedPairs(nodes, count);
-  const kept = nodes.flatMap((node, index) => keepers[node]?.map((shard) => shard * nodes.length + index) ?? []);
+  const kept = nodes.flatMap(
+    (node, index) => keepers[node]?.map((shard) => shard * nodes.length + index) ?? [],
+  );
   /** Gives each shard `copies` holders, as far as no node exceeds its share of `total`. */
   const fill = (copies: number, total: number, pairs: Iterable<number> = ranked) => {
     const share = Math.floor(total / nodes.length);

@@ -2,7 +2,7 @@
  * The change feed: readers come again and again, each time with the place at which their last answer ended,
  * in whichever region they like. What they are promised: decision 110.
  */
-import { type Directory, hasFeature, type PartitionRecord } from '../../account/index.ts';
+import { type Directory, hasFeature, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert, murmur3x86Hash32 } from '../../base/index.ts';
 import { hybridTime, type Origin, unixMs, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -37,8 +37,10 @@ import { beginPace, type Pace } from '../requests/pace.ts';
 import {
   advanced,
   type ChangePosition,
+  placeFinder,
   positionAfter,
   regained,
+  seenOf,
   union,
   type WriteSurvival,
 } from './change-position.ts';
@@ -48,9 +50,11 @@ import {
   type ChangeToken,
   decodeChangeToken,
   encodeChangeToken,
+  encodeWideToken,
 } from './change-token.ts';
 import { formatLsnEtag, hasLsn, parseLsnEtag, positionsAtLsn } from './lsn-etag.ts';
 import { type RemoteChangesOptions, readRemoteChanges } from './remote-changes.ts';
+import { NARROW_RANGES_MAX, WideFeed } from './wide-feed.ts';
 
 export interface ChangeFeedOptions extends RemoteChangesOptions {
   readonly origin: Origin;
@@ -126,8 +130,12 @@ export class ChangeFeed {
     const handle = containers.owner(request.path, request.withDetails);
     checkConsistency(directory.state, request.consistency);
     checkIntendedContainer(handle, request);
-    const { confine = EVERYTHING, asked, records } = scopeOf(handle, request);
-    if (records.length > RANGES_MAX)
+    const { confine = EVERYTHING, asked, records: all } = scopeOf(handle, request);
+    const { rangeIds, isWide } = request;
+    if (isWide && rangeIds === undefined && all.length > NARROW_RANGES_MAX)
+      return this.#readWide(handle, all, request);
+    const records = rangeIds === undefined ? all : this.#recordsOfPart(handle, rangeIds);
+    if (records.length > RANGES_MAX && !isWide)
       throw new DatabaseError(
         'BadRequest',
         `The changes of more than ${RANGES_MAX} ranges are read by range.`,
@@ -150,14 +158,35 @@ export class ChangeFeed {
     const feed = { account: directory.state, mode: request.mode };
     const etag =
       (request.roomBytes === undefined ? formatLsnEtag([...left, ...read], feed) : undefined) ??
-      encodeChangeToken(seal, identity, { madeMs: runtime.nowMs(), places });
+      (rangeIds ? encodeWideToken : encodeChangeToken)(seal, identity, { madeMs: runtime.nowMs(), places });
     const isModified = page.rows.length > 0 || left.length > 0 || !page.isAll;
     const { rows } = page;
     const head = this.#headOf(read, changesCharge(rows.length, page.bytes));
     const result = { ...head, rows, continuation: undefined, metrics: undefined, etag, isModified };
-    if (!request.withDetails) return result;
-    const seen = places.map((place) => [place.rangeId, [...place.seen.entries()]]);
-    return { ...result, seen: Object.fromEntries(seen) };
+    return request.withDetails && rangeIds === undefined ? { ...result, seen: seenOf(places) } : result;
+  }
+
+  async #readWide(
+    handle: ContainerHandle,
+    records: readonly PartitionRecord[],
+    request: ChangeRequest,
+  ): Promise<ChangeResult> {
+    const { path, start, mode } = request;
+    const token =
+      start.kind === 'etag' && parseLsnEtag(start.etag) === undefined
+        ? decodeChangeToken(this.#options.seal, { container: handle.record.rid, mode }, start.etag, true)
+        : undefined;
+    await this.#hearOf(path, token?.places ?? []);
+    const readHere = (part: ChangeRequest) => this.#read(part);
+    return new WideFeed(this.#options, { handle, records, request, token, readHere }).page();
+  }
+
+  /** @throws DatabaseError `PartitionKeyRangeGone` if one was split, or has moved. */
+  #recordsOfPart({ record }: ContainerHandle, rangeIds: readonly string[]): PartitionRecord[] {
+    const [ids, { state }] = [new Set(rangeIds), this.#options.directory];
+    const records = record.partitions.filter((one) => ids.has(one.id) && isInShard(state, record, one));
+    if (records.length < ids.size) throw rangeGone();
+    return records;
   }
 
   /** The step after reading, or another region's answer to the whole request. */
@@ -209,17 +238,20 @@ export class ChangeFeed {
     const { containers, directory, gate, runtime } = this.#options;
     const { path, start, withDetails } = request;
     const token =
-      start.kind === 'etag' ? await this.#decode(handle, records, identity, start.etag) : undefined;
+      start.kind === 'etag'
+        ? await this.#decode(handle, records, identity, start.etag, request.isWide)
+        : undefined;
     const startMs = withDetails && start.kind === 'time' ? start.ms : token?.madeMs;
     if (identity.mode === 'all') checkRetention(handle, start, startMs, runtime.nowMs());
     const known = token?.places ?? [];
     await this.#hearOf(path, known);
     const steps: ((Step | RemoteStep) & { readonly turn: number })[] = [];
-    const own = ownRecords(directory.state, handle, records);
+    const own = new Set(ownRecords(directory.state, handle, records));
+    const turnOf = placeFinder(known);
     for (const record of records) {
-      const turn = start.kind === 'etag' ? placeIn(known, record) : 0;
+      const turn = start.kind === 'etag' ? turnOf(record) : 0;
       const found = known[turn];
-      if (!own.includes(record)) {
+      if (!own.has(record)) {
         const place =
           found ??
           (await readRemoteChanges(this.#options, { handle, record }, { ...request, roomBytes: 0 })).place;
@@ -243,10 +275,11 @@ export class ChangeFeed {
     records: readonly PartitionRecord[],
     identity: ChangeIdentity,
     etag: string,
+    isWide = false,
   ): Promise<ChangeToken> {
     const { containers, directory, origin, runtime, seal } = this.#options;
     const lsn = parseLsnEtag(etag);
-    if (lsn === undefined) return decodeChangeToken(seal, identity, etag);
+    if (lsn === undefined) return decodeChangeToken(seal, identity, etag, isWide);
     const account = directory.state;
     const places = positionsAtLsn(lsn, records, { account, mode: identity.mode });
     let madeMs = runtime.nowMs();
@@ -410,18 +443,6 @@ function fateIn(gate: LevelGate, { number }: PartitionReader): WriteSurvival {
     left: (writes) => gate.leftOf(number, writes),
     isEverywhere: (writes) => gate.isEverywhere(number, writes),
   };
-}
-
-/**
- * Where among the places of an etag the one stands that is good for a range: its own, or that of the nearest
- * range that it came from.
- */
-function placeIn(places: readonly ChangePosition[], { id, parents }: PartitionRecord): number {
-  for (const rangeId of [id, ...parents.toReversed()]) {
-    const place = places.findIndex((one) => one.rangeId === rangeId);
-    if (place >= 0) return place;
-  }
-  throw new DatabaseError('BadRequest', 'Invalid Continuation Token: the etag is of another range.');
 }
 
 async function beginning(

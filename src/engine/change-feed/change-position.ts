@@ -1,4 +1,6 @@
+import type { PartitionRecord, Positions } from '../../account/index.ts';
 import type { HybridTime, VersionVector } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import type { Lsn } from '../../log/index.ts';
 
 /** How far a reader of changes has come in one range. Nothing in it is changed in place. */
@@ -82,6 +84,24 @@ export function advanced(
     return { ...next, footings: [...footings, { from: place.seen, restsOn: restsOn.clone() }] };
   const joined = { from: last.from, restsOn: union(last.restsOn, restsOn) };
   return { ...next, footings: [...footings.slice(0, -1), joined] };
+}
+
+/**
+ * Finds where among the places of an etag the one stands that is good for a range: its own, or that of the
+ * nearest range that it came from. The function throws DatabaseError `BadRequest` if there is none.
+ */
+export function placeFinder(places: readonly ChangePosition[]): (record: PartitionRecord) => number {
+  const turns = new Map(places.map(({ rangeId }, turn) => [rangeId, turn]));
+  return ({ id, parents }) => {
+    const turn = turns.get(id) ?? turns.get(parents.findLast((parent) => turns.has(parent)) ?? id);
+    if (turn !== undefined) return turn;
+    throw new DatabaseError('BadRequest', 'Invalid Continuation Token: the etag is of another range.');
+  };
+}
+
+/** See `ChangeResult.seen`. */
+export function seenOf(places: readonly ChangePosition[]): Positions {
+  return Object.fromEntries(places.map(({ rangeId, seen }) => [rangeId, [...seen.entries()]]));
 }
 
 /** The writes that either names, in a vector of its own. */

@@ -2,6 +2,7 @@
  * Where a reader of changes goes on: an etag for clients, a set of writes for us. It speaks of writes and not
  * of any region's log, so that it is good in every region, and for the children of a range that was split.
  */
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -11,6 +12,8 @@ import { type ChangePosition, type ReadDependency, union } from './change-positi
 export type ChangeMode = 'latest' | 'all';
 
 const FORMAT = 5;
+/** The bytes of `FORMAT`, deflated. */
+const WIDE_FORMAT = 6;
 /** Clients send it back in a header, of which all together may have 16 KiB. */
 const TOKEN_LENGTH_MAX = 12_288;
 /** What is longer says less exactly where the reader was before. */
@@ -50,7 +53,17 @@ export function encodeChangeToken(seal: TokenSeal, identity: ChangeIdentity, tok
   );
 }
 
-function encode(seal: TokenSeal, identity: ChangeIdentity, { madeMs, places }: ChangeToken): string {
+/** For a caller that keeps the etag out of headers. It takes a few bytes for each range. */
+export function encodeWideToken(seal: TokenSeal, identity: ChangeIdentity, token: ChangeToken): string {
+  const packed = deflateRawSync(bytesOf({ ...token, places: token.places.map(withOneFooting) }));
+  return seal.seal(purposeOf(identity), Buffer.concat([Buffer.of(WIDE_FORMAT), packed]));
+}
+
+function encode(seal: TokenSeal, identity: ChangeIdentity, token: ChangeToken): string {
+  return seal.seal(purposeOf(identity), bytesOf(token));
+}
+
+function bytesOf({ madeMs, places }: ChangeToken): Uint8Array {
   const writer = new ByteWriter(128).u8(FORMAT).uint(madeMs).uint(places.length);
   for (const { rangeId, seen, demand, known, since, footings } of places) {
     writer.string(rangeId).u32be(known.life).uint(known.lsn).uint(since);
@@ -62,7 +75,7 @@ function encode(seal: TokenSeal, identity: ChangeIdentity, { madeMs, places }: C
       encodeNear(seen, restsOn, writer);
     }
   }
-  return seal.seal(purposeOf(identity), writer.take());
+  return writer.take();
 }
 
 /** The Python client silently discards an ETag that is not all digits. */
@@ -124,10 +137,17 @@ function withOneFooting(place: ChangePosition): ChangePosition {
 }
 
 /** @throws DatabaseError `BadRequest` when it was made for something else, or not made here at all. */
-export function decodeChangeToken(seal: TokenSeal, identity: ChangeIdentity, etag: string): ChangeToken {
+export function decodeChangeToken(
+  seal: TokenSeal,
+  identity: ChangeIdentity,
+  etag: string,
+  isWide = false,
+): ChangeToken {
   const token = etag.replace(/^"(.*)"$/, '$1');
-  const body =
-    token.length > TOKEN_LENGTH_MAX ? undefined : seal.open(purposeOf(identity), fromDigits(token));
+  const isLong = token.length > TOKEN_LENGTH_MAX;
+  const sealed =
+    isLong && !isWide ? undefined : seal.open(purposeOf(identity), isLong ? token : fromDigits(token));
+  const body = isWide && sealed?.[0] === WIDE_FORMAT ? inflateRawSync(sealed.subarray(1)) : sealed;
   if (body?.[0] !== FORMAT) {
     throw new DatabaseError(
       'BadRequest',

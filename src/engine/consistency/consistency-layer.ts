@@ -34,6 +34,7 @@ export function withConsistency(inner: Items, guard: ConsistencyGuard, poll: Pol
     // The level applies to opening a snapshot, which does not change afterwards.
     snapshot: (request) => ('read' in request ? inner : guarded).snapshot(request),
     readRetry: inner.readRetry,
+    logMarks: inner.logMarks,
     transact: (scope, body) => guard.withLease(() => inner.transact(scope, body), scope),
     transactMany: (scope, body) => guard.withLease(() => inner.transactMany(scope, body), scope),
     releaseReplies: inner.releaseReplies,

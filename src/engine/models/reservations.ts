@@ -56,7 +56,7 @@ export class Reservations {
     });
   }
 
-  /** Waits briefly while the writes are blocked. Rejects with an overload, so that the caller repeats them. */
+  /** Waits briefly while the writes are blocked. Rejects with an overload, which the caller repeats. */
   async refuse(claimants: readonly Claimant[], owner?: string): Promise<never> {
     const endMs = this.#runtime.monotonicMs() + WAIT_MS_MAX;
     while (this.blocks(claimants, owner) && this.#runtime.monotonicMs() < endMs)

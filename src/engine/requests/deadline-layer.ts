@@ -21,6 +21,7 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
     read: (target) => runner.read(inner, target),
     snapshot: parts.snapshot,
     changes: (request) => (request.roomBytes === undefined ? timed : parts).changes(request),
+    logMarks: inner.logMarks,
     // It is part of a write, which is admitted and counted.
     readRetry: inner.readRetry,
     // The commit is admitted and counted for the whole transaction.

@@ -48,5 +48,7 @@ export function growingEngine(own: Engine, routed: Engine): Engine {
 /** Of a plain object, or of an instance of a class. */
 function methodsOf(holder: object): string[] {
   const names = [...Object.keys(holder), ...Object.getOwnPropertyNames(Object.getPrototypeOf(holder))];
-  return names.filter((name) => !(name in Object.prototype) && typeof Reflect.get(holder, name) === 'function');
+  return names.filter(
+    (name) => !(name in Object.prototype) && typeof Reflect.get(holder, name) === 'function',
+  );
 }

@@ -66,34 +66,37 @@ test.each([
   [2, 1, 2],
   [3, 1, 5],
   [4, 2, 3],
-])('connections, cursors, statements and transactions go on (seed %i: %i shards gain %i)', (seed, shards, count) => {
-  const cluster = new SimulatedCluster(seed, 'Session', { shards, regions: ['A'], nodes: NODES });
-  return cluster.play(async () => {
-    await cluster.until(() => shards === 1 || cluster.isSettled());
-    await cluster.manage('A1', 'PATCH', '/account', { balancing: false });
-    await cluster.sleep(2_000);
-    await createGraph({ engine: cluster.engine('A1') });
-    const endpoints = NODES.map((name) => new ApiConnections(cluster.running.get(name).node.router.apis));
-    const clients = [];
-    for (const [at, name] of NODES.entries()) clients.push(await openClients(cluster, name, endpoints[at]));
-    let isGrown = false;
-    const using = clients.map(async ({ use }, at) => {
-      for (; !isGrown; await cluster.sleep(20)) {
-        endpoints[at].dropStale();
-        await use();
-      }
-    });
-    const grow = async () => {
-      expect(await addShards(cluster, { count })).toMatchObject({ isDone: true });
-      await cluster.until(() => cluster.isSettled());
-      const move = { container: 'db/graph', range: '0', shard: shards };
-      expect((await cluster.manage('A1', 'POST', '/move', move)).body).toMatchObject({ isDone: true });
+])(
+  'connections, cursors, statements and transactions go on (seed %i: %i shards gain %i)',
+  (seed, shards, count) => {
+    const cluster = new SimulatedCluster(seed, 'Session', { shards, regions: ['A'], nodes: NODES });
+    return cluster.play(async () => {
+      await cluster.until(() => shards === 1 || cluster.isSettled());
+      await cluster.manage('A1', 'PATCH', '/account', { balancing: false });
       await cluster.sleep(2_000);
-      isGrown = true;
-    };
-    await Promise.all([...using, grow()]);
-    const leaders = new Set(account(cluster).shards.map((_, shard) => cluster.leader('A', shard)));
-    expect([leaders.size, placement(cluster, 'graph')]).toEqual([Math.min(3, shards + count), [shards]]);
-    for (const { finish } of clients) await finish();
-  });
-});
+      await createGraph({ engine: cluster.engine('A1') });
+      const endpoints = NODES.map((name) => new ApiConnections(cluster.running.get(name).node.router.apis));
+      const clients = [];
+      for (const [at, name] of NODES.entries()) clients.push(await openClients(cluster, name, endpoints[at]));
+      let isGrown = false;
+      const using = clients.map(async ({ use }, at) => {
+        for (; !isGrown; await cluster.sleep(20)) {
+          endpoints[at].dropStale();
+          await use();
+        }
+      });
+      const grow = async () => {
+        expect(await addShards(cluster, { count })).toMatchObject({ isDone: true });
+        await cluster.until(() => cluster.isSettled());
+        const move = { container: 'db/graph', range: '0', shard: shards };
+        expect((await cluster.manage('A1', 'POST', '/move', move)).body).toMatchObject({ isDone: true });
+        await cluster.sleep(2_000);
+        isGrown = true;
+      };
+      await Promise.all([...using, grow()]);
+      const leaders = new Set(account(cluster).shards.map((_, shard) => cluster.leader('A', shard)));
+      expect([leaders.size, placement(cluster, 'graph')]).toEqual([Math.min(3, shards + count), [shards]]);
+      for (const { finish } of clients) await finish();
+    });
+  },
+);

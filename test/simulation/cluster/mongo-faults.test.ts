@@ -175,7 +175,9 @@ test.each(SEEDS)('every write applies once, and cursors and streams miss nothing
     const stored = firstBatch.flatMap(fieldsOf).map(([field, times]) => `${field}: ${times}`);
     expect(stored.sort()).toEqual(acknowledged.map((field) => `${field}: 1`).sort());
     for (const field of new Set(firstBatch.flatMap(({ of }) => of ?? [])))
-      expect(firstBatch.flatMap(({ of, part }) => (of === field ? part : [])).sort()).toEqual([1, 2, 3, 4, 5]);
+      expect(firstBatch.flatMap(({ of, part }) => (of === field ? part : [])).sort()).toEqual([
+        1, 2, 3, 4, 5,
+      ]);
     expect(wholeReads).toBeGreaterThan(4);
   });
 });

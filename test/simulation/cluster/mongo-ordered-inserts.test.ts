@@ -31,21 +31,23 @@ function beforeCommits(hook) {
   });
 }
 
-test.each([1, 3])('with %i shards, 1,000 documents take a few syncs, and no event names a transaction', (shards) =>
-  play({ ...ONE_REGION, shards }, async ({ cluster, run, find }) => {
-    const { cursor } = await run({ aggregate: 's', ...WATCH });
-    const batches = () => [...cluster.logs.A.streams.values()].flatMap((one) => one.batches);
-    const known = new Set(batches());
-    const command = insert(range(0, 1_000), { lsid: { id: 1 }, txnNumber: 1 });
-    const startMs = cluster.runtime.elapsedMs;
-    expect(await run(command)).toMatchObject({ n: 1_000 });
-    // Two windows, each with one append to each of four ranges.
-    expect(batches().filter((one) => !known.has(one)).length).toBeLessThanOrEqual(12);
-    expect(cluster.runtime.elapsedMs - startMs).toBeLessThan(1_000);
-    expect(await idsIn(find)).toEqual(range(0, 1_000));
-    const events = await eventsOf(run, cursor, 1_000);
-    expect([events.length, events.filter((one) => one.txnNumber || one.lsid)]).toEqual([1_000, []]);
-  }),
+test.each([1, 3])(
+  'with %i shards, 1,000 documents take a few syncs, and no event names a transaction',
+  (shards) =>
+    play({ ...ONE_REGION, shards }, async ({ cluster, run, find }) => {
+      const { cursor } = await run({ aggregate: 's', ...WATCH });
+      const batches = () => [...cluster.logs.A.streams.values()].flatMap((one) => one.batches);
+      const known = new Set(batches());
+      const command = insert(range(0, 1_000), { lsid: { id: 'batch' }, txnNumber: 1 });
+      const startMs = cluster.runtime.elapsedMs;
+      expect(await run(command)).toMatchObject({ n: 1_000 });
+      // Two windows, each with one append to each of four ranges.
+      expect(batches().filter((one) => !known.has(one)).length).toBeLessThanOrEqual(12);
+      expect(cluster.runtime.elapsedMs - startMs).toBeLessThan(1_000);
+      expect(await idsIn(find)).toEqual(range(0, 1_000));
+      const events = await eventsOf(run, cursor, 1_000);
+      expect([events.length, events.filter((one) => one.txnNumber || one.lsid)]).toEqual([1_000, []]);
+    }),
 );
 
 test.each([1, 3])('with %i shards, the batch stops at its first failing document', (shards) =>
@@ -62,7 +64,10 @@ test.each([1, 3])('with %i shards, the batch stops at its first failing document
     for (const [code, failing] of failures)
       for (const index of [0, 1, 17, 515]) {
         await run({ delete: 's', deletes: [{ q: {}, limit: 0 }] });
-        const command = insert(range(-1, index + 20), index % 2 && { lsid: { id: 1 }, txnNumber: ++txnNumber });
+        const command = insert(
+          range(-1, index + 20),
+          index % 2 && { lsid: { id: 'batch' }, txnNumber: ++txnNumber },
+        );
         // The first document is in the way of the failing one: from this batch, or from an earlier one.
         if (index !== 17) await run({ insert: 's', documents: command.documents.splice(0, 1) });
         command.documents.splice(index, 0, { u: 0, ...failing });
@@ -100,7 +105,7 @@ test.each([
     };
     let racing: Promise<void> | undefined;
     beforeCommits(() => (racing ??= race()));
-    expect(await run(insert(range(0, 40), { lsid: { id: 1 }, txnNumber: 1 }))).toMatchObject({ n: 40 });
+    expect(await run(insert(range(0, 40), { lsid: { id: 'batch' }, txnNumber: 1 }))).toMatchObject({ n: 40 });
     expect((await Promise.all(racers)).map(({ code }) => code)).toEqual(Array(12).fill(11000));
     expect(await idsIn(find)).toEqual(range(0, 41));
   }),
@@ -126,7 +131,9 @@ test('of batches that race for the same documents, each inserts a prefix and non
 
 test('a shard without throughput stops the batch at its first document', () =>
   play(THREE, async ({ cluster, connection, run, find, shardOfKey }) => {
-    await cluster.running.get('A1').node.directory.execute({ kind: 'changeRateLimiting', isOn: true });
+    await cluster.running
+      .get('A1')
+      .node.directory.execute({ kind: 'changeRateLimiting', setting: 'rateLimit', isOn: true });
     await cluster.sleep(1_000);
     const k = range(0, 20).find((one) => shardOfKey(one) !== shardOfKey(100));
     const text = 'x'.repeat(900_000);
@@ -134,7 +141,9 @@ test('a shard without throughput stops the batch at its first document', () =>
       ({ code } = await outcomeOf(run({ insert: 's', documents: range(0, 8).map(() => ({ k, text })) })));
     const { n, code, index } = await brief(connection, insert(range(100, 200)));
     expect([code, index, shardOfKey(100 + n)]).toEqual([16500, n, shardOfKey(k)]);
-    await cluster.running.get('A1').node.directory.execute({ kind: 'changeRateLimiting', isOn: false });
+    await cluster.running
+      .get('A1')
+      .node.directory.execute({ kind: 'changeRateLimiting', setting: 'rateLimit', isOn: false });
     await cluster.sleep(1_000);
     const stored = await find('s', { filter: { u: 0 }, sort: { _id: 1 } });
     expect(stored.map(({ _id }) => _id)).toEqual(range(100, 100 + n));
@@ -142,7 +151,7 @@ test('a shard without throughput stops the batch at its first document', () =>
 
 test('a retry fills the gaps of a lost commit once, after a split, a move and the loss of its session', () =>
   play(THREE, async ({ cluster, connection, run, find, shardOfKey, manage, move }) => {
-    const session = { lsid: { id: 1 }, txnNumber: 1 };
+    const session = { lsid: { id: 'batch' }, txnNumber: 1 };
     // The server chooses each `_id`.
     const command = { insert: 's', documents: range(0, 600).map((k) => ({ k })), ...session };
     const lost = shardOfKey(0);

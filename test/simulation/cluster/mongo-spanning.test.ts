@@ -95,30 +95,35 @@ const SCRIPT = [
   { count: 't' },
 ];
 
-async function answersOver(shards: number) {
+async function answersOver(shards: number, ranges = 4) {
   const answers = [];
-  await play({ ...ONE_REGION, shards }, async ({ run, manage, move }) => {
-    await run({ insert: 's', documents: SAMPLE, ordered: false });
-    await manage('/split', { range: '1' });
-    if (shards > 1) await move(2);
-    const { count, sharded, indexSizes } = await run({ collStats: 's' });
-    answers.push({ count, sharded, hasSize: indexSizes._id_ > 0 });
-    for (const command of SCRIPT) {
-      const { cursor, uuid: _, ...reply } = await outcomeOf(run(command));
-      const rows = cursor?.firstBatch;
-      for (let next = cursor; next?.id; rows.push(...next.nextBatch))
-        next = (await run(nextBatchOf(cursor))).cursor;
-      // Any of several duplicates may be named.
-      answers.push({ command, rows, ...reply, ...(command.createIndexes && { errmsg: undefined }) });
-    }
-  });
+  await play(
+    { ...ONE_REGION, shards },
+    async ({ run, manage, move }) => {
+      await run({ insert: 's', documents: SAMPLE, ordered: false });
+      await manage('/split', { range: '1' });
+      if (shards > 1) await move(2);
+      const { count, sharded, indexSizes } = await run({ collStats: 's' });
+      answers.push({ count, sharded, hasSize: indexSizes._id_ > 0 });
+      for (const command of SCRIPT) {
+        const { cursor, uuid: _, ...reply } = await outcomeOf(run(command));
+        const rows = cursor?.firstBatch;
+        for (let next = cursor; next?.id; rows.push(...next.nextBatch))
+          next = (await run(nextBatchOf(cursor))).cursor;
+        // Any of several duplicates may be named.
+        answers.push({ command, rows, ...reply, ...(command.createIndexes && { errmsg: undefined }) });
+      }
+    },
+    { ranges },
+  );
   return answers;
 }
 
-test('three shards give the answers of one', async () => {
+test('three shards give the answers of one, also with 140 ranges', async () => {
   const expected = await answersOver(1);
   expect(expected.flatMap(({ code }) => code ?? [])).toEqual([11000, 11000, 11000]);
   expect(await answersOver(3)).toEqual(expected);
+  expect(await answersOver(3, 140)).toEqual(expected);
 });
 
 test('every shard checks a new unique index, and forgets one that another refuses', () =>
@@ -282,10 +287,8 @@ test.each([
         await run({ drop: 't' });
         const events = await eventsOf(reader.run, cursor, 50);
         const names = events.map(({ operationType, ns }) => `${operationType} ${ns.coll}`);
-        const under = (name) => names.filter((one) => one.endsWith(name));
-        expect(under(' s')).toEqual([...KEYS.map(() => 'insert s'), 'rename s']);
-        expect(under(' t')).toEqual([...KEYS.map(() => 'update t'), 'drop t']);
-        expect(names.at(-1)).toBe('drop t');
+        const each = (name) => KEYS.map(() => name);
+        expect(names).toEqual([...each('insert s'), 'rename s', ...each('update t'), 'drop t']);
       },
       { level },
     ),

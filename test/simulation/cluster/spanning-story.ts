@@ -55,4 +55,3 @@ export async function eventsOf(run, cursor, count) {
     events.push(...(await run(nextBatchOf(cursor, { maxTimeMS: 500 }))).cursor.nextBatch);
   return events;
 }
-

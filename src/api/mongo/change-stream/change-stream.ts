@@ -1,5 +1,6 @@
 /** Change streams on a collection, a database or the account, over the engine's change feed. */
-import type { FormerName, PurgedName } from '../../../account/index.ts';
+import { type FormerName, hasFeature, type PurgedName } from '../../../account/index.ts';
+import { NARROW_RANGES_MAX } from '../../../engine/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import { type Doc, firstName, keyOf, MongoError, Timestamp } from '../bson/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';
@@ -15,7 +16,16 @@ import type { CursorSource } from '../session/cursors.ts';
 import { settleAll } from '../write/write-batch.ts';
 import { changeEvent, definitionEvent, eventHead, type Shown, type Subject } from './change-event.ts';
 import { CollectionFeed, type Pending, precedes } from './collection-feed.ts';
-import { decodeToken, emptyPosition, encodeToken, type StreamPosition, seenText } from './resume-token.ts';
+import {
+  decodeToken,
+  emptyPosition,
+  encodeToken,
+  forget,
+  type StreamPosition,
+  seenText,
+  TokenPacker,
+} from './resume-token.ts';
+import { ShardMarks } from './shard-marks.ts';
 
 const STAGES = [
   '$match',
@@ -35,7 +45,7 @@ const OPTIONS = [
   'allChangesForCluster',
   'showExpandedEvents',
 ];
-/** A stream on several collections polls; a stream on one waits in the engine. */
+/** A stream on one collection with few ranges waits in the engine; any other polls. */
 const POLL_MS = 100;
 /** While a drop or a rename waits for the writes of other regions. */
 const STALL_POLL_MS = 20;
@@ -43,6 +53,9 @@ const WAIT_MS_MAX = 30_000;
 const READS_AT_ONCE = 16;
 /** Of one step of a stream. */
 const EVENTS_MAX = 1000;
+const TOKENS_LENGTH_MAX = 8 << 20;
+/** A step that only passes over writes ends after this time, or after the client's wait. */
+const STEP_MS_MIN = 1_000;
 
 interface Watched {
   /** Undefined for the account. */
@@ -99,20 +112,29 @@ function collectionsOf({ services }: Operation, { database, name }: Watched): Co
 /** One resume token for each physical partition, for parallel readers. */
 export async function rangeTokens(operation: Operation, namespace: Namespace): Promise<Doc[]> {
   const collection = operation.services.catalog.require(namespace);
-  const position = await startPosition(operation, [collection], operation);
-  return collection.record.partitions.map(({ range }) => encodeToken({ ...position, range }));
+  const tokens: Doc[] = [];
+  // The position in all of many ranges would make each token long.
+  const isWide = collection.record.partitions.length > NARROW_RANGES_MAX;
+  const shared = isWide ? undefined : await startPosition(operation, [collection], operation);
+  for (const { range } of collection.record.partitions) {
+    const position = shared ?? (await startPosition(operation, [collection], operation, range));
+    tokens.push(encodeToken({ ...position, range }));
+  }
+  return tokens;
 }
 
 async function startPosition(
   operation: Operation,
   collections: Collection[],
   options: Fields,
+  epkRange?: StreamPosition['range'],
 ): Promise<StreamPosition> {
   const time = options.value('startAtOperationTime');
   if (time instanceof Timestamp) return { ...emptyPosition(), sinceMs: unixMsOf(time) };
   if (time !== undefined) options.wrongType('startAtOperationTime', 'timestamp');
   const position = { ...emptyPosition(), droppedMs: operation.services.engine.account.lastNameEndMs ?? 0 };
-  for (const collection of collections) {
+  const isWide = hasFeature(operation.services.engine.account, 'wideFeeds');
+  await inGroups(collections, async (collection) => {
     const { path, record } = collection;
     // A write that lands during this read is concurrent with opening the stream.
     const { etag, seen } = await operation.services.engine.items.changes({
@@ -120,13 +142,20 @@ async function startPosition(
       mode: 'all',
       start: { kind: 'now' },
       withDetails: true,
+      isWide,
+      ...(epkRange && { epkRange }),
     });
     position.etags.set(record.rid, etag);
     if (seen !== undefined) position.seen.set(record.rid, seenText(seen));
     const last = historyOf(collection).at(-1);
     if (last !== undefined) position.defined.set(record.rid, last.timeMs);
-  }
+  });
   return position;
+}
+
+async function inGroups<T>(all: readonly T[], read: (one: T) => Promise<void>): Promise<void> {
+  for (let at = 0; at < all.length; at += READS_AT_ONCE)
+    await settleAll(all.slice(at, at + READS_AT_ONCE).map(read));
 }
 
 class ChangeStream implements CursorSource {
@@ -134,6 +163,9 @@ class ChangeStream implements CursorSource {
   readonly #options: StreamOptions;
   readonly #position: StreamPosition;
   readonly #feeds = new Map<string, CollectionFeed>();
+  readonly #marks = new ShardMarks();
+  readonly #packer = new TokenPacker();
+  #tokenLength = 0;
   /** Counts the times that the stream has read its collections. */
   #round = 0;
   #isInvalidated = false;
@@ -194,7 +226,10 @@ class ChangeStream implements CursorSource {
   }
 
   resumeToken(): Doc {
-    return encodeToken(this.#position);
+    const mayPack = hasFeature(this.#operation.services.engine.account, 'wideFeeds');
+    const token = mayPack ? this.#packer.encode(this.#position) : encodeToken(this.#position);
+    this.#tokenLength = String(token.get('_data')).length;
+    return token;
   }
 
   async next(waitMs: number): Promise<Doc[] | undefined> {
@@ -219,30 +254,52 @@ class ChangeStream implements CursorSource {
   /** Reads until some events can be delivered, or none is pending. */
   async #read(waitMs: number): Promise<Doc[]> {
     const operation = this.#operation;
+    const { runtime } = operation.services;
+    const endMs = runtime.monotonicMs() + Math.max(waitMs, STEP_MS_MIN);
     const hasPending = (): boolean => [...this.#feeds.values()].some(({ next }) => next !== undefined);
     for (let isFirst = true; ; isFirst = false) {
       this.#follow();
       const round = ++this.#round;
       const isSingle = this.#options.name !== undefined && this.#feeds.size > 0;
-      const waits = isFirst && isSingle && !hasPending() && !this.#hasEnding;
+      const isWide = this.#isWide;
+      const waits = isFirst && isSingle && !isWide && !hasPending() && !this.#hasEnding;
       const due = [...this.#feeds.values()].filter(({ needsRead }) => needsRead);
-      for (let at = 0; at < due.length; at += READS_AT_ONCE)
-        await settleAll(
-          due.slice(at, at + READS_AT_ONCE).map((feed) => feed.read(operation, round, waits ? waitMs : 0)),
-        );
+      if (isWide) await this.#readMarked(due, round);
+      else await inGroups(due, (feed) => feed.read(operation, round, waits ? waitMs : 0));
       await operation.services.provisionals.reveal(this.#options.database);
       this.#follow();
       const events = this.#merge();
       if (events.length > 0) return events;
       const isStalled = [...this.#feeds.values()].some((feed) => feed.isStalled(round));
       if (isStalled || (!hasPending() && !this.#hasEnding)) {
-        const pollMs = isStalled ? STALL_POLL_MS : POLL_MS;
-        if (isStalled || (isFirst && !waits))
-          await sleep(operation.services.runtime, Math.min(waitMs, pollMs));
+        const pollMs = isStalled ? STALL_POLL_MS : Math.max(POLL_MS, this.#marks.pollMs);
+        const isIdle = [...this.#feeds.values()].every(
+          (feed) => !feed.needsRead || feed.emptyRound === round,
+        );
+        if (isStalled || (isFirst && !waits && isIdle)) await sleep(runtime, Math.min(waitMs, pollMs));
         return [];
       }
+      if (this.#hasEnding && runtime.monotonicMs() > endMs) return [];
       await operation.pause();
     }
+  }
+
+  /** Whether the stream has so many ranges that it asks their shards before it reads them. */
+  get #isWide(): boolean {
+    let count = 0;
+    for (const { collection } of this.#feeds.values()) count += collection?.record.partitions.length ?? 0;
+    return count > NARROW_RANGES_MAX && hasFeature(this.#operation.services.engine.account, 'wideFeeds');
+  }
+
+  /** Reads those of the feeds whose collections have been written since they last found nothing. */
+  async #readMarked(feeds: readonly CollectionFeed[], round: number): Promise<void> {
+    const { engine, runtime } = this.#operation.services;
+    const collectionOf = (feed: CollectionFeed) => feed.collection as Collection;
+    await this.#marks.look(engine.items, feeds.map(collectionOf));
+    const nowMs = runtime.monotonicMs();
+    const markOf = (feed: CollectionFeed) => this.#marks.markOf(collectionOf(feed));
+    const written = feeds.filter((feed) => !feed.staysQuiet(markOf(feed), round, nowMs));
+    await inGroups(written, (feed) => feed.read(this.#operation, round, 0, markOf(feed)));
   }
 
   get #hasEnding(): boolean {
@@ -296,6 +353,7 @@ class ChangeStream implements CursorSource {
     const events: Doc[] = [];
     const nowMs = this.#operation.services.runtime.nowMs();
     while (!this.#isInvalidated && events.length < EVENTS_MAX) {
+      if (events.length * this.#tokenLength > TOKENS_LENGTH_MAX) break;
       const feeds = [...this.#feeds.values()];
       let first: { feed: CollectionFeed; pending: Pending } | undefined;
       for (const feed of feeds) {
@@ -353,8 +411,7 @@ class ChangeStream implements CursorSource {
     if (this.#isInvalidated) void this.close();
     if (this.#isInvalidated && change.type === 'rename') {
       // With `startAfter`, the stream goes on with whatever has the name next.
-      for (const byRid of [position.etags, position.seen, position.defined, position.delivered])
-        byRid.clear();
+      forget(position);
       position.sinceMs = change.timeMs + 1;
     }
     const event = definitionEvent(subject, change, this.resumeToken(), shown.isExpanded);

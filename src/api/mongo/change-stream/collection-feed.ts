@@ -4,6 +4,7 @@ import {
   DROPPED_DATABASE,
   DROPPED_KEEP_MS_MAX,
   type FormerName,
+  hasFeature,
   type Positions,
   type PurgedName,
   writesUnder,
@@ -21,11 +22,13 @@ import type { Operation } from '../operation.ts';
 import { turnOf } from '../session/turns.ts';
 import { isInsertResult } from '../write/inserted-positions.ts';
 import type { ChangeRow } from './change-event.ts';
-import { type StreamPosition, seenText } from './resume-token.ts';
+import { forget, type StreamPosition, seenText } from './resume-token.ts';
 
 /** A write's clock may be behind the clock that dated the collection. */
 const CLOCK_SKEW_MS = 60_000;
 const NEWS_POLL_MS = 20;
+/** A collection is read this often although its mark stays, which keeps its etag within the retention. */
+const QUIET_MS_MAX = 30_000;
 
 const identityOf = ({ current, metadata: { id, timeMs } }: ChangeRow): string =>
   JSON.stringify([current.id ?? id, current._etag, timeMs]);
@@ -47,6 +50,7 @@ export type Pending = { readonly timeMs: number; readonly round: number } & (
     }
 );
 
+type PendingWrite = Pending & { readonly kind: 'write' };
 type PendingDefinition = Pending & { readonly kind: 'definition' };
 
 /** Within a millisecond, writes are ordered by their hybrid time, and precede changes of a definition. */
@@ -68,11 +72,15 @@ export class CollectionFeed {
   #isGone = false;
   /** Set if the stream had all of the collection by then, except its drop. */
   #purged: PurgedName | undefined;
-  #writes: (Pending & { readonly kind: 'write' })[] = [];
+  #writes: PendingWrite[] = [];
   #definitions: PendingDefinition[] = [];
   /** Both follow the last of `#writes`. */
   #etag = '';
   #seen: Positions | undefined;
+  /** The last answer of `#hasRead`, which takes long for many ranges. */
+  #judged: { readonly name: FormerName; readonly seen: Positions; readonly isRead: boolean } | undefined;
+  /** Set while the last read found nothing: the collection's mark before it; see `ShardMarks`. */
+  #quiet: { readonly mark: number; readonly untilMs: number } | undefined;
   /** The transaction of the last write that was read, and how many of its writes were. */
   #commit: { readonly name: string; readonly result: Doc; writes: number } | undefined;
 
@@ -102,6 +110,7 @@ export class CollectionFeed {
 
   /** Whether the collection is dropped, and the stream has read all its writes. */
   get isExhausted(): boolean {
+    if (this.#position.rewinds.has(this.rid)) return false;
     const last = this.#definitions.at(-1);
     return last?.change.type === 'drop' && last.ended !== undefined && this.#hasRead(last.ended);
   }
@@ -126,8 +135,53 @@ export class CollectionFeed {
     // Until all regions have reported, only its time shows that a write was made before the rename.
     if (ended.awaited.length > 0)
       return write !== undefined && write.timeMs < change.timeMs ? write : undefined;
-    const isDue = this.#hasRead(ended) && !this.#writes.some(({ row }) => this.#isUnder(ended, row));
-    return isDue ? definition : write;
+    return this.#isDue(ended) ? definition : write;
+  }
+
+  /** Whether the stream has delivered every write that was made under the name. */
+  #isDue(name: FormerName): boolean {
+    return this.#hasRead(name) && !this.#writes.some(({ row }) => this.#isUnder(name, row));
+  }
+
+  /**
+   * Ranges and regions mix the writes under two names. So the stream passes over those under the next name
+   * until the rename is due, goes back, and then passes over those under the former name.
+   */
+  #passOver(): void {
+    const { etags, rewinds, renamed } = this.#position;
+    // A position with an etag would say that the creation was delivered.
+    if (this.#definitions[0]?.change.type === 'create') return;
+    const untilMs = renamed.get(this.rid);
+    const former = this.collection?.record.formerNames?.find((name) => name.untilMs === untilMs);
+    const next = this.#definitions.find(({ ended }) => ended);
+    const ending =
+      next?.change.type === 'rename' && next.ended?.awaited.length === 0 ? next.ended : undefined;
+    for (let [write] = this.#writes; write?.row.metadata.entry !== undefined; [write] = this.#writes) {
+      if (former === undefined || !this.#isUnder(former, write.row)) {
+        if (ending === undefined || this.#isUnder(ending, write.row) || this.#isDue(ending)) return;
+        if (!rewinds.has(this.rid)) rewinds.set(this.rid, etags.get(this.rid) ?? '');
+      }
+      this.#pass(write);
+    }
+  }
+
+  #pass({ digest }: PendingWrite): void {
+    this.#writes.shift();
+    this.#position.delivered.set(this.rid, digest);
+    if (this.#writes.length === 0) this.#endPage();
+  }
+
+  /** Goes back to the first write that was passed over before a rename, if any was. */
+  #rewind(): void {
+    const { etags, seen, delivered, rewinds } = this.#position;
+    const etag = rewinds.get(this.rid);
+    if (etag === undefined) return;
+    for (const byRid of [etags, seen, delivered, rewinds]) byRid.delete(this.rid);
+    if (etag !== '') etags.set(this.rid, etag);
+    this.#writes = [];
+    this.#seen = undefined;
+    this.#commit = undefined;
+    this.emptyRound = 0;
   }
 
   /** Whether the `ending` waits for writes that have not reached this region. */
@@ -163,10 +217,14 @@ export class CollectionFeed {
   #hasRead(name: FormerName): boolean {
     if (this.#purged !== undefined) return true;
     if (this.#seen === undefined || name.awaited.length > 0) return false;
-    return Object.entries(this.#seen).every(([id, seen]) => {
-      const record = this.collection?.record.partitions.find((one) => one.id === id);
+    if (this.#judged?.name === name && this.#judged.seen === this.#seen) return this.#judged.isRead;
+    const records = new Map(this.collection?.record.partitions.map((one) => [one.id, one]));
+    const isRead = Object.entries(this.#seen).every(([id, seen]) => {
+      const record = records.get(id);
       return record !== undefined && new VersionVector(seen).coversAll(writesUnder(name, record));
     });
+    this.#judged = { name, seen: this.#seen, isRead };
+    return isRead;
   }
 
   /** Takes note that the collection's data is deleted. `missed`: its names that ended after the position. */
@@ -188,6 +246,8 @@ export class CollectionFeed {
     this.#isGone = false;
     if (collection === this.collection) return;
     this.collection = collection;
+    this.#judged = undefined;
+    this.#quiet = undefined;
     const { etags, defined, sinceMs = 0 } = this.#position;
     const creation = { type: 'create', timeMs: collection.createdMs, description: creationOf(collection) };
     const names = [...(collection.record.formerNames ?? [])];
@@ -208,25 +268,39 @@ export class CollectionFeed {
       ...[...created, ...changes].filter(({ change }) => change.timeMs >= sinceMs),
       ...drop,
     ];
+    this.#passOver();
   }
 
   /** Advances the stream's position past `next`. */
   deliver(pending: Pending): void {
-    const { etags, seen, defined, delivered, droppedMs = 0 } = this.#position;
+    const { defined, renamed, droppedMs = 0 } = this.#position;
     if (pending.kind === 'write') {
-      this.#writes.shift();
-      delivered.set(this.rid, pending.digest);
-      if (this.#writes.length === 0) this.#endPage();
+      this.#pass(pending);
+      this.#passOver();
       return;
     }
     const { type, timeMs } = pending.change;
     this.#definitions.shift();
     defined.set(this.rid, type === 'create' ? 0 : timeMs);
     if (pending.ended !== undefined) this.#position.droppedMs = Math.max(droppedMs, pending.ended.untilMs);
-    if (type === 'drop') for (const byRid of [etags, seen, defined, delivered]) byRid.delete(this.rid);
+    if (type === 'drop') forget(this.#position, this.rid);
+    if (type === 'rename' && pending.ended !== undefined) {
+      renamed.set(this.rid, pending.ended.untilMs);
+      this.#rewind();
+    }
+    this.#passOver();
   }
 
-  async read(operation: Operation, round: number, waitMs: number): Promise<void> {
+  /** Whether a read would find nothing, since the collection's mark is as it was. That counts as a read. */
+  staysQuiet(mark: number, round: number, nowMs: number): boolean {
+    if (this.#quiet?.mark !== mark || nowMs >= this.#quiet.untilMs) return false;
+    this.emptyRound = round;
+    return true;
+  }
+
+  /** `mark`: the collection's, from before this read. */
+  async read(operation: Operation, round: number, waitMs: number, mark?: number): Promise<void> {
+    this.#quiet = undefined;
     const page = await this.#page(operation, this.#position.etags.get(this.rid), waitMs);
     if (page === undefined) return;
     operation.charge += page.charge;
@@ -246,12 +320,16 @@ export class CollectionFeed {
     this.#seen = page.seen;
     if (page.rows.length > 0) {
       if (this.#writes.length === 0) this.#endPage();
+      this.#passOver();
       return;
     }
     this.emptyRound = round;
     // A region that is behind returns no rows: the delivered events are still to come. And a token with an
     // etag would say that the creation was delivered.
-    if (resumedDigest === undefined && this.#definitions[0]?.change.type !== 'create') this.#endPage();
+    if (resumedDigest !== undefined || this.#definitions[0]?.change.type === 'create') return;
+    this.#endPage();
+    if (mark !== undefined && !page.isModified && this.#definitions.length === 0)
+      this.#quiet = { mark, untilMs: operation.services.runtime.monotonicMs() + QUIET_MS_MAX };
   }
 
   /** A row keeps its `commit` only if that is a transaction's. */
@@ -294,6 +372,7 @@ export class CollectionFeed {
     const { range, sinceMs = 0 } = this.#position;
     const ms = Math.max(sinceMs, createdMs - CLOCK_SKEW_MS);
     const start: ChangeStart = etag === undefined ? { kind: 'time', ms } : { kind: 'etag', etag };
+    const isWide = hasFeature(engine.account, 'wideFeeds');
     const request = {
       path,
       intendedContainerRid: this.rid,
@@ -302,7 +381,7 @@ export class CollectionFeed {
       ...(range && { epkRange: range }),
     };
     try {
-      return await engine.items.changes({ ...request, mode: 'all', withDetails: true });
+      return await engine.items.changes({ ...request, mode: 'all', withDetails: true, isWide });
     } catch (error) {
       if (pathNow()?.container !== path.container) return undefined;
       // A shard has learned of the drop or rename before this node, or after it.

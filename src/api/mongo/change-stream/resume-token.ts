@@ -1,6 +1,17 @@
+import { createHash } from 'node:crypto';
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { Positions } from '../../../account/index.ts';
 import type { EpkRange } from '../../../resource/index.ts';
-import { type Doc, decodeDocument, doc, encodeDocument, MongoError, toNumber } from '../bson/index.ts';
+import {
+  Binary,
+  type Doc,
+  decodeDocument,
+  doc,
+  encodeDocument,
+  MongoError,
+  toNumber,
+  type Value,
+} from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 
 /** Where a change stream is. It is valid in every region. */
@@ -22,15 +33,38 @@ export interface StreamPosition {
    * starts with events of the same digest: another region may order them differently, and then repeats them.
    */
   readonly delivered: Map<string, string>;
+  /**
+   * By rid, while a rename is due: the etag before the first write under a later name, which the stream has
+   * passed over. It reads on from there after the rename. Empty if the collection had no etag yet.
+   */
+  readonly rewinds: Map<string, string>;
+  /** By rid: the end of the last name whose rename was delivered. The stream passes over its writes. */
+  readonly renamed: Map<string, number>;
 }
 
-/** One text for equal positions, in whichever order their ranges and origins come. */
+/** The fields of a position that have a value for some collections. */
+const TABLES = ['etags', 'seen', 'defined', 'delivered', 'rewinds', 'renamed'] as const;
+type Table = (typeof TABLES)[number];
+type Tables = Record<Table, Map<string, string | number>>;
+
+const SEEN_LENGTH_MAX = 128;
+/** A longer token is compressed. */
+const PLAIN_LENGTH_MAX = 2_048;
+/** A token has the last compressed position, and up to this much text of what has changed since. */
+const EDITS_LENGTH_MAX = 1_024;
+const UNPACKED_BYTES_MAX = 64 << 20;
+
+/** One short text for equal positions, in whichever order their ranges and origins come. */
 export function seenText(positions: Positions): string {
   const ranges = Object.entries(positions).map(([id, entries]) => {
     const counts = entries.filter(([, n]) => n > 0).map(([origin, n]) => `${origin}.${n}`);
     return `${id}:${counts.sort()}`;
   });
-  return ranges.sort().join(' ');
+  return shortened(ranges.sort().join(' '));
+}
+
+function shortened(text: string): string {
+  return text.length > SEEN_LENGTH_MAX ? createHash('sha1').update(text).digest('base64url') : text;
 }
 
 export const emptyPosition = (): StreamPosition => ({
@@ -38,10 +72,22 @@ export const emptyPosition = (): StreamPosition => ({
   seen: new Map(),
   defined: new Map(),
   delivered: new Map(),
+  rewinds: new Map(),
+  renamed: new Map(),
 });
 
-export function encodeToken(position: StreamPosition): Doc {
-  const { etags, seen, defined, sinceMs, droppedMs, range, delivered } = position;
+/** Removes one collection from the position, or all. */
+export function forget(position: StreamPosition, rid?: string): void {
+  for (const table of TABLES) {
+    if (rid === undefined) position[table].clear();
+    else position[table].delete(rid);
+  }
+}
+
+const tokenOf = (fields: Doc): Doc => doc({ _data: encodeDocument(fields).toString('base64url') });
+
+function fieldsOf(position: StreamPosition): Doc {
+  const { etags, seen, defined, sinceMs, droppedMs, range, delivered, rewinds, renamed } = position;
   // Older releases read one digest, under these two names.
   const [[rid, digest] = [], ...digests] = delivered;
   const more = {
@@ -49,32 +95,99 @@ export function encodeToken(position: StreamPosition): Doc {
     defined: defined.size > 0 ? defined : undefined,
     droppedMs,
     seen: seen.size > 0 ? seen : undefined,
+    rewinds: rewinds.size > 0 ? rewinds : undefined,
+    renamed: renamed.size > 0 ? renamed : undefined,
   };
-  return doc({
-    _data: encodeDocument(doc({ etags, sinceMs, ...range, rid, digest, ...more })).toString('base64url'),
-  });
+  return doc({ etags, sinceMs, ...range, rid, digest, ...more });
+}
+
+/** The form that every release reads. */
+export function encodeToken(position: StreamPosition): Doc {
+  return tokenOf(fieldsOf(position));
+}
+
+/** Encodes the successive positions of one stream, and compresses long ones without doing so for each. */
+export class TokenPacker {
+  #base: { readonly tables: Tables; readonly packed: Binary } | undefined;
+
+  encode(position: StreamPosition): Doc {
+    let edits = this.#base && editsOf(this.#base.tables, position);
+    if (this.#base === undefined || edits === undefined) {
+      const bytes = encodeDocument(fieldsOf(position));
+      this.#base = undefined;
+      if (bytes.length <= PLAIN_LENGTH_MAX) return doc({ _data: bytes.toString('base64url') });
+      const copies = TABLES.map((table) => [table, new Map<string, string | number>(position[table])]);
+      this.#base = { tables: Object.fromEntries(copies), packed: new Binary(deflateRawSync(bytes)) };
+      edits = new Map();
+    }
+    const { sinceMs, droppedMs } = position;
+    return tokenOf(doc({ packed: this.#base.packed, edits, sinceMs, droppedMs }));
+  }
+}
+
+/** By table and rid: the new value, or null for none. Undefined if too much has changed. */
+function editsOf(base: Tables, position: StreamPosition): Doc | undefined {
+  const edits: Doc = new Map();
+  let length = 0;
+  for (const table of TABLES) {
+    const changed: Doc = new Map();
+    for (const [rid, value] of position[table]) if (base[table].get(rid) !== value) changed.set(rid, value);
+    for (const rid of base[table].keys()) if (!position[table].has(rid)) changed.set(rid, null);
+    for (const [rid, value] of changed) length += rid.length + String(value).length;
+    if (length > EDITS_LENGTH_MAX) return undefined;
+    if (changed.size > 0) edits.set(table, changed);
+  }
+  return edits;
 }
 
 export function decodeToken(token: Fields): StreamPosition {
   try {
     const fields = new Fields('token', decodeDocument(Buffer.from(token.string('_data') ?? '', 'base64url')));
-    const etags = fields.document('etags') ?? fields.missing('etags');
-    const [min = '', max, rid, digest = ''] = ['min', 'max', 'rid', 'digest'].map((field) =>
-      fields.string(field),
-    );
-    const digests = new Map([...(fields.document('digests') ?? [])].map(([key, one]) => [key, String(one)]));
-    return {
-      etags: new Map([...etags].map(([container, etag]) => [container, String(etag)])),
-      seen: new Map([...(fields.document('seen') ?? [])].map(([key, text]) => [key, String(text)])),
-      sinceMs: fields.count('sinceMs'),
-      droppedMs: fields.count('droppedMs'),
-      range: max === undefined ? undefined : { min, max },
-      defined: new Map([...(fields.document('defined') ?? [])].map(([key, ms]) => [key, toNumber(ms)])),
-      delivered: rid === undefined ? digests : digests.set(rid, digest),
-    };
+    const packed = fields.value('packed');
+    return packed instanceof Binary ? unpack(packed, fields) : positionOf(fields);
   } catch (error) {
-    throw error instanceof MongoError
-      ? new MongoError('InvalidResumeToken', 'The resume token is not valid')
-      : error;
+    throw error instanceof MongoError ? invalidToken() : error;
   }
+}
+
+const invalidToken = (): MongoError => new MongoError('InvalidResumeToken', 'The resume token is not valid');
+
+function unpack({ bytes }: Binary, fields: Fields): StreamPosition {
+  let inflated: Buffer;
+  try {
+    inflated = inflateRawSync(bytes, { maxOutputLength: UNPACKED_BYTES_MAX });
+  } catch {
+    throw invalidToken();
+  }
+  const position = positionOf(new Fields('token', decodeDocument(inflated)));
+  const tables: Tables = position;
+  for (const table of TABLES) {
+    const isTime = table === 'defined' || table === 'renamed';
+    for (const [rid, value] of fields.nested('edits')?.document(table) ?? []) {
+      if (value === null) tables[table].delete(rid);
+      else tables[table].set(rid, isTime ? toNumber(value) : String(value));
+    }
+  }
+  return { ...position, sinceMs: fields.count('sinceMs'), droppedMs: fields.count('droppedMs') };
+}
+
+function positionOf(fields: Fields): StreamPosition {
+  const tableOf = <V>(field: string, convert: (value: Value) => V): Map<string, V> =>
+    new Map([...(fields.document(field) ?? [])].map(([rid, value]) => [rid, convert(value)]));
+  if (fields.document('etags') === undefined) fields.missing('etags');
+  const [min = '', max, rid, digest = ''] = ['min', 'max', 'rid', 'digest'].map((field) =>
+    fields.string(field),
+  );
+  const digests = tableOf('digests', String);
+  return {
+    etags: tableOf('etags', String),
+    seen: tableOf('seen', (text) => shortened(String(text))),
+    sinceMs: fields.count('sinceMs'),
+    droppedMs: fields.count('droppedMs'),
+    range: max === undefined ? undefined : { min, max },
+    defined: tableOf('defined', toNumber),
+    delivered: rid === undefined ? digests : digests.set(rid, digest),
+    rewinds: tableOf('rewinds', String),
+    renamed: tableOf('renamed', toNumber),
+  };
 }

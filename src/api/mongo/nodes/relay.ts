@@ -89,10 +89,12 @@ function runInSession(request: Request): Promise<Reply> {
   if (!isContinued || session === undefined || !isNumeric(number)) return runHere(request);
   const txnNumber = toNumber(number);
   if (services.sessions.knows(session, txnNumber)) return runHere(request);
-  return services.nodes.ask<string | undefined>({ kind: 'holds', session, txnNumber }).then(async (answers) => {
-    const holder = answers.find((address) => address !== undefined);
-    return (holder !== undefined && (await runOn(request, holder))) || runHere(request);
-  });
+  return services.nodes
+    .ask<string | undefined>({ kind: 'holds', session, txnNumber })
+    .then(async (answers) => {
+      const holder = answers.find((address) => address !== undefined);
+      return (holder !== undefined && (await runOn(request, holder))) || runHere(request);
+    });
 }
 
 /** The key stays on the node that has checked it. */

@@ -135,7 +135,8 @@ export class SnapshotTransaction extends Transaction {
       for (const { scope, head } of parts) operation.recordWrite(scope, head);
     } catch (error) {
       // A collection was dropped or renamed, or an insert has reserved one of the documents.
-      const isConflict = isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch') || isOverload(error);
+      const isConflict =
+        isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch') || isOverload(error);
       throw isConflict ? writeConflict() : error;
     }
   }

@@ -31,7 +31,10 @@ export async function insert(operation: Operation): Promise<Doc> {
   const isSearched = operation.retry !== undefined && statements.some(isUnplaced);
   if (!isOrdered || statements.length === 1 || operation.transaction || isSearched)
     await batch.run(insertOne, () => true);
-  else if (collection.shardKey !== undefined && hasFeature(operation.services.engine.account, 'reservations')) {
+  else if (
+    collection.shardKey !== undefined &&
+    hasFeature(operation.services.engine.account, 'reservations')
+  ) {
     const prepare = (given: Doc) => nextChunk(operation, collection, [given])[0] as Insertion;
     await new OrderedInsert(operation, collection, batch, prepare).run();
   } else await insertInChunks(operation, collection, batch);

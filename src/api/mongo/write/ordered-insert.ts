@@ -114,8 +114,8 @@ export class OrderedInsert {
     const later = this.#batch.results.size - this.#start;
     return new MongoError(
       'OperationFailed',
-      `A shard failed to commit this document after checking it, and ${later} later documents were inserted. ` +
-        `The cause was error ${error.code}: ${error.message}`,
+      `A shard failed to commit this document after checking it, and ${later} later documents ` +
+        `were inserted. The cause was error ${error.code}: ${error.message}`,
     );
   }
 

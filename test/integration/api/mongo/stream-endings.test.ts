@@ -107,7 +107,7 @@ test('a write under the new name is not reported under the old one, though it ar
   regions.heal();
   await regions.run(10_000);
   expect(await ofName.read()).toEqual(['insert a 1', 'rename a', 'invalidate']);
-  expect((await ofDatabase.read()).sort()).toEqual(['insert a 1', 'insert c 2', 'rename a']);
+  expect(await ofDatabase.read()).toEqual(['insert a 1', 'rename a', 'insert c 2']);
 });
 
 test.each([

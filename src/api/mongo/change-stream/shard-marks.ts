@@ -1,0 +1,44 @@
+/** Lets a stream on many ranges ask each shard once whether anything was written, and read only that. */
+import { type ContainerRecord, shardsOf } from '../../../account/index.ts';
+import type { Items, LogMarks } from '../../../engine/index.ts';
+import type { Collection, Namespace } from '../catalog/collection.ts';
+
+const POLL_MS_PER_SHARD = 10;
+const POLL_MS_MAX = 1_000;
+
+export class ShardMarks {
+  readonly #known = new Map<number, LogMarks>();
+  readonly #shards = new WeakMap<ContainerRecord, readonly number[]>();
+  #askedCount = 0;
+
+  /** The pause between two looks that keeps a stream at 100 requests a second, up to 100 shards. */
+  get pollMs(): number {
+    return Math.min(this.#askedCount * POLL_MS_PER_SHARD, POLL_MS_MAX);
+  }
+
+  /** Asks the shards of these collections. */
+  async look(items: Pick<Items, 'logMarks'>, collections: readonly Collection[]): Promise<void> {
+    const paths = new Map<number, Namespace>();
+    for (const { record, path } of collections)
+      for (const shard of this.#shardsOf(record)) paths.set(shard, path);
+    this.#askedCount = paths.size;
+    await Promise.all(
+      [...paths].map(async ([shard, path]) => {
+        const answer = await items.logMarks({ path, shard, known: this.#known.get(shard)?.digest });
+        if (answer.marks !== undefined) this.#known.set(shard, answer);
+      }),
+    );
+  }
+
+  /** As of the last `look`. It equals no other mark if a shard does not know the collection yet. */
+  markOf({ record }: Collection): number {
+    const markIn = (shard: number) => this.#known.get(shard)?.marks?.get(record.rid) ?? Number.NaN;
+    return this.#shardsOf(record).reduce((sum, shard) => sum + markIn(shard), 0);
+  }
+
+  #shardsOf(record: ContainerRecord): readonly number[] {
+    const shards = this.#shards.get(record) ?? shardsOf(record);
+    this.#shards.set(record, shards);
+    return shards;
+  }
+}

@@ -1,0 +1,41 @@
+/** Tells a reader of many change feeds which of them have grown, without reading any. */
+import type { Directory } from '../../account/index.ts';
+import type { PartitionHost } from '../../partition/index.ts';
+import { servingPartition } from '../catalog/region-partitions.ts';
+import type { ContainerPath, RequestContext } from '../engine.ts';
+
+export interface LogMarksRequest extends RequestContext {
+  /** Of any container in the shard. */
+  readonly path: ContainerPath;
+  readonly shard: number;
+  /** The `digest` of the caller's last answer from this shard. */
+  readonly known?: string | undefined;
+}
+
+export interface LogMarks {
+  readonly digest: string;
+  /**
+   * By container rid: a number that rises with each durable write to its partitions in the shard, as long
+   * as these stay the same. Undefined if the digest is the known one.
+   */
+  readonly marks: ReadonlyMap<string, number> | undefined;
+}
+
+export function logMarks(
+  {
+    directory,
+    host,
+  }: { readonly directory: Pick<Directory, 'state'>; readonly host: Pick<PartitionHost, 'get'> },
+  { known }: LogMarksRequest,
+): LogMarks {
+  const { containers, revision } = directory.state;
+  const marks = new Map<string, number>();
+  let total = 0;
+  for (const { rid, partitions } of Object.values(containers)) {
+    const mark = partitions.reduce((sum, one) => sum + (servingPartition(host, one)?.durableLsn ?? 0), 0);
+    marks.set(rid, mark);
+    total += mark;
+  }
+  const digest = `${revision} ${total}`;
+  return { digest, marks: digest === known ? undefined : marks };
+}
