@@ -36,6 +36,7 @@ export { listenTcp, listenTcpProxy, type TcpListener, type TcpProxy } from './ne
 export { createTlsNetwork, type MutualTls, NODE_TLS_NAME } from './net/tls-network.ts';
 export { createNodeRuntime, sleepInBackground } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
+export { keepHeapFloor } from './process/heap-floor.ts';
 export {
   commandLineOf,
   findUser,

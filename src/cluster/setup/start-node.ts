@@ -9,6 +9,7 @@ import {
   createNodeDisk,
   createNodeRuntime,
   createTlsNetwork,
+  keepHeapFloor,
   listenHttp,
   type Runtime,
   sleep,
@@ -56,6 +57,7 @@ const EXPIRY_WARNING_DAYS = 30;
 
 /** Resolves once the node listens. After a rejection the process must exit. */
 export async function startNode(flags: NodeFlags, writeLog: (line: string) => void): Promise<RunningNode> {
+  keepHeapFloor();
   const context = await readContext(flags, writeLog);
   const { runtime, disk, cluster, region, owner: address } = context;
   const { port, managementPort = port && port + MANAGEMENT_OFFSET } = flags.values;

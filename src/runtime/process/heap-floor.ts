@@ -1,0 +1,32 @@
+import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+
+/** The same as `--initial-old-space-size` of `orrery start`. */
+const FLOOR_BYTES = 128 << 20;
+/** V8 never lets a heap grow more than this by itself. */
+const PERCENT_MAX = 300;
+/** Below this, V8's own choice is no smaller. */
+const PERCENT_MIN = 30;
+
+type Collection = PerformanceEntry & { readonly detail: { readonly kind: number } };
+
+/** How much a heap may grow until its next full collection. 0 leaves that to V8. */
+export function growthPercent(liveBytes: number): number {
+  const percent = Math.round(100 * (FLOOR_BYTES / liveBytes - 1));
+  return percent < PERCENT_MIN ? 0 : Math.min(percent, PERCENT_MAX);
+}
+
+/**
+ * Spaces out the full collections of a small heap. V8 counts new buffers against the heap's limit, so a process
+ * with 35 MB of objects would collect after every few megabytes that it copies. `--initial-old-space-size` does
+ * the same, but only on the command line of Node.js, which a service manager or a container writes.
+ */
+export function keepHeapFloor(): void {
+  const adjust = () =>
+    setFlagsFromString(`--heap-growing-percent=${growthPercent(getHeapStatistics().used_heap_size)}`);
+  adjust();
+  new PerformanceObserver((list) => {
+    const entries = list.getEntries() as Collection[];
+    if (entries.some(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR)) adjust();
+  }).observe({ type: 'gc' });
+}
