@@ -19,20 +19,20 @@ import type { PartitionHistory } from './partition-history.ts';
 
 /**
  * Installs a seed of `log`, which is the partition's own or an ancestor's, or deletes a seed that does not
- * fit. Repeatable after a crash.
+ * fit. `isIntact` reads the whole seed, and discards a damaged one. Repeatable after a crash.
  */
 export async function installSeed(
   seed: Checkpoint,
   log: PartitionLog,
   history: PartitionHistory,
   catalog: CheckpointCatalog,
+  isIntact: (seed: Checkpoint) => Promise<boolean>,
 ): Promise<void> {
   const { blobs } = catalog;
   const { lsn } = seed.position;
   // An ancestor's log must keep its length, on which the LSNs of its descendants rest.
   const isAhead = log.lineage.length === history.log.lineage.length && lsn > log.tail();
-  if (isAhead && (await saveCarry(seed, history, blobs)) && (await catalog.verify(seed)))
-    await log.startAt(lsn);
+  if (isAhead && (await saveCarry(seed, history, blobs)) && (await isIntact(seed))) await log.startAt(lsn);
   const isInstalled = log.head() === lsn + 1;
   if (isInstalled) await appendCarry(seed, log, blobs);
   await blobs.remove(carryName(seed));

@@ -4,6 +4,7 @@ import { decodePosition, type Position, START } from '../codec/record.ts';
 import { positionKey } from '../codec/store-key.ts';
 import { clearViews } from '../host/stored-partitions.ts';
 import type { CheckpointCatalog } from './checkpoint-catalog.ts';
+import type { Checkpoint } from './checkpoint-file.ts';
 import { installSeed } from './install-seed.ts';
 import { type LoadTarget, loadCheckpoint } from './load-checkpoint.ts';
 import type { PartitionHistory } from './partition-history.ts';
@@ -15,7 +16,7 @@ import type { PartitionHistory } from './partition-history.ts';
  */
 export async function recoverViews(history: PartitionHistory, target: LoadTarget): Promise<void> {
   const { log, catalog } = history;
-  if (catalog !== undefined) await reconcile(history, catalog);
+  if (catalog !== undefined) await reconcile(history, catalog, target);
   const { lsn } = storedPosition(target);
   // A store that is ahead of its log belongs to another log, or was being cleared or loaded.
   if (lsn > log.tail()) await clearViews(target.store, target.number);
@@ -38,18 +39,35 @@ async function loadNewest(history: PartitionHistory, target: LoadTarget): Promis
   for (;;) {
     const newest = history.checkpoints().at(-1);
     if (newest === undefined) return false;
-    try {
-      await loadCheckpoint(newest, target, history.catalog?.onLoading);
-      return true;
-    } catch (error) {
-      await history.catalog?.discard(newest, error);
-      await clearViews(target.store, target.number);
-    }
+    if (await loadIfIntact(newest, history, target)) return true;
+  }
+}
+
+/** Discards a damaged checkpoint, and then leaves the views empty. */
+async function loadIfIntact(
+  checkpoint: Checkpoint,
+  { catalog }: PartitionHistory,
+  target: LoadTarget,
+): Promise<boolean> {
+  try {
+    await loadCheckpoint(checkpoint, target, catalog?.onLoading);
+    return true;
+  } catch (error) {
+    await catalog?.discard(checkpoint, error);
+    await clearViews(target.store, target.number);
+    return false;
   }
 }
 
 /** Installs or deletes seeds, and deletes checkpoints that are ahead of the log. Repeatable after a crash. */
-async function reconcile(history: PartitionHistory, catalog: CheckpointCatalog): Promise<void> {
+async function reconcile(
+  history: PartitionHistory,
+  catalog: CheckpointCatalog,
+  target: LoadTarget,
+): Promise<void> {
+  // An empty partition has no views to lose, so one pass both verifies and loads its seed.
+  const isIntact = (seed: Checkpoint): Promise<boolean> =>
+    history.log.tail() === 0 ? loadIfIntact(seed, history, target) : catalog.verify(seed);
   for (const number of history.log.lineage) {
     const log = history.log.upTo(number);
     for (const checkpoint of catalog.of(number)) {
@@ -57,7 +75,7 @@ async function reconcile(history: PartitionHistory, catalog: CheckpointCatalog):
     }
     if (catalog.of(number, 'seed').length === 0) continue;
     await catalog.installations.take(async () => {
-      for (const seed of catalog.of(number, 'seed')) await installSeed(seed, log, history, catalog);
+      for (const seed of catalog.of(number, 'seed')) await installSeed(seed, log, history, catalog, isIntact);
     });
   }
 }

@@ -16,6 +16,7 @@ let warnings: string[];
 
 async function open({
   wrapLog = (log) => log,
+  wrapBlobs = (blobs) => blobs,
   wrapDirectory = (directory) => directory,
   storage = { logKeepBytes: 25_000 },
   ...options
@@ -40,7 +41,7 @@ async function open({
         directory: wrapDirectory(directory),
         log: wrapLog(log),
         warn: (line) => warnings.push(line),
-        storage: { blobs: { ...blobs, rename }, checkpointBytes: 1, ...storage },
+        storage: { blobs: wrapBlobs({ ...blobs, rename }), checkpointBytes: 1, ...storage },
       };
     },
   });
@@ -308,6 +309,59 @@ test.each(['startAt', 'append'])('a write that the seed lacks survives a crash a
   expect(kept('B')).toBe(1);
   deployment.heal();
   await expectEverywhere({ late: 1 });
+});
+
+/** Leaves B empty, with a seed that it has yet to install. */
+async function copySeedToEmptyRegion() {
+  deployment.isolate('B');
+  await write('A', 'early', 1);
+  await churn(['A'], 5);
+  deployment.heal();
+  await deployment.run(5_000);
+  expect(seeded.splice(0)).toEqual(['B']);
+  expect(position('B').lsn).toBe(0);
+  deployment.crash('B');
+}
+
+test('an empty region reads its seed once', async () => {
+  let passes = 0;
+  const wrapBlobs = (blobs) => ({
+    ...blobs,
+    read(name, offset, length) {
+      if (offset === 0) passes++;
+      return blobs.read(name, offset, length);
+    },
+  });
+  await open({ wrapBlobs });
+  await copySeedToEmptyRegion();
+  passes = 0;
+  await deployment.start('B');
+  expect(passes).toBe(1);
+  await expectEverywhere({ early: 1 });
+});
+
+test('an empty region that crashes after loading its seed, and then finds it damaged, copies another', async () => {
+  let [isFailing, isDamaged] = [false, false];
+  const wrapLog = (log) =>
+    wrapped(log, {
+      startAt: (...args) => (isFailing ? Promise.reject(new Error('crashed')) : log.startAt(...args)),
+    });
+  const wrapBlobs = (blobs) => ({
+    ...blobs,
+    read: async (name, offset, length) =>
+      isDamaged && name.endsWith('.seed') && offset === 0
+        ? Buffer.alloc(length)
+        : blobs.read(name, offset, length),
+  });
+  await open({ wrapLog, wrapBlobs });
+  await copySeedToEmptyRegion();
+  isFailing = true;
+  await expect(deployment.start('B')).rejects.toThrow('crashed');
+  [isFailing, isDamaged] = [false, true];
+  await deployment.start('B');
+  expect(position('B').lsn).toBe(0);
+  isDamaged = false;
+  await expectEverywhere({ early: 1 });
 });
 
 test('at Strong, committed writes are trimmed past a region, and uncommitted ones are not', async () => {
