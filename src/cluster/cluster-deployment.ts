@@ -14,6 +14,7 @@ import {
   MetricsSum,
   RegionChanges,
   type RegionHosts,
+  SeedingSum,
   ShardBackup,
   waitAtMost,
   withOrderedRanges,
@@ -68,6 +69,7 @@ export class ClusterDeployment implements Deployment {
   readonly #failover: AutomaticFailover;
   readonly #latest = new Map<string, RegionStatus | undefined>();
   readonly #metrics = new Map<string, MetricsSum>();
+  readonly #copies = new Map<string, SeedingSum>();
   readonly #backup = new ShardBackup();
   readonly #shardChanges: RegionChanges[] = [];
   #handovers: Loop | undefined;
@@ -206,7 +208,12 @@ export class ClusterDeployment implements Deployment {
   }
 
   async status(region: string): Promise<RegionStatus | undefined> {
-    const status = combineStatus(await this.#ask(region, 'status'));
+    const shards = await this.#ask(region, 'status');
+    const copies = this.#copies.get(region) ?? new SeedingSum();
+    this.#copies.set(region, copies);
+    const seeding = copies.update(shards);
+    const sum = combineStatus(shards);
+    const status = sum?.storage === undefined ? sum : { ...sum, storage: { ...sum.storage, seeding } };
     this.#latest.set(region, status);
     return status;
   }

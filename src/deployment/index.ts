@@ -21,6 +21,7 @@ export { combineStatus } from './shards/combine.ts';
 export { MetricsSum } from './shards/metrics-sum.ts';
 export { withOrderedRanges, withOwnRanges } from './shards/own-ranges.ts';
 export { type Placement, placementId, placeShards } from './shards/placement.ts';
+export { SeedingSum } from './shards/seeding-sum.ts';
 export { ShardBackup } from './shards/shard-backup.ts';
 export { ShardRegion } from './shards/shard-region.ts';
 export { SERVER_TIMEOUT_MS, waitAtMost } from './start-timeout.ts';
