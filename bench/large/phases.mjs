@@ -11,7 +11,7 @@ import { createOrders, INDEXING, ITEM_BYTES, query, readRandomOrders, sum, verif
 const THROUGHPUT = '80000';
 /** The load notes its position after this many items. */
 const STEP_ORDERS = 10_000;
-const READS = { rounds: 5, count: 8_000 };
+const READS = { warmingRounds: 6, rounds: 5, count: 8_000 };
 const QUIET = { ms: 2_000, cores: 0.25, checks: 2 };
 /** With less log in PostgreSQL than this, packing has caught up. */
 const PACKED_BYTES = 4e6;
@@ -65,7 +65,7 @@ async function load(run, to) {
 /** Random keys over all items, sent to both nodes, so half of the reads are passed on. */
 async function read({ engines, meter, state, timed }) {
   const round = () => readRandomOrders(engines.ports, state.loaded, READS.count);
-  for (let warming = 0; warming < 3; warming++) await round();
+  for (let warming = 0; warming < READS.warmingRounds; warming++) await round();
   await timed(0, async () => {
     const rounds = [];
     while (rounds.length < READS.rounds) {

@@ -1,14 +1,30 @@
 import { WeightedCache } from '../../base/index.ts';
-import { getRange, type ObjectStore } from './object-store.ts';
+import { type ByteRange, getRange, type ObjectStore } from './object-store.ts';
 
-const WINDOW_BYTES = 2 << 20;
-const CACHE_BYTES = 48 << 20;
+/**
+ * The sizes of ranged reads, largest first. Stores keep an object in parts of about 8 MiB, and SeaweedFS
+ * decompresses a whole part for any range of it.
+ */
+const WINDOW_BYTES = [8 << 20, 4 << 20, 2 << 20, 1 << 20] as const;
+const LEAST_BYTES = WINDOW_BYTES[3];
+const CACHE_BYTES = 96 << 20;
+/** A reader's current and next window, and the end of its last object until the cache evicts it. */
+const WINDOWS_PER_READER = 3;
+/** An object that none of this many reads asked for has been abandoned. */
+const ABANDONED_READS = 256;
 const ENTRY_BYTES = 256;
 
-/** Reads immutable objects through a cache. It reads ahead, because `readBlock` asks for 8 bytes first. */
+interface Window extends ByteRange {
+  readonly bytes: Promise<Buffer>;
+}
+
+/** Reads immutable objects through a cache. It reads ahead, in windows that shrink as more readers share it. */
 export class ObjectReader {
   readonly #store: ObjectStore;
   readonly #cache = new WeightedCache<string, Promise<unknown>>(CACHE_BYTES);
+  /** The objects that are partly read, each with the number of its last read. Oldest first. */
+  readonly #unfinished = new Map<string, number>();
+  #reads = 0;
 
   constructor(store: ObjectStore) {
     this.#store = store;
@@ -16,10 +32,14 @@ export class ObjectReader {
 
   /** At least one byte from `offset` on, and at most `length`. @throws ObjectStoreError */
   async read(key: string, sizeBytes: number, offset: number, length: number): Promise<Buffer> {
-    const start = offset - (offset % WINDOW_BYTES);
-    const window = this.#window(key, sizeBytes, start);
-    if (start + WINDOW_BYTES < sizeBytes) void this.#window(key, sizeBytes, start + WINDOW_BYTES);
-    return (await window).subarray(offset - start, offset - start + length);
+    this.#noteRead(key, offset + length >= sizeBytes);
+    const { start, stop, bytes } = this.#window(key, sizeBytes, offset);
+    if (2 * (offset + length) >= start + stop) {
+      // The window that the reader has left must not push out one that another reader still needs.
+      if (start > 0) for (const size of WINDOW_BYTES) this.#cache.delete(nameOf(key, start - size, start));
+      if (stop < sizeBytes) this.#window(key, sizeBytes, stop);
+    }
+    return (await bytes).subarray(offset - start, offset - start + length);
   }
 
   /** Calls `load` unless its result is cached or on its way. A failure is not cached. */
@@ -32,10 +52,32 @@ export class ObjectReader {
     return loading;
   }
 
-  #window(key: string, sizeBytes: number, start: number): Promise<Buffer> {
-    const stop = Math.min(start + WINDOW_BYTES, sizeBytes);
-    return this.cached(`${key} ${start} ${stop}`, stop - start, () =>
-      getRange(this.#store, key, { start, stop }),
-    );
+  #noteRead(key: string, isLast: boolean): void {
+    this.#unfinished.delete(key);
+    this.#reads += 1;
+    if (!isLast) this.#unfinished.set(key, this.#reads);
+    for (const [other, read] of this.#unfinished) {
+      if (this.#reads - read < ABANDONED_READS) break;
+      this.#unfinished.delete(other);
+    }
   }
+
+  /** The cached window that has `offset`, or a new one. A window begins at a multiple of its size. */
+  #window(key: string, sizeBytes: number, offset: number): Window {
+    const rangeOf = (size: number): [start: number, stop: number] => {
+      const start = offset - (offset % size);
+      return [start, Math.min(start + size, sizeBytes)];
+    };
+    const share = CACHE_BYTES / WINDOWS_PER_READER / this.#unfinished.size;
+    const size =
+      WINDOW_BYTES.find((one) => this.#cache.get(nameOf(key, ...rangeOf(one))) !== undefined) ??
+      WINDOW_BYTES.find((one) => one <= share && offset % one < LEAST_BYTES);
+    const [start, stop] = rangeOf(size ?? LEAST_BYTES);
+    const load = () => getRange(this.#store, key, { start, stop });
+    return { start, stop, bytes: this.cached(nameOf(key, start, stop), stop - start, load) };
+  }
+}
+
+function nameOf(key: string, start: number, stop: number): string {
+  return `${key} ${start} ${stop}`;
 }
