@@ -19,8 +19,6 @@ const CONNECTIONS = 32;
 const SAMPLED = 500;
 /** A client repeats these, as the official ones do. */
 const TRANSIENT = [408, 429, 449, 503];
-/** On busy cores, a page of a query can miss its deadline. */
-const PAGE_REPEATS_MAX = 3;
 const RETRY = { ms: 250, max: 400 };
 
 /** Fills the last string of `value` with words, so that its JSON has `bytes` bytes. */
@@ -118,13 +116,10 @@ export function readRandomOrders(ports, orders, count) {
 export async function query(port, text) {
   const listing = { method: 'GET', target: `/${LINK}/pkranges`, type: 'pkranges', link: LINK };
   const results = [];
-  const ask = async ({ id }, more = {}, attempt = 0) => {
+  const ask = async ({ id }, more = {}) => {
     const range = { 'x-ms-documentdb-partitionkeyrangeid': id, 'x-ms-max-item-count': '1000' };
     const headers = { ...QUERY_HEADERS, ...range, ...more };
-    const page = await callWhole(port, { ...DOCUMENTS, headers, body: { query: text } }).catch((error) => {
-      if (!error.message.includes(': 408 ') || attempt === PAGE_REPEATS_MAX) throw error;
-    });
-    if (page === undefined) return ask({ id }, more, attempt + 1);
+    const page = await callWhole(port, { ...DOCUMENTS, headers, body: { query: text } });
     results.push(...page.body.Documents);
     const continuation = page.headers['x-ms-continuation'];
     if (continuation) await ask({ id }, { 'x-ms-continuation': continuation });

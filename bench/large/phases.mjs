@@ -96,10 +96,10 @@ async function queries({ engines, meter, state: { orders }, timed }) {
       numbers.slice(-10),
     ],
     'an indexed count': [() => count('c.status = "open"'), Math.ceil(orders / 4)],
-    // Not an aggregate, which would have to end within one operation's timeout.
+    'a count that reads all items': [() => count('c.lines[38].quantity > 0'), orders],
     'a scan of all items': [() => ask('VALUE c.number FROM c WHERE c.lines[38].quantity > 0'), numbers],
   };
-  await timed(orders * ITEM_BYTES, async () => {
+  await timed(2 * orders * ITEM_BYTES, async () => {
     const figures = {};
     for (const [name, [answer, expected]] of Object.entries(cases)) {
       const before = meter.read().seconds;

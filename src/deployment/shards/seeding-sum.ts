@@ -3,7 +3,7 @@ import { addFields } from './combine.ts';
 
 type Progress = NonNullable<StorageStatus['seeding']>;
 
-/** The checkpoints that one region has copied. The sum does not fall when a shard has finished, or retries. */
+/** The checkpoints that one region has copied. The sum does not fall when a shard ends or retries. */
 export class SeedingSum {
   readonly #shards = new Map<number, Progress>();
 

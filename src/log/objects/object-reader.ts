@@ -18,7 +18,7 @@ interface Window extends ByteRange {
   readonly bytes: Promise<Buffer>;
 }
 
-/** Reads immutable objects through a cache. It reads ahead, in windows that shrink as more readers share it. */
+/** Reads immutable objects through a cache. It reads ahead, in smaller windows for more readers. */
 export class ObjectReader {
   readonly #store: ObjectStore;
   readonly #cache = new WeightedCache<string, Promise<unknown>>(CACHE_BYTES);

@@ -17,9 +17,9 @@ export function growthPercent(liveBytes: number): number {
 }
 
 /**
- * Spaces out the full collections of a small heap. V8 counts new buffers against the heap's limit, so a process
- * with 35 MB of objects would collect after every few megabytes that it copies. `--initial-old-space-size` does
- * the same, but only on the command line of Node.js, which a service manager or a container writes.
+ * Spaces out the full collections of a small heap. V8 counts new buffers against the heap's limit, so a
+ * process with 35 MB of objects would collect after every few megabytes that it copies. Node.js takes
+ * `--initial-old-space-size` only on its command line, which the units and images of a node do not reach.
  */
 export function keepHeapFloor(): void {
   const adjust = () =>
