@@ -1,8 +1,8 @@
 /** JSON whose numbers keep their digits, for code that parses an item and writes it again. */
 import { isJsonObject, type Json, type JsonObject, NumberText } from './json.ts';
 
-/** Matches wherever a number may change in a double. It also matches inside some strings. */
-const DOUBTFUL_NUMBER = /(?:^|[:,[])\s*-?(?:[\d.]{16}|\d+\.\d*0(?!\d)|[\d.]+[eE]|0\.0{6})/;
+/** Matches wherever a number may change in a double. It also matches inside some strings, but no ISO time. */
+const DOUBTFUL_NUMBER = /(?:^|[:,[])\s*-?(?:[\d.]{16}|\d+\.\d*0(?![^\s,\]}])|[\d.]+[eE]|0\.0{6})/;
 const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;
 const LONG_INTEGER = /^-?\d{16,20}$/;
 

@@ -19,6 +19,7 @@ export {
 } from './exact-json.ts';
 export { FieldExtractor } from './fields/field-extractor.ts';
 export { addCounts, FINE_BOUNDS, Histogram, type HistogramSnapshot } from './histogram.ts';
+export { unixMsOfDay, writeDigits, writeIsoTime } from './iso-time.ts';
 export { isJsonObject, type Json, type JsonObject, stringifyJson } from './json.ts';
 export {
   behindSpace,
@@ -44,8 +45,10 @@ export {
   stringifyWithLongs,
 } from './long-integers.ts';
 export { fmix32, type Hash128, hashText, murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
+export { NAME_HASH_SEED, NameStack, nextNameHash } from './name-stack.ts';
 export type { ObjectLocation } from './object-location.ts';
 export { sameSecret } from './same-secret.ts';
+export { ScratchBuffer } from './scratch-buffer.ts';
 export { SerialQueue } from './serial-queue.ts';
 export type { Settings } from './settings.ts';
 export { Slots } from './slots.ts';

@@ -60,7 +60,7 @@ export {
   SortKeyEncoder,
   TRAITS,
 } from './sorted/sort-key.ts';
-export { IRREGULAR, SECTIONS, type SortedIndex, sortedIndex } from './sorted/sorted-index.ts';
+export { IRREGULAR, memberReader, SECTIONS, type SortedIndex, sortedIndex } from './sorted/sorted-index.ts';
 export { searchCells } from './spatial/cells.ts';
 export { EARTH } from './spatial/earth.ts';
 export { PLANE } from './spatial/plane.ts';

@@ -39,7 +39,7 @@ export function effectivePartitionKey(
   key: PartitionKey,
 ): EffectivePartitionKey {
   const complete = completeKey(definition, key);
-  if (definition.version === 1) return hashV1(complete[0]);
+  if (definition.version === 1) return complete[0] === undefined ? hashOfNoKey() : hashV1(complete[0]);
   if (complete.length === 1) return hashV2(complete[0]);
   return complete.map(hashV2).join('');
 }
@@ -74,6 +74,14 @@ function hashV2(component: KeyComponent): string {
   scratch.writeUInt32BE(h1, 8);
   scratch.writeUInt32BE(h1Low, 12);
   return scratch.toString('hex', 0, 16).toUpperCase();
+}
+
+let noKeyHash: string | undefined;
+
+/** Every item of a container without a partition key has this one. */
+function hashOfNoKey(): string {
+  noKeyHash ??= hashV1(undefined);
+  return noKeyHash;
 }
 
 function hashV1(component: KeyComponent): string {

@@ -68,6 +68,8 @@ export {
   type ReadItem,
   readItem,
   SYSTEM_PROPERTIES,
+  systemTailOf,
+  TAIL_ETAG_OFFSET,
   type WantedMembers,
   wantedMembers,
   withSystemProperties,

@@ -232,6 +232,27 @@ export function inheritedRid(complete: Uint8Array): string | undefined {
   return tail.toString('latin1', linked, linked + RID_CHARS);
 }
 
+/** From the start of the system properties to the first digit of the etag. */
+export const TAIL_ETAG_OFFSET = RID_MEMBER.length + LINKED_RID_OFFSET + RID_CHARS + '/","_etag":"\\"'.length;
+const ETAG_CHARS = 36;
+const TS_MEMBER = Buffer.from('\\"","_attachments":"attachments/","_ts":');
+
+/**
+ * Where the system properties of a complete item start, if they are its last members; otherwise -1. No user
+ * can set their names at the top level, so a caller that finds a top-level member there may stop reading.
+ */
+export function systemTailOf(complete: Buffer): number {
+  let digits = complete.length - 1;
+  while (digits > 0 && isDigit(complete[digits - 1] as number)) digits--;
+  const etagEnd = digits - TS_MEMBER.length;
+  const start = etagEnd - ETAG_CHARS - TAIL_ETAG_OFFSET;
+  return start > 0 && spells(complete, start, RID_MEMBER) && spells(complete, etagEnd, TS_MEMBER)
+    ? start
+    : -1;
+}
+
+const isDigit = (byte: number): boolean => byte >= 0x30 && byte <= 0x39;
+
 /** Longer than what `withSystemProperties` writes from the etag on. */
 const ETAG_TAIL_BYTES = 120;
 

@@ -48,6 +48,8 @@ export interface QueryOptions {
   readonly pagingState?: Buffer | undefined;
   /** A full page gets a paging state only if rows follow. */
   readonly avoidsEmptyPage?: boolean;
+  /** The caller reads the rows, so none may be encoded. */
+  readonly needsValues?: boolean;
   readonly timestamp?: CellTime | undefined;
 }
 
@@ -76,7 +78,8 @@ export interface ColumnSpec {
 export interface Rows {
   readonly kind: 'rows';
   readonly columns: readonly ColumnSpec[];
-  readonly rows: readonly (readonly Json[])[];
+  /** The values of each row, or its cells as they are on the wire. */
+  readonly rows: readonly (readonly Json[] | Buffer)[];
   readonly pagingState?: Buffer | undefined;
 }
 

@@ -62,7 +62,7 @@ export async function runStatement(
     const request = node.request(
       plan,
       session,
-      { pageSize: PAGE_SIZE, pagingState, avoidsEmptyPage: true },
+      { pageSize: PAGE_SIZE, pagingState, avoidsEmptyPage: true, needsValues: true },
       [],
     );
     const result = await plan.run(request).catch((error: unknown) => {
@@ -71,7 +71,7 @@ export async function runStatement(
     });
     noteIfSlow(request, [plan], result);
     if (result.kind !== 'rows') return { rows: [], charge: request.charge };
-    const rows = result.rows.map((row) =>
+    const rows = (result.rows as readonly Json[][]).map((row) =>
       Object.fromEntries(result.columns.map(({ name, type }, index) => [name, displayed(type, row[index])])),
     );
     return { rows, charge: request.charge, continuation: result.pagingState?.toString('base64url') };

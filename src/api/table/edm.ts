@@ -21,7 +21,7 @@ export const INT64_MIN = -(2n ** 63n);
 export const INT64_MAX = 2n ** 63n - 1n;
 /** Milliseconds from the year 1, where ticks start, to 1970. */
 const UNIX_EPOCH_MS = 62_135_596_800_000;
-const DATE_MS_MAX = Date.UTC(10_000, 0, 1) - 1;
+export const DATE_MS_MAX = Date.UTC(10_000, 0, 1) - 1;
 const DATE_TIME = /^(\d{4}-\d\d-\d\d)(?:T(\d\d:\d\d)(?::(\d\d)(?:\.(\d{1,12}))?)?(Z|[+-]\d\d:\d\d)?)?$/;
 const GUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
 const DECIMAL = /^[+-]?\d+(\.\d*)?(e[+-]?\d+)?$/i;
@@ -108,7 +108,7 @@ export function isEdmValue(member: Json | undefined): member is EdmValue {
 export function edmJson({ $t, $v }: EdmValue): string {
   if ($t === EDM.Int64) return `"${decodeInt64(String($v))}"`;
   if ($t === EDM.DateTime) return `"${formatTicks(String($v))}"`;
-  const text = JSON.stringify($v);
+  const text = typeof $v === 'string' ? JSON.stringify($v) : String($v);
   return $t === EDM.Double && Number.isInteger($v) && !text.includes('e') ? `${text}.0` : text;
 }
 

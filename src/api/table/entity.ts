@@ -43,11 +43,17 @@ const SLOTTED_COUNTS = 393;
  * write at the same hybrid time, so the spare ticks of a millisecond tell their versions apart.
  */
 export function ticksOf(itemEtag: string): string {
+  const { ms, ticks } = timestampOf(itemEtag);
+  return encodeTicks(ms, ticks);
+}
+
+/** The same as Unix milliseconds, and ticks within the millisecond. */
+export function timestampOf(itemEtag: string): { readonly ms: number; readonly ticks: number } {
   const time = timeOfEtag(itemEtag);
   const ms = unixMs(time);
   const count = time - hybridTime(ms);
-  if (count >= SLOTTED_COUNTS) return encodeTicks(ms, SLOTTED_COUNTS * (ORIGIN_SLOTS - 1) + count);
-  return encodeTicks(ms, count * ORIGIN_SLOTS + (originOfEtag(itemEtag) % ORIGIN_SLOTS));
+  if (count >= SLOTTED_COUNTS) return { ms, ticks: SLOTTED_COUNTS * (ORIGIN_SLOTS - 1) + count };
+  return { ms, ticks: count * ORIGIN_SLOTS + (originOfEtag(itemEtag) % ORIGIN_SLOTS) };
 }
 
 export function etagOfTimestamp(timestamp: string): string {

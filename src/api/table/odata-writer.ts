@@ -1,12 +1,14 @@
 /** Response bodies at the metadata level that the client asks for. */
 import type { HttpResponse } from '../../runtime/index.ts';
 import { type Annotations, annotationOf, type EdmValue, edmJson, isEdmValue } from './edm.ts';
-import { type Entity, type EntityKey, propertyName } from './entity.ts';
+import { Entity, type EntityKey, propertyName } from './entity.ts';
+import { type EntityFormat, selectedProperty, transcodeEntity } from './entity-transcoder.ts';
 import { TableError } from './errors.ts';
 import { header, type TableRequest } from './request.ts';
 
 const SELECT_MAX = 255;
 const quote = JSON.stringify;
+const BETWEEN_ELEMENTS = Buffer.from('},{');
 
 export function entityLink(table: string, key: EntityKey): string {
   // The detour through UTF-8 replaces lone surrogates, which an item written through SQL may have.
@@ -40,6 +42,7 @@ export class ODataWriter {
   readonly #account: string;
   readonly #base: string;
   readonly #select: readonly string[] | undefined;
+  #format: EntityFormat | undefined;
 
   /** `outer` is the batch that holds the request, or else the request itself. */
   constructor(request: TableRequest, outer: TableRequest, account: string) {
@@ -56,7 +59,20 @@ export class ODataWriter {
     this.#select = readSelect(request.query.get('$select'));
   }
 
-  /** The members of an entity, for `element` or `feed`. */
+  /** The members of a stored entity, for `element` or `feed`. */
+  stored(body: Buffer, key: EntityKey): Buffer {
+    const { table } = this.#request;
+    this.#format ??= {
+      hasEtag: this.#level !== 'no',
+      afterEtag: this.#timestampType,
+      annotations: this.#annotations,
+      select: this.#select?.map(selectedProperty),
+    };
+    const links = this.#level === 'full' ? this.#links(table, entityLink(table, key)) : '';
+    return transcodeEntity(body, this.#format, links) ?? Buffer.from(this.entity(new Entity(body)));
+  }
+
+  /** The same for any item, through its parsed form. */
   entity(entity: Entity): string {
     const annotations = this.#annotations;
     const selected = this.#select?.map((name) =>
@@ -67,27 +83,31 @@ export class ODataWriter {
     const etag = `"odata.etag":${quote(entity.etag)},`;
     if (this.#level === 'minimal') return etag + members;
     const { table } = this.#request;
-    const timestampType =
-      this.#select?.includes('Timestamp') === false ? '' : '"Timestamp@odata.type":"Edm.DateTime",';
-    return this.#links(table, entityLink(table, entity)) + etag + timestampType + members;
+    return this.#links(table, entityLink(table, entity)) + etag + this.#timestampType + members;
+  }
+
+  get #timestampType(): string {
+    const isShown = this.#level === 'full' && this.#select?.includes('Timestamp') !== false;
+    return isShown ? '"Timestamp@odata.type":"Edm.DateTime",' : '';
   }
 
   /** The members of a table, for `element` or `feed`. */
-  table(name: string): string {
+  table(name: string): Buffer {
     const links = this.#level === 'full' ? this.#links('Tables', `Tables('${name}')`) : '';
-    return `${links}"TableName":${quote(name)}`;
+    return Buffer.from(`${links}"TableName":${quote(name)}`);
   }
 
-  element(set: string, members: string, headers: readonly string[] = []): HttpResponse {
-    return this.#response(`${set}/@Element`, members, headers);
+  element(set: string, members: Buffer, headers: readonly string[] = []): HttpResponse {
+    return this.#response(`${set}/@Element`, '', [members], '', headers);
   }
 
-  feed(set: string, elements: readonly string[], headers: readonly string[]): HttpResponse {
-    return this.#response(set, `"value":[${elements.map((members) => `{${members}}`).join(',')}]`, headers);
+  feed(set: string, elements: readonly Buffer[], headers: readonly string[]): HttpResponse {
+    const [open, close] = elements.length === 0 ? ['"value":[', ']'] : ['"value":[{', '}]'];
+    return this.#response(set, open, elements, close, headers);
   }
 
   /** 201 with the new element, or 204 if the client prefers no content. */
-  created(set: string, link: string, members: () => string, extra: readonly string[] = []): HttpResponse {
+  created(set: string, link: string, members: () => Buffer, extra: readonly string[] = []): HttpResponse {
     const prefer = /return-(no-)?content/.exec(header(this.#request.http, 'prefer') ?? '')?.[0];
     const headers = [...extra, 'Location', `${this.#base}/${link}`];
     if (prefer !== undefined) headers.push('Preference-Applied', prefer);
@@ -100,11 +120,23 @@ export class ODataWriter {
     return `"odata.type":${quote(type)},"odata.id":${quote(id)},"odata.editLink":${quote(link)},`;
   }
 
-  #response(fragment: string, members: string, headers: readonly string[]): HttpResponse {
+  #response(
+    fragment: string,
+    open: string,
+    elements: readonly Buffer[],
+    close: string,
+    headers: readonly string[],
+  ): HttpResponse {
     const metadata =
       this.#level === 'no' ? '' : `"odata.metadata":${quote(`${this.#base}/$metadata#${fragment}`)},`;
     const type = `application/json;odata=${this.#level}metadata;streaming=true;charset=utf-8`;
-    return { status: 200, headers: ['Content-Type', type, ...headers], body: `{${metadata}${members}}` };
+    const parts: Buffer[] = [Buffer.from(`{${metadata}${open}`)];
+    for (const members of elements) {
+      if (parts.length > 1) parts.push(BETWEEN_ELEMENTS);
+      parts.push(members);
+    }
+    parts.push(Buffer.from(`${close}}`));
+    return { status: 200, headers: ['Content-Type', type, ...headers], body: Buffer.concat(parts) };
   }
 }
 

@@ -9,17 +9,20 @@ import { type Condition, matches, namesIn } from './filter.ts';
 import { indexFilter } from './index-filter.ts';
 import { pathOf } from './tables.ts';
 
-export interface Query {
+/** A rendered entity. */
+type Sized = { readonly length: number };
+
+export interface Query<Row extends Sized = Sized> {
   readonly table: string;
   readonly condition: Condition;
   readonly top: number;
   /** The first key to consider. */
   readonly from: EntityKey | undefined;
-  readonly render: (entity: Entity) => string;
+  readonly render: (item: Buffer, key: EntityKey) => Row;
 }
 
-export interface Page {
-  readonly rows: string[];
+export interface Page<Row> {
+  readonly rows: Row[];
   next: EntityKey | undefined;
   charge: number;
   /** The items that the engine loaded. */
@@ -34,8 +37,8 @@ const EXAMINED_MAX = 20_000;
 const SCAN_SIZE_MAX = 1001;
 const KEY_ORDER = [{ path: ['$pk'] }, { path: ['id'] }];
 
-export async function queryPage(engine: Engine, query: Query): Promise<Page> {
-  const page: Page = { rows: [], next: undefined, charge: 0, examined: 0 };
+export async function queryPage<Row extends Sized>(engine: Engine, query: Query<Row>): Promise<Page<Row>> {
+  const page: Page<Row> = { rows: [], next: undefined, charge: 0, examined: 0 };
   const { rows } = page;
   let examined = 0;
   let length = 0;
@@ -53,7 +56,7 @@ export async function queryPage(engine: Engine, query: Query): Promise<Page> {
       if (++examined > EXAMINED_MAX) return { ...page, next: entity };
       if (!matches(query.condition, entity)) continue;
       if (rows.length === query.top || length > PAGE_LENGTH_MAX) return { ...page, next: entity };
-      const text = query.render(new Entity(item));
+      const text = query.render(item, entity);
       length += text.length;
       rows.push(text);
     }

@@ -2,7 +2,7 @@
 import { assert } from '../../base/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
 import { decodeToken, encodeToken } from './continuation.ts';
-import { Entity, type EntityKey, idOf } from './entity.ts';
+import { type EntityKey, entityEtag, idOf } from './entity.ts';
 import { checkKey } from './entity-reader.ts';
 import type { Exchange } from './exchange.ts';
 import { parseFilter } from './filter-parser.ts';
@@ -24,12 +24,11 @@ async function readEntity(
 ): Promise<HttpResponse> {
   checkKey(key.partitionKey, key.rowKey, false);
   const target = { path: pathOf(request.table), partitionKey: [key.partitionKey], id: idOf(key.rowKey) };
-  const { body, charge } = await context.engine.items.read(target);
-  assert(body !== undefined, 'an unconditional read has a body');
+  const { body, etag, charge } = await context.engine.items.read(target);
+  assert(body !== undefined && etag !== undefined, 'an unconditional read has a body');
   meter.charge += charge;
   meter.examined = meter.returned = 1;
-  const entity = new Entity(body);
-  return writer.element(request.table, writer.entity(entity), ['ETag', entity.etag]);
+  return writer.element(request.table, writer.stored(body, key), ['ETag', entityEtag(etag)]);
 }
 
 async function queryEntities({ context, request, grant, writer, meter }: Exchange): Promise<HttpResponse> {
@@ -40,7 +39,7 @@ async function queryEntities({ context, request, grant, writer, meter }: Exchang
     condition: { kind: 'and', terms: [meter.condition, grant.range] },
     top: readTop(request),
     from: keyOfTokens(query.get('NextPartitionKey'), query.get('NextRowKey')),
-    render: (entity) => writer.entity(entity),
+    render: (item, key) => writer.stored(item, key),
   });
   meter.charge += charge;
   meter.examined = examined;

@@ -74,7 +74,7 @@ async function runFilter(context: ApiContext, statement: Statement): Promise<Sta
       condition: meter.condition,
       top: PAGE_SIZE,
       from: keyOfTokens(partition, row),
-      render: (entity) => textOf(entity, statement),
+      render: (item) => textOf(new Entity(item), statement),
     });
     Object.assign(meter, { charge, examined, returned: rows.length });
     const continuation = next && `${encodeToken(next.partitionKey)} ${encodeToken(next.rowKey)}`;

@@ -74,7 +74,7 @@ export function writeResponse(
   const headers = ['ETag', entityEtag(etag)];
   if (kind !== 'insert') return { status: 204, headers, body: undefined };
   const { writer, request } = exchange;
-  const members = () => writer.entity(new Entity(body));
+  const members = () => writer.stored(body, key);
   return writer.created(request.table, entityLink(request.table, key), members, headers);
 }
 

@@ -9,6 +9,8 @@ import {
   type KeyCondition,
   type KeyInterval,
   type SortedIndexDefinition,
+  SYSTEM_PROPERTIES,
+  systemTailOf,
 } from '../../resource/index.ts';
 import { pathId, SORT_KEYS } from '../path-id.ts';
 import { type CollationKeys, collationKeys } from './collation-keys.ts';
@@ -46,6 +48,8 @@ export class SortedIndex {
   readonly partBytesMax: number;
   readonly collation: CollationKeys | undefined;
   readonly #paths: readonly (readonly string[])[];
+  /** For each part that is a top-level property: its name and that of its annotation. */
+  readonly #topNames: readonly (readonly [string, string] | undefined)[];
 
   constructor(text: string) {
     this.text = text;
@@ -56,6 +60,9 @@ export class SortedIndex {
     this.partBytesMax = Math.min(PART_BYTES_MAX, Math.floor(KEY_BYTES_MAX / parts.length));
     this.collation = collation && collationKeys(collation);
     this.#paths = parts.map(({ path }) => path);
+    this.#topNames = this.#paths.map(([name = '', next]) =>
+      next === undefined ? [name, name + ANNOTATION] : undefined,
+    );
   }
 
   /** The top-level properties that decide an item's entries. */
@@ -71,6 +78,8 @@ export class SortedIndex {
   entriesOf(item: JsonObject): string[] {
     const { isSparse, where } = this.definition;
     if (where !== undefined && !this.#satisfies(item, where)) return [];
+    const plain = this.#plainEntry(item);
+    if (plain !== undefined) return [plain];
     const { tuples, traits } = keyTuplesOf(item, this.#paths);
     if (isSparse && tuples.every((tuple) => tuple.every(({ value }) => value === undefined))) return [];
     const keys = tuples.map((tuple) => {
@@ -89,6 +98,21 @@ export class SortedIndex {
     for (const [part, bits] of traits.entries())
       if (bits !== 0) entries.push(SECTIONS.traits + String.fromCharCode(part, bits));
     return entries;
+  }
+
+  /** The only entry of an item whose parts are all top-level scalars without a trait, as most are. */
+  #plainEntry(item: JsonObject): string | undefined {
+    const encoder = new SortKeyEncoder(this.collation);
+    let entry: string = SECTIONS.regular;
+    for (let part = 0; part < this.#paths.length; part++) {
+      const name = this.#topNames[part];
+      const value = name === undefined ? undefined : item[name[0]];
+      if (name === undefined || (typeof value !== 'string' && typeof value !== 'number')) return undefined;
+      const key = encoder.keyOf({ value, annotation: item[name[1]] });
+      if (encoder.traits !== 0 || key.length >= this.partBytesMax) return undefined;
+      entry += this.stored(key, part);
+    }
+    return entry;
   }
 
   /** The item's whole keys, with their values: two items violate a unique index exactly if they share one. */
@@ -170,9 +194,11 @@ export function memberReader(indexes: readonly SortedIndex[]): (text: Buffer) =>
     for (let at = from; at < to; at++) if (text[at] === BACKSLASH) return valueIn(text, from, to) as string;
     return undefined;
   };
+  const readsSystem = SYSTEM_PROPERTIES.some((name) => names.has(name));
   return (text) => {
     const item: JsonObject = {};
-    for (let at = behindSpace(text, behindSpace(text, 0) + 1); text[at] === QUOTE; ) {
+    const tail = readsSystem ? -1 : systemTailOf(text);
+    for (let at = behindSpace(text, behindSpace(text, 0) + 1); text[at] === QUOTE && at !== tail; ) {
       const nameEnd = endOfString(text, at);
       const start = behindSpace(text, behindSpace(text, nameEnd) + 1);
       const end = endOfValue(text, start);

@@ -28,5 +28,6 @@ test.each([
   ['a binary element and a string', false, {}, typed(['AA=='], ['binary:0']), { a: 'AA==' }],
 ])('%s collide: %s', (_, collides, options, one, other) => {
   const key = new ModelKey({ name: 'k', paths: [['a']], ...options });
-  expect(key.textsOf(one).some((text) => key.textsOf(other).includes(text))).toBe(collides);
+  const textsOf = (item) => key.textsOf(Buffer.from(JSON.stringify(item)));
+  expect(textsOf(one).some((text) => textsOf(other).includes(text))).toBe(collides);
 });

@@ -1,9 +1,10 @@
 /** The values that an item has under a model's unique key. */
 import { createHash } from 'node:crypto';
-import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { asBuffer, isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import {
   type Annotated,
   elementsOf,
+  memberReader,
   type SortedIndex,
   SortKeyEncoder,
   sortedIndex,
@@ -24,6 +25,7 @@ export class ModelKey {
   readonly id: string;
   readonly definition: ModelUniqueKey;
   readonly #sorted: SortedIndex | undefined;
+  readonly #read: (text: Buffer) => JsonObject;
   readonly #applies: ((item: Json) => boolean) | undefined;
 
   constructor(definition: ModelUniqueKey) {
@@ -34,12 +36,13 @@ export class ModelKey {
       .digest('base64url')
       .slice(0, 12);
     this.definition = definition;
+    this.#read = this.#sorted ? memberReader([this.#sorted]) : (text) => JSON.parse(text.toString());
     this.#applies = where && filterPredicate(where);
   }
 
   /** Two items violate the key exactly if they share one of these texts. */
-  textsOf(item: JsonObject): string[] {
-    return [...this.#tuplesOf(item).keys()];
+  textsOf(body: Uint8Array): string[] {
+    return [...this.#tuplesOf(this.#read(asBuffer(body))).keys()];
   }
 
   /** See `UniqueViolation.values`. Of several that `isTaken` selects by their text, gives the lowest. */

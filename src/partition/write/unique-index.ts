@@ -257,12 +257,10 @@ function valuesUnder(
   body: Uint8Array,
 ): readonly UniqueValue[] {
   if (policy.length + model.length === 0) return NOBODY;
-  const item = parseBody(body);
   const exactItem = () => parseWithLongs(asBuffer(body).toString()) as JsonObject;
   const epk = epkOf(key);
-  return [...uniqueTexts(policy, item, exactItem), ...model.flatMap((each) => each.textsOf(item))].map(
-    (text) => `${epk}/${text}`,
-  );
+  const ofPolicy = policy.length === 0 ? [] : uniqueTexts(policy, parseBody(body), exactItem);
+  return [...ofPolicy, ...model.flatMap((each) => each.textsOf(body))].map((text) => `${epk}/${text}`);
 }
 
 function keyIdOf(value: UniqueValue): string {

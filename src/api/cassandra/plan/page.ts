@@ -4,6 +4,7 @@ import { CqlError, refuse } from '../errors.ts';
 import type { Request, Rows } from '../request.ts';
 import type { Row } from '../rows/row.ts';
 import type { Verdict } from '../rows/row-reader.ts';
+import type { RowTranscoder } from '../rows/row-transcoder.ts';
 import type { Accumulator } from './aggregates.ts';
 import type { Selection } from './selection.ts';
 
@@ -19,6 +20,8 @@ export interface PageRules {
   readonly selection: Selection;
   readonly limit: number;
   readonly partitionLimit: number;
+  /** If set, it encodes each row in place of the selection. */
+  readonly transcoder?: RowTranscoder | undefined;
   /** With GROUP BY, gives the same text for the rows of a group. */
   readonly groupKey: ((request: Request, row: Row) => string) | undefined;
 }
@@ -56,7 +59,7 @@ export class Page {
   readonly #position: Position;
   /** Aggregates without GROUP BY: all rows make one result, and PER PARTITION LIMIT counts rows. */
   readonly #isOneGroup: boolean;
-  readonly #rows: Json[][] = [];
+  readonly #rows: (Json[] | Buffer)[] = [];
   #group: { key: string; first: Row; accumulators: Accumulator[] } | undefined;
   #bytes = 0;
   #hasMore = false;
@@ -132,9 +135,10 @@ export class Page {
   }
 
   #emit(row: Row): void {
-    const values = this.#rules.selection.project(this.#request, row);
+    const { selection, transcoder } = this.#rules;
+    const values = transcoder?.encode(row) ?? selection.project(this.#request, row);
     this.#rows.push(values);
-    this.#bytes += sizeOf(values);
+    this.#bytes += Array.isArray(values) ? sizeOf(values) : 32 + values.length;
     checkUnpagedSize(this.#bytes);
   }
 

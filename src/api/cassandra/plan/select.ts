@@ -1,4 +1,5 @@
 /** Compiles SELECT. */
+import type { Json } from '../../../base/index.ts';
 import type { Select, Term } from '../cql/syntax.ts';
 import { termText } from '../cql/term-text.ts';
 import { refuse } from '../errors.ts';
@@ -7,6 +8,7 @@ import { readCovered } from '../rows/covered-reader.ts';
 import { rowIdOf, STATIC_ID } from '../rows/keys.ts';
 import { columnValue, type Row } from '../rows/row.ts';
 import { RowReader, type Screen, type Verdict } from '../rows/row-reader.ts';
+import { RowTranscoder } from '../rows/row-transcoder.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { compareText } from '../types/values.ts';
@@ -37,6 +39,9 @@ export function compileSelect(select: Select, scope: Scope) {
   // Groups, and the merge of ordered partitions, compare the clustering columns.
   const keyColumns = groupKey ? table.clustering : [];
   const aggregated = isAggregated ? [...selection.columns, ...keyColumns] : undefined;
+  const tested = (where.partition ? where.residual : where.all).flatMap(({ columns }) => columns);
+  const plain = groupKey === undefined ? selection.plain : undefined;
+  const compiled = plain && new RowTranscoder(table, plain, tested);
   const read = async (request: Request, access: BoundAccess, rules: PageRules): Promise<Rows> => {
     if (covered !== undefined && request.options.pagingState === undefined) {
       const totals = new Page(request, rules);
@@ -53,6 +58,7 @@ export function compileSelect(select: Select, scope: Scope) {
       isReversed,
       expected: page.expected,
       after: page.after,
+      transcoder: rules.transcoder,
       visit,
       screen: screenOf(access, aggregated),
     }).read();
@@ -60,7 +66,14 @@ export function compileSelect(select: Select, scope: Scope) {
   };
   const run = (request: Request): Promise<Rows> => {
     const access = bindAccess(request);
-    const rules = { selection, groupKey, limit: limit(request), partitionLimit: partitionLimit(request) };
+    const transcoder = request.options.needsValues ? undefined : compiled;
+    const rules = {
+      selection,
+      groupKey,
+      transcoder,
+      limit: limit(request),
+      partitionLimit: partitionLimit(request),
+    };
     if (nearest) return readNearest(table, request, access, selection, nearest(request, rules.limit));
     const isMerged =
       lastOrdered !== undefined &&
@@ -123,6 +136,7 @@ async function mergePartitions(
   const unpaged = { ...request, options: { ...request.options, pageSize: undefined } };
   const result = await read(unpaged, {
     ...rules,
+    transcoder: undefined,
     selection: {
       ...selection,
       project: (_, row) => [row ? keyOf(row) : '', ...selection.project(request, row)],
@@ -132,7 +146,7 @@ async function mergePartitions(
   });
   request.charge = unpaged.charge;
   request.examined = unpaged.examined;
-  const sorted = result.rows.toSorted(
+  const sorted = (result.rows as readonly Json[][]).toSorted(
     ([a], [b]) => (isReversed ? -1 : 1) * compareText(a as string, b as string),
   );
   return { ...result, rows: sorted.slice(0, limit).map((row) => row.slice(1)) };

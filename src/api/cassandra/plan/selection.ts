@@ -14,6 +14,8 @@ export interface Selection {
   readonly columns: readonly Column[];
   /** Whether a selector reads the timestamps or expiries of cells. */
   readonly readsCells: boolean;
+  /** Set if each result column is one of the table's, as it is stored. */
+  readonly plain: readonly Column[] | undefined;
   readonly aggregates: readonly Aggregate[];
   readonly project: Evaluate<Json[]>;
 }
@@ -22,16 +24,19 @@ export function compileSelection({ selectors, isJson }: Select, { table, variabl
   const scope = { table, variables, columns: new Set<Column>(), cellCalls: [], aggregates: [] };
   const star = () =>
     table.columns.map(({ name }) => ({ term: { kind: 'column', name } as const, alias: name }));
-  const specs = (selectors.length > 0 ? selectors : star()).map(({ term, alias }) => ({
+  const selected = selectors.length > 0 ? selectors : star();
+  const specs = selected.map(({ term, alias }) => ({
     name: alias ?? nameOf(term, table),
     table,
     ...compileTerm(term, scope),
   }));
   const project: Selection['project'] = (request, row) => specs.map(({ evaluate }) => evaluate(request, row));
+  const plain = selected.flatMap(({ term }) => (term.kind === 'column' ? table.column(term.name) : []));
   return {
     specs: isJson ? [{ name: '[json]', type: TYPES.text, table }] : specs,
     columns: [...scope.columns],
     readsCells: scope.cellCalls.length > 0,
+    plain: isJson || plain.length < selected.length ? undefined : plain,
     aggregates: scope.aggregates,
     project: isJson ? (request, row) => [toJsonObject(specs, project(request, row))] : project,
   };

@@ -1,7 +1,13 @@
 /** Reads rows in CQL's order: partitions by token or as listed, and their rows in clustering order. */
 
 import type { RequestContext, ScanRequest } from '../../../engine/index.ts';
-import { type EpkRange, type Filter, pointRange } from '../../../resource/index.ts';
+import {
+  type CellTime,
+  type EpkRange,
+  type Filter,
+  NEVER_DELETED,
+  pointRange,
+} from '../../../resource/index.ts';
 import { scanPages } from '../../protocol/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
@@ -10,6 +16,7 @@ import { compareText } from '../types/values.ts';
 import { readContextOf } from './consistency.ts';
 import { afterPrefix, hashOf, type ItemKey, type Slice, STATIC_ID } from './keys.ts';
 import { columnExtractor, hasDeadCells, liveItem, parseItem, type Row, rangeDeletionOf } from './row.ts';
+import { type RowTranscoder, SkimmedItem } from './row-transcoder.ts';
 import { systemItems } from './system-rows.ts';
 
 /** The rows to read. The slices apply only to listed partitions of user tables. */
@@ -33,6 +40,8 @@ export interface ReadOptions {
   readonly expected: number;
   /** The last row of the previous page. */
   readonly after: Pick<ItemKey, 'id' | '_pk'> | undefined;
+  /** If set, the visitor gets skimmed items where possible, which only this transcoder can encode. */
+  readonly transcoder?: RowTranscoder | undefined;
   readonly visit: (row: Row) => Verdict;
   readonly screen?: Screen | undefined;
 }
@@ -143,16 +152,27 @@ export class RowReader {
     const deletedAt = rangeDeletionOf(partition.staticItem, stored.id);
     if (body !== undefined && hasDeadCells(this.#table, stored, nowSeconds, deletedAt))
       return this.#offer(parseItem(body));
-    let item = liveItem(this.#table, stored, nowSeconds, deletedAt);
+    let item = this.#live(stored, deletedAt);
     if (item === undefined) return true;
     partition.hasRows = true;
     const matches = this.#options.screen?.matches;
     if (body !== undefined && matches !== undefined) {
       if (!matches({ item, statics: partition.statics })) return true;
-      item = parseItem(body);
+      item = this.#parse(body);
     }
     this.#verdict = this.#options.visit({ item, statics: partition.statics });
     return this.#verdict === 'next row';
+  }
+
+  #live(stored: ItemKey, deletedAt: CellTime): ItemKey | undefined {
+    const item: unknown = stored;
+    if (item instanceof SkimmedItem && deletedAt === NEVER_DELETED) return stored;
+    const whole = item instanceof SkimmedItem ? parseItem(SkimmedItem.bodyOf(item)) : stored;
+    return liveItem(this.#table, whole, this.#request.nowSeconds, deletedAt);
+  }
+
+  #parse(body: Buffer): ItemKey {
+    return this.#options.transcoder?.skim(body, this.#request.nowSeconds) ?? parseItem(body);
   }
 
   async #lookUp(keys: { partitionKey: string[]; id: string }[]): Promise<ItemKey[]> {
@@ -163,7 +183,7 @@ export class RowReader {
     const { rows, charge } = await engine.items.readMany({ path, keys, requestedAtMs, ...this.#context });
     this.#request.charge += charge;
     this.#request.examined += rows.length;
-    return rows.map(parseItem);
+    return rows.map((body) => this.#parse(body));
   }
 
   /** `take` also gets the body if the item has only the columns of the screen. */
@@ -183,7 +203,7 @@ export class RowReader {
         return bodies.every((body) => {
           const part = fields?.read(body) as ItemKey | undefined;
           const isWhole = part === undefined || part.id === STATIC_ID;
-          return isWhole ? take(parseItem(body), undefined, body.length) : take(part, body, body.length);
+          return isWhole ? take(this.#parse(body), undefined, body.length) : take(part, body, body.length);
         });
       },
     );

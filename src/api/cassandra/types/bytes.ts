@@ -1,4 +1,5 @@
 /** The big-endian notations of the native protocol. */
+import type { ByteSlabs } from '../../../base/index.ts';
 import { CqlError } from '../errors.ts';
 
 /** Reads a frame body or a value. Truncated input is an error of the given kind. */
@@ -72,6 +73,9 @@ const KEPT_BYTES_MAX = 1 << 20;
 /** Shorter text is not measured before it is written. */
 const MEASURED_LENGTH_MIN = 4096;
 
+/** Up to this length, a loop copies faster than a native call. */
+const COPIED_BY_HAND_MAX = 40;
+
 /** A growing output buffer. */
 export class Writer {
   #data = Buffer.allocUnsafe(256);
@@ -117,6 +121,15 @@ export class Writer {
     return this;
   }
 
+  /** Part of a buffer, without a length prefix. */
+  copy(source: Buffer, from: number, to: number): this {
+    let at = this.#reserve(to - from);
+    const data = this.#data;
+    if (to - from > COPIED_BY_HAND_MAX) source.copy(data, at, from, to);
+    else for (let next = from; next < to; next++) data[at++] = source[next] as number;
+    return this;
+  }
+
   vint(value: bigint): this {
     const extra = Math.min(8, Math.ceil(value.toString(2).length / 7) - 1);
     const prefix = BigInt((0xff00 >> extra) & 0xff) << BigInt(8 * extra);
@@ -143,7 +156,12 @@ export class Writer {
   }
 
   end(start: number): this {
-    this.#data.writeInt32BE(this.#length - start - 4, start);
+    return this.setInt(start, this.#length - start - 4);
+  }
+
+  /** Fills in the four bytes that `begin` has left. */
+  setInt(start: number, value: number): this {
+    this.#data.writeInt32BE(value, start);
     return this;
   }
 
@@ -151,14 +169,14 @@ export class Writer {
     return this.#data.subarray(0, this.#length);
   }
 
-  /** Like `finish`, but the result stays valid after `clear`. */
-  take(): Buffer {
+  /** Like `finish`, but the result stays valid after `clear`. Many short results are cheaper from `slabs`. */
+  take(slabs?: ByteSlabs): Buffer {
     if (this.#data.length > KEPT_BYTES_MAX) {
       const bytes = this.finish();
       this.clear();
       return bytes;
     }
-    const copy = Buffer.allocUnsafe(this.#length);
+    const copy = slabs?.take(this.#length) ?? Buffer.allocUnsafe(this.#length);
     this.#data.copy(copy, 0, 0, this.#length);
     return copy;
   }

@@ -66,7 +66,8 @@ export function writeResult(out: Writer, result: Result): void {
   out.int(rows.length);
   for (const row of rows) {
     let index = 0;
-    for (const { type } of columns) writeValue(out, type, row[index++]);
+    if (Buffer.isBuffer(row)) out.raw(row);
+    else for (const { type } of columns) writeValue(out, type, row[index++]);
   }
 }
 

@@ -1,10 +1,15 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { spelledObject } from '../../../../test/kit/json-spellings.ts';
+import { runs } from '../../../../test/kit/properties.ts';
+import { withSystemProperties } from '../../../resource/index.ts';
+import { compileSelection } from '../projection/index.ts';
 import {
   Binary,
   BsonSymbol,
   bsonSize,
   Code,
+  checkStorable,
   compareValues,
   DateTime,
   DbPointer,
@@ -12,7 +17,6 @@ import {
   decodeDocument,
   doc,
   double,
-  EncodedDocument,
   encodeDocument,
   fromItem,
   fromItemText,
@@ -24,11 +28,13 @@ import {
   ObjectId,
   parseExtendedJson,
   Regex,
+  receiveDocument,
   ScopedCode,
   Timestamp,
   toExtendedJson,
   toItem,
   toItemText,
+  transcodeItem,
   UNDEFINED,
 } from './index.ts';
 
@@ -120,24 +126,184 @@ test('encodes the example of the BSON specification', () => {
   expect(hex(doc({ hello: 'world' }))).toBe('160000000268656c6c6f0006000000776f726c640000');
 });
 
-const transcoded = (text) => new EncodedDocument(Buffer.from(text)).bytes.toString('hex');
-
-test('an item is transcoded to the bytes of its document', () => {
-  const common = fc.oneof(
-    fc.integer().map(double),
-    fc.tuple(fc.nat(), fc.nat(12)).map(([digits, scale]) => double(Number(`${digits}e-${scale}`))),
-    fc.maxSafeInteger().map(BigInt),
-    fc.date({ noInvalidDate: true }).map((date) => new DateTime(+date)),
-    fc.integer({ min: -4e12, max: 4e12 }).map((ms) => new DateTime(ms)),
-    fc.string({ maxLength: 200, size: 'max' }),
-    fc.array(fc.integer(), { minLength: 11 }),
+const SYSTEM = {
+  rid: 'A'.repeat(24),
+  self: `dbs/AAAAAA==/colls/AAAAAAAAAAA=/docs/${'A'.repeat(24)}/`,
+  etag: '"00000000-0000-0000-0000-000000000000"',
+  ts: 5,
+};
+const stored = (text) => withSystemProperties(Buffer.from(text), SYSTEM);
+const scalar = fc.oneof(
+  fc.constantFrom(...ASCENDING.filter((value) => !(value instanceof ScopedCode)), -(2 ** 31), 1e21, 1e9),
+  fc.integer(),
+  fc.integer().map(double),
+  fc.double().map(double),
+  fc.tuple(fc.integer(), fc.nat(12)).map(([digits, scale]) => double(Number(`${digits}e-${scale}`))),
+  fc.maxSafeInteger().map(double),
+  fc.maxSafeInteger().map(BigInt),
+  fc.date({ noInvalidDate: true }).map((date) => new DateTime(+date)),
+  fc.integer({ min: -4e12, max: 4e12 }).map((ms) => new DateTime(ms)),
+  fc
+    .uint8Array({ minLength: 12, maxLength: 12 })
+    .map((bytes) => new ObjectId(Buffer.from(bytes).toString('hex'))),
+  fc.tuple(fc.uint8Array(), fc.nat(255)).map(([bytes, subtype]) => new Binary(Buffer.from(bytes), subtype)),
+  fc.string({
+    unit: fc.constantFrom('x', 'x'.repeat(37), 'é', '😀', '"', '\\', '\n', '\0', '\x1f', '\x7f', '}'),
+  }),
+);
+/** Documents with names of this kind, and with `_id` anywhere. */
+function documentsWith(names) {
+  const { entries } = fc.letrec((tie) => ({
+    entries: fc.array(fc.tuple(names, tie('value')), { maxLength: 6 }),
+    value: fc.oneof(
+      { maxDepth: 4 },
+      scalar,
+      scalar,
+      fc.array(tie('value'), { maxLength: 3 }),
+      fc.array(scalar, { minLength: 11, maxLength: 12 }),
+      tie('entries').map((all) => new Map(all)),
+    ),
+  }));
+  const _id = scalar.filter(
+    (value) => !Array.isArray(value) && !(value instanceof Regex) && value !== UNDEFINED,
   );
-  const property = fc.property(fields, common, fc.constantFrom(...ASCENDING), (document, value, _id) => {
-    const item = toItem(new Map([...document, ['_id', _id], ['value', value], ['in', [doc({ value })]]]));
-    const text = JSON.stringify({ ...item, _etag: '"1"', _ts: 5 });
-    expect(transcoded(text)).toBe(hex(fromItemText(text)));
+  return fc.tuple(entries, _id, fc.nat(6)).map(([all, id, at]) => new Map(all.toSpliced(at, 0, ['_id', id])));
+}
+const ordinaryName = fc.constantFrom(
+  'a',
+  'b',
+  'c',
+  'é',
+  '',
+  '7',
+  '2024-01',
+  'id',
+  'ttl',
+  '_ts',
+  '__v',
+  'a@b.com',
+);
+const anyName = fc.oneof(ordinaryName, name, fc.constantFrom('"', '\\', '\n', 'x'.repeat(600)));
+const projection = fc
+  .tuple(
+    fc.subarray(['a', 'b.a', 'b.c.a', 'c.b', 'é', '7', 'id', 'ttl.a']),
+    fc.boolean(),
+    fc.constantFrom([], [['_id', 0]], [['_id', 1]]),
+  )
+  .map(([paths, flag, id]) => compileSelection(new Map([...paths.map((path) => [path, flag]), ...id]), {}));
+
+/** Returns whether the transcoder took the item. */
+function expectSameBson(item, { selection, project } = { project: (document) => document }) {
+  const bytes = transcodeItem(item, selection);
+  if (bytes !== undefined) expect(bytes.toString('hex')).toBe(hex(project(fromItemText(item.toString()))));
+  return bytes !== undefined;
+}
+
+/** Returns whether the transcoder took the document. */
+function expectSameItem(bytes) {
+  const [budget, spent] = [{ containers: 1e6 }, { containers: 1e6 }];
+  const received = receiveDocument(bytes, 0, budget);
+  const decoded = received && decodeDocument(bytes, 0, spent);
+  expect(budget).toEqual(spent);
+  if (received === undefined) return false;
+  const whole = new Map([['_id', null], ...decoded]);
+  expect(received.item.toString('latin1')).toBe(Buffer.from(toItemText(whole)).toString('latin1'));
+  for (const name of ['c', 'absent', 'a']) expect(received.get(name)).toEqual(decoded.get(name));
+  expect([hex(received), received.size]).toEqual([hex(whole), whole.size]);
+  return true;
+}
+
+test('an ordinary item is transcoded, to the bytes of its document', () => {
+  const property = fc.property(documentsWith(ordinaryName), (document) =>
+    expectSameBson(stored(toItemText(checkStorable(document)))),
+  );
+  fc.assert(property, { numRuns: runs(3000) });
+});
+
+test('an item with any names is transcoded under any projection, or left to the decoder', () => {
+  const names = fc.oneof(fc.constantFrom('a', 'b', 'c'), fc.constantFrom('a', 'b', 'c'), ordinaryName);
+  const documents = fc.oneof(documentsWith(names), documentsWith(names), documentsWith(anyName));
+  let taken = 0;
+  const property = fc.property(documents, projection, (document, projected) => {
+    const item = stored(toItemText(checkStorable(document)));
+    expectSameBson(item);
+    taken += Number(expectSameBson(item, projected));
   });
-  fc.assert(property, { ...RUNS, numRuns: 800 });
+  fc.assert(property, { numRuns: runs(4000) });
+  expect(taken).toBeGreaterThan(runs(4000) / 2);
+});
+
+test('any spelling of JSON with any annotation is transcoded as it is read', () => {
+  const note = fc.constantFrom(
+    'oid',
+    'long',
+    'date',
+    'double',
+    'binary:0',
+    'binary:256',
+    'binary:',
+    'x',
+    null,
+  );
+  const base64 = fc.string({ unit: fc.constantFrom('A', 'Q', 'AAAA', '/', '-', '_', '=', '==', ' ', 'é') });
+  const value = fc.oneof(base64, fc.base64String(), fc.jsonValue(), fc.constant(id.hex), fc.integer());
+  const annotated = fc
+    .oneof(fc.tuple(value, note), fc.tuple(fc.array(value), fc.array(fc.oneof(note, fc.array(note)))))
+    .map(([a, annotation]) => JSON.stringify({ a, 'a@bson': annotation }));
+  const property = fc.property(fc.oneof(spelledObject, annotated), projection, (text, projected) => {
+    for (const members of [`"b":${text}}`, text.includes(':') ? text.slice(1) : '"c":1}']) {
+      expectSameBson(stored(`{"id":"1","_id":1,${members}`));
+      expectSameBson(stored(`{"id":"1","_id":1,${members}`), projected);
+    }
+  });
+  fc.assert(property, { numRuns: runs(6000) });
+});
+
+test('an inserted document is transcoded, to the bytes of its item', () => {
+  const property = fc.property(documentsWith(anyName), (document) =>
+    expectSameItem(encodeDocument(document)),
+  );
+  fc.assert(property, { numRuns: runs(4000) });
+});
+
+test('damaged BSON is transcoded only if it is decoded, and to the same item', () => {
+  const byte = fc.oneof(fc.nat(255), fc.nat(19), fc.constantFrom(97, 98));
+  const property = fc.property(
+    documentsWith(ordinaryName),
+    fc.array(fc.tuple(fc.nat(), byte), { minLength: 8 }),
+    (document, damages) => {
+      for (const [place, byte] of damages) {
+        const bytes = encodeDocument(document);
+        bytes[place % bytes.length] = byte;
+        expectSameItem(bytes);
+        expectSameItem(bytes.subarray(0, place % bytes.length));
+      }
+    },
+  );
+  fc.assert(property, { numRuns: runs(2000) });
+});
+
+test.each(['=', '-', ' ', '_'])('base64 with %j anywhere in a long text is no binary data', (character) => {
+  for (const at of [0, 32_767, 32_768, 65_535, 70_000]) {
+    const a = 'A'.repeat(at) + character + 'A'.repeat(80_000 - at - 1);
+    expect(expectSameBson(stored(JSON.stringify({ _id: 1, a, 'a@bson': 'binary:0' })))).toBe(true);
+  }
+});
+
+test('large and deep documents are transcoded both ways, up to the depth that is stored', () => {
+  const nested = (levels) => (levels === 0 ? 1 : [nested(levels - 1)]);
+  const data = new Binary(Buffer.alloc(1 << 20, 'bytes'));
+  const large = doc({
+    _id: 1,
+    data,
+    text: '"é'.repeat(99_999),
+    zeros: Array(99_999).fill(0),
+    deep: nested(99),
+  });
+  expect(expectSameItem(encodeDocument(large))).toBe(true);
+  expect(expectSameBson(stored(toItemText(large)))).toBe(true);
+  expect(expectSameItem(encodeDocument(doc({ _id: 1, deep: nested(100) })))).toBe(false);
+  expect(receiveDocument(encodeDocument(large), 0, { containers: 100 })).toBeUndefined();
 });
 
 test.each([
@@ -146,6 +312,8 @@ test.each([
   '{"_id":1,"b":1,"2":-0,"c":{"\\u0061":1e400}}',
   '{"_id":1,"n":[-0,1E2,1.0,12345678901234567890,-2147483649]}',
   '{"_id":1,"a@bson":"double","a":1}',
+  '{"_id":1,"a":1,"b":2,"~a":3}',
+  '{"_id":1,"a":1,"a@bson":"long","a@bson":"double"}',
   '{"_id":1,"a":1,"b":2,"a@bson":"long"}',
   '{"_id":1,"a":1,"a@bson": "long"}',
   '{"_id":1,"a":"x","a@bson":"date","b":"ZZZZZZZZZZZZZZZZZZZZZZZZ","b@bson":"oid","c":1,"c@bson":7}',
@@ -158,7 +326,8 @@ test.each([
   `{"_id":1,"a":[${Array(16_000).fill(0)}]}`,
   `{"_id":1,"a":[${Array(60_000).fill(0)}]}`,
 ])('an item that the NoSQL API wrote is transcoded as it is read (%#)', (text) => {
-  expect(transcoded(text)).toBe(hex(fromItemText(text)));
+  expectSameBson(Buffer.from(text));
+  expectSameBson(stored(text));
 });
 
 test('types and field order survive BSON and the item mapping', () => {

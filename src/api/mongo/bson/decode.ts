@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { asBuffer } from '../../../base/index.ts';
+import { asBuffer, spells } from '../../../base/index.ts';
 import { Decimal128 } from './decimal128.ts';
 import { fail } from './mongo-error.ts';
 import {
@@ -11,11 +11,13 @@ import {
   type Doc,
   double,
   MAX_KEY,
+  type MaybeValue,
   MIN_KEY,
   ObjectId,
   Regex,
   ScopedCode,
   Timestamp,
+  TYPE_CODES,
   UNDEFINED,
   type Value,
 } from './values.ts';
@@ -41,15 +43,85 @@ export function decodeDocument(
   return new Decoder(asBuffer(bytes), offset, budget).fields<Doc>(new Map(), 0);
 }
 
+/** Gives the document at `offset` in another form than the decoder would, or leaves it to the decoder. */
+type Receive = (bytes: Buffer, offset: number, budget: DecodeBudget) => Doc | undefined;
+
+/** Decodes a command. Each element of its array `documents` is first offered to `receive`. */
+export function decodeCommand(bytes: Buffer, budget: DecodeBudget, receive: Receive): Doc {
+  return new Decoder(bytes, 0, budget, receive).fields<Doc>(new Map(), 0);
+}
+
+/** Decodes only the first top-level field of this name, of the document at `offset`. */
+export function decodeField(
+  bytes: Buffer,
+  offset: number,
+  name: Buffer,
+  budget: DecodeBudget = { containers: Infinity },
+): MaybeValue {
+  const last = offset + lengthAt(bytes, offset) - 1;
+  for (let at = offset + 4; at < last; at = endOfElement(bytes, at)) {
+    const nameEnd = at + 1 + name.length;
+    if (nameEnd < last && bytes[nameEnd] === 0 && spells(bytes, at + 1, name))
+      return new Decoder(bytes, nameEnd + 1, budget).value(bytes[at] as number, 1);
+  }
+  return undefined;
+}
+
+/** Decodes the value of this type at `offset`, and tells where it ends. */
+export function decodeValue(bytes: Buffer, offset: number, type: number): { value: Value; end: number } {
+  const decoder = new Decoder(bytes, offset, { containers: Infinity });
+  return { value: decoder.value(type, 1), end: decoder.position };
+}
+
+/** Where the element at `at` ends. It reads only the length of a value that has one. */
+export function endOfElement(bytes: Buffer, at: number): number {
+  const type = bytes[at] as number;
+  let start = at + 1;
+  while (bytes[start++]);
+  switch (type) {
+    case TYPE_CODES.string:
+      return start + 4 + lengthAt(bytes, start);
+    case TYPE_CODES.binData:
+      return start + 5 + lengthAt(bytes, start);
+    case TYPE_CODES.object:
+    case TYPE_CODES.array:
+    case TYPE_CODES.javascriptWithScope:
+      return start + lengthAt(bytes, start);
+    case TYPE_CODES.int:
+      return start + 4;
+    case TYPE_CODES.double:
+    case TYPE_CODES.long:
+    case TYPE_CODES.date:
+      return start + 8;
+    case TYPE_CODES.objectId:
+      return start + 12;
+    default:
+      return decodeValue(bytes, start, type).end;
+  }
+}
+
+function lengthAt(bytes: Buffer, at: number): number {
+  const length = at + 4 <= bytes.length ? bytes.readInt32LE(at) : -1;
+  return length < 0 ? invalid('a value runs past the end') : length;
+}
+
 class Decoder {
   readonly #bytes: Buffer;
   readonly #budget: DecodeBudget;
+  readonly #receive: Receive | undefined;
   #at: number;
+  /** Whether the decoder is within the top-level array `documents`. */
+  #isReceiving = false;
 
-  constructor(bytes: Buffer, at: number, budget: DecodeBudget) {
+  constructor(bytes: Buffer, at: number, budget: DecodeBudget, receive?: Receive) {
+    this.#receive = receive;
     this.#budget = budget;
     this.#bytes = bytes;
     this.#at = at;
+  }
+
+  get position(): number {
+    return this.#at;
   }
 
   fields<T extends Doc | Value[]>(into: T, depth: number): T {
@@ -60,7 +132,8 @@ class Decoder {
     while (this.#at < last) {
       const type = this.#bytes[this.#at++] as number;
       const name = this.#cstring();
-      const value = this.#value(type, depth + 1);
+      if (depth === 0) this.#isReceiving = type === TYPE_CODES.array && name === 'documents';
+      const value = this.value(type, depth + 1);
       if (Array.isArray(into)) into.push(value);
       else into.set(name, value);
     }
@@ -68,7 +141,7 @@ class Decoder {
     return into;
   }
 
-  #value(type: number, depth: number): Value {
+  value(type: number, depth: number): Value {
     const bytes = this.#bytes;
     switch (type) {
       case 1:
@@ -76,7 +149,7 @@ class Decoder {
       case 2:
         return this.#string();
       case 3:
-        return this.fields<Doc>(new Map(), depth);
+        return (this.#isReceiving && depth === 2 && this.#received()) || this.fields<Doc>(new Map(), depth);
       case 4:
         return this.fields<Value[]>([], depth);
       case 5: {
@@ -128,6 +201,12 @@ class Decoder {
       default:
         return invalid(`unknown type ${type}`);
     }
+  }
+
+  #received(): Doc | undefined {
+    const document = this.#receive?.(this.#bytes, this.#at, this.#budget);
+    if (document !== undefined) this.#at += this.#bytes.readInt32LE(this.#at);
+    return document;
   }
 
   /** Consumes bytes and returns where they start. */

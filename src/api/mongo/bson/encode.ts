@@ -7,6 +7,7 @@ import {
   isDoc,
   isInt32,
   type MaybeValue,
+  RawDocument,
   TYPE_CODES,
   type TypeName,
   typeName,
@@ -20,9 +21,10 @@ const SHORT_TEXT = 32;
 const SLACK = 32 + 2 * DEPTH_MAX;
 const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
 
-/** Encodes a document into a buffer of its own. */
-export function encodeDocument(document: Doc): Buffer {
+/** Encodes a document into a buffer of its own, behind `gap` bytes that hold anything. */
+export function encodeDocument(document: Doc, gap = 0): Buffer {
   const encoder = new Encoder();
+  encoder.at = gap;
   encoder.fields(document, 0);
   const bytes = encoder.bytes.subarray(0, encoder.at);
   return encoder.bytes === scratch ? Buffer.from(bytes) : bytes;
@@ -30,6 +32,13 @@ export function encodeDocument(document: Doc): Buffer {
 
 function checkDepth(depth: number): void {
   if (depth > DEPTH_MAX) fail('Overflow', `A value is nested deeper than ${DEPTH_MAX} levels`);
+}
+
+/** Room for the encoded documents of a reply and the fields behind them, so that its buffer grows once. */
+function sizeOfBatch(batch: readonly Value[]): number {
+  let size = 1024;
+  for (const document of batch) if (document instanceof RawDocument) size += 10 + document.bytes.length;
+  return size;
 }
 
 class Encoder {
@@ -41,9 +50,11 @@ class Encoder {
     const start = this.at;
     this.at += 4;
     if (isDoc(fields)) for (const [name, value] of fields) this.#field(name, value, depth);
-    else
+    else {
+      if (fields[0] instanceof RawDocument) this.#reserve(sizeOfBatch(fields));
       for (let index = 0; index < fields.length; index++)
         this.#field(`${index}`, fields[index] ?? null, depth);
+    }
     this.bytes[this.at++] = 0;
     this.bytes.writeInt32LE(this.at - start, start);
   }

@@ -2,7 +2,8 @@
 export { Collation, expandCollation, parseCollation } from './collation.ts';
 export { compareStrings, compareValues, isIdentical, keyOf, rankOf } from './compare.ts';
 export { compareNumbers, Decimal128, type Rounding } from './decimal128.ts';
-export { DEPTH_MAX, type DecodeBudget, decodeDocument } from './decode.ts';
+export { DEPTH_MAX, type DecodeBudget, decodeCommand, decodeDocument } from './decode.ts';
+export { receiveDocument } from './document-transcoder.ts';
 export { bsonSize, encodeDocument, heapSize } from './encode.ts';
 export { ISO_MS_MAX, parseExtendedJson, show, toExtendedJson, toTypedText } from './extended-json.ts';
 export {
@@ -17,9 +18,10 @@ export {
   jsonOf,
   STORED_DEPTH_MAX,
   toItem,
+  toItemBytes,
   toItemText,
 } from './item-mapping.ts';
-export { EncodedDocument } from './item-transcoder.ts';
+export { type FieldSelection, transcodeItem } from './item-transcoder.ts';
 export { CODES, type CodeName, fail, MongoError, unsupported } from './mongo-error.ts';
 export {
   Binary,

@@ -4,13 +4,14 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { Json, JsonObject } from '../../../base/index.ts';
+import { type Json, type JsonObject, spells } from '../../../base/index.ts';
 import { keyOf } from './compare.ts';
 import { Decimal128 } from './decimal128.ts';
 import { decodeDocument } from './decode.ts';
 import { encodeDocument } from './encode.ts';
 import { ISO_MS_MAX, toExtendedJson } from './extended-json.ts';
 import { fail, MongoError } from './mongo-error.ts';
+import { ReceivedDocument } from './received-document.ts';
 import {
   Binary,
   BsonSymbol,
@@ -35,7 +36,7 @@ import {
 
 export const ANNOTATION = '@bson';
 const ESCAPE = '~';
-export const SYSTEM_NAMES = new Set([
+const SYSTEM_NAMES = new Set([
   'id',
   'ttl',
   '_rid',
@@ -46,13 +47,24 @@ export const SYSTEM_NAMES = new Set([
   '_lsn',
   '_partitionKey',
 ]);
+const SYSTEM_NAME_BYTES = [...SYSTEM_NAMES].map((name) => Buffer.from(name));
+const UNDERSCORE = 0x5f;
 /** The first millisecond of the year 0. */
-const ISO_MS_MIN = -62_167_219_200_000;
+export const ISO_MS_MIN = -62_167_219_200_000;
 const OBJECT_ID = /^[\da-f]{24}$/;
 const ID_LENGTH_MAX = 255;
 export const STORED_DEPTH_MAX = 100;
 
-function itemName(name: string, isRoot: boolean): string {
+/** Whether these bytes spell the name of a system property. */
+export function isSystemNameAt(bytes: Buffer, from: number, to: number): boolean {
+  if (to - from > 'ttl'.length && bytes[from] !== UNDERSCORE) return false;
+  for (const name of SYSTEM_NAME_BYTES)
+    if (name.length === to - from && spells(bytes, from, name)) return true;
+  return false;
+}
+
+/** The name under which an item stores a field. */
+export function itemName(name: string, isRoot: boolean): string {
   if (name.endsWith(ANNOTATION) || name.endsWith(ESCAPE)) return ESCAPE + name + ESCAPE;
   const isReserved =
     name[0] === ESCAPE || isIndex(name) || name === '__proto__' || (isRoot && SYSTEM_NAMES.has(name));
@@ -151,6 +163,8 @@ export function toItem(document: Doc): JsonObject {
 }
 
 export const toItemText = (document: Doc): string => JSON.stringify(toItem(document));
+export const toItemBytes = (document: Doc): Buffer =>
+  document instanceof ReceivedDocument ? document.item : Buffer.from(toItemText(document));
 export const fromItemText = (text: string, fields?: ReadonlySet<string>): Doc =>
   fromItem(JSON.parse(text), fields);
 
@@ -235,6 +249,7 @@ export function checkStorable(document: Doc): Doc {
     fail('InvalidIdField', `The '_id' value cannot be of type ${typeName(id)}`);
   if (isDoc(id) && [...id.keys()].some((name) => /^\$(?!(ref|id|db)$)/.test(name)))
     fail('DollarPrefixedFieldName', "_id fields may not contain '$'-prefixed fields");
+  if (document instanceof ReceivedDocument) return document;
   checkStoredDepth(document, 1);
   return id === undefined || firstName(document) === '_id' ? document : new Map([['_id', id], ...document]);
 }

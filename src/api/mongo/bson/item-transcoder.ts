@@ -1,292 +1,369 @@
-/** From the text of an item straight to BSON, for documents that the server only sends. */
-import { endOfScalar, endOfString, endOfValue, type JsonObject, spells } from '../../../base/index.ts';
+/** From the text of an item straight to BSON, for documents that the server only sends (decision 126). */
+import {
+  endOfScalar,
+  endOfString,
+  endOfValue,
+  isNestedAt,
+  type JsonObject,
+  NAME_HASH_SEED,
+  NameStack,
+  nextNameHash,
+  ScratchBuffer,
+  spells,
+} from '../../../base/index.ts';
+import { systemTailOf } from '../../../resource/index.ts';
 import { encodeDocument } from './encode.ts';
-import { ANNOTATION, fromItemText, fromProperties, STORED_DEPTH_MAX, SYSTEM_NAMES } from './item-mapping.ts';
-import { isInt32, TYPE_CODES, type Value } from './values.ts';
+import { ANNOTATION, fromProperties, isSystemNameAt, STORED_DEPTH_MAX } from './item-mapping.ts';
+import { base64At, hexByteAt, numberAt, subtypeAt, timeAt } from './text-values.ts';
+import { isInt32, TYPE_CODES } from './values.ts';
 
-const code = (character: string): number => character.charCodeAt(0);
-const [QUOTE, BACKSLASH, COMMA, COLON] = [code('"'), code('\\'), code(','), code(':')];
-const [BRACE, BRACKET, AT, TILDE, UNDERSCORE] = [code('{'), code('['), code('@'), code('~'), code('_')];
-const [POINT, LETTER_A] = [code('.'), code('a')];
-const [ZERO, NINE, MINUS, TRUE, FALSE, NULL] = [
-  code('0'),
-  code('9'),
-  code('-'),
-  code('t'),
-  code('f'),
-  code('n'),
-];
-/** From an opening brace or bracket to the closing one. */
-const CLOSING = 2;
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const MINUS = 0x2d;
+const ZERO = 0x30;
+const NINE = 0x39;
+const COLON = 0x3a;
+const AT = 0x40;
+const BRACKET = 0x5b;
+const BACKSLASH = 0x5c;
+const CLOSING_BRACKET = 0x5d;
+const LETTER_F = 0x66;
+const LETTER_N = 0x6e;
+const LETTER_T = 0x74;
+const BRACE = 0x7b;
+const CLOSING_BRACE = 0x7d;
+const TILDE = 0x7e;
 
-const ITEM_BYTES_MAX = 32 << 10;
-/** Up to this length, a loop copies faster than a native call. */
-const SHORT_BYTES = 48;
-/** An array of digits grows most, from 2 to 11 bytes an element. */
-const out = Buffer.allocUnsafeSlow(8 * ITEM_BYTES_MAX);
-const view = new DataView(out.buffer);
+const NAME_BYTES_MAX = 512;
+/** So many bytes of a string are copied while its end is searched for. */
+const SHORT_BYTES = 40;
+/** Room for the type, name and value of an element, unless the value is nested or a long string. */
+const ELEMENT_BYTES = NAME_BYTES_MAX + SHORT_BYTES + 32;
 const SUFFIX = Buffer.from(`${ANNOTATION}":`);
-const quoted = (name: string): Buffer => Buffer.from(`"${name}"`);
-const [ID, DOUBLE, LONG, OID, DATE] = [
-  quoted('_id'),
-  quoted('double'),
-  quoted('long'),
-  quoted('oid'),
-  quoted('date'),
-];
-const SYSTEM = [...SYSTEM_NAMES].map(quoted);
-const TIME_FORM = Buffer.from('0000-00-00T00:00:00.000Z');
-const POWERS_OF_TEN = Array.from({ length: 16 }, (_, power) => Number(`1e${power}`));
-/** The type of a value that only the general way can read. */
+const ID = Buffer.from('_id');
+const DOUBLE = Buffer.from('"double"');
+const LONG = Buffer.from('"long"');
+const OID = Buffer.from('"oid"');
+const DATE = Buffer.from('"date"');
+/** In place of a type: only the general decoder can read the item. */
 const UNUSUAL = -1;
+/** In place of a type: the general decoder has to read this member, which has a rare annotation. */
+const RARE = -2;
 
-/** A stored document on its way to a cursor. As a `Doc` it is empty: only its bytes have the fields. */
-export class EncodedDocument extends Map<string, Value> {
-  readonly bytes: Buffer;
+const out = new ScratchBuffer();
+const names = new NameStack();
 
-  constructor(item: Buffer) {
-    super();
-    this.bytes = encodeItem(item);
-  }
+/** The fields that a projection includes or excludes. One with `below` is neither, but is entered. */
+export interface FieldSelection {
+  readonly isInclusion: boolean;
+  readonly fields: readonly SelectedField[];
 }
 
-/** The same bytes as `encodeDocument(fromItemText(text))`. */
-function encodeItem(text: Buffer): Buffer {
-  const transcoder = new Transcoder(text);
-  const isDone = text.length <= ITEM_BYTES_MAX && transcoder.object(0) !== UNUSUAL;
-  return isDone ? Buffer.from(out.subarray(0, transcoder.to)) : encodeDocument(fromItemText(text.toString()));
+interface SelectedField {
+  readonly name: Buffer;
+  readonly below: FieldSelection | undefined;
 }
 
-function isSystemName(text: Buffer, from: number, length: number): boolean {
-  for (const name of SYSTEM) if (name.length === length + 2 && spells(text, from, name)) return true;
-  return false;
+/**
+ * The same bytes as `encodeDocument(fromItemText(text))`, or as that of its projection. Undefined for some
+ * items that this API did not write, and for names that are escaped or very long or very many.
+ */
+export function transcodeItem(text: Buffer, selection?: FieldSelection): Buffer | undefined {
+  out.clear();
+  names.size = 0;
+  return new Transcoder(text).item(selection) ? out.take() : undefined;
 }
 
-/** Like `hexAt` and `timeAt`, gives NaN for any other text. */
-function digitsAt(text: Buffer, from: number, to: number): number {
-  let number = 0;
-  for (let at = from; at < to; at++) {
-    const digit = (text[at] as number) - ZERO;
-    if (!(digit >= 0 && digit <= 9)) return NaN;
-    number = 10 * number + digit;
-  }
-  return number;
+function fieldAt({ fields }: FieldSelection, text: Buffer, from: number, to: number) {
+  for (const field of fields)
+    if (field.name.length === to - from && spells(text, from, field.name)) return field;
+  return undefined;
 }
 
-function hexAt(text: Buffer, at: number): number {
-  const letter = (text[at] as number) - LETTER_A;
-  return letter >= 0 && letter < 6 ? 10 + letter : digitsAt(text, at, at + 1);
+function isKept({ isInclusion }: FieldSelection, field: SelectedField | undefined, isNested: boolean) {
+  return field?.below === undefined ? (field !== undefined) === isInclusion : isNested || !isInclusion;
 }
 
-function timeAt(text: Buffer, at: number): number {
-  for (let place = 4; place < TIME_FORM.length; place++)
-    if (TIME_FORM[place] !== ZERO && text[at + place] !== TIME_FORM[place]) return NaN;
-  const part = (from: number, length: number, least: number, most: number): number => {
-    const number = digitsAt(text, at + from, at + from + length);
-    return number >= least && number <= most ? number : NaN;
-  };
-  // `Date.UTC` takes the years below 100 for those of the 20th century.
-  const day = Date.UTC(part(0, 4, 100, 9999), part(5, 2, 1, 12) - 1, part(8, 2, 1, 31));
-  return (
-    day +
-    ((part(11, 2, 0, 23) * 60 + part(14, 2, 0, 59)) * 60 + part(17, 2, 0, 59)) * 1000 +
-    part(20, 3, 0, 999)
-  );
+function isNumeral(text: Buffer, from: number, to: number): boolean {
+  for (let at = from; at < to; at++)
+    if ((text[at] as number) < ZERO || (text[at] as number) > NINE) return false;
+  return to > from;
 }
 
-/** Up to 15 digits are an exact integer, and one division of exact numbers rounds correctly. */
-function numberAt(text: Buffer, from: number, end: number): number {
-  let point = from;
-  while (point < end && text[point] !== POINT) point++;
-  const scale = POWERS_OF_TEN[Math.max(0, end - point - 1)] as number;
-  const number =
-    end - from > 15 ? NaN : (digitsAt(text, from, point) * scale + digitsAt(text, point + 1, end)) / scale;
-  return Number.isNaN(number) ? Number(text.toString('latin1', from, end)) : number;
+function writeDouble(to: number, number: number): number {
+  out.view.setFloat64(to, number, true);
+  out.length = to + 8;
+  return TYPE_CODES.double;
+}
+
+function writeLong(to: number, number: number): number {
+  out.view.setUint32(to, number >>> 0, true);
+  out.view.setInt32(to + 4, Math.floor(number / 2 ** 32), true);
+  out.length = to + 8;
+  return TYPE_CODES.long;
 }
 
 /** Reads items as this API writes them: without spaces, `_id` first, each annotation behind its value. */
 class Transcoder {
-  /** The next byte to write. */
-  to = 0;
   #at = 0;
   readonly #text: Buffer;
-  /** The place of the first backslash that may lie ahead; -1 if there is none. */
-  #backslash: number;
+  /** Where the system properties start; -1 if the item does not end with them. */
+  readonly #tail: number;
+  /** The place of the first backslash behind the last long string; -1 before the first such string. */
+  #backslash = -1;
+  /** The last number that was read. */
+  #number = 0.5;
+  /** Whether the next field of the document must be `_id`. */
+  #expectsId = true;
 
   constructor(text: Buffer) {
     this.#text = text;
-    this.#backslash = text.indexOf(BACKSLASH);
+    this.#tail = systemTailOf(text);
+  }
+
+  item(selection: FieldSelection | undefined): boolean {
+    if (selection) this.#expectsId = isKept(selection, fieldAt(selection, ID, 0, ID.length), true);
+    return this.#text[0] === BRACE && this.#object(0, selection) !== UNUSUAL && !this.#expectsId;
   }
 
   /** Like the other methods that write a value, returns its type code. */
-  object(depth: number): number {
-    const [text, start] = [this.#text, this.to];
-    this.to += 4;
-    if (text[this.#at + 1] === BRACE + CLOSING) this.#at++;
+  #object(depth: number, selection: FieldSelection | undefined): number {
+    const text = this.#text;
+    const start = out.length;
+    const firstName = names.size;
+    out.length += 4;
+    if (text[this.#at + 1] === CLOSING_BRACE) this.#at++;
     else {
       do {
-        this.#at++;
-        if (!this.#member(depth, this.to === 4)) return UNUSUAL;
+        if (++this.#at === this.#tail && depth === 0) this.#at = text.length - 1;
+        else if (!this.#member(depth, firstName, selection)) return UNUSUAL;
       } while (text[this.#at] === COMMA);
     }
-    return this.to === 4 || text[this.#at] !== BRACE + CLOSING
-      ? UNUSUAL
-      : this.#end(start, TYPE_CODES.object);
+    names.size = firstName;
+    return text[this.#at] === CLOSING_BRACE ? this.#end(start, TYPE_CODES.object) : UNUSUAL;
   }
 
-  #array(depth: number): number {
-    const [text, start] = [this.#text, this.to];
-    this.to += 4;
-    if (text[this.#at + 1] === BRACKET + CLOSING) this.#at++;
-    for (let index = 0; text[this.#at] !== BRACKET + CLOSING; index++) {
-      if (index > 0 && text[this.#at] !== COMMA) return UNUSUAL;
-      this.#at++;
-      const head = this.to++;
-      if (index < 10) out[this.to++] = ZERO + index;
-      else this.to += out.write(`${index}`, this.to, 'latin1');
-      out[this.to++] = 0;
-      const type = this.#value(depth);
-      if (type === UNUSUAL) return UNUSUAL;
-      out[head] = type;
+  /** `notes` is where the array of the elements' annotations starts, or -1. */
+  #array(depth: number, selection: FieldSelection | undefined, notes: number): number {
+    const text = this.#text;
+    const start = out.length;
+    let beforeNote = notes;
+    out.length += 4;
+    if (text[this.#at + 1] === CLOSING_BRACKET) this.#at++;
+    for (let index = 0, isFirst = true; text[this.#at] !== CLOSING_BRACKET; isFirst = false) {
+      if (!isFirst && text[this.#at] !== COMMA) return UNUSUAL;
+      const from = ++this.#at;
+      let note = -1;
+      if (beforeNote >= 0) {
+        note = beforeNote + 1;
+        beforeNote = endOfValue(text, note);
+        if (text[beforeNote] === CLOSING_BRACKET) beforeNote = -1;
+        else if (text[beforeNote] !== COMMA) return UNUSUAL;
+      }
+      if (selection?.isInclusion && !isNestedAt(text, from)) {
+        this.#at = endOfScalar(text, from);
+        continue;
+      }
+      out.reserve(ELEMENT_BYTES);
+      const head = out.length++;
+      if (index < 10) out.byte(ZERO + index);
+      else out.text(`${index}`);
+      out.byte(0);
+      index++;
+      const to = out.length;
+      let type = this.#value(depth, selection, note >= 0 && text[note] === BRACKET ? note : -1);
+      if (type > 0 && note >= 0 && text[note] === QUOTE) type = this.#retyped(type, to, note, from, this.#at);
+      if (type < 0) return type;
+      out.bytes[head] = type;
     }
     return this.#end(start, TYPE_CODES.array);
   }
 
   #end(start: number, type: number): number {
     this.#at++;
-    out[this.to++] = 0;
-    view.setInt32(start, this.to - start, true);
+    out.byte(0);
+    out.view.setInt32(start, out.length - start, true);
     return type;
   }
 
-  #member(depth: number, isFirst: boolean): boolean {
-    const [text, from, head] = [this.#text, this.#at, this.to];
-    const initial = text[from + 1] as number;
-    // JavaScript moves the names that are numerals to the front.
-    if (text[from] !== QUOTE || (initial >= ZERO && initial <= NINE)) return false;
-    let [at, to] = [from + 1, head + 1];
-    for (let byte = initial; byte !== QUOTE; byte = text[++at] as number) {
-      if (byte === BACKSLASH || at >= text.length) return false;
-      out[to++] = byte;
+  /** Reads a name, and passes by its value unless the document shows it. False stands for UNUSUAL. */
+  #member(depth: number, firstName: number, selection: FieldSelection | undefined): boolean {
+    const text = this.#text;
+    const from = this.#at;
+    if (text[from] !== QUOTE) return false;
+    out.reserve(ELEMENT_BYTES);
+    const { bytes } = out;
+    const isEscaped = text[from + 1] === TILDE;
+    const nameFrom = from + (isEscaped ? 2 : 1);
+    let nameTo = nameFrom;
+    let to = out.length + 1;
+    let hash = NAME_HASH_SEED;
+    for (let byte = text[nameTo] as number; byte !== QUOTE; byte = text[++nameTo] as number) {
+      if (byte === BACKSLASH || nameTo - nameFrom === NAME_BYTES_MAX) return false;
+      bytes[to++] = byte;
+      hash = nextNameHash(hash, byte);
     }
-    out[to++] = 0;
-    const [length, start] = [at - from - 1, at + 2];
-    if (text[at + 1] !== COLON || (length >= ANNOTATION.length && text[at - ANNOTATION.length] === AT))
+    bytes[to++] = 0;
+    const start = nameTo + 2;
+    const mayBeNote = nameTo - from > ANNOTATION.length && text[nameTo - ANNOTATION.length] === AT;
+    if (text[nameTo + 1] !== COLON || (mayBeNote && spells(text, nameTo - ANNOTATION.length, SUFFIX)))
       return false;
-    if (depth === 0 && (isFirst || initial === UNDERSCORE || length <= 3)) {
-      if (isSystemName(text, from, length)) {
-        this.#at = endOfValue(text, start);
-        return true;
-      }
-      if (isFirst !== spells(text, from, ID)) return false;
+    // JavaScript moves the names that are numerals to the front.
+    if (isEscaped ? text[nameTo - 1] === TILDE : isNumeral(text, nameFrom, nameTo)) return false;
+    if (depth === 0 && !isEscaped && isSystemNameAt(text, nameFrom, nameTo)) {
+      this.#at = endOfValue(text, start);
+      return true;
     }
-    [this.#at, this.to] = [start, to];
-    let type = this.#value(depth);
+    if (this.#expectsId && (nameTo - nameFrom !== ID.length || !spells(text, nameFrom, ID))) return false;
+    this.#expectsId = false;
+    if (!names.add(firstName, hash)) return false;
+    const field = selection && fieldAt(selection, text, nameFrom, nameTo);
+    if (selection === undefined || isKept(selection, field, isNestedAt(text, start)))
+      return this.#field(depth, field?.below, from, start, to);
+    const end = endOfValue(text, start);
+    const note = this.#annotationAt(from, start, end);
+    this.#at = note < 0 ? end : endOfValue(text, note);
+    return true;
+  }
+
+  /** Writes at `to` the value that starts at `start`, of the member at `from`. The name is in place. */
+  #field(depth: number, selection: FieldSelection | undefined, from: number, start: number, to: number) {
+    const text = this.#text;
+    const head = out.length;
+    // Looking ahead costs a pass, and arrays of documents seldom have an annotation.
+    const looksAhead = text[start] === BRACKET && text[start + 1] !== BRACE;
+    const ahead = looksAhead ? this.#annotationAt(from, start, endOfValue(text, start)) : -1;
+    const notes = ahead >= 0 && text[ahead] === BRACKET ? ahead : -1;
+    this.#at = start;
+    out.length = to;
+    let type = this.#value(depth, selection, notes);
     if (type === UNUSUAL) return false;
-    const [end, note] = [this.#at, this.#annotationAt(from, length)];
+    const end = type === RARE ? endOfValue(text, start) : this.#at;
+    const note = this.#annotationAt(from, start, end);
     if (note >= 0) {
       this.#at = endOfValue(text, note);
-      type = this.#retyped(type, to, note, start, end);
+      if (note !== notes) type = this.#retyped(type, to, note, start, end);
     }
-    if (type !== UNUSUAL && initial !== TILDE) out[head] = type;
+    if (type !== RARE) out.bytes[head] = type;
+    else if (selection !== undefined) return false;
     else {
       const member = JSON.parse(`{${text.toString('utf8', from, this.#at)}}`) as JsonObject;
       const field = encodeDocument(fromProperties(member));
-      this.to = head + field.copy(out, head, 4, field.length - 1);
+      out.length = head;
+      out.copy(field, 4, field.length - 1);
     }
     return true;
   }
 
-  /** Where the annotation starts, if the next member is that of the name at `from`; else -1. */
-  #annotationAt(from: number, length: number): number {
-    const [text, next] = [this.#text, this.#at + 1];
-    const suffix = next + 1 + length;
-    if (text[suffix] !== AT || text[this.#at] !== COMMA) return -1;
-    for (let at = 0; at <= length; at++) if (text[next + at] !== text[from + at]) return -1;
-    for (let at = 1; at < SUFFIX.length; at++) if (text[suffix + at] !== SUFFIX[at]) return -1;
-    const start = suffix + SUFFIX.length;
-    return text[start] === QUOTE || text[start] === BRACKET ? start : -1;
+  /** Where the annotation of the member at `from` starts, or -1. Its value is from `start` to `end`. */
+  #annotationAt(from: number, start: number, end: number): number {
+    const text = this.#text;
+    const length = start - from - 2;
+    const suffix = end + 1 + length;
+    if (suffix >= text.length || text[suffix] !== AT || text[end] !== COMMA) return -1;
+    for (let at = 0; at < length; at++) if (text[end + 1 + at] !== text[from + at]) return -1;
+    if (!spells(text, suffix, SUFFIX)) return -1;
+    const note = suffix + SUFFIX.length;
+    return text[note] === QUOTE || text[note] === BRACKET ? note : -1;
   }
 
   /** Rewrites the value at `to` if the annotation at `note` is a common one. Its text starts at `start`. */
   #retyped(type: number, to: number, note: number, start: number, end: number): number {
     const text = this.#text;
-    if (type === TYPE_CODES.int && spells(text, note, DOUBLE))
-      return this.#double(to, view.getInt32(to, true));
-    if (type === TYPE_CODES.int && spells(text, note, LONG)) return this.#long(to, view.getInt32(to, true));
+    if (type === TYPE_CODES.int || type === TYPE_CODES.long) {
+      if (spells(text, note, DOUBLE)) return writeDouble(to, this.#number);
+      return spells(text, note, LONG) ? writeLong(to, this.#number) : RARE;
+    }
+    if (type !== TYPE_CODES.string) return RARE;
     // An ObjectId and a date both have 24 characters.
-    if (type !== TYPE_CODES.string || end - start !== 26) return UNUSUAL;
-    if (spells(text, note, OID)) {
+    if (end - start === 26 && spells(text, note, OID)) {
+      const { bytes } = out;
       for (let at = 0; at < 12; at++) {
-        const byte = 16 * hexAt(text, start + 1 + 2 * at) + hexAt(text, start + 2 + 2 * at);
-        if (Number.isNaN(byte)) return UNUSUAL;
-        out[to + at] = byte;
+        const byte = hexByteAt(text, start + 1 + 2 * at);
+        if (byte < 0) return RARE;
+        bytes[to + at] = byte;
       }
-      this.to = to + 12;
+      out.length = to + 12;
       return TYPE_CODES.objectId;
     }
-    const ms = spells(text, note, DATE) ? timeAt(text, start + 1) : NaN;
-    if (Number.isNaN(ms)) return UNUSUAL;
-    this.#long(to, ms);
-    return TYPE_CODES.date;
+    if (end - start === 26 && spells(text, note, DATE)) {
+      const ms = timeAt(text, start + 1);
+      if (Number.isNaN(ms)) return RARE;
+      writeLong(to, ms);
+      return TYPE_CODES.date;
+    }
+    const subtype = subtypeAt(text, note);
+    out.length = to + 5;
+    if (subtype < 0 || !base64At(text, start + 1, end - 1, out)) return RARE;
+    out.view.setInt32(to, out.length - to - 5, true);
+    out.bytes[to + 4] = subtype;
+    return TYPE_CODES.binData;
   }
 
-  #value(depth: number): number {
-    const [text, from] = [this.#text, this.#at];
+  /** The output has room for ELEMENT_BYTES from the start of the element. */
+  #value(depth: number, selection: FieldSelection | undefined, notes: number): number {
+    const text = this.#text;
+    const from = this.#at;
     const initial = text[from] as number;
     if (initial === QUOTE) return this.#string();
     if (initial === BRACE || initial === BRACKET) {
       if (depth >= STORED_DEPTH_MAX) return UNUSUAL;
-      return initial === BRACE ? this.object(depth + 1) : this.#array(depth + 1);
+      return initial === BRACE
+        ? this.#object(depth + 1, selection)
+        : this.#array(depth + 1, selection, notes);
     }
-    if (initial === MINUS || (initial >= ZERO && initial <= NINE)) return this.#number();
-    if (initial !== TRUE && initial !== FALSE && initial !== NULL) return UNUSUAL;
-    this.#at += initial === FALSE ? 5 : 4;
-    if (initial === NULL) return TYPE_CODES.null;
-    out[this.to++] = Number(initial === TRUE);
+    if (initial === MINUS || (initial >= ZERO && initial <= NINE)) {
+      this.#at = endOfScalar(text, from);
+      return this.#writeNumber(numberAt(text, from, this.#at));
+    }
+    if (initial !== LETTER_T && initial !== LETTER_F && initial !== LETTER_N) return UNUSUAL;
+    this.#at += initial === LETTER_F ? 5 : 4;
+    if (initial === LETTER_N) return TYPE_CODES.null;
+    out.byte(initial === LETTER_T ? 1 : 0);
     return TYPE_CODES.bool;
   }
 
   #string(): number {
-    const [text, from, start] = [this.#text, this.#at + 1, this.to];
-    this.#at = endOfString(text, this.#at);
-    const end = this.#at - 1;
+    const text = this.#text;
+    const from = this.#at + 1;
+    const { bytes, length: start } = out;
+    let at = from;
     let to = start + 4;
-    if (this.#backslash >= 0 && this.#backslash < end) {
-      to += out.write(JSON.parse(text.toString('utf8', from - 1, end + 1)) as string, to);
-      this.#backslash = text.indexOf(BACKSLASH, end);
-    } else if (end - from > SHORT_BYTES) to += text.copy(out, to, from, end);
-    else for (let at = from; at < end; at++) out[to++] = text[at] as number;
-    out[to++] = 0;
-    view.setInt32(start, to - start - 4, true);
-    this.to = to;
+    let byte = text[at] as number;
+    for (; byte !== QUOTE && byte !== BACKSLASH && at - from < SHORT_BYTES; byte = text[++at] as number)
+      bytes[to++] = byte;
+    out.length = to;
+    this.#at = byte === QUOTE ? at + 1 : this.#restOfString(at, start);
+    out.byte(0);
+    out.view.setInt32(start, out.length - start - 4, true);
     return TYPE_CODES.string;
   }
 
-  #number(): number {
-    const [text, from] = [this.#text, this.#at];
-    const end = endOfScalar(text, from);
-    this.#at = end;
-    const number = numberAt(text, from, end);
+  /** Copies the string from `from` on, or writes it again at `start` if it has an escape. Returns its end. */
+  #restOfString(from: number, start: number): number {
+    const text = this.#text;
+    if (this.#backslash < from) {
+      const found = text.indexOf(BACKSLASH, from);
+      this.#backslash = found < 0 ? text.length : found;
+    }
+    const quote = text.indexOf(QUOTE, from);
+    if (quote < this.#backslash) {
+      out.copy(text, from, quote);
+      return quote + 1;
+    }
+    const end = endOfString(text, this.#at);
+    out.length = start + 4;
+    out.text(JSON.parse(text.toString('utf8', this.#at, end)) as string);
+    return end;
+  }
+
+  #writeNumber(number: number): number {
+    const to = out.length;
+    this.#number = number;
     if (!isInt32(number))
-      return Number.isSafeInteger(number) && number !== 0
-        ? this.#long(this.to, number)
-        : this.#double(this.to, number);
-    view.setInt32(this.to, number, true);
-    this.to += 4;
+      return Number.isSafeInteger(number) && number !== 0 ? writeLong(to, number) : writeDouble(to, number);
+    out.view.setInt32(to, number, true);
+    out.length = to + 4;
     return TYPE_CODES.int;
-  }
-
-  #double(to: number, number: number): number {
-    view.setFloat64(to, number, true);
-    this.to = to + 8;
-    return TYPE_CODES.double;
-  }
-
-  #long(to: number, number: number): number {
-    view.setUint32(to, number >>> 0, true);
-    view.setInt32(to + 4, Math.floor(number / 2 ** 32), true);
-    this.to = to + 8;
-    return TYPE_CODES.long;
   }
 }

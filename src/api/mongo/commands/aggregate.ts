@@ -5,11 +5,11 @@ import { openChangeStream } from '../change-stream/change-stream.ts';
 import { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { madePatient } from '../patient-operation.ts';
-import { type Batches, runPipeline } from '../pipeline/index.ts';
+import { runPipeline } from '../pipeline/index.ts';
 import { batchesOf, planAggregation } from '../query/aggregation.ts';
 import { indexStats } from '../query/index-usage.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
-import { sourceOf } from '../session/cursors.ts';
+import { type CursorSource, sourceOf } from '../session/cursors.ts';
 import { planOnView, viewOf } from '../views/view-reads.ts';
 import { storageStats } from './diagnostics.ts';
 import { explainCommand } from './explain.ts';
@@ -33,26 +33,29 @@ async function aggregate(operation: Operation): Promise<Doc> {
   if (writes) madePatient(operation);
   const source = stages[0]?.has('$changeStream')
     ? await openChangeStream(operation, name, stages)
-    : sourceOf(await resultsOf(operation, name !== undefined, stages));
+    : await resultsOf(operation, name !== undefined, stages);
   // An output stage runs now, even if the first batch may hold no document.
   if (writes) while (await source.next(0)) await operation.pause();
   return operation.services.cursors.open(operation, name ?? '$cmd.aggregate', source);
 }
 
-async function resultsOf(operation: Operation, hasCollection: boolean, stages: Doc[]): Promise<Batches> {
+async function resultsOf(operation: Operation, hasCollection: boolean, stages: Doc[]): Promise<CursorSource> {
   const [first = new Map(), ...rest] = stages;
   const report = await reportOf(operation, first);
   if (report !== undefined)
-    return runPipeline(rest, batchesOf(report), pipelineContext(operation, operation.contextFor(undefined)));
+    return sourceOf(
+      runPipeline(rest, batchesOf(report), pipelineContext(operation, operation.contextFor(undefined))),
+    );
   if (!hasCollection && !first.has('$documents'))
     throw new MongoError(
       'InvalidNamespace',
       `{aggregate: 1} is not valid for '${firstName(first)}'; a collection is required.`,
     );
   const view = hasCollection ? viewOf(operation) : undefined;
-  if (view !== undefined) return planOnView(operation, view).results;
+  if (view !== undefined) return sourceOf(planOnView(operation, view).results);
   const collection = hasCollection ? operation.services.catalog.find(operation.namespace) : undefined;
-  return planAggregation(operation, collection, stages).results;
+  const { results, encode } = planAggregation(operation, collection, stages, true);
+  return sourceOf(results, encode);
 }
 
 async function reportOf(operation: Operation, stage: Doc): Promise<Doc[] | undefined> {

@@ -6,6 +6,7 @@ import {
   doc,
   keyOf,
   MongoError,
+  RawDocument,
   unsupported,
   type Value,
 } from '../bson/index.ts';
@@ -19,18 +20,21 @@ import { compileProjection } from '../projection/index.ts';
 import { projectedFields } from '../query/covered-fields.ts';
 import { ordered, sliced } from '../query/ordering.ts';
 import { type Query, queryOf } from '../query/query.ts';
+import { itemEncoder } from '../query/sent-items.ts';
 import { cursorReply, sourceOf } from '../session/cursors.ts';
 import { countInView, findInView, planOnView, viewOf } from '../views/view-reads.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 
 const UNSUPPORTED_OPTIONS = ['returnKey', 'showRecordId'];
-const SHAPING_OPTIONS = ['projection', 'sort', 'skip'];
 
-/** The query's documents under the command's sort, skip, limit and projection. */
+/** The query's documents under the command's sort, skip, limit and, unless only sent, projection. */
 export function findResults(query: Query): Batches {
   const { operation, options, matcher } = query;
   const projection = operation.document('projection');
-  const project = projection?.size ? compileProjection(projection, options.context, matcher) : undefined;
+  const project =
+    projection?.size && !options.isOnlySent
+      ? compileProjection(projection, options.context, matcher)
+      : undefined;
   const skip = operation.count('skip') ?? 0;
   const limit = operation.count('limit') || undefined;
   const input = ordered(
@@ -47,9 +51,8 @@ async function find(operation: Operation): Promise<Doc> {
   const view = viewOf(operation);
   if (view !== undefined)
     return cursors.open(operation, operation.namespace.container, sourceOf(findInView(operation, view)));
-  const isOnlySent = !operation.document('projection')?.size && !operation.flag('tailable');
-  const query = queryOf(operation, 'filter', operation, { isOnlySent });
-  const { namespace, buffer, body } = operation;
+  const query = queryOf(operation, 'filter', operation, !operation.flag('tailable'));
+  const { namespace, body } = operation;
   operation.flag('allowDiskUse');
   // A hint for reading the oplog, which MongoDB itself has not needed since 4.4.
   operation.flag('oplogReplay');
@@ -59,10 +62,14 @@ async function find(operation: Operation): Promise<Doc> {
   if (operation.flag('tailable')) return cursors.open(operation, namespace.container, await openTail(query));
   if (operation.flag('awaitData'))
     throw new MongoError('FailedToParse', "Cannot set 'awaitData' without also setting 'tailable'");
-  const isPointRead = query.plan?.key && !buffer && !SHAPING_OPTIONS.some((option) => body.has(option));
-  if (isPointRead && operation.count('batchSize') !== 0)
-    return cursorReply('firstBatch', await query.readByKey(), 0n, nameOf(namespace));
-  return cursors.open(operation, namespace.container, sourceOf(findResults(query)));
+  const { isOnlySent, context } = query.options;
+  const encode = isOnlySent ? itemEncoder(operation.document('projection'), context) : undefined;
+  const isPointRead = query.plan?.key && !body.has('sort') && !body.has('skip');
+  if (encode && isPointRead && operation.count('batchSize') !== 0) {
+    const batch = (await query.readByKey()).map((document) => new RawDocument(encode(document)));
+    return cursorReply('firstBatch', batch, 0n, nameOf(namespace));
+  }
+  return cursors.open(operation, namespace.container, sourceOf(findResults(query), encode));
 }
 
 async function count(operation: Operation): Promise<Doc> {
@@ -136,7 +143,7 @@ export const READ_COMMANDS: Commands = {
       'allowDiskUse',
     ],
     ...['tailable', 'awaitData'],
-    ...['allowPartialResults', 'oplogReplay', ...SHAPING_OPTIONS, ...UNSUPPORTED_OPTIONS],
+    ...['allowPartialResults', 'oplogReplay', 'projection', 'sort', 'skip', ...UNSUPPORTED_OPTIONS],
   ]),
   count: readCommand(count, ['query', 'skip', 'limit']),
   distinct: readCommand(distinct, ['key', 'query']),

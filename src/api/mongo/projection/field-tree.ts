@@ -1,4 +1,12 @@
-import { type Doc, fail, heapSize, isDoc, type MaybeValue, type Value } from '../bson/index.ts';
+import {
+  type Doc,
+  type FieldSelection,
+  fail,
+  heapSize,
+  isDoc,
+  type MaybeValue,
+  type Value,
+} from '../bson/index.ts';
 import { checkValueSize, type Expression, MEMORY_BYTES_MAX } from '../expression/index.ts';
 
 /** What a projection does with a field: names it, reshapes its value, computes it, or goes into it. */
@@ -33,6 +41,15 @@ export class FieldTree {
       if (kept !== undefined) result.set(name, kept);
     }
     return result;
+  }
+
+  /** What `select` does, for a tree that only names fields. */
+  selection(isInclusion: boolean): FieldSelection {
+    const fields = [...this.rules].map(([name, rule]) => ({
+      name: Buffer.from(name),
+      below: rule instanceof FieldTree ? rule.selection(isInclusion) : undefined,
+    }));
+    return { isInclusion, fields };
   }
 
   /** Sets the computed fields in `target`. */

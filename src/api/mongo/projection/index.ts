@@ -1,2 +1,10 @@
 /** Projections of `find` and of pipeline stages. */
-export { compileProjection, compileReshapes, RESHAPES, type Reshape, stageParts } from './projection.ts';
+export {
+  compileProjection,
+  compileReshapes,
+  compileSelection,
+  isSelection,
+  RESHAPES,
+  type Reshape,
+  stageParts,
+} from './projection.ts';

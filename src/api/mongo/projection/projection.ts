@@ -1,5 +1,6 @@
 import {
   type Doc,
+  type FieldSelection,
   fail,
   isDoc,
   isNumeric,
@@ -111,9 +112,18 @@ class ProjectionBuilder {
     fail(31254, `Cannot do exclusion on field ${path} in inclusion projection`);
   }
 
+  get #includes(): boolean {
+    return this.#isInclusion ?? this.#keepsId ?? false;
+  }
+
+  /** Call it after `build`. */
+  selection(): FieldSelection {
+    return this.#tree.selection(this.#includes);
+  }
+
   build(matcher?: Matcher): Reshape {
     const [tree, positional] = [this.#tree, this.#positional];
-    const isInclusion = this.#isInclusion ?? this.#keepsId ?? false;
+    const isInclusion = this.#includes;
     if ((this.#keepsId ?? true) === isInclusion && !tree.rules.has('_id')) tree.insert(['_id'], true);
     return (root) => {
       const source = positional ? (keepMatched(root, positional, matcher?.position(root)) as Doc) : root;
@@ -127,6 +137,23 @@ export function compileProjection(spec: Doc, context: Context, matcher?: Matcher
   const builder = new ProjectionBuilder(context);
   for (const [path, value] of leavesOf(spec)) builder.findLeaf(path, value);
   return builder.build(matcher);
+}
+
+/** Whether a projection only includes or excludes paths. */
+export function isSelection(spec: Doc): boolean {
+  return leavesOf(spec).every(
+    ([path, value]) => (typeof value === 'boolean' || isNumeric(value)) && !path.endsWith('.$'),
+  );
+}
+
+/** Compiles such a projection, for stored items and for documents. */
+export function compileSelection(
+  spec: Doc,
+  context: Context,
+): { selection: FieldSelection; project: Reshape } {
+  const builder = new ProjectionBuilder(context);
+  for (const [path, value] of leavesOf(spec)) builder.leaf(path, value);
+  return { project: builder.build(), selection: builder.selection() };
 }
 
 function project(spec: Value, context: Context): Reshape {

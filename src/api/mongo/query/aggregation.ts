@@ -7,6 +7,7 @@ import { groupedFields } from './covered-fields.ts';
 import { ordered, sliced } from './ordering.ts';
 import { pipelineContext } from './pipeline-context.ts';
 import { Query } from './query.ts';
+import { itemEncoder, type ResultEncoder, sentOptions, splitProjection } from './sent-items.ts';
 
 /** The stage that drivers send for `countDocuments`. */
 const COUNT_STAGE = keyOf(doc({ $group: { _id: 1, n: { $sum: 1 } } }));
@@ -19,12 +20,16 @@ export interface Aggregation {
   readonly results: Batches;
   /** Whether `results` only counts, without reading `input`. */
   readonly isCount: boolean;
+  /** Set if the results carry their stored items, and only this function can read them. */
+  readonly encode: ResultEncoder | undefined;
 }
 
+/** `isSent`: the caller passes the results to a cursor unread, with `encode`. */
 export function planAggregation(
   operation: Operation,
   collection: Collection | undefined,
   stages: Doc[],
+  isSent = false,
 ): Aggregation {
   const context = operation.contextFor(collection);
   const geoField = collection?.indexes.flatMap(({ geoFields }) => geoFields)[0];
@@ -34,8 +39,15 @@ export function planAggregation(
   const remaining = [...stages];
   const { filter: match, sort } = takeLeading(remaining);
   const filter = match ?? geoNearFilter(stages[0]?.get('$geoNear'), geoField);
-  const fields = fieldsNeeded(stages);
-  const query = new Query(operation, collection, { filter, context, hint: operation.value('hint'), fields });
+  const plain = isSent ? splitProjection(remaining) : undefined;
+  const sent = plain && sentOptions(operation, collection, { filter, sort, projection: plain.projection });
+  const decoded = sent ?? { fields: fieldsNeeded(stages) };
+  const query = new Query(operation, collection, {
+    filter,
+    context,
+    hint: operation.value('hint'),
+    ...decoded,
+  });
 
   const limit = limitOf(remaining);
   const grouped = groupedFields(remaining[0]);
@@ -49,7 +61,8 @@ export function planAggregation(
     input,
     remaining,
     isCount,
-    results: isCount ? counted(query) : runPipeline(remaining, input, pipeline),
+    results: isCount ? counted(query) : runPipeline(sent ? plain.others : remaining, input, pipeline),
+    encode: sent && itemEncoder(plain.projection, context),
   };
 }
 

@@ -40,7 +40,8 @@ export async function* sortMatches(
   const { options, operation } = query;
   const hasScore = [...sort.values()].some(isDoc) || options.filter.has('$text');
   const isSmall = limit !== undefined && limit <= STORED_ROWS_MAX;
-  if (!isSmall || hasScore || operation.buffer !== undefined)
+  // A result that is only sent carries its row already.
+  if (!isSmall || hasScore || options.isOnlySent || operation.buffer !== undefined)
     return yield* sortInMemory(query, pages ? query.documentsOf(pages) : query.byPaths(), sort, limit);
   const keys = query.partial([...sort.keys()], pages, (document, row) =>
     document.set(STORED_ROW, new Binary(row, 0)),

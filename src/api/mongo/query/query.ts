@@ -1,14 +1,7 @@
 import type { JsonObject } from '../../../base/index.ts';
 import { mapScanPage, type ScanRequest, type ScanResult, type SortedRequest } from '../../../engine/index.ts';
 import { scanPages } from '../../protocol/index.ts';
-import {
-  type Doc,
-  EncodedDocument,
-  fromItem,
-  fromProperties,
-  type MaybeValue,
-  MongoError,
-} from '../bson/index.ts';
+import { type Doc, fromItem, fromProperties, type MaybeValue, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Index } from '../catalog/index-definition.ts';
 import type { Context } from '../expression/index.ts';
@@ -22,6 +15,7 @@ import { type IndexPage, type IndexScan, openIndexScan, type Wanted } from './in
 import { noteUse } from './index-usage.ts';
 import { Plan } from './plan.ts';
 import { RowDecoder, RowMatcher, type TopFields, topFieldsOf } from './row-matcher.ts';
+import { sentOptions, withItem } from './sent-items.ts';
 
 /** Pages grow, so that a small limit reads little and a long scan makes few requests. */
 const FIRST_PAGE_ITEMS = 128;
@@ -39,7 +33,7 @@ export interface QueryOptions extends KeyLimits {
   readonly hint?: MaybeValue;
   /** The top-level fields that the filter and the caller need; all by default. */
   readonly fields?: ReadonlySet<string> | undefined;
-  /** The caller passes the results to a cursor unread, so they may be `EncodedDocument`s. */
+  /** The caller passes the results to a cursor unread, and each carries its item; see sent-items.ts. */
   readonly isOnlySent?: boolean | undefined;
 }
 
@@ -115,7 +109,6 @@ export class Query {
 
   /** The final documents of rows that match. */
   build(rows: readonly Buffer[]): Doc[] {
-    if (this.options.isOnlySent) return rows.map((row) => new EncodedDocument(row));
     const decoder = new RowDecoder(this.options.fields);
     decoder.expect(rows);
     return rows.map((row) => decoder.decode(row));
@@ -131,7 +124,7 @@ export class Query {
   async *#encoded(pages: AsyncIterable<IndexPage>): AsyncIterable<Doc[]> {
     const encode = (row: Buffer) => {
       this.operation.matchedBytes += row.length;
-      return new EncodedDocument(row);
+      return withItem(new Map(), row);
     };
     for await (const page of pages) {
       if (!page.isAsPlanned) yield* this.#match(this.#slices(page));
@@ -275,7 +268,9 @@ export class Query {
   async #rowsByKey(): Promise<readonly Buffer[]> {
     const { operation, collection, plan } = this;
     if (collection === undefined || plan?.key === undefined) return [];
-    const request = { path: collection.path, keys: [plan.key], ...operation.readContext };
+    // With the time in place, the engine's copy of the request keeps its shape, which is faster.
+    const requestedAtMs = operation.services.runtime.monotonicMs();
+    const request = { path: collection.path, keys: [plan.key], requestedAtMs, ...operation.readContext };
     const { rows, charge } = await operation.reads.readMany(request);
     operation.transaction?.noteRead({ collection, key: plan.key }, rows[0]);
     operation.charge += charge;
@@ -329,7 +324,9 @@ export class Query {
     const tested = plan?.key ? undefined : filterFields(options.filter, []);
     let kept: TopFields = tested && paths ? topFieldsOf(paths) : options.fields;
     // A transaction notes the key of each document that it reads.
-    if (operation.transaction) kept = undefined;
+    if (operation.transaction && !options.isOnlySent) kept = undefined;
+    // While a hinted index is being built, its fields order the documents.
+    if (options.isOnlySent && plan?.hinted) kept = undefined;
     return new RowMatcher(matcher, tested && topFieldsOf(tested), kept);
   }
 
@@ -339,7 +336,7 @@ export class Query {
     matcher.match(rows, (document, row) => {
       if (collection) operation.transaction?.noteRead({ collection, key: collection.keyOf(document) }, row);
       operation.matchedBytes += row.length;
-      kept.push(keep(document, row));
+      kept.push(keep(this.options.isOnlySent ? withItem(document, row) : document, row));
     });
     return kept;
   }
@@ -350,20 +347,28 @@ export function wholeCollection(operation: Operation, collection: Collection): Q
   return new Query(operation, collection, { filter: new Map(), context: operation.contextFor(collection) });
 }
 
-/** The query of a command or write statement whose filter is in `filterField`. */
+/** The query of a command or write statement whose filter is in `filterField`. `isSent` is for `find`. */
 export function queryOf(
   operation: Operation,
   filterField: string,
   statement: Fields = operation,
-  { isOnlySent }: Pick<QueryOptions, 'isOnlySent'> = {},
+  isSent = false,
 ): Query {
   const collection = operation.services.catalog.find(operation.namespace);
+  const filter = statement.document(filterField) ?? new Map();
+  const shape = isSent && {
+    filter,
+    sort: statement.document('sort'),
+    projection: statement.document('projection'),
+  };
+  const sent = shape ? sentOptions(operation, collection, shape) : undefined;
   return new Query(operation, collection, {
-    filter: statement.document(filterField) ?? new Map(),
+    filter,
     context: operation.contextFor(collection, statement),
     hint: statement.value('hint'),
     min: statement.document('min'),
     max: statement.document('max'),
-    isOnlySent,
+    fields: sent?.fields,
+    isOnlySent: sent?.isOnlySent,
   });
 }

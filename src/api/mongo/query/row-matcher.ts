@@ -9,7 +9,7 @@ export type TopFields = ReadonlySet<string> | undefined;
 /** The top-level fields in which dotted paths begin. */
 export function topFieldsOf(paths: Iterable<string>): Set<string> {
   const fields = new Set<string>();
-  for (const path of paths) fields.add(path.split('.', 1)[0] as string);
+  for (const path of paths) fields.add(path.includes('.') ? path.slice(0, path.indexOf('.')) : path);
   return fields;
 }
 
@@ -38,6 +38,15 @@ export class RowDecoder {
   }
 }
 
+/** Making a decoder costs a twentieth of a read by `_id`, so those reads share one. */
+let idDecoder: RowDecoder | undefined;
+
+function decoderOf(fields: TopFields): RowDecoder {
+  if (fields?.size !== 1 || !fields.has('_id')) return new RowDecoder(fields);
+  idDecoder ??= new RowDecoder(fields);
+  return idDecoder;
+}
+
 export class RowMatcher {
   readonly #matcher: Pick<Matcher, 'test'>;
   readonly #tested: RowDecoder;
@@ -48,7 +57,7 @@ export class RowMatcher {
   constructor(matcher: Pick<Matcher, 'test'>, tested: TopFields, kept: TopFields) {
     this.#matcher = matcher;
     const isOneStep = tested === undefined || tested.size === 0;
-    this.#tested = new RowDecoder(isOneStep ? kept : tested);
+    this.#tested = decoderOf(isOneStep ? kept : tested);
     const isEnough = isOneStep || (kept !== undefined && [...kept].every((field) => tested.has(field)));
     this.#kept = isEnough ? undefined : new RowDecoder(kept);
   }
@@ -60,5 +69,7 @@ export class RowMatcher {
       const document = this.#tested.decode(row);
       if (this.#matcher.test(document)) take(this.#kept?.decode(row) ?? document, row);
     }
+    // A shared decoder must not keep the rows in memory.
+    this.#tested.expect([]);
   }
 }

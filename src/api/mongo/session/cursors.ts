@@ -1,15 +1,9 @@
 /** Server-side cursors: batching, idle timeout and memory limits. */
-import {
-  type Doc,
-  EncodedDocument,
-  encodeDocument,
-  MongoError,
-  RawDocument,
-  type Value,
-} from '../bson/index.ts';
+import { type Doc, encodeDocument, MongoError, RawDocument, type Value } from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
 import type { Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
+import type { ResultEncoder } from '../query/sent-items.ts';
 import { BSON_BYTES_MAX, COMMAND_BYTES_MAX } from '../wire/message.ts';
 
 const FIRST_BATCH_DEFAULT = 101;
@@ -28,6 +22,8 @@ const BATCH_BYTES = 4 << 20;
 export interface CursorSource {
   /** Undefined at the end. Only a tailing source uses `waitMs`. */
   next(waitMs: number): Promise<Doc[] | undefined>;
+  /** The default is `encodeDocument`. */
+  readonly encode?: ResultEncoder | undefined;
   /** Whether the source waits for later writes, so that an empty batch is not its end. */
   readonly isTailing?: boolean;
   /** For a change stream: the position after all that `next` has returned. */
@@ -47,9 +43,9 @@ interface Cursor {
   isBusy: boolean;
 }
 
-export function sourceOf(batches: Batches | Doc[][]): CursorSource {
+export function sourceOf(batches: Batches | Doc[][], encode?: ResultEncoder): CursorSource {
   const iterator = Array.isArray(batches) ? batches.values() : batches[Symbol.asyncIterator]();
-  return { next: async () => (await iterator.next()).value, close: async () => iterator.return?.() };
+  return { next: async () => (await iterator.next()).value, close: async () => iterator.return?.(), encode };
 }
 
 /** The reply that carries one batch. */
@@ -189,7 +185,7 @@ async function takeBatch(
       continue;
     }
     if (batch.length >= size || bytes >= BATCH_BYTES) break;
-    const encoded = document instanceof EncodedDocument ? document.bytes : encodeDocument(document);
+    const encoded = source.encode?.(document) ?? encodeDocument(document);
     if (encoded.length > COMMAND_BYTES_MAX)
       throw new MongoError('BSONObjectTooLarge', 'A result exceeds 16 MiB');
     bytes += encoded.length;

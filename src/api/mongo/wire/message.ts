@@ -4,10 +4,12 @@ import { crc32c } from '../../../base/index.ts';
 import {
   type DecodeBudget,
   type Doc,
+  decodeCommand,
   decodeDocument,
   encodeDocument,
   isDoc,
   MongoError,
+  receiveDocument,
 } from '../bson/index.ts';
 
 export const HEADER_BYTES = 16;
@@ -112,7 +114,7 @@ export function readCommand({ payload, isLegacy }: Pick<Frame, 'payload' | 'isLe
   for (let at = 0; at < payload.length; ) {
     const kind = payload[at];
     const section = sliceAt(payload, at + 1, kind === 1 ? MESSAGE_BYTES_MAX : COMMAND_BYTES_MAX);
-    if (kind === 0 && command === undefined) command = decodeDocument(section, 0, budget);
+    if (kind === 0 && command === undefined) command = decodeCommand(section, budget, receiveDocument);
     else if (kind === 1 && sequences.length < 2) sequences.push(readSequence(section, budget));
     else throw malformed('unexpected section');
     at += 1 + section.length;
@@ -128,14 +130,16 @@ export function readCommand({ payload, isLegacy }: Pick<Frame, 'payload' | 'isLe
 function readSequence(section: Buffer, budget: DecodeBudget): [string, Doc[]] {
   const nameEnd = section.indexOf(0, 4);
   if (nameEnd < 0) throw malformed('unterminated sequence name');
+  const name = section.toString('utf8', 4, nameEnd);
   const documents: Doc[] = [];
   for (let at = nameEnd + 1; at < section.length; ) {
     const bytes = sliceAt(section, at);
-    if (documents.push(decodeDocument(bytes, 0, budget)) > WRITE_BATCH_MAX)
+    const received = name === 'documents' ? receiveDocument(bytes, 0, budget) : undefined;
+    if (documents.push(received ?? decodeDocument(bytes, 0, budget)) > WRITE_BATCH_MAX)
       throw malformed('too many documents');
     at += bytes.length;
   }
-  return [section.toString('utf8', 4, nameEnd), documents];
+  return [name, documents];
 }
 
 function readLegacyCommand(payload: Buffer): Doc {
@@ -152,8 +156,7 @@ function readLegacyCommand(payload: Buffer): Doc {
 /** Encodes a reply in the form of its request. */
 export function writeReply(frame: Frame, reply: Doc | Buffer, isMoreToCome: boolean): Buffer {
   const opCode = frame.isLegacy ? OP_REPLY : OP_MSG;
-  const encoded = reply instanceof Map ? encodeDocument(reply) : reply;
-  const message = withHeader(frame, opCode, frame.isLegacy ? 20 : 5, encoded);
+  const message = withHeader(frame, opCode, frame.isLegacy ? 20 : 5, reply);
   if (frame.isLegacy) {
     message.writeInt32LE(AWAIT_CAPABLE, 16);
     message.writeInt32LE(1, 32);
@@ -168,14 +171,14 @@ export function writeReply(frame: Frame, reply: Doc | Buffer, isMoreToCome: bool
 }
 
 /** Leaves `gap` zero bytes between header and body for the opcode's own fields. */
-function withHeader({ requestId }: Frame, opCode: number, gap: number, body: Buffer): Buffer {
+function withHeader({ requestId }: Frame, opCode: number, gap: number, body: Doc | Buffer): Buffer {
   const start = HEADER_BYTES + gap;
-  const message = Buffer.allocUnsafe(start + body.length);
+  const message =
+    body instanceof Map ? encodeDocument(body, start) : Buffer.concat([Buffer.allocUnsafe(start), body]);
   message.writeInt32LE(message.length, 0);
   message.writeInt32LE(requestId, 4);
   message.writeInt32LE(requestId, 8);
   message.writeInt32LE(opCode, 12);
   for (let at = HEADER_BYTES; at < start; at++) message[at] = 0;
-  message.set(body, start);
   return message;
 }

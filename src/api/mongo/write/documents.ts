@@ -10,7 +10,7 @@ import {
   isDoc,
   jsonOf,
   MongoError,
-  toItemText,
+  toItemBytes,
   valueAtPath,
 } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
@@ -127,7 +127,7 @@ export function putOf(
     );
   const expires = collection.record.definition.defaultTtl !== undefined;
   const ttl = expires ? ownTtl({ ttl: jsonOf(document.get('ttl') ?? null) }) : undefined;
-  const body = Buffer.from(toItemText(document));
+  const body = toItemBytes(document);
   checkDocumentSize(operation, document, body.length, before === undefined);
   const hasEdits = edits !== undefined && body.length <= EDITED_BYTES_MAX;
   return {

@@ -1,0 +1,204 @@
+/** From the text of a stored row straight to its cells on the wire (decision 126). */
+import { assert, ByteSlabs, endOfString, endOfValue, spells, valueIn } from '../../../base/index.ts';
+import type { Column, Table } from '../schema/table.ts';
+import { Writer } from '../types/bytes.ts';
+import { type CqlType, isCollection, partOf } from '../types/cql-type.ts';
+import { writeValue } from '../types/values.ts';
+import { type ItemKey, STATIC_ID } from './keys.ts';
+import { columnValue, type Row } from './row.ts';
+
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const BRACKET = 0x5b;
+const BACKSLASH = 0x5c;
+const CLOSING_BRACKET = 0x5d;
+const CLOSING_BRACE = 0x7d;
+
+/** Up to this length, a loop searches faster than a native call. */
+const SHORT_BYTES = 96;
+
+const ID = Buffer.from('{"id":"');
+const STATIC = Buffer.from(`{"id":"${STATIC_ID}"`);
+const PARTITION_KEY = Buffer.from(',"_pk":"');
+const METADATA = Buffer.from('"_cql":{');
+const MARKER = Buffer.from('"marker":');
+const EMPTY = Buffer.from('"empty":');
+const FIRST_EXPIRY = Buffer.from('"firstExpiry":');
+const KEY = Buffer.from('{"key":');
+const VALUE = Buffer.from(',"value":');
+
+const out = new Writer();
+const encodedRows = new ByteSlabs();
+
+/** A row whose cells are all live. As an item it has its keys and the columns that the query tests. */
+export class SkimmedItem {
+  readonly id: string;
+  readonly _pk: string;
+  readonly #body: Buffer;
+  /** For each column that was looked for, where its value starts and ends; zeros if it has none. */
+  readonly #spans: readonly number[];
+
+  constructor(id: string, partitionKey: string, body: Buffer, spans: readonly number[]) {
+    this.id = id;
+    this._pk = partitionKey;
+    this.#body = body;
+    this.#spans = spans;
+  }
+
+  /** These are static, since the names of columns become properties of the instance. */
+  static bodyOf(item: SkimmedItem): Buffer {
+    return item.#body;
+  }
+
+  static spansOf(item: SkimmedItem): readonly number[] {
+    return item.#spans;
+  }
+}
+
+/** For a SELECT of plain columns. Only CQL writes its items, always as `encodeRow` gives them. */
+export class RowTranscoder {
+  readonly #table: Table;
+  /** Each selector's column, and its place in `#names`. */
+  readonly #selected: readonly { readonly column: Column; readonly place: number }[];
+  readonly #tested: readonly { readonly column: Column; readonly place: number }[];
+  /** The quoted properties of all those columns. */
+  readonly #names: readonly Buffer[];
+
+  constructor(table: Table, selected: readonly Column[], tested: readonly Column[]) {
+    const columns = [...new Set([...selected, ...tested])];
+    const placed = (column: Column) => ({ column, place: columns.indexOf(column) });
+    this.#table = table;
+    this.#selected = selected.map(placed);
+    this.#tested = tested.map(placed);
+    this.#names = columns.map(({ property }) => Buffer.from(JSON.stringify(property)));
+  }
+
+  /** Undefined for a static item, and for a row that `liveItem` might change or hide at this time. */
+  skim(body: Buffer, nowSeconds: number): ItemKey | undefined {
+    if (!spells(body, 0, ID) || spells(body, 0, STATIC)) return undefined;
+    const idEnd = endOfString(body, ID.length - 1);
+    if (!spells(body, idEnd, PARTITION_KEY)) return undefined;
+    const keyFrom = idEnd + PARTITION_KEY.length - 1;
+    const keyEnd = endOfString(body, keyFrom);
+    const spans: number[] = [];
+    for (let left = this.#names.length; left > 0; left--) spans.push(0, 0);
+    let at = keyEnd + 1;
+    while (!spells(body, at, METADATA)) {
+      if (body[at] !== QUOTE) return undefined;
+      const from = endOfString(body, at) + 1;
+      const to = endOfValue(body, from);
+      const place = this.#placeOf(body, at, from - 1);
+      if (place >= 0) {
+        spans[2 * place] = from;
+        spans[2 * place + 1] = to;
+      }
+      at = to + 1;
+    }
+    if (!this.#isAllLive(body, at + METADATA.length, nowSeconds)) return undefined;
+    const id = body.toString('latin1', ID.length, idEnd - 1);
+    const item = new SkimmedItem(
+      id,
+      valueIn(body, keyFrom, keyEnd) as string,
+      body,
+      spans,
+    ) as unknown as ItemKey;
+    for (const { column, place } of this.#tested) {
+      const from = spans[2 * place] as number;
+      if (from > 0) item[column.property] = valueIn(body, from, spans[2 * place + 1] as number);
+    }
+    return item;
+  }
+
+  /** The cells of a row, as `writeValue` gives them. The row need not be skimmed. */
+  encode(row: Row): Buffer {
+    const item: unknown = row.item;
+    out.clear();
+    for (const { column, place } of this.#selected) {
+      if (item instanceof SkimmedItem && column.kind !== 'static') {
+        const spans = SkimmedItem.spansOf(item);
+        const from = spans[2 * place] as number;
+        if (from === 0) out.int(-1);
+        else writeCell(column.type, SkimmedItem.bodyOf(item), from, spans[2 * place + 1] as number);
+      } else writeValue(out, column.type, columnValue(row, column));
+    }
+    return out.take(encodedRows);
+  }
+
+  #placeOf(body: Buffer, from: number, to: number): number {
+    const names = this.#names;
+    for (let place = 0; place < names.length; place++) {
+      const name = names[place] as Buffer;
+      if (name.length === to - from && spells(body, from, name)) return place;
+    }
+    return -1;
+  }
+
+  /** The test of `liveItem`, on the members of `_cql` from `start` on. */
+  #isAllLive(body: Buffer, start: number, nowSeconds: number): boolean {
+    let mayHaveDropped = this.#table.stored.droppedProperties.length > 0;
+    for (let at = start; body[at - 1] !== CLOSING_BRACE; ) {
+      const from = endOfString(body, at) + 1;
+      const to = endOfValue(body, from);
+      if (spells(body, at, EMPTY)) return false;
+      if (spells(body, at, MARKER)) mayHaveDropped = false;
+      if (
+        spells(body, at, FIRST_EXPIRY) &&
+        Number(valueIn(body, from, to)) <= this.#table.expiryTime(nowSeconds)
+      )
+        return false;
+      at = to + 1;
+    }
+    return !mayHaveDropped;
+  }
+}
+
+/** As `writeValue`, for the value whose JSON is from `from` to `to`. Only scalars are decoded. */
+function writeCell(type: CqlType, body: Buffer, from: number, to: number): void {
+  const { kind } = type;
+  if (body[from] === QUOTE && (kind === 'text' || kind === 'ascii') && !hasBackslash(body, from, to))
+    out.int(to - from - 2).copy(body, from + 1, to - 1);
+  else if (body[from] !== BRACKET || type.scalar !== undefined || kind === 'vector')
+    writeValue(out, type, valueIn(body, from, to));
+  else {
+    const start = out.begin();
+    if (isCollection(type)) writeElements(type, body, from);
+    else writeFields(type, body, from);
+    out.end(start);
+  }
+}
+
+function hasBackslash(body: Buffer, from: number, to: number): boolean {
+  if (to - from > SHORT_BYTES) return body.subarray(from, to).includes(BACKSLASH);
+  for (let at = from; at < to; at++) if (body[at] === BACKSLASH) return true;
+  return false;
+}
+
+function writeElements(type: CqlType, body: Buffer, start: number): void {
+  const countAt = out.begin();
+  let count = 0;
+  for (let at = start + 1; body[at] !== CLOSING_BRACKET; count++) {
+    const end = endOfValue(body, at);
+    if (type.kind === 'map') writeEntry(type, body, at, end);
+    else writeCell(partOf(type, 0), body, at, end);
+    at = body[end] === COMMA ? end + 1 : end;
+  }
+  out.setInt(countAt, count);
+}
+
+function writeEntry(type: CqlType, body: Buffer, from: number, to: number): void {
+  const keyEnd = endOfValue(body, from + KEY.length);
+  assert(spells(body, from, KEY) && spells(body, keyEnd, VALUE), 'an entry has its key, then its value');
+  writeCell(partOf(type, 0), body, from + KEY.length, keyEnd);
+  writeCell(partOf(type, 1), body, keyEnd + VALUE.length, to - 1);
+}
+
+/** A value that was written before its type gained a field lacks that field. */
+function writeFields(type: CqlType, body: Buffer, start: number): void {
+  let at = start + 1;
+  for (const part of type.parts) {
+    const end = endOfValue(body, at);
+    if (end === at) out.int(-1);
+    else writeCell(part, body, at, end);
+    at = body[end] === COMMA ? end + 1 : end;
+  }
+}

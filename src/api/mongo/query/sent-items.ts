@@ -1,0 +1,81 @@
+/**
+ * Results that go to a cursor unread (decision 126). Such a result has only the fields that find and order
+ * it, and carries its stored item, which the cursor transcodes.
+ */
+import {
+  Binary,
+  type Doc,
+  encodeDocument,
+  fromItemText,
+  isDoc,
+  type MaybeValue,
+  transcodeItem,
+} from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
+import type { Context } from '../expression/index.ts';
+import type { Operation } from '../operation.ts';
+import { compileSelection, isSelection } from '../projection/index.ts';
+import { filterFields } from './covered-fields.ts';
+import { topFieldsOf } from './row-matcher.ts';
+
+/** No path reaches a name with a dot. As a field, the item survives a sort that spills to disk. */
+const ITEM_FIELD = 'stored.item';
+
+/** Turns a result of a cursor into its BSON. */
+export type ResultEncoder = (document: Doc) => Buffer;
+
+export interface SentShape {
+  readonly filter: Doc;
+  readonly sort: Doc | undefined;
+  readonly projection: Doc | undefined;
+}
+
+/** The options of a query whose results are only sent; undefined if it has to decode them whole. */
+export function sentOptions(
+  { buffer, transaction }: Operation,
+  collection: Collection | undefined,
+  { filter, sort, projection }: SentShape,
+): { readonly fields: Set<string>; readonly isOnlySent: true } | undefined {
+  if (buffer !== undefined || (projection !== undefined && !isSelection(projection))) return undefined;
+  // The text score of `$meta` reads other fields than the one that names it.
+  if (sort !== undefined && [...sort.values()].some(isDoc)) return undefined;
+  const paths = filterFields(filter, sort?.keys() ?? []);
+  if (paths === undefined) return undefined;
+  // A transaction notes the key of what it reads, and a clustered collection is in the order of `_id`.
+  if (transaction !== undefined || collection?.options.has('clusteredIndex')) paths.add('_id');
+  if (transaction !== undefined && collection?.shardKey !== undefined) paths.add(collection.shardKey);
+  return { fields: topFieldsOf(paths), isOnlySent: true };
+}
+
+export function withItem(document: Doc, item: Buffer): Doc {
+  return document.set(ITEM_FIELD, new Binary(item));
+}
+
+/** For the results of a query with `sentOptions`. */
+export function itemEncoder(projection: Doc | undefined, context: Context): ResultEncoder {
+  const { selection, project } = projection?.size ? compileSelection(projection, context) : NO_PROJECTION;
+  return (document) => {
+    const { bytes } = document.get(ITEM_FIELD) as Binary;
+    return transcodeItem(bytes, selection) ?? encodeDocument(project(fromItemText(bytes.toString())));
+  };
+}
+
+const NO_PROJECTION = { selection: undefined, project: (document: Doc): Doc => document };
+
+/**
+ * Of valid stages that only skip, limit and project once: the projection, which is empty if there is none,
+ * and the other stages.
+ */
+export function splitProjection(stages: readonly Doc[]): { projection: Doc; others: Doc[] } | undefined {
+  const others = stages.filter((stage) => stage.has('$skip') || stage.has('$limit'));
+  const [stage, second] = stages.filter((one) => !others.includes(one));
+  if (second !== undefined) return undefined;
+  const projection = stage === undefined ? new Map() : projectionOf(stage);
+  return isDoc(projection) ? { projection, others } : undefined;
+}
+
+function projectionOf(stage: Doc): MaybeValue {
+  const removed = stage.get('$unset');
+  if (removed === undefined) return stage.get('$project');
+  return new Map([removed].flat().map((path) => [String(path), 0]));
+}
