@@ -4,6 +4,7 @@ import { numberOfText, parseWithLongs } from '../long-integers.ts';
 import { finish, type Steps } from '../steps.ts';
 import { type FieldNode, type FieldPath, type FieldTree, fieldTreeOf, type Spans } from './field-tree.ts';
 import { scalarSearchSteps } from './scalar-search.ts';
+import { shortStringIn } from './short-strings.ts';
 import { SimdSearch } from './simd-search.ts';
 
 export interface ExtractorOptions {
@@ -128,8 +129,8 @@ export class FieldExtractor {
   }
 
   #value(text: Buffer, from: number, to: number): Json {
-    if (!this.#withLongs || to - from < LONG_LENGTH_MIN || text[from] === QUOTE)
-      return valueIn(text, from, to);
+    if (text[from] === QUOTE) return shortStringIn(text, from + 1, to - 1) ?? valueIn(text, from, to);
+    if (!this.#withLongs || to - from < LONG_LENGTH_MIN) return valueIn(text, from, to);
     const literal = text.toString('utf8', from, to);
     return isNestedAt(text, from) ? parseWithLongs(literal) : numberOfText(literal);
   }

@@ -42,6 +42,8 @@
   (func $searchText (param $text i32) (param $end i32) (param $spans i32) (result i32)
     (local $quote v128) (local $backslash v128) (local $comma v128)
     (local $opening v128) (local $closing v128) (local $braceBit v128) (local $bytes v128)
+    ;; The four quarters of the block.
+    (local $a v128) (local $b v128) (local $c v128) (local $d v128)
     (local $block i32) (local $at i32) (local $shift i64)
     ;; One bit for each byte of the block.
     (local $quotes i64) (local $backslashes i64) (local $brackets i64) (local $marks i64) (local $bit i64)
@@ -65,39 +67,30 @@
     (loop $blocks
       (if (i32.ge_u (local.get $block) (local.get $end)) (then (return (i32.const 0))))
 
-      (local.set $quotes (i64.const 0))
-      (local.set $backslashes (i64.const 0))
-      (local.set $brackets (i64.const 0))
-      (local.set $marks (i64.const 0))
-      (local.set $shift (i64.const 0))
-      (local.set $at (local.get $block))
-      (loop $quarters
-        (local.set $bytes (v128.load (local.get $at)))
-        (local.set $quotes
-          (i64.or (local.get $quotes)
-            (i64.shl (i64.extend_i32_u (i8x16.bitmask (i8x16.eq (local.get $bytes) (local.get $quote))))
-              (local.get $shift))))
-        (local.set $backslashes
-          (i64.or (local.get $backslashes)
-            (i64.shl (i64.extend_i32_u (i8x16.bitmask (i8x16.eq (local.get $bytes) (local.get $backslash))))
-              (local.get $shift))))
-        (local.set $marks
-          (i64.or (local.get $marks)
-            (i64.shl (i64.extend_i32_u (i8x16.bitmask (i8x16.eq (local.get $bytes) (local.get $comma))))
-              (local.get $shift))))
-        (local.set $bytes (v128.or (local.get $bytes) (local.get $braceBit)))
-        (local.set $brackets
-          (i64.or (local.get $brackets)
-            (i64.shl
-              (i64.extend_i32_u
-                (i8x16.bitmask
-                  (v128.or
-                    (i8x16.eq (local.get $bytes) (local.get $opening))
-                    (i8x16.eq (local.get $bytes) (local.get $closing)))))
-              (local.get $shift))))
-        (local.set $at (i32.add (local.get $at) (i32.const 16)))
-        (br_if $quarters
-          (i64.ne (local.tee $shift (i64.add (local.get $shift) (i64.const 16))) (i64.const 64))))
+      (local.set $a (v128.load (local.get $block)))
+      (local.set $b (v128.load offset=16 (local.get $block)))
+      (local.set $c (v128.load offset=32 (local.get $block)))
+      (local.set $d (v128.load offset=48 (local.get $block)))
+      (local.set $quotes
+        (i64.or
+          (i64.extend_i32_u
+            (i32.or (i8x16.bitmask (i8x16.eq (local.get $a) (local.get $quote)))
+              (i32.shl (i8x16.bitmask (i8x16.eq (local.get $b) (local.get $quote))) (i32.const 16))))
+          (i64.shl
+            (i64.extend_i32_u
+              (i32.or (i8x16.bitmask (i8x16.eq (local.get $c) (local.get $quote)))
+                (i32.shl (i8x16.bitmask (i8x16.eq (local.get $d) (local.get $quote))) (i32.const 16))))
+            (i64.const 32))))
+      (local.set $backslashes
+        (i64.or
+          (i64.extend_i32_u
+            (i32.or (i8x16.bitmask (i8x16.eq (local.get $a) (local.get $backslash)))
+              (i32.shl (i8x16.bitmask (i8x16.eq (local.get $b) (local.get $backslash))) (i32.const 16))))
+          (i64.shl
+            (i64.extend_i32_u
+              (i32.or (i8x16.bitmask (i8x16.eq (local.get $c) (local.get $backslash)))
+                (i32.shl (i8x16.bitmask (i8x16.eq (local.get $d) (local.get $backslash))) (i32.const 16))))
+            (i64.const 32))))
 
       ;; A block without quotes and backslashes, within a string: pass the rest of the plain text quickly.
       (if (i64.eqz (i64.or (i64.or (local.get $quotes) (local.get $backslashes))
@@ -114,6 +107,35 @@
                     (i8x16.eq (local.get $bytes) (local.get $quote))
                     (i8x16.eq (local.get $bytes) (local.get $backslash)))))))
           (br $blocks)))
+
+      (local.set $marks
+        (i64.or
+          (i64.extend_i32_u
+            (i32.or (i8x16.bitmask (i8x16.eq (local.get $a) (local.get $comma)))
+              (i32.shl (i8x16.bitmask (i8x16.eq (local.get $b) (local.get $comma))) (i32.const 16))))
+          (i64.shl
+            (i64.extend_i32_u
+              (i32.or (i8x16.bitmask (i8x16.eq (local.get $c) (local.get $comma)))
+                (i32.shl (i8x16.bitmask (i8x16.eq (local.get $d) (local.get $comma))) (i32.const 16))))
+            (i64.const 32))))
+      (local.set $a (v128.or (local.get $a) (local.get $braceBit)))
+      (local.set $a (v128.or (i8x16.eq (local.get $a) (local.get $opening)) (i8x16.eq (local.get $a) (local.get $closing))))
+      (local.set $b (v128.or (local.get $b) (local.get $braceBit)))
+      (local.set $b (v128.or (i8x16.eq (local.get $b) (local.get $opening)) (i8x16.eq (local.get $b) (local.get $closing))))
+      (local.set $c (v128.or (local.get $c) (local.get $braceBit)))
+      (local.set $c (v128.or (i8x16.eq (local.get $c) (local.get $opening)) (i8x16.eq (local.get $c) (local.get $closing))))
+      (local.set $d (v128.or (local.get $d) (local.get $braceBit)))
+      (local.set $d (v128.or (i8x16.eq (local.get $d) (local.get $opening)) (i8x16.eq (local.get $d) (local.get $closing))))
+      (local.set $brackets
+        (i64.or
+          (i64.extend_i32_u
+            (i32.or (i8x16.bitmask (local.get $a))
+              (i32.shl (i8x16.bitmask (local.get $b)) (i32.const 16))))
+          (i64.shl
+            (i64.extend_i32_u
+              (i32.or (i8x16.bitmask (local.get $c))
+                (i32.shl (i8x16.bitmask (local.get $d)) (i32.const 16))))
+            (i64.const 32))))
 
       ;; An escaped byte is neither a quote nor a backslash.
       (local.set $quotes (i64.and (local.get $quotes) (i64.xor (local.get $isEscaped) (i64.const -1))))
