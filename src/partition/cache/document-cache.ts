@@ -1,7 +1,7 @@
 import { ByteSlabs, fmix32 } from '../../base/index.ts';
 import type { Incarnation } from '../../merge/index.ts';
 import { StoredDocument } from '../codec/stored-document.ts';
-import { HintTable } from './hint-table.ts';
+import { HintTable, neighbourOf } from './hint-table.ts';
 
 /** Also the distance between the addresses of two slabs. */
 const SLAB_BYTES_MAX = 256 << 10;
@@ -12,6 +12,9 @@ const ADDRESSES_SHARE = 1 / 32;
 /** A full cache admits one in so many misses: a scan then evicts little, and a hot item soon gets in. */
 const MISSES_PER_ADMISSION = 16;
 const FREE_SLABS_MAX = 8;
+/** The distance between the numbers of a region's consecutive items, and how many of those form a run. */
+const NUMBER_STEP = 1_024;
+const RUN_LENGTH = 64;
 
 /** Offsets in the header that precedes each record: three f64, three u32 and a flag. */
 const FIELD = { number: 0, since: 8, lsn: 16, owner: 24, textStart: 28, end: 32, isUnindexed: 36 } as const;
@@ -174,6 +177,9 @@ export class DocumentCache {
   }
 }
 
+/** A region's consecutive items get neighbouring buckets, so the processor can prefetch them for a scan. */
 function hashOf(owner: number, number: Incarnation): number {
-  return fmix32(number ^ fmix32(fmix32(owner) ^ (number / 2 ** 32)));
+  const place = (number / NUMBER_STEP) & (RUN_LENGTH - 1);
+  const first = number - place * NUMBER_STEP;
+  return neighbourOf(fmix32(first ^ fmix32(fmix32(owner) ^ (first / 2 ** 32))), place);
 }

@@ -3,6 +3,11 @@ const BUCKET_SLOTS = 8;
 const SLOT_BYTES = 12;
 const BUCKETS_MAX = 1 << 24;
 
+/** A hash whose bucket lies `distance` buckets after that of `hash`. */
+export function neighbourOf(hash: number, distance: number): number {
+  return (hash + 2 * distance) | 0;
+}
+
 /**
  * A fixed-size map from signed 32-bit hashes to positive numbers, outside the JavaScript heap. A full bucket
  * forgets its oldest entry, and keys with the same hash share an entry, so callers verify what they find.
