@@ -81,6 +81,7 @@ export {
   readShapeSteps,
   type Shape,
 } from './spatial/shape.ts';
+export { anchoredText, Spellings } from './spellings.ts';
 export { bm25Score } from './text/bm25.ts';
 export { stopWordsOf } from './text/stop-words.ts';
 export {
@@ -114,6 +115,7 @@ export {
   prefixRange,
   rangeAbove,
   rangeBelow,
+  spellingsOf,
   typeRange,
 } from './value-range.ts';
 export { VectorIndex } from './vector/vector-index.ts';

@@ -27,7 +27,7 @@ export const TAG_OBJECT = 0x70;
 export const TAG_END = 0x80;
 
 /** Bytes of a string that an index entry tells apart. */
-const PAYLOAD_MAX = 200;
+export const PAYLOAD_MAX = 200;
 const STRING_END = 0x00;
 export const STRING_CUT = 0xff;
 const ESCAPE = 0x01;

@@ -1,7 +1,9 @@
 import { compareBytes, type Json, prefixEnd, rounded } from '../base/index.ts';
+import { Spellings } from './spellings.ts';
 import {
   encodeIndexValue,
   isExact,
+  PAYLOAD_MAX,
   stringPayload,
   TAG_ARRAY,
   TAG_END,
@@ -79,6 +81,16 @@ export function prefixRange(prefix: string): IndexRange {
   if (payload === undefined) return equalRange(prefix);
   const from = Buffer.concat([Buffer.of(TAG_STRING), payload]);
   return { from, to: after(from), exact: !isHalved };
+}
+
+/** The encoded strings that equal `text` in some case, or start with it; undefined if that is all strings. */
+export function spellingsOf(text: string, isWhole: boolean): Spellings | undefined {
+  const layout = {
+    tag: String.fromCharCode(TAG_STRING),
+    bytesMax: PAYLOAD_MAX,
+    end: isWhole ? '\0' : undefined,
+  };
+  return text === '' && !isWhole ? undefined : Spellings.of(text, layout);
 }
 
 /**

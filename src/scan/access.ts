@@ -1,5 +1,5 @@
 import { assert, finish, prefixEnd, SpreadMap, StepCounter, type Steps } from '../base/index.ts';
-import type { IndexedValue } from '../index/index.ts';
+import type { IndexedValue, Spellings } from '../index/index.ts';
 
 /**
  * A condition bound to the indexes of a container and to parameter values: which numbers can satisfy it.
@@ -45,6 +45,8 @@ export interface FilterAccess {
   readonly range: { readonly from: Buffer; readonly to: Buffer };
   /** Undefined when only the item can tell. */
   readonly holds: (value: IndexedValue) => boolean | undefined;
+  /** If set, the condition holds only for values that start with one of these. */
+  readonly spellings?: Spellings | undefined;
   /** As far as values tell; gathering them finds out. */
   readonly isExact: boolean;
 }

@@ -5,6 +5,7 @@ import {
   ARRAY_ELEMENT,
   analyzePhraseSteps,
   analyzerFor,
+  anchoredText,
   definedRange,
   EARTH,
   equalRange,
@@ -18,6 +19,7 @@ import {
   rangeAbove,
   rangeBelow,
   readShapeSteps,
+  spellingsOf,
   TEXT_WORDS,
   typeRange,
 } from '../index/index.ts';
@@ -136,7 +138,9 @@ function textAccess(filter: TextFilter, { indexes, compileRegex }: FilterTarget)
   const { id, segments } = pathOf(filter.path);
   if (!indexes.coverage(segments).indexed) return UNKNOWN;
   const holds = textPredicate(filter, compileRegex);
-  return { kind: 'filter', pathId: id, range: typeRange('string'), holds, isExact: true };
+  const start = filter.kind === 'regex' ? anchoredText(filter.pattern, filter.flags) : undefined;
+  const spellings = spellingsOf(start ?? '', false);
+  return { kind: 'filter', pathId: id, range: typeRange('string'), holds, spellings, isExact: true };
 }
 
 function wordsAccess(filter: Extract<Filter, { kind: 'words' }>, { indexes, search }: FilterTarget): Access {

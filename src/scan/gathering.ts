@@ -6,6 +6,7 @@ import type { Access, ExceptAccess, FilterAccess, PointsAccess, ScanAccess } fro
 import { intersectSorted, sortDistinct } from './number-stream.ts';
 import { type PostingMeter, postingsOfScans } from './posting-meter.ts';
 import type { Estimate, IndexScope, ItemNumber, QuerySource } from './source.ts';
+import { filteredRanges } from './spelled-ranges.ts';
 import { valueBlocks } from './value-blocks.ts';
 
 /** What candidates are chosen for. */
@@ -376,7 +377,8 @@ async function gatherFiltered(
   limit: number,
 ): Promise<Gathered | undefined> {
   const { source, meter } = scope;
-  if (source.estimate(access).atMost > (scope.valuesMax ?? limit * valuesPerLoad(meter))) return undefined;
+  let valuesLeft = scope.valuesMax ?? limit * valuesPerLoad(meter);
+  if (access.spellings === undefined && source.estimate(access).atMost > valuesLeft) return undefined;
   await meter.began();
   const numbers: ItemNumber[] = [];
   let { isExact } = access;
@@ -394,15 +396,20 @@ async function gatherFiltered(
       if (holds !== false) keep(scope, block, at, at + 1, numbers);
     }
   };
-  for await (const block of valueBlocks(scope, access)) {
-    const values = decodeValues(block);
-    for (let from = 0; from < values.length; from += step) {
-      const to = Math.min(values.length, from + step);
-      testValues(block, values, from, to);
-      const waiting = meter.looked(to - from);
-      if (waiting !== undefined) await waiting;
+  for await (const range of filteredRanges(scope, access)) {
+    // A seek that finds other spellings only costs as much as an item.
+    valuesLeft -= range === undefined ? VALUES_PER_LOAD : source.estimate(range).atLeast;
+    if (valuesLeft < 0 || isTooLate(scope)) return undefined;
+    for await (const block of range === undefined ? [] : valueBlocks(scope, range)) {
+      const values = decodeValues(block);
+      for (let from = 0; from < values.length; from += step) {
+        const to = Math.min(values.length, from + step);
+        testValues(block, values, from, to);
+        const waiting = meter.looked(to - from);
+        if (waiting !== undefined) await waiting;
+      }
+      if (numbers.length > limit || isTooLate(scope)) return undefined;
     }
-    if (numbers.length > limit || isTooLate(scope)) return undefined;
   }
   return { numbers: await sortDistinct(numbers, meter.turn), isExact, isConfined: true };
 }

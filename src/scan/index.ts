@@ -40,6 +40,7 @@ export {
 } from './key-walk.ts';
 export { narrowed } from './narrowing.ts';
 export { rankOf } from './number-stream.ts';
+export { gatherForOrder, isAmong, SORTED_MAX, walkBudget } from './order-choice.ts';
 export {
   consumedIn,
   IndexEntries,
@@ -48,6 +49,7 @@ export {
   type KeyedItem,
   type OrderedEntries,
   type OrderedEntry,
+  type OrderedStart,
   SortedEntries,
   type SortPosition,
   sortKeyed,

@@ -63,6 +63,8 @@ export interface WalkOptions extends KeyRanges {
   readonly start: WalkPosition | undefined;
   /** Rejects single entries. */
   readonly accepts?: ((key: string) => boolean) | undefined;
+  /** For an entry that is not wanted, the edge at which the next wanted one may lie. */
+  readonly skips?: ((key: string) => string | undefined) | undefined;
   /** How many entries to read first; each further read doubles. */
   readonly firstBatch: number;
 }
@@ -86,7 +88,7 @@ export class KeyWalk {
   constructor(options: WalkOptions) {
     this.#options = options;
     this.position = options.start;
-    this.#batch = options.check ? 1 : options.firstBatch;
+    this.#batch = (options.check ?? options.skips) ? 1 : options.firstBatch;
   }
 
   get isDone(): boolean {
@@ -162,13 +164,13 @@ export class KeyWalk {
 
   /** Finds the head among the entries that were read. */
   #settle(): void {
-    const { reverse, accepts } = this.#options;
+    const { reverse, accepts, skips } = this.#options;
     this.head = undefined;
     while (this.#place < this.#postings.length) {
       const { value, number } = this.#postings[this.#place++] as Posting;
       const key = value.toString('latin1');
       if (typeof this.position === 'string' && key < this.position !== reverse) continue;
-      const edge = this.#edgeBeyond(key);
+      const edge = this.#edgeBeyond(key) ?? skips?.(key);
       if (edge !== undefined) this.#seek(edge);
       else if (accepts?.(key) === false) this.position = { key, number };
       else {

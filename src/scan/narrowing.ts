@@ -97,5 +97,6 @@ function filterOfAll(filters: readonly FilterAccess[]): Access {
     return isTold ? true : undefined;
   };
   const isExact = filters.every((filter) => filter.isExact);
-  return { ...first, range: { from, to }, holds, isExact };
+  const spellings = filters.find((filter) => filter.spellings !== undefined)?.spellings;
+  return { ...first, range: { from, to }, holds, spellings, isExact };
 }

@@ -101,6 +101,8 @@ export interface IndexOrder {
   readonly withMissing: boolean;
   readonly start: OrderedStart;
   readonly isConsumed: IsConsumed | undefined;
+  /** Lossy entries of other items are left out, as their items would have to be loaded. */
+  readonly isWanted?: ((number: ItemNumber) => boolean) | undefined;
   /** Reads the sort values of items, in their order. */
   readonly readKeys: (numbers: readonly ItemNumber[]) => Promise<KeyedItem[]>;
   readonly meter: PostingMeter;
@@ -172,7 +174,7 @@ export class IndexEntries implements OrderedEntries {
 
   /** Sorts the lossy entries that come next: those that were read, and all that equal the last one. */
   async #sortLossy(count: number): Promise<void> {
-    const { isDescending, readKeys, isConsumed, meter } = this.#order;
+    const { isDescending, readKeys, isConsumed, isWanted, meter } = this.#order;
     const numbers: ItemNumber[] = [];
     let last: Buffer | undefined;
     let isReadFurther = false;
@@ -183,7 +185,7 @@ export class IndexEntries implements OrderedEntries {
       }
       const { value, number } = this.#postings[this.#place] as Posting;
       if (isReadFurther ? last?.equals(value) !== true : !isLossy(value)) break;
-      numbers.push(number);
+      if (isWanted?.(number) !== false) numbers.push(number);
       last = value;
       this.#place++;
     }

@@ -14,10 +14,14 @@ import {
   type CandidateScope,
   compareForOrder,
   GATHER_MAX,
+  type Gathered,
   gatherCandidates,
   type ItemNumber,
+  isAmong,
   type Posting,
+  SORTED_MAX,
   type SourceItem,
+  walkBudget,
 } from '../../scan/index.ts';
 import type { OrderIndex } from './order-index.ts';
 import type { ScanPage } from './scan-page.ts';
@@ -29,13 +33,9 @@ export interface OrderPosition {
   readonly number: ItemNumber;
 }
 
-/** Up to this many candidates are sorted in memory instead of being looked for in the order's index. */
-const SORTED_CANDIDATES_MAX = 512;
 /** Limits the sort keys held in memory, in characters. */
 const SORT_KEYS_LENGTH_MAX = 64 * 1024 * 1024;
 const POSTINGS_BATCH_SIZE = 128;
-/** Loading and sorting a candidate costs about as much as passing over so many entries. */
-const POSTINGS_PER_MEMBER = 8;
 
 /** One page of an ordered scan. */
 export class OrderedScan {
@@ -69,10 +69,13 @@ export class OrderedScan {
         ? undefined
         : await gatherCandidates({ ...this.#scope, valuesMax: GATHER_MAX, isOptional: true }, GATHER_MAX);
     const isExact = gathered?.isExact ?? (isIndexEnough && access.isExact);
+    const read = { index: this.#index, wanted: this.#page.room + 1 };
+    const budget =
+      gathered === undefined ? Number.POSITIVE_INFINITY : walkBudget(this.#scope, read, gathered);
     const batches =
-      gathered !== undefined && gathered.numbers.length <= SORTED_CANDIDATES_MAX
+      gathered !== undefined && budget === 0
         ? this.#sorted([...gathered.numbers])
-        : this.#inIndexOrder(gathered && new Set(gathered.numbers));
+        : this.#inIndexOrder(gathered, budget);
     const last = await this.#page.fill(batches, (item) => {
       this.#taken = item;
       if (isInScope(item, this.#scope)) this.#page.offer(item.text, isExact);
@@ -81,14 +84,14 @@ export class OrderedScan {
   }
 
   /** The index truncates long strings, so entries that share a truncated prefix are sorted by their items. */
-  async *#inIndexOrder(members: ReadonlySet<ItemNumber> | undefined): AsyncGenerator<SourceItem[]> {
-    const { meter } = this.#page;
+  async *#inIndexOrder(members: Gathered | undefined, budget: number): AsyncGenerator<SourceItem[]> {
+    let passed = 0;
     let group: ItemNumber[] = [];
     let groupPrefix: string | undefined;
     const flush = () => (groupPrefix === undefined ? this.#loaded(group) : this.#sorted(group));
     for await (const postings of this.#postings()) {
       for (const { value, number } of postings) {
-        if (members?.has(number) === false) continue;
+        if (members !== undefined && !isAmong(members, number)) continue;
         const prefix = this.#truncatedPrefix(value)?.toString('latin1');
         if (prefix !== groupPrefix || (prefix === undefined && group.length >= this.#page.batchSize)) {
           yield* flush();
@@ -97,9 +100,15 @@ export class OrderedScan {
         }
         group.push(number);
       }
+      passed += postings.length;
+      if (members === undefined) continue;
+      if (groupPrefix === undefined && group.length > this.#page.room) {
+        yield* flush();
+        group = [];
+      }
       // Entries that are passed over give a page no position, and there may be millions of them.
-      if (members !== undefined && meter.isLate && meter.postings > members.size * POSTINGS_PER_MEMBER)
-        return yield* this.#sorted([...members], this.#taken && this.#positionOf(this.#taken));
+      if (passed > budget && (members.numbers.length <= SORTED_MAX || this.#page.meter.isLate))
+        return yield* this.#sorted([...members.numbers], this.#taken && this.#positionOf(this.#taken));
     }
     yield* flush();
   }

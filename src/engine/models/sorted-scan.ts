@@ -23,7 +23,7 @@ import {
   scopeOfRange,
   type WalkPosition,
 } from '../../scan/index.ts';
-import { compileRegex } from './filter-regex.ts';
+import { patternTest, spellingSkips } from './pattern-keys.ts';
 import type { ScanPage } from './scan-page.ts';
 import { estimateGroups } from './sorted-estimates.ts';
 import type { IndexTraits, SortedBranch, SortedOutcome, SortedRequest } from './sorted-request.ts';
@@ -166,6 +166,7 @@ export class SortedScan {
       reverse: branch.reverse === true,
       start: start === false ? undefined : start,
       accepts: index && patternTest(index, branch),
+      skips: index && spellingSkips(index, branch),
       firstBatch: distinctParts === undefined ? Math.min(LOAD_BATCH_SIZE, share) : 1,
     });
     return { branch, index, walk };
@@ -278,24 +279,4 @@ function leastOf(lanes: readonly Lane[]): Lane {
     if (isTied ? isEarlier : lane.order < (least.order as string)) least = lane;
   }
   return least;
-}
-
-/** Rejects entries with a whole string that a pattern does not match. Equal neighbours are tested once. */
-function patternTest(
-  index: SortedIndex,
-  { patterns }: SortedBranch,
-): ((entry: string) => boolean) | undefined {
-  const tests = patterns?.map(({ part, pattern, flags }) => {
-    const matches = compileRegex(pattern, flags);
-    let [last, verdict] = ['', true];
-    return (parts: readonly string[]) => {
-      if (parts[part] === last) return verdict;
-      last = parts[part] as string;
-      const key = index.keyIn(last, part);
-      const isWhole = key[0] === KEY_TAGS.string && key.length < index.partBytesMax;
-      verdict = !isWhole || matches(decodeSortKey(key)?.value as string);
-      return verdict;
-    };
-  });
-  return tests && ((entry) => tests.every((test) => test(index.split(entry))));
 }

@@ -1,6 +1,6 @@
 import { prefixEnd } from '../../base/index.ts';
 import { compositeValue, toldLength } from '../../index/index.ts';
-import type { PostingCursor, QuerySource } from '../../scan/index.ts';
+import { type Gathered, isAmong, type PostingCursor, type QuerySource } from '../../scan/index.ts';
 import type { SortedRest } from '../binder/order-key.ts';
 import type { CompositeScan } from '../planner/plan.ts';
 import type { Execution } from './execution.ts';
@@ -22,10 +22,15 @@ const UNTOLD_MAX = 4_096;
 /** Entries read at once, at least. */
 const COUNT_MIN = 8;
 
-interface CompositePass {
+export interface CompositeWalk {
   readonly scan: CompositeScan;
-  /** Every entry in the range belongs to an item that satisfies the condition. */
-  readonly isExact: boolean;
+  /** Only their entries are worth loading. */
+  readonly members?: Gathered;
+  /** After so many entries, sorting the members costs less. */
+  readonly entriesMax: number;
+}
+
+interface CompositePass extends CompositeWalk {
   /** The items wanted come behind it. */
   readonly last: ResumePosition | undefined;
   readonly want: number;
@@ -38,24 +43,28 @@ interface CompositePass {
  */
 export async function readCompositePass(
   execution: Execution,
-  { scan, isExact, last, want }: CompositePass,
+  { scan, members, entriesMax, last, want }: CompositePass,
 ): Promise<SortedRest | undefined> {
   const { source, meter, compiled, frame, epkRange } = execution;
-  const known = { isExact, isConfined: epkRange === undefined, isParsed: true };
+  const isExact = scan.isExact || members?.isExact === true;
+  const known = { isExact, isConfined: members?.isConfined ?? epkRange === undefined, isParsed: true };
   const cursor = openCursor(source, scan, last);
   const kept: SortedItem[] = [];
   let bytes = 0;
   let keysBytes = 0;
   let loaded = 0;
+  let passed = 0;
   /** What the entries at the end have in common that do not tell all, and where in `kept` they begin. */
   let group: { readonly prefix: Buffer; readonly from: number } | undefined;
   try {
     for (;;) {
-      const chunk = execution.nextChunk(known.isExact && known.isConfined);
-      const count = Math.min(chunk, Math.max(COUNT_MIN, want - kept.length));
-      const postings = await cursor.next(count);
-      await meter.read(postings.length);
-      const items = await execution.load(postings.map(({ number }) => number));
+      const chunk = execution.nextChunk(known.isExact && known.isConfined && members === undefined);
+      const count = Math.min(chunk, Math.max(COUNT_MIN, want - kept.length, passed - loaded));
+      const entries = await cursor.next(count);
+      await meter.read(entries.length);
+      passed += entries.length;
+      const postings = members ? entries.filter(({ number }) => isAmong(members, number)) : entries;
+      const items = postings.length === 0 ? [] : await execution.load(postings.map(({ number }) => number));
       for (let i = 0; i < postings.length; i++) {
         const { value, number } = postings[i] as (typeof postings)[number];
         const told = toldLength(value, scan.index);
@@ -76,14 +85,14 @@ export async function readCompositePass(
         kept.push({ number, keys, item: bytes <= ITEMS_BYTES_MAX ? item : undefined });
       }
       loaded += postings.length;
-      const isAll = postings.length < count;
+      const isAll = entries.length < count;
       const whole = isAll || group === undefined ? kept.length : group.from;
       const isEnough = kept.length >= want || keysBytes > KEYS_BYTES_MAX;
       if (isAll || whole >= want || (isEnough && whole > 0)) {
         kept.length = whole;
         return { items: kept.sort(comparator(execution)), isAll };
       }
-      if (kept.length > UNTOLD_MAX || keysBytes > KEYS_BYTES_MAX) return undefined;
+      if (kept.length > UNTOLD_MAX || keysBytes > KEYS_BYTES_MAX || passed >= entriesMax) return undefined;
       if (loaded >= SAMPLE_SIZE && kept.length * SAMPLE_KEPT_SHARE < loaded) return undefined;
     }
   } finally {

@@ -27,6 +27,7 @@ const CHARGE_PER_POSTING = 0.0005;
 const CHUNK_EXACT_MAX = 512;
 const CHUNK_FILTERED_MAX = 128;
 const CHUNK_FILTERED_FIRST = 32;
+const CHUNK_FILTERED_MIN = 4;
 /**
  * A page that has all its rows looks through so many chunks for one more; then it takes it that there is.
  */
@@ -95,7 +96,7 @@ export class Execution {
   #retrievedCount = 0;
   #retrievedBytes = 0;
   #sincePause = 0;
-  #chunk = CHUNK_FILTERED_FIRST;
+  #chunk: number;
   #chunksAhead = 0;
   /** What an item costs besides its own size, in items: all of a long text or parameter may be looked at. */
   readonly #itemWeight: number;
@@ -106,6 +107,8 @@ export class Execution {
     this.source = options.source;
     this.epkRange = options.epkRange;
     this.page = new PageRows(start, options);
+    const window = compiled.isGathering ? CHUNK_FILTERED_FIRST : 2 * (start.skip + start.take);
+    this.#chunk = Math.max(CHUNK_FILTERED_MIN, Math.min(CHUNK_FILTERED_FIRST, window));
     this.#resumed = new Map((start.partials ?? []).map(({ number, rows }) => [number, rows]));
     this.#partials = new Map(this.#resumed);
     this.options = options;
@@ -152,6 +155,11 @@ export class Execution {
   /** Whether pages have to know the rows of the pages before. */
   get isDistinct(): boolean {
     return this.#distinct !== undefined;
+  }
+
+  /** About how many more items with rows the page needs; repeated rows leave that open. */
+  get wanted(): number {
+    return this.isDistinct ? Number.POSITIVE_INFINITY : this.page.missing;
   }
 
   /** How many rows were different, those of earlier pages included. */

@@ -2,18 +2,25 @@ import { encodePlace } from '../../index/index.ts';
 import {
   chooseCandidates,
   consumedIn,
+  type Gathered,
   gatherCandidates,
+  gatherForOrder,
   gatherMax,
   IndexEntries,
   type IsConsumed,
   type ItemNumber,
+  isAmong,
   isLossy,
   type KeyedItem,
   type OrderedEntries,
   type OrderedEntry,
+  type OrderedStart,
+  SORTED_MAX,
   SortedEntries,
   type SortPosition,
+  type SourceItem,
   sortKeyed,
+  walkBudget,
 } from '../../scan/index.ts';
 import { hasOneRowEach } from '../planner/one-row-each.ts';
 import type { OrderPlan } from '../planner/plan.ts';
@@ -24,8 +31,6 @@ import { KNOWN_MAX, knownItems, marksOf } from './known-items.ts';
 import { QueryMemory } from './query-memory.ts';
 import { KEYS_BYTES_MAX, textBytes } from './resume-position.ts';
 
-/** Items that are worth reading all, each page anew, and sorting, before the index of the order is tried. */
-const SORT_MAX = 1_024;
 /** Bytes of texts that are kept from reading keys to giving rows. */
 const KEPT_BYTES_MAX = 8 * 1024 * 1024;
 /**
@@ -38,14 +43,19 @@ const NEXT_SAMPLE = 4;
 /** Numbers listed at once. */
 const LIST_CHUNK = 1_024;
 const SAMPLE_KEPT_SHARE = 16;
+/** Entries read at once where only those of members are loaded. */
+const PASSED_CHUNK = 128;
+const SKIPPED_LOADED_MAX = 8;
 
 /** What is known about the entries that come next. */
 interface Filter {
   /** Only these are worth loading; undefined when all are. */
-  members: ReadonlySet<ItemNumber> | undefined;
+  members: Gathered | undefined;
   isExact: boolean;
   isConfined: boolean;
 }
+
+const PROVEN: Filter = { members: undefined, isExact: true, isConfined: true };
 
 /** A page of an ordered query. Either way of reading gives the same rows in the same order. */
 export async function executeOrdered(
@@ -55,50 +65,50 @@ export async function executeOrdered(
   resume: SortPosition | undefined,
 ): Promise<QueryPage> {
   const { start, known } = await laterStart(execution, plan, continuation, resume);
-  const { epkRange, page, hasToReplay } = execution;
+  const { source, epkRange, meter, page, hasToReplay, wanted } = execution;
+  const scope = { source, access: plan.rest, epkRange, after: -1, meter };
+  const read = { index: plan, wanted };
   const isRestricted = plan.rest.kind !== 'everything' || epkRange !== undefined;
-  const few = plan.isComing
+  const members = plan.isComing
     ? await listRest(execution, plan)
     : isRestricted
-      ? await gatherRest(execution, plan, SORT_MAX)
+      ? await gatherForOrder(scope, read)
       : undefined;
+  const isFew = members !== undefined && members.numbers.length <= SORTED_MAX;
+  const budget = plan.isComing ? 0 : isFew ? walkBudget(scope, read, members) : Number.POSITIVE_INFINITY;
   // What earlier pages gave must be known again before anything else is new.
   const from: Continuation = hasToReplay ? { after: -1, skip: start.skip, take: start.take } : start;
-  const isConsumed = consumedIn(start, known.at(-1), plan.key.isDescending);
-  const isBehind = hasToReplay ? undefined : isConsumed;
-  const sorted = few && (await sortedEntries(execution, plan, few.numbers, isBehind));
-  const entries = sorted ?? indexEntries(execution, plan, from, isBehind);
-  const filter: Filter =
-    sorted === undefined
-      ? {
-          members: few && new Set(few.numbers),
-          isExact: plan.rest.kind === 'everything' && plan.rest.isExact,
-          isConfined: epkRange === undefined,
-        }
-      : { members: undefined, isExact: true, isConfined: true };
+  const { isDescending } = plan.key;
   const position: Position = {
     after: from.after,
     value: undefined,
     known: hasToReplay ? [] : known,
-    isReplayed: hasToReplay ? isConsumed : undefined,
+    isReplayed: hasToReplay ? consumedIn(start, known.at(-1), isDescending) : undefined,
   };
-  try {
-    const isMore = await fillPage(
-      execution,
-      plan,
-      { entries, filter, isSorted: few !== undefined },
-      position,
-    );
-    if (!isMore && !page.isFull) return execution.finish(undefined);
-    const { after, value } = position;
-    const order =
-      value === undefined
-        ? from.order
-        : { value, ...(isLossy(value) ? marksOf(position.known) : { rank: 0 }) };
-    return execution.finish(execution.continuationAt({ after, order }));
-  } finally {
-    await entries.close();
-  }
+  const filter: Filter = {
+    members,
+    isExact: members?.isExact ?? (plan.rest.kind === 'everything' && plan.rest.isExact),
+    isConfined: members?.isConfined ?? epkRange === undefined,
+  };
+  const reached = (): OrderedStart =>
+    position.value === undefined ? from : { after: position.after, order: { value: position.value } };
+  const isConsumed = () => consumedIn(reached(), position.known.at(-1), isDescending);
+  const walk = (entriesMax: number) => {
+    const entries = indexEntries(execution, plan, { start: reached(), isConsumed: isConsumed() }, filter);
+    return fillPage(execution, plan, { entries, filter, entriesMax }, position);
+  };
+  const sort = async () => {
+    const entries = members && (await sortedEntries(execution, plan, members.numbers, isConsumed()));
+    const reading = entries && { entries, filter: { ...PROVEN }, entriesMax: Number.POSITIVE_INFINITY };
+    return reading ? fillPage(execution, plan, reading, position) : walk(Number.POSITIVE_INFINITY);
+  };
+  let rest = budget === 0 ? 'unread' : await walk(budget);
+  if (rest === 'unread') rest = await sort();
+  if (rest === 'none' && !page.isFull) return execution.finish(undefined);
+  const { after, value } = position;
+  const order =
+    value === undefined ? from.order : { value, ...(isLossy(value) ? marksOf(position.known) : { rank: 0 }) };
+  return execution.finish(execution.continuationAt({ after, order }));
 }
 
 /** The later one of a continuation and a client's resume position, with the items known to end there. */
@@ -137,15 +147,8 @@ function moveTo(position: Position, { number, value, key }: OrderedEntry): void 
   if (position.known.length > 2 * KNOWN_MAX) position.known = position.known.slice(-KNOWN_MAX);
 }
 
-/** Numbers that satisfy what the ordering index does not tell. */
-function gatherRest(execution: Execution, plan: OrderPlan, limit: number) {
-  const { source, epkRange, meter } = execution;
-  const scope = { source, access: plan.rest, epkRange, after: -1, meter, isOptional: true };
-  return gatherCandidates(scope, limit);
-}
-
 /** Numbers of all items that may belong to the result: without an index of the order all must be read. */
-async function listRest(execution: Execution, plan: OrderPlan): Promise<{ readonly numbers: Float64Array }> {
+async function listRest(execution: Execution, plan: OrderPlan): Promise<Gathered> {
   const { source, epkRange, meter } = execution;
   const candidates = await chooseCandidates({ source, access: plan.rest, epkRange, after: -1, meter });
   const all: ItemNumber[] = [];
@@ -154,7 +157,8 @@ async function listRest(execution: Execution, plan: OrderPlan): Promise<{ readon
       const numbers = await candidates.numbers.next(LIST_CHUNK);
       for (const number of numbers) all.push(number);
       await execution.worked(numbers.length);
-      if (numbers.length < LIST_CHUNK) return { numbers: Float64Array.from(all) };
+      if (numbers.length < LIST_CHUNK)
+        return { numbers: Float64Array.from(all), isExact: false, isConfined: false };
     }
   } finally {
     await candidates.numbers.close();
@@ -164,8 +168,8 @@ async function listRest(execution: Execution, plan: OrderPlan): Promise<{ readon
 function indexEntries(
   execution: Execution,
   plan: OrderPlan,
-  start: Continuation,
-  isConsumed: IsConsumed | undefined,
+  { start, isConsumed }: { readonly start: OrderedStart; readonly isConsumed: IsConsumed | undefined },
+  filter: Filter,
 ): OrderedEntries {
   const { source, meter } = execution;
   const { pathId, range, key, withMissing } = plan;
@@ -181,6 +185,7 @@ function indexEntries(
     withMissing,
     start,
     isConsumed,
+    isWanted: (number) => filter.members === undefined || isAmong(filter.members, number),
     readKeys,
     meter,
   });
@@ -249,62 +254,80 @@ async function readItems(
 interface Reading {
   readonly entries: OrderedEntries;
   readonly filter: Filter;
-  readonly isSorted: boolean;
+  /** After so many entries, sorting the members costs less. */
+  readonly entriesMax: number;
 }
 
-/** Returns whether entries are left that were not consumed, or may be. */
+/** Whether entries may be left for the next page; `unread` if this page still needs those that are left. */
+type Rest = 'none' | 'some' | 'unread';
+
+/** Closes the entries. */
 async function fillPage(
   execution: Execution,
   plan: OrderPlan,
-  { entries, filter, isSorted }: Reading,
+  { entries, filter, entriesMax }: Reading,
   position: Position,
-): Promise<boolean> {
+): Promise<Rest> {
   const { page } = execution;
-  if (!(await skipUnread(execution, entries, filter, position))) return false;
   const sample = { loaded: 0, kept: 0, size: SAMPLE_SIZE };
-  let isDecided = isSorted || (filter.isExact && filter.isConfined);
-  while (!page.isClosed) {
-    if (!isDecided && sample.loaded >= sample.size) {
-      const areFew = sample.kept * SAMPLE_KEPT_SHARE < sample.loaded;
-      isDecided = !areFew || (await restrict(execution, plan, filter, sample.loaded));
-      sample.size = sample.loaded * NEXT_SAMPLE;
+  let isDecided = filter.members !== undefined || (filter.isExact && filter.isConfined);
+  try {
+    let passed = await skipUnread(execution, { entries, filter, entriesMax }, position);
+    if (passed === undefined) return 'none';
+    while (!page.isClosed) {
+      if (passed >= entriesMax) return 'unread';
+      if (!isDecided && sample.loaded >= sample.size) {
+        const areFew = sample.kept * SAMPLE_KEPT_SHARE < sample.loaded;
+        isDecided = !areFew || (await restrict(execution, plan, filter, sample.loaded));
+        sample.size = sample.loaded * NEXT_SAMPLE;
+      }
+      const want =
+        filter.members === undefined
+          ? execution.nextChunk(filter.isExact && filter.isConfined)
+          : PASSED_CHUNK;
+      const chunk = await entries.next(want);
+      const { isWhole, loaded, kept } = await consumeChunk(execution, chunk, filter, position);
+      sample.loaded += loaded;
+      sample.kept += kept;
+      passed += chunk.length;
+      if (!isWhole) break;
+      if (chunk.length < want) return 'none';
+      await execution.worked(chunk.length);
+      // A bounded walk goes on until it knows whether there is another row.
+      if (entriesMax === Number.POSITIVE_INFINITY && execution.isOverdue) return 'some';
     }
-    const want = execution.nextChunk(filter.isExact && filter.isConfined && filter.members === undefined);
-    const chunk = await entries.next(want);
-    const { isWhole, loaded, kept } = await consumeChunk(execution, chunk, filter, position);
-    sample.loaded += loaded;
-    sample.kept += kept;
-    if (!isWhole) return page.isFull;
-    if (chunk.length < want) return false;
-    await execution.worked(chunk.length);
-    if (execution.isOverdue) return true;
+    return page.isFull ? 'some' : 'none';
+  } finally {
+    await entries.close();
   }
-  return page.isFull;
 }
 
 /**
- * Leaves out rows of OFFSET without loading them, where each entry is sure to be a row. False at the end.
+ * Leaves out rows of OFFSET without loading them, where each entry is sure to be a row. Returns how many
+ * entries it has passed; undefined at the end.
  */
 async function skipUnread(
   execution: Execution,
-  entries: OrderedEntries,
-  { members, isExact, isConfined }: Filter,
+  { entries, filter: { members, isExact, isConfined }, entriesMax }: Reading,
   position: Position,
-): Promise<boolean> {
+): Promise<number | undefined> {
   const { page, compiled } = execution;
-  if (!isExact || !isConfined || !hasOneRowEach(compiled)) return true;
-  while (page.skip > 0) {
+  let passed = 0;
+  if (!isExact || !isConfined || !hasOneRowEach(compiled)) return passed;
+  // The last few of sparse members would cost a read for each entry.
+  while (page.skip > (members === undefined ? 0 : SKIPPED_LOADED_MAX) && passed < entriesMax) {
     const want = Math.min(page.skip, LIST_CHUNK);
     const skipped = await entries.next(want);
     for (const entry of skipped) {
-      if (members === undefined || members.has(entry.number)) page.skip--;
+      if (members === undefined || isAmong(members, entry.number)) page.skip--;
       moveTo(position, entry);
     }
-    if (skipped.length < want) return false;
+    if (skipped.length < want) return undefined;
+    passed += want;
     await execution.worked(skipped.length);
-    if (execution.isOverdue) return true;
+    if (execution.isOverdue) break;
   }
-  return true;
+  return passed;
 }
 
 /**
@@ -317,9 +340,11 @@ async function restrict(
   filter: Filter,
   loaded: number,
 ): Promise<boolean> {
-  const gathered = await gatherRest(execution, plan, gatherMax(loaded));
+  const { source, epkRange, meter } = execution;
+  const scope = { source, access: plan.rest, epkRange, after: -1, meter, isOptional: true };
+  const gathered = await gatherCandidates(scope, gatherMax(loaded));
   if (gathered === undefined) return false;
-  filter.members = new Set(gathered.numbers);
+  filter.members = gathered;
   filter.isExact = gathered.isExact;
   filter.isConfined = gathered.isConfined;
   return true;
@@ -333,19 +358,25 @@ async function consumeChunk(
   position: Position,
 ): Promise<{ isWhole: boolean; loaded: number; kept: number }> {
   const { members, isExact, isConfined } = filter;
-  const wanted = members === undefined ? chunk : chunk.filter((entry) => members.has(entry.number));
+  const wanted = members === undefined ? chunk : chunk.filter((entry) => isAmong(members, entry.number));
   const missing = wanted.filter((entry) => entry.item === undefined).map((entry) => entry.number);
-  const loaded = missing.length === 0 ? [] : await execution.load(missing);
+  const loaded: (SourceItem | undefined)[] = [];
   let place = 0;
   let kept = 0;
   for (const entry of wanted) {
+    if (execution.page.isClosed) return { isWhole: false, loaded: loaded.length, kept };
+    if (entry.item === undefined && place === loaded.length) {
+      // The chunk's size knew nothing of how many members it would have.
+      const count = members === undefined ? missing.length : execution.nextChunk(isExact && isConfined);
+      loaded.push(...(await execution.load(missing.slice(place, place + count))));
+    }
     execution.isReplaying = position.isReplayed?.(entry) === true;
     let outcome = execution.offer(entry.item ?? loaded[place++], { isExact, isConfined });
     while (outcome === 'busy') {
       await execution.pause();
       outcome = execution.goOn();
     }
-    if (outcome === 'refused') return { isWhole: false, loaded: missing.length, kept };
+    if (outcome === 'refused') return { isWhole: false, loaded: loaded.length, kept };
     if (outcome === 'kept') kept++;
     if (execution.isPauseDue) await execution.pause();
     moveTo(position, entry);
@@ -357,5 +388,5 @@ async function consumeChunk(
     execution.isReplaying = position.isReplayed?.(last) === true;
     moveTo(position, last);
   }
-  return { isWhole: true, loaded: missing.length, kept };
+  return { isWhole: true, loaded: loaded.length, kept };
 }

@@ -7,14 +7,15 @@ import { placesOf } from '../../index/index.ts';
 import {
   type Access,
   chooseCandidates,
-  gatherCandidates,
+  gatherForOrder,
   isLossy,
   type SortPosition,
   type SourceItem,
+  walkBudget,
 } from '../../scan/index.ts';
 import { packPlaces, type SortedRest, unpackPlaces } from '../binder/order-key.ts';
 import type { CompositeScan } from '../planner/plan.ts';
-import { readCompositePass } from './composite-pass.ts';
+import { type CompositeWalk, readCompositePass } from './composite-pass.ts';
 import type { Continuation, OrderPosition } from './continuation.ts';
 import type { QueryPage } from './execute-options.ts';
 import type { Execution } from './execution.ts';
@@ -33,8 +34,6 @@ import {
 /** Items kept in a pass, at least and at most. */
 const KEPT_MIN = 1_024;
 const KEPT_MAX = 4_096;
-/** Items that are worth reading all, and sorting, before an index of the order is tried. */
-const SORT_MAX = 1_024;
 
 /** A page in the order of all terms; ties by number, falling when the first term is descending. */
 export async function executeSorted(
@@ -54,14 +53,12 @@ export async function executeSorted(
   const replayTo = hasToReplay ? last : undefined;
   if (hasToReplay) [last, known] = [undefined, []];
   const keptMax = isDistinct ? KEPT_MAX : Math.max(KEPT_MIN, Math.min(KEPT_MAX, page.missing));
-  let scan = composite !== undefined && (await isOrderWorthwhile(execution, access)) ? composite : undefined;
+  let walk = composite && (await chooseWalk(execution, access, composite));
   for (;;) {
-    if (rest === undefined && scan !== undefined) {
-      const isExact = access.kind === 'everything' && access.isExact;
-      const want = Math.max(1, Math.min(keptMax, page.missing));
-      const pass = { scan, isExact, last, want };
+    if (rest === undefined && walk !== undefined) {
+      const pass = { ...walk, last, want: Math.max(1, Math.min(keptMax, page.missing)) };
       rest = await execution.meter.attempt(() => readCompositePass(execution, pass));
-      if (rest === undefined) scan = undefined;
+      if (rest === undefined) walk = undefined;
     }
     rest ??= await readPass(execution, access, last, keptMax);
     const consumed = await offerAll(execution, rest.items, replayTo);
@@ -80,11 +77,20 @@ export async function executeSorted(
   return execution.finish(execution.continuationAt({ after, ...order }, undefined, left));
 }
 
-/** Whether more items may match than are worth reading all. */
-async function isOrderWorthwhile({ source, epkRange, meter }: Execution, access: Access): Promise<boolean> {
-  if (access.kind === 'everything' && epkRange === undefined) return true;
-  const scope = { source, access, epkRange, after: -1, meter, isOptional: true };
-  return (await gatherCandidates(scope, SORT_MAX)) === undefined;
+/** How to read the composite index; undefined if so few items match that sorting them costs less. */
+async function chooseWalk(
+  { source, epkRange, meter, wanted }: Execution,
+  access: Access,
+  scan: CompositeScan,
+): Promise<CompositeWalk | undefined> {
+  const entriesMax = Number.POSITIVE_INFINITY;
+  if ((scan.isExact || access.kind === 'everything') && epkRange === undefined) return { scan, entriesMax };
+  const scope = { source, access, epkRange, after: -1, meter };
+  const read = { index: { pathId: scan.index.id, range: scan.range }, wanted };
+  const members = await gatherForOrder(scope, read);
+  if (members === undefined) return { scan, entriesMax };
+  const budget = walkBudget(scope, read, members);
+  return budget === 0 ? undefined : { scan, members, entriesMax: budget };
 }
 
 /** For the next page: places are small, the texts of items are not. */

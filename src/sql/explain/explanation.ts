@@ -220,6 +220,7 @@ function planNode(access: Access, facts: PlanFacts): PlanNode {
     case 'scan':
       return indexNode(access, rangeText(access.range, access.isPoint), facts);
     case 'filter':
+      if (access.spellings !== undefined) return indexNode(access, 'the spellings of a text', facts);
       return indexNode(access, `${rangeText(access.range, false)}, each looked at`, facts);
     case 'except':
       return indexNode(access, `all but ${rangeText(access.range, false)}`, facts);

@@ -8,6 +8,7 @@ import { isFalse, isLiteral } from '../binder/literal.ts';
 import { compileExpression, compilePredicate } from '../eval/evaluate.ts';
 import { likePrefix } from '../eval/like-pattern.ts';
 import { type CallNode, type Expression, forEachPart, type LikeNode } from '../syntax/syntax.ts';
+import { findCaseless } from './caseless-condition.ts';
 import type { Comparison, Condition, PrefixCondition, TypeCheck, ValuesCondition } from './condition.ts';
 import { existsSteps, type PathNames } from './element-condition.ts';
 
@@ -94,9 +95,17 @@ export function* conditionSteps(expression: Expression, names: PathNames, binder
 function findOne(expression: Expression, names: PathNames, binder: Binder): Condition {
   const lookUp = findLookUp(expression, names, binder);
   const isKnown = lookUp.kind !== 'opaque' || lookUp.narrowed !== undefined;
-  const found = isKnown ? lookUp : (findValues(expression, names, binder, undefined) ?? lookUp);
+  const found = isKnown ? lookUp : findTested(expression, names, binder);
   // Of long texts nobody asks.
   return binder.isPiecemeal || hasParameters(expression) ? found : { ...found, isOfText: true };
+}
+
+/** What no range of an index answers. */
+function findTested(expression: Expression, names: PathNames, binder: Binder): Condition {
+  const narrowed = findCaseless(expression, (node) => propertyPath(node, names), binder);
+  return (
+    findValues(expression, names, binder, narrowed) ?? (narrowed ? { kind: 'opaque', narrowed } : OPAQUE)
+  );
 }
 
 function hasParameters(expression: Expression): boolean {
@@ -112,7 +121,7 @@ function findValues(
   expression: Expression,
   names: PathNames,
   binder: Binder,
-  within: PrefixCondition | undefined,
+  within: ValuesCondition['within'],
 ): ValuesCondition | undefined {
   const property = onlyPathIn(expression, itemsAmong(names));
   if (property === undefined) return undefined;

@@ -21,6 +21,7 @@ export type Condition = (
   /** Equal to an element of an array that only the execution knows. */
   | { readonly kind: 'among'; readonly path: IndexedPath; readonly array: Evaluator }
   | PrefixCondition
+  | CaselessCondition
   | TypeCondition
   | WordsCondition
   | CellsCondition
@@ -69,13 +70,21 @@ export interface ValuesCondition {
   readonly property: DocumentPath;
   readonly holds: Predicate;
   /** What is known of the value beforehand. */
-  readonly within: PrefixCondition | undefined;
+  readonly within: PrefixCondition | CaselessCondition | undefined;
 }
 
 export interface PrefixCondition {
   readonly kind: 'prefix';
   readonly path: IndexedPath;
   readonly value: Evaluator;
+}
+
+/** A string equals a text, or starts with it, in some case. Never the whole truth. */
+export interface CaselessCondition {
+  readonly kind: 'caseless';
+  readonly path: IndexedPath;
+  readonly value: Evaluator;
+  readonly isWhole: boolean;
 }
 
 export type Comparison = '=' | '<' | '<=' | '>' | '>=';

@@ -19,6 +19,7 @@ import {
   prefixRange,
   rangeAbove,
   rangeBelow,
+  spellingsOf,
   typeRange,
 } from '../../index/index.ts';
 import {
@@ -49,6 +50,7 @@ import { type OrderKey, type OrderPath, orderPaths } from '../binder/order-key.t
 import { LATER, LongWork } from '../eval/long-work.ts';
 import { compositePart } from './composite-access.ts';
 import {
+  type CaselessCondition,
   type Comparison,
   type Condition,
   isConstant,
@@ -240,6 +242,8 @@ function bindOne(condition: SimpleCondition, binding: Binding): Access {
       if (typeof prefix !== 'string') return NOTHING;
       return scanPath(condition.path, prefixRange(prefix), indexes, { isPoint: false });
     }
+    case 'caseless':
+      return caselessAccess(condition, binding);
     case 'type':
       return typeAccess(condition, indexes);
     case 'values':
@@ -247,6 +251,15 @@ function bindOne(condition: SimpleCondition, binding: Binding): Access {
     default:
       return unreachable(condition);
   }
+}
+
+function caselessAccess({ path, value, isWhole }: CaselessCondition, { indexes, frame }: Binding): Access {
+  const text = value(frame);
+  if (typeof text !== 'string') return NOTHING;
+  const spellings = indexes.coverage(path.segments).indexed ? spellingsOf(text, isWhole) : undefined;
+  if (spellings === undefined) return UNKNOWN;
+  const range = typeRange('string');
+  return { kind: 'filter', pathId: path.id, range, holds: () => true, spellings, isExact: false };
 }
 
 function typeAccess({ path, type, isNegated }: TypeCondition, indexes: IndexCoverage): Access {
@@ -289,12 +302,13 @@ function valuesAccess(condition: ValuesCondition, binding: Binding): Access {
   };
   const isForMissing = holdsFor(undefined);
   if (isForMissing === undefined || (isForMissing && within !== undefined)) return UNKNOWN;
-  const { from, to } = known.kind === 'scan' ? known.range : definedRange();
+  const { from, to } = known.kind === 'scan' || known.kind === 'filter' ? known.range : definedRange();
   const filter: FilterAccess = {
     kind: 'filter',
     pathId: path.id,
     range: { from, to },
     holds: holdsFor,
+    spellings: known.kind === 'filter' ? known.spellings : undefined,
     isExact: true,
   };
   if (!isForMissing) return filter;
@@ -345,6 +359,8 @@ export interface CompositeScan {
   readonly isReverse: boolean;
   /** Entries that can satisfy the condition. */
   readonly range: ValueRange;
+  /** All of them do. */
+  readonly isExact: boolean;
 }
 
 const SORTED: SortedPlan = { kind: 'sorted' };
@@ -370,10 +386,10 @@ export function planOrder(
     // Items do not have what is computed, and their entries say so.
     if (index.isComing === true || terms.some(({ key }) => key.isComputed)) return SORTED;
     const isReverse = direction === 'reverse';
-    return {
-      kind: 'sorted',
-      composite: { index, isReverse, range: compositePart(index, access)?.range ?? allRange() },
-    };
+    const part = compositePart(index, access);
+    const termCount = access.kind === 'and' ? access.terms.length : Number(access.kind !== 'everything');
+    const isExact = access.isExact && (part?.terms.length ?? 0) === termCount;
+    return { kind: 'sorted', composite: { index, isReverse, range: part?.range ?? allRange(), isExact } };
   }
   const message =
     'The order by query does not have a corresponding composite index that it can be served from.';

@@ -489,7 +489,8 @@ describe('what a page leaves to the next one', () => {
     'SELECT DISTINCT c.k FROM c ORDER BY c.k DESC',
     'SELECT c.k, COUNT(1) AS n FROM c GROUP BY c.k',
     'SELECT VALUE s.k FROM (SELECT DISTINCT c.k, c.s FROM c) AS s',
-    'SELECT VALUE c.k FROM c WHERE c.k < 200 ORDER BY c.k, c.s DESC',
+    // So few matches, outside any range of the composite index, are sorted.
+    'SELECT VALUE c.k FROM c WHERE c.k * 1 < 35 ORDER BY c.k, c.s DESC',
   ];
   const policy = {
     ...DEFAULT_POLICY,

@@ -1,6 +1,6 @@
 /** Reads rows in CQL's order: partitions by token or as listed, and their rows in clustering order. */
 
-import type { RequestContext, ScanRequest } from '../../../engine/index.ts';
+import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
 import {
   type CellTime,
   type EpkRange,
@@ -63,6 +63,9 @@ interface OpenPartition {
 }
 
 const BATCH_MAX = 1000;
+/** A page of up to so many rows reads all matches of an index only if they are few, or sparse. */
+const FEW_ROWS_MAX = 250;
+const FEW_MATCHES = 32;
 /** Index matches are sorted in memory. With more than this, the table is scanned instead. */
 const INDEX_MATCHES_MAX = { count: 20_000, bytes: 32 << 20 };
 
@@ -86,10 +89,13 @@ export class RowReader {
   readonly #table: Table;
   readonly #request: Request;
   readonly #access: Access;
-  readonly #options: ReadOptions;
+  #options: ReadOptions;
   readonly #context: RequestContext;
   #partition: OpenPartition | undefined;
   #verdict: Verdict = 'next row';
+  /** A scan that competes with an index stops after so many rows, and notes the last one. */
+  #rowsLeft = Number.POSITIVE_INFINITY;
+  #stoppedAt: ItemKey | undefined;
 
   constructor(table: Table, request: Request, access: Access, options: ReadOptions) {
     this.#table = table;
@@ -114,7 +120,9 @@ export class RowReader {
       for (const key of partitions.slice(start)) if (!this.#isStopped) await this.#readPartition(key);
     } else {
       const filter = this.#access.filter ?? (await this.#selectiveNarrowing());
-      if (filter === undefined || !(await this.#readByIndex(filter))) await this.#readAll();
+      const isRead =
+        filter !== undefined && ((await this.#readFew(filter)) || (await this.#readByIndex(filter)));
+      if (!isRead) await this.#readAll();
     }
     this.#closePartition();
   }
@@ -124,10 +132,43 @@ export class RowReader {
     const filter = this.#access.narrowing;
     if (filter === undefined) return undefined;
     const countMax = Math.min(INDEX_MATCHES_MAX.count, Math.max(BATCH_MAX, this.#options.expected));
-    const scan = { path: this.#table.path, filter, countOnly: true, ...this.#context };
-    const { count, charge, continuation } = await this.#request.node.context.engine.items.scan(scan);
-    this.#request.charge += charge;
+    const { count, continuation } = await this.#count({ filter });
     return continuation === undefined && count <= countMax ? filter : undefined;
+  }
+
+  /** The first page of a count. */
+  async #count(scope: Pick<ScanRequest, 'filter'>): Promise<ScanResult> {
+    const scan = { path: this.#table.path, ...scope, countOnly: true, ...this.#context };
+    const page = await this.#request.node.context.engine.items.scan(scan);
+    this.#request.charge += page.charge;
+    return page;
+  }
+
+  /**
+   * For a small limit. An index does not list its matches in the order of the ring, so where they are dense
+   * the table has the first ones sooner. Returns false if the index has to give the rest.
+   */
+  async #readFew(filter: Filter): Promise<boolean> {
+    const { expected } = this.#options;
+    if (expected > FEW_ROWS_MAX || this.#access.withStaticRows) return false;
+    if (await this.#readByIndex(filter, Math.max(FEW_MATCHES, 2 * expected))) return true;
+    const [matches, all] = [(await this.#count({ filter })).count, (await this.#count({})).count];
+    if (2 * expected * all >= matches * matches) return false;
+    this.#rowsLeft = matches;
+    await this.#readAll();
+    this.#rowsLeft = Number.POSITIVE_INFINITY;
+    if (this.#stoppedAt === undefined) return true;
+    this.#options = { ...this.#options, after: this.#stoppedAt };
+    this.#verdict = 'next row';
+    return false;
+  }
+
+  /** Counts a row that a scan has dealt with. Returns whether the scan may go on. */
+  #spend(item: ItemKey): boolean {
+    if (--this.#rowsLeft > 0 || this.#verdict !== 'next row' || item.id === STATIC_ID) return true;
+    this.#stoppedAt = item;
+    this.#verdict = 'stop';
+    return false;
   }
 
   #openPartition(key: string, staticItem: ItemKey | undefined): void {
@@ -203,7 +244,8 @@ export class RowReader {
         return bodies.every((body) => {
           const part = fields?.read(body) as ItemKey | undefined;
           const isWhole = part === undefined || part.id === STATIC_ID;
-          return isWhole ? take(this.#parse(body), undefined, body.length) : take(part, body, body.length);
+          const item = isWhole ? this.#parse(body) : part;
+          return take(item, isWhole ? undefined : body, body.length) && this.#spend(item);
         });
       },
     );
@@ -254,12 +296,12 @@ export class RowReader {
   }
 
   /** Returns false, having visited nothing, if there are too many matches. */
-  async #readByIndex(filter: Filter): Promise<boolean> {
+  async #readByIndex(filter: Filter, countMax = INDEX_MATCHES_MAX.count): Promise<boolean> {
     const items: ItemKey[] = [];
     const bodies = new Map<ItemKey, Buffer>();
     let total = 0;
-    const fits = () => items.length <= INDEX_MATCHES_MAX.count && total <= INDEX_MATCHES_MAX.bytes;
-    await this.#scan({ filter, itemCountMax: BATCH_MAX }, (item, body, bytes) => {
+    const fits = () => items.length <= countMax && total <= INDEX_MATCHES_MAX.bytes;
+    await this.#scan({ filter, itemCountMax: Math.min(BATCH_MAX, countMax + 1) }, (item, body, bytes) => {
       items.push(item);
       if (body !== undefined) bodies.set(item, body);
       total += bytes;

@@ -13,10 +13,14 @@ export function takeLeading(stages: Doc[]): { filter: Doc | undefined; sort: Doc
   return { filter: filters.length > 1 ? doc({ $and: filters }) : filters[0], sort };
 }
 
+/** Each gives one document for each that it takes, so a limit behind it holds before it too. */
+const ONE_TO_ONE = ['$project', '$addFields', '$set', '$unset', '$replaceRoot', '$replaceWith', '$lookup'];
+
 /** How many documents leading `$skip` and `$limit` stages take. */
 export function limitOf(stages: Doc[]): number | undefined {
   let total = 0;
   for (const stage of stages) {
+    if (ONE_TO_ONE.includes(firstName(stage) ?? '')) continue;
     const count = stage.get('$skip') ?? stage.get('$limit');
     if (!isNumeric(count)) break;
     total += toNumber(count);
