@@ -4,9 +4,9 @@ import { cpus, loadavg, totalmem } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { installedPostgres } from './lib/postgres.mjs';
 import { printRatios, ratiosDocument } from './lib/ratios.mjs';
 import { LOAD_HEAD, loadRow, number, printTable, printTargets } from './lib/report.mjs';
-import { folderOnPath } from './lib/servers.mjs';
 import { targets } from './lib/targets.mjs';
 import { measureApi } from './parts/apis.mjs';
 import { measureBookkeeping } from './parts/bookkeeping.mjs';
@@ -14,12 +14,13 @@ import { measureContainers } from './parts/containers.mjs';
 import { measureCreates } from './parts/creates.mjs';
 import { measureDisk } from './parts/disk.mjs';
 import { measureFilter } from './parts/filter.mjs';
-import { measureHalfLoad, measureSameRateBare } from './parts/half-load.mjs';
+import { measureHalfLoad } from './parts/half-load.mjs';
 import { measureIndexes } from './parts/indexes.mjs';
 import { measureMembers } from './parts/members.mjs';
 import { measureMillion } from './parts/million.mjs';
 import { measurePlans } from './parts/plans.mjs';
 import { measureBare, measureOrrery, measurePeer } from './parts/points.mjs';
+import { measurePostgresOrders } from './parts/postgres-orders.mjs';
 import { measurePostgresQueries } from './parts/postgres-queries.mjs';
 import { measurePeerQueriesOnce, measureQueries, QUERY_HEAD, queryRows } from './parts/queries.mjs';
 import { measureStart } from './parts/start-time.mjs';
@@ -32,7 +33,9 @@ import {
 import { measureVectors } from './parts/vectors.mjs';
 import { measureVisibility } from './parts/visibility.mjs';
 
-/** In order: later ones use what earlier ones found. */
+/** A size under `--scale`, in whole `unit`s. */
+const sized = ({ scale }, size, unit = 1_000) => Math.max(1, Math.round((scale * size) / unit)) * unit;
+
 const PARTS = {
   bare: (settings) => measureBare(settings),
   disk: (settings) => measureDisk(settings),
@@ -45,7 +48,6 @@ const PARTS = {
   peerFilter1000: (settings) => measureFilter('peer', 1000, settings),
   peerFilter50000: (settings) => measureFilter('peer', 50_000, settings),
   half1: (settings) => measureHalfLoad(1, settings),
-  halfBare: (settings, results) => measureSameRateBare(results.half1, settings),
   half3: (settings) => measureHalfLoad(3, settings),
   bookkeeping: (settings) => measureBookkeeping(settings),
   visibility: (settings) => measureVisibility(settings),
@@ -58,19 +60,25 @@ const PARTS = {
   postgresQueries2000: (settings) => measurePostgresQueries(2_000, settings),
   queries50000: (settings) => measureQueries('orrery', settings.queryItems ?? 50_000, settings),
   peerQueries50000: (settings) => measureQueries('peer', settings.queryItems ?? 50_000, settings),
-  postgresQueries50000: (settings) => measurePostgresQueries(settings.queryItems ?? 50_000, settings),
-  postgresQueries500000: (settings) => measurePostgresQueries(500_000, settings),
+  postgresQueries50000: (settings) =>
+    measurePostgresQueries(settings.queryItems ?? sized(settings, 50_000), { ...settings, withBare: true }),
+  postgresQueries500000: (settings) => measurePostgresQueries(sized(settings, 500_000), settings),
+  threeRegions: (settings) => measurePostgresQueries(sized(settings, 50_000), { ...settings, regions: 3 }),
+  orders5000: (settings) => measurePostgresOrders(sized(settings, 5_000), settings),
+  orders50000: (settings) => measurePostgresOrders(sized(settings, 50_000), settings),
   vectorQueries: (settings) => measureVectorQueries({ ...settings, vectors: settings.queryItems }),
   bareVectorQueries: (settings) => measureBareVectorQueries({ ...settings, vectors: settings.queryItems }),
   postgresVectorQueries: (settings) =>
-    measurePostgresVectorQueries({ ...settings, vectors: settings.queryItems }),
+    measurePostgresVectorQueries({ ...settings, vectors: settings.queryItems ?? sized(settings, 50_000) }),
   queriesMillion: (settings) => measureQueries('orrery', 1_000_000, settings),
   peerQueriesMillion: () => measurePeerQueriesOnce(1_000_000),
   postgresQueriesMillion: (settings) => measurePostgresQueries(1_000_000, settings),
-  mongo: (settings) => measureApi('mongo', settings),
-  table: (settings) => measureApi('table', settings),
-  cassandra: (settings) => measureApi('cassandra', settings),
-  gremlin: (settings) => measureApi('gremlin', settings),
+  mongo20000: (settings) => measureApi('mongo', sized(settings, 20_000), settings),
+  mongo200000: (settings) => measureApi('mongo', sized(settings, 200_000), settings),
+  gridfs: (settings) => measureApi('gridfs', sized(settings, 20, 1), settings),
+  table: (settings) => measureApi('table', 1_000, settings),
+  cassandra: (settings) => measureApi('cassandra', sized(settings, 100_000), settings),
+  gremlin: (settings) => measureApi('gremlin', sized(settings, 100_000), settings),
   plans: () => measurePlans(),
   members: () => measureMembers(),
   vectors: (settings) => measureVectors(settings),
@@ -82,19 +90,29 @@ const PARTS = {
 const RATIOS = [
   'postgresQueries50000',
   'postgresQueries500000',
+  'threeRegions',
+  'orders5000',
+  'orders50000',
   'postgresVectorQueries',
-  'mongo',
+  'mongo20000',
+  'mongo200000',
+  'gridfs',
   'table',
   'cassandra',
   'gremlin',
+  'half1',
+  'half3',
 ];
 
+const LARGE = ['postgresQueries500000', 'mongo200000'];
+
 const HELP = `node main.mjs [--parts a,b] [--seconds N] [--quick] [--million] [--items N] [--out FILE]
-             [--postgres FOLDER] [--document FILE] [--with FILE]
+             [--scale FACTOR] [--postgres FOLDER] [--document FILE] [--with FILE]
 
 --parts    only these, of: ${Object.keys(PARTS).join(', ')}
-           "ratios" stands for the comparisons of each API with its peer
---seconds  length of each measurement (5)
+           "ratios" stands for all that results.md has
+--seconds  length of each measurement (5; 2 for the parts of "ratios")
+--scale    multiplies the sizes of the parts of "ratios"; 0.01 makes a smoke test
 --quick    two seconds each, fewer containers, no peer
 --million  also load a million items, query them, and start again on them
 --items    items and vectors that queries are measured over, instead of 50,000
@@ -111,6 +129,7 @@ async function main() {
       quick: { type: 'boolean' },
       million: { type: 'boolean' },
       items: { type: 'string' },
+      scale: { type: 'string', default: '1' },
       out: { type: 'string' },
       postgres: { type: 'string' },
       document: { type: 'string' },
@@ -124,10 +143,10 @@ async function main() {
   }
   const parts = chooseParts(values);
   const settings = {
-    seconds: Number(values.seconds ?? (values.quick ? 2 : 5)),
+    scale: positive('scale', values.scale),
     ...(values.quick ? { containers: 200 } : {}),
     ...(values.items === undefined ? {} : { queryItems: Number(values.items) }),
-    postgres: postgresFolder(values),
+    postgres: values.postgres === undefined ? installedPostgres() : resolve(values.postgres),
   };
   const earlier = values.with === undefined ? {} : JSON.parse(await readFile(values.with, 'utf8'));
   const startedAt = new Date().toISOString();
@@ -146,19 +165,21 @@ async function main() {
   await mkdir(dirname(file), { recursive: true });
   for (const part of parts) {
     process.stderr.write(`${part} …\n`);
-    results[part] = await PARTS[part](settings, results);
+    const seconds = positive('seconds', values.seconds ?? (values.quick || RATIOS.includes(part) ? 2 : 5));
+    const startMs = performance.now();
+    results[part] = await PARTS[part]({ ...settings, seconds });
+    process.stderr.write(`${part} took ${number((performance.now() - startMs) / 1_000, 0)} s\n`);
     results.measuredAt[part] = new Date().toISOString();
     // Each time: an interrupted run keeps its figures.
     await writeFile(file, `${JSON.stringify({ ...results, targets: targets(results) }, null, 2)}\n`);
   }
   print(results);
-  if (values.document !== undefined) await writeFile(values.document, ratiosDocument(results));
+  if (values.document !== undefined) await writeFile(values.document, ratiosDocument(results, RATIOS));
 }
 
-function postgresFolder({ postgres }) {
-  if (postgres !== undefined) return resolve(postgres);
-  const bin = folderOnPath('initdb');
-  return bin && resolve(bin, '..');
+function positive(flag, text) {
+  if (!(Number(text) > 0)) throw new Error(`--${flag} must be a positive number, not ${text}`);
+  return Number(text);
 }
 
 function chooseParts(values) {
@@ -170,7 +191,7 @@ function chooseParts(values) {
   }
   return Object.keys(PARTS)
     .filter((part) => !part.toLowerCase().includes('million') || values.million)
-    .filter((part) => !(values.quick && (part.startsWith('peer') || part === 'postgresQueries500000')));
+    .filter((part) => !(values.quick && (part.startsWith('peer') || LARGE.includes(part))));
 }
 
 function describeMachine() {
@@ -195,7 +216,7 @@ function print(results) {
   printRest(results);
   printTurns(results);
   printTargets(targets(results));
-  printRatios(results);
+  printRatios(results, Object.keys(PARTS));
 }
 
 function printLoads(results) {
@@ -218,14 +239,6 @@ function printLoads(results) {
   ]) {
     add(`${name}: filter`, figures?.query);
     add(`${name}: filter, one caller`, figures?.alone);
-  }
-  for (const [name, figures] of [
-    ['half load, 1 region', results.half1],
-    ['the same rate, bare', results.halfBare],
-    ['half load, 3 regions', results.half3],
-  ]) {
-    for (const scenario of ['read', 'upsert', 'create', 'synced'])
-      add(`${name}: ${scenario}`, figures?.[scenario]);
   }
   for (const [name, figures] of [
     ['10,000 items', results.indexes10000],

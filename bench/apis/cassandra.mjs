@@ -2,9 +2,9 @@
 // `node bench/apis/cassandra.mjs [SECONDS] [ROWS] [POSTGRES_FOLDER]`. The driver comes from `npm ci --prefix conformance`.
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import { compareOperations, startOrreryWithApis } from '../lib/api-bench.mjs';
+import { compareOperations, reportMemory, startOrreryWithApis } from '../lib/api-bench.mjs';
 import { installedPostgres, Postgres } from '../lib/postgres.mjs';
-import { memory, settled } from '../lib/process-figures.mjs';
+import { settled } from '../lib/process-figures.mjs';
 
 const { Client } = createRequire(new URL('../../conformance/', import.meta.url))('cassandra-driver');
 const seconds = Number(process.argv[2] ?? 3);
@@ -83,10 +83,12 @@ try {
   const operations = {
     'point read': (run, n) => run('read', [keyOf(scattered(n)), scattered(n)]),
     '100 rows': (run, n) => run('slice', [keyOf(scattered(n)), 0]),
-    insert: (run, n) => run('insert', rowOf(rows + n)),
   };
-  await compareOperations(`Cassandra, ${rows} rows of 1 KB, 32 callers`, targets, operations, { seconds });
-  console.log(memory(server.pid));
+  const title = `Cassandra, ${rows} rows of 1 KB, 32 callers`;
+  await compareOperations(title, targets, operations, { seconds });
+  const insert = (run, n) => run('insert', rowOf(rows + n));
+  await compareOperations(title, targets, { insert }, { seconds, isWrite: true });
+  await reportMemory(targets);
 } finally {
   await driver.shutdown();
   await server.dispose();

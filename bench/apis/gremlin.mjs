@@ -4,8 +4,8 @@
 import assert from 'node:assert';
 import { randomUUID } from 'node:crypto';
 import { connect, createGraph, GRAPHSON_2, submit } from '../../conformance/gremlin-judges/graphs.mjs';
-import { compareOperations, startOrreryWithApis } from '../lib/api-bench.mjs';
-import { cpuSeconds, memory, processTree, settled } from '../lib/process-figures.mjs';
+import { compareOperations, reportMemory, startOrreryWithApis } from '../lib/api-bench.mjs';
+import { cpuSeconds, processTree, settled } from '../lib/process-figures.mjs';
 import { printComparison } from '../lib/ratios.mjs';
 import { call } from '../lib/wire.mjs';
 
@@ -73,7 +73,7 @@ async function compareReads(server, [seconds = 2, ...sizes]) {
       operations[name] = async (run, n) =>
         assert.equal((await run(name, `g${(n * 37) % groups}`)).length, 100);
     await compareOperations(`Gremlin, ${edges} edges`, targets, operations, { seconds, callers: 8 });
-    console.log(memory(server.pid));
+    await reportMemory(targets);
   }
   await client.close();
 }
@@ -131,6 +131,8 @@ async function measureAdding(server, { graph, client }, { script, callers, flush
   return (1e6 * seconds) / MEASURED_EDGES;
 }
 
+const asRounds = (cpuUs) => [{ cpuUs, count: 1 }];
+
 async function compareAdding(server, callers = 32) {
   const scripts = [undefined, ...Object.values(ADD_EDGE)];
   const warmUp = await loadGraph(server, 0);
@@ -149,7 +151,11 @@ async function compareAdding(server, callers = 32) {
     }
     await large?.client.close();
     for (const [at, name] of Object.keys(ADD_EDGE).entries())
-      rows.push({ name: `${name}, ${edges} edges`, callers, oursUs: costs[at + 1], peerUs: costs[0] });
+      rows.push({
+        name: `${name}, ${edges} edges`,
+        callers,
+        rounds: [costs[at + 1], costs[0]].map(asRounds),
+      });
   }
   printComparison('Gremlin, adding an edge, beside a NoSQL create of the same item', rows);
 }

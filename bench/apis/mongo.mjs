@@ -1,52 +1,76 @@
 // The MongoDB API beside mongod (on PATH), both durable: `node bench/apis/mongo.mjs [SECONDS] [DOCUMENTS]`.
 // The driver comes from `npm ci --prefix conformance`.
+import assert from 'node:assert/strict';
 import { startMongod, startOrrery } from '../../conformance/mongo-judges/servers.mjs';
-import { compareOperations } from '../lib/api-bench.mjs';
-import { memory, settled } from '../lib/process-figures.mjs';
+import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
+import { orderOf, scatteredIn, TENANTS } from '../lib/orders.mjs';
+import { settled } from '../lib/process-figures.mjs';
 
-const seconds = Number(process.argv[2] ?? 3);
-const documents = Number(process.argv[3] ?? 100_000);
-const LOAD_BATCH = 1000;
+const seconds = Number(process.argv[2] ?? 2);
+const count = Number(process.argv[3] ?? 20_000);
+const BATCH = 1_000;
+const collation = { locale: 'en', strength: 2 };
+const raw = true;
 
-const documentOf = (n) => ({
-  _id: n,
-  group: Math.floor(n / 50),
-  kind: n % 10,
-  price: n + 0.5,
-  at: new Date(n),
-  text: `${n}`.padEnd(930, ' filler'),
-});
-const scattered = (n) => (n * 7919) % documents;
+const scattered = scatteredIn(count);
+const documentOf = (n) => ({ _id: n, ...orderOf(n, count) });
+const documentsFrom = (first, length) => Array.from({ length }, (_, at) => documentOf(first + at));
 
-const targets = [];
-for (const [name, start] of Object.entries({ Orrery: startOrrery, mongod: startMongod })) {
+async function load([name, start]) {
   const server = await start();
-  const client = server.db('bench').collection('items', { writeConcern: { journal: true } });
-  await client.createIndex({ group: 1 });
-  for (let n = 0; n < documents; n += LOAD_BATCH)
-    await client.insertMany(Array.from({ length: LOAD_BATCH }, (_, at) => documentOf(n + at)));
+  const client = server.db('bench').collection('orders', { writeConcern: { journal: true } });
+  await client.createIndex({ email: 1 }, { collation });
+  for (const key of [{ state: 1, priority: -1, at: 1 }, { tenant: 1, at: -1 }, { group: 1 }])
+    await client.createIndex(key);
+  for (let n = 0; n < count; n += BATCH)
+    await client.insertMany(documentsFrom(n, Math.min(BATCH, count - n)));
   await settled(server.pid);
-  targets.push({ name, pid: server.pid, client });
+  return { name, pid: server.pid, client };
 }
 
-const $group = { _id: '$kind', total: { $sum: '$price' } };
-const aggregation = { $group: (items) => items.aggregate([{ $group }]).toArray() };
-await compareOperations(`MongoDB, ${documents} documents`, targets, aggregation, { seconds, callers: 1 });
-const operations = {
-  'find by _id': (items, n) => items.findOne({ _id: scattered(n) }, { raw: true }),
-  'indexed find of 50': (items, n) =>
-    items.find({ group: Math.floor(scattered(n) / 50) }, { raw: true }).toArray(),
-  $inc: (items, n) => items.updateOne({ _id: scattered(n) }, { $inc: { price: 1 } }),
-  insert: (items, n) => items.insertOne(documentOf(documents + n)),
+const top = (orders, filter, sort, limit) => orders.find(filter, { sort, limit, raw }).toArray();
+const sums = (orders, _id, $sum) =>
+  orders.aggregate([{ $group: { _id, sum: { $sum } } }, { $sort: { _id: 1 } }]).toArray();
+const INDEXED = {
+  'findOne by a collated index': (orders, n) =>
+    orders.findOne({ email: `customer${scattered(n)}@EXAMPLE.test` }, { collation, raw }),
+  'head of a job queue': (orders) => top(orders, { state: 'open' }, { priority: -1, at: 1 }, 1),
+  'latest 20 of a tenant': (orders, n) => top(orders, { tenant: `t${n % TENANTS}` }, { at: -1 }, 20),
+  'page of 20 by _id': (orders, n) => top(orders, { _id: { $gt: scattered(n) } }, { _id: 1 }, 20),
+  '50 documents by an index': (orders, n) =>
+    orders.find({ group: Math.floor(scattered(n) / 50) }, { raw }).toArray(),
 };
-await compareOperations('MongoDB, 1 KB, 32 connections', targets, operations, { seconds });
-// Last, so that the writes above maintain only one index.
-for (const { pid, client } of targets) {
-  await client.deleteMany({ _id: { $gte: documents } });
-  await client.createIndex({ kind: 1, price: 1 });
-  await settled(pid);
+const SCANS = {
+  'two equalities, no index': (orders) => orders.find({ channel: 'c3', coupon: 'k7' }, { raw }).toArray(),
+  '$group with $sum, no index': (orders) => sums(orders, '$channel', '$total'),
+  '$group of indexed fields': (orders) => sums(orders, '$state', '$priority'),
+};
+const POINT_READS = { 'find by _id': (orders, n) => orders.findOne({ _id: scattered(n) }, { raw }) };
+const increment = (orders, n) => orders.updateOne({ _id: scattered(n) }, { $inc: { total: 1 } });
+const POINT_WRITES = {
+  '$inc by _id': increment,
+  insertOne: (orders, n) => orders.insertOne(documentOf(count + n)),
+};
+/** Above the ids that `insertOne` can reach. */
+const BATCHES_FROM = count + 10_000_000;
+const BATCH_WRITES = {
+  'insertMany of 1,000, per document': (orders, n) =>
+    orders.insertMany(documentsFrom(BATCHES_FROM + n * BATCH, BATCH)),
+};
+
+const targets = await Promise.all(Object.entries({ Orrery: startOrrery, mongod: startMongod }).map(load));
+for (const [name, read] of Object.entries({ ...INDEXED, ...SCANS, ...POINT_READS })) {
+  const [ours, theirs] = await Promise.all(targets.map(({ client }) => read(client, 1)));
+  assert.deepEqual(ours, theirs, `${name}: the results differ`);
 }
-const indexed = { '$group of indexed fields': aggregation.$group };
-await compareOperations(`MongoDB, ${documents} documents`, targets, indexed, { seconds, callers: 1 });
-for (const { name, pid } of targets) console.log(name, memory(pid));
+const compare = (operations, settings) =>
+  compareOperations(`MongoDB, ${count} documents`, targets, operations, { seconds, callers: 1, ...settings });
+await compare(INDEXED, { countMin: WARM_CALLS });
+await compare(SCANS);
+await compare(POINT_READS, { callers: 32 });
+// Writes come last, since the two servers complete different numbers of them.
+await compare({ '$inc by _id, one caller': increment }, { isWrite: true });
+await compare(POINT_WRITES, { callers: 32, isWrite: true });
+await compare(BATCH_WRITES, { units: BATCH, isWrite: true });
+await reportMemory(targets);
 process.exit(0);

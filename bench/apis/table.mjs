@@ -1,5 +1,5 @@
 // The Table API beside Azurite: `node bench/apis/table.mjs [SECONDS]`. Orrery is durable, Azurite in memory.
-import { compareOperations } from '../lib/api-bench.mjs';
+import { compareOperations, reportMemory } from '../lib/api-bench.mjs';
 import { withTableTargets } from '../lib/table-targets.mjs';
 
 const ENTITIES = 1_000;
@@ -40,4 +40,5 @@ await withTableTargets(async (targets) => {
     countMin: 500,
     seconds: Number(process.argv[2] ?? 3),
   });
+  await reportMemory(targets);
 });

@@ -1,7 +1,9 @@
 // Server CPU per operation of an API, beside a peer in the same run.
-import { cpuSeconds, processTree } from './process-figures.mjs';
+import { cpuMeter, memory, processTree, proportionalMemoryMb } from './process-figures.mjs';
 import { printComparison } from './ratios.mjs';
+import { number } from './report.mjs';
 import { startOrrery } from './servers.mjs';
+import { ROUNDS } from './statistics.mjs';
 
 /** A durable server with one region; `apis` has the connection strings of the ready line. */
 export async function startOrreryWithApis(options) {
@@ -16,51 +18,84 @@ export async function startOrreryWithApis(options) {
   throw new Error('the management listener does not answer');
 }
 
-/** Targets alternate in turns of this length, because the speed of a shared machine drifts. */
-const TURN_MS = 1_000;
+/** V8 needs a few thousand calls to compile the server's path. */
+export const WARM_CALLS = 4_000;
+/** The calls of a warm-up stop after so many turns' time. */
+const WARM_TURNS_MAX = 6;
+/** Writes get longer turns, so that most rounds include a flush. */
+const WRITE_TURNS = 2;
 
-/** Calls `next()` from several callers for one turn, and at least `countMin` times. Returns the count. */
-async function runTurn(next, callers, countMin = 0) {
-  const endMs = performance.now() + TURN_MS;
+/** Calls `next()` from several callers, each at least once, while `goesOn(ms, count)`. Returns the count. */
+async function runTurn(next, callers, goesOn) {
+  const startMs = performance.now();
   let count = 0;
   const call = async () => {
-    for (; performance.now() < endMs || count < countMin; count++) await next();
+    do await next();
+    while (goesOn(performance.now() - startMs, ++count));
   };
   await Promise.all(Array.from({ length: callers }, call));
   return count;
 }
 
-/** CPU per operation of each target over `seconds`, after an equally long warm-up. */
-async function measureInTurns(targets, operation, { seconds, callers, countMin }) {
-  const sides = targets.map((target) => ({ ...target, sent: 0, count: 0, cpuUs: 0 }));
-  const cpuUsOf = ({ pid }) => 1e6 * cpuSeconds(processTree(pid));
-  const turns = Math.ceil((seconds * 1_000) / TURN_MS);
-  for (let turn = -turns; turn < turns; turn++) {
-    for (const side of sides) {
+/** For each target, the CPU and the operations of each round. Turns are short, as a machine's speed drifts. */
+async function measureInRounds(targets, operation, { seconds, callers, countMin = 0, units = 1, isWrite }) {
+  const turnMs = ((isWrite ? WRITE_TURNS : 1) * seconds * 1_000) / ROUNDS;
+  const sides = targets.map(({ pid, client }) => {
+    let sent = 0;
+    return { pid, next: () => operation(client, sent++), cpuUs: cpuMeter(pid), rounds: [] };
+  });
+  for (const [at, { next }] of sides.entries()) {
+    const calls = at === 0 ? countMin : 0;
+    const isCold = (ms, count) => ms < 2 * turnMs || (count < calls && ms < WARM_TURNS_MAX * turnMs);
+    await runTurn(next, callers, isCold);
+  }
+  for (const side of sides) side.cpuUs();
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const side of sides) side.rounds.push({ cpuUs: 0, count: 0 });
+    for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
+      side.rounds[round].count = units * (await runTurn(side.next, callers, (ms) => ms < turnMs));
       // A server also pays for the flushes and compactions that it runs during another server's turn.
-      const payers = sides.filter((other) => other === side || other.pid !== side.pid);
-      const before = payers.map(cpuUsOf);
-      const next = () => operation(side.client, side.sent++);
-      const count = await runTurn(next, callers, turn === -1 ? countMin : 0);
-      if (turn < 0) continue;
-      side.count += count;
-      for (const [at, payer] of payers.entries()) payer.cpuUs += cpuUsOf(payer) - before[at];
+      for (const other of sides) {
+        const cpuUs = other.cpuUs();
+        if (other === side || other.pid !== side.pid) other.rounds[round].cpuUs += cpuUs;
+      }
     }
   }
-  return sides.map(({ count, cpuUs }) => cpuUs / count);
+  return sides.map(({ rounds }) => rounds);
+}
+
+async function tellParent(message) {
+  if (process.send) await new Promise((resolve) => process.send(message, resolve));
 }
 
 /**
- * Measures each of `operations`, `{ name: (client, n) => promise }`, against Orrery and a peer, `[{ name, pid,
- * client }]`. Prints the rows, returns them, and sends them to the parent of a forked script.
+ * Measures each of `operations`, `{ name: (client, n) => promise }`, against Orrery, a peer and perhaps a bare
+ * server, `[{ name, pid, client }]`. Each gets `seconds` over all rounds, or one call a round if that is 0, and a
+ * call counts as `units` operations. Prints the rows, returns them, and sends them to the parent of a forked script.
  */
 export async function compareOperations(title, targets, operations, { callers = 32, ...settings }) {
   const rows = [];
-  for (const [name, operation] of Object.entries(operations)) {
-    const [oursUs, peerUs] = await measureInTurns(targets, operation, { callers, ...settings });
-    rows.push({ name, callers, oursUs, peerUs });
-  }
+  for (const [name, operation] of Object.entries(operations))
+    rows.push({ name, callers, rounds: await measureInRounds(targets, operation, { callers, ...settings }) });
   printComparison(`${title}, beside ${targets[1].name}`, rows);
-  if (process.send) await new Promise((resolve) => process.send(rows, resolve));
+  await tellParent({ rows });
   return rows;
+}
+
+/** The memory of a comparison's servers. Printed, returned and sent like its rows. */
+export async function reportMemory([ours, peer]) {
+  const { peakMb, privateMb } = memory(ours.pid);
+  const notes = [
+    `Orrery's resident memory peaked at ${number(peakMb, 0)} MB, mapped files included, and ended with ` +
+      `${number(privateMb, 0)} MB private.`,
+  ];
+  // The peaks of PostgreSQL's processes would each count the shared buffers.
+  if (processTree(peer.pid).length > 1)
+    notes.push(`${peer.name} ended with ${number(proportionalMemoryMb(peer.pid), 0)} MB.`);
+  else if (peer.pid !== ours.pid)
+    notes.push(`${peer.name} peaked at ${number(memory(peer.pid).peakMb, 0)} MB.`);
+  const report = { peakMb, note: notes.join(' ') };
+  console.log(report.note);
+  await tellParent(report);
+  return report;
 }

@@ -26,7 +26,40 @@ export function cpuSeconds(pids) {
   return ticks / TICKS_PER_SECOND;
 }
 
-/** The same for one process, without its children. */
+/**
+ * Gives a function that returns the microseconds of CPU that a process tree has used since its last call. It reads
+ * the scheduler's count for each thread, as ticks are too coarse for a short turn. A thread's time between the last
+ * call and its end is lost.
+ */
+export function cpuMeter(pid) {
+  const seenNs = new Map();
+  return () => {
+    let ns = 0;
+    for (const [thread, totalNs] of processTree(pid).flatMap(threadTimes)) {
+      ns += totalNs - (seenNs.get(thread) ?? 0);
+      seenNs.set(thread, totalNs);
+    }
+    if (seenNs.size === 0) throw new Error('this kernel has no /proc/PID/task/TID/schedstat');
+    return ns / 1_000;
+  };
+}
+
+function threadTimes(pid) {
+  const unlessEnded = (read) => {
+    try {
+      return read();
+    } catch {
+      return [];
+    }
+  };
+  return unlessEnded(() => readdirSync(`/proc/${pid}/task`)).flatMap((thread) =>
+    unlessEnded(() => [
+      [thread, Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1'), 10)],
+    ]),
+  );
+}
+
+/** As `cpuSeconds`, for one process without its children. */
 export function ownCpuSeconds(pid) {
   const [user = 0, system = 0] = statFields(pid)?.slice(11, 13) ?? [];
   return (Number(user) + Number(system)) / TICKS_PER_SECOND;

@@ -61,7 +61,7 @@ export function idOf(number) {
   return String(number).padStart(12, '0');
 }
 
-function keyOf(number) {
+export function keyOf(number) {
   return `p${String(number % 1000).padStart(3, '0')}`;
 }
 

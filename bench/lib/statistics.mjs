@@ -9,3 +9,10 @@ export function percentile(values, share) {
 export function median(values) {
   return percentile(values, 0.5);
 }
+
+/** How often the servers of a comparison take their turns. */
+export const ROUNDS = 5;
+
+export function spreadOf(values) {
+  return { median: median(values), low: Math.min(...values), high: Math.max(...values) };
+}

@@ -63,10 +63,9 @@ function halfLoadTargets({ half1, half3, disk }) {
     ['3 regions', half3],
   ]
     .filter(([, figures]) => figures !== undefined)
-    .flatMap(([name, { read, upsert, create }]) => [
-      atMost(`read p99 at half load (${name})`, read.p99Ms, 10, 'ms'),
-      atMost(`durable upsert p99 at half load (${name})`, upsert.p99Ms, writeBound, 'ms'),
-      atMost(`durable create p99 at half load (${name})`, create.p99Ms, writeBound, 'ms'),
+    .flatMap(([name, { read, upsert }]) => [
+      atMost(`read p99 at half load (${name})`, read.ours.p99Ms.median, 10, 'ms'),
+      atMost(`durable upsert p99 at half load (${name})`, upsert.ours.p99Ms.median, writeBound, 'ms'),
     ]);
 }
 

@@ -1,12 +1,12 @@
 // Orrery's NoSQL API beside PostgreSQL, which holds the same items as jsonb.
 import assert from 'node:assert/strict';
-import { compareOperations } from '../lib/api-bench.mjs';
+import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
 import { runLoad } from '../lib/load.mjs';
 import { Postgres } from '../lib/postgres.mjs';
-import { proportionalMemoryMb, settled } from '../lib/process-figures.mjs';
+import { settled } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { idOf, variedText } from '../lib/requests.mjs';
-import { startOrrery } from '../lib/servers.mjs';
+import { startBare, startOrrery } from '../lib/servers.mjs';
 import { SqlClient } from '../lib/sql-client.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 import { INDEXES, warmUp, workload } from './postgres-workload.mjs';
@@ -14,36 +14,43 @@ import { PER_GROUP } from './queries.mjs';
 
 export const NO_POSTGRES = 'no PostgreSQL on PATH or in --postgres';
 
-/** A comparison; see `lib/ratios.mjs`. */
-export async function measurePostgresQueries(items, { seconds, postgres: installed }) {
-  const [title, peer] = [`SQL, ${number(items, 0)} items`, 'PostgreSQL'];
+/**
+ * A comparison; see `lib/ratios.mjs`. With several `regions` it leaves out the queries of one caller, which only
+ * one region works on. `withBare` also sends the other requests to a bare node:http server.
+ */
+export async function measurePostgresQueries(items, { seconds, postgres: installed, regions = 1, withBare }) {
+  const title = `SQL, ${number(items, 0)} items${regions > 1 ? `, ${regions} regions` : ''}`;
+  const peer = 'PostgreSQL';
   if (installed === undefined) return { title, peer, skipped: NO_POSTGRES };
-  const [server, postgres] = await Promise.all([startOrrery(), Postgres.start(installed)]);
+  const postgres = await Postgres.start(installed);
+  const server = await startOrrery({ regions });
+  const bare = withBare ? await startBare() : undefined;
   try {
     const client = await load(server, postgres, items);
+    const over = (name, pid, sql) => ({ name, pid, client: ([request]) => sql.send(request) });
     const targets = [
-      { name: 'Orrery', pid: server.pid, client: ([request]) => client.send(request) },
+      over('Orrery', server.pid, client),
       { name: peer, pid: postgres.pid, client: ([, ...statement]) => postgres.query(...statement) },
     ];
+    const controls = bare ? [over('bare', bare.pid, new SqlClient(bare.port, ''))] : [];
     for (const operation of warmUp(client, items))
       await Promise.all(targets.map((target) => target.client(operation)));
     const rows = [];
-    for (const { callers, operations } of workload(client, items)) {
+    for (const { callers, operations, isWrite } of workload(client, items)) {
+      if (regions > 1 && callers === 1) continue;
       const measured = {};
       for (const [name, operation] of Object.entries(operations)) {
         const [request, ...statement] = operation(0);
         assertSameRows(name, await client.rows(request), await postgres.query(...statement));
         measured[name] = (send, n) => send(operation(n + 1));
       }
-      rows.push(...(await compareOperations(title, targets, measured, { seconds, callers })));
+      const all = callers === 1 ? targets : [...targets, ...controls];
+      const settings = { seconds, callers, isWrite, countMin: WARM_CALLS };
+      rows.push(...(await compareOperations(title, all, measured, settings)));
     }
-    const { peakMb, privateMb } = server.memory();
-    const note =
-      `Orrery's resident memory peaked at ${number(peakMb, 0)} MB, mapped files included, and ended with ` +
-      `${number(privateMb, 0)} MB private. PostgreSQL ended with ${number(proportionalMemoryMb(postgres.pid), 0)} MB.`;
-    return { title, peer, rows, note };
+    return { title, peer, rows, ...(await reportMemory(targets)) };
   } finally {
-    await Promise.all([server.dispose(), postgres.dispose()]);
+    await Promise.all([server.dispose(), postgres.dispose(), bare?.dispose()]);
   }
 }
 

@@ -28,7 +28,7 @@ const POSTGRES_QUERIES = {
 };
 
 /**
- * Phases of `{ callers, operations }`. An operation maps a counter to `[request, statement, values]`: Orrery's
+ * Phases of `{ callers, operations, isWrite }`. An operation maps a counter to `[request, statement, values]`: Orrery's
  * request and PostgreSQL's statement. Writes come last, since the two servers complete different numbers of them.
  */
 export function workload(client, items) {
@@ -61,7 +61,7 @@ export function workload(client, items) {
   return [
     { callers: 32, operations: reads },
     { callers: 1, operations: Object.fromEntries(queries) },
-    { callers: 32, operations: writes },
+    { callers: 32, operations: writes, isWrite: true },
   ];
 }
 

@@ -124,7 +124,8 @@ export function overall(server, loaded, queries) {
 /** Rows of the first page, and the value if that is one number; undefined when refused. */
 export async function ask(port, containerLink, query) {
   try {
-    const { body } = await send(port, containerLink, query);
+    const { body, headers } = await send(port, containerLink, query);
+    if (body.Documents.length === 0 && headers['x-ms-continuation'] !== undefined) return { isLate: true };
     const [first] = body.Documents;
     return { rows: body.Documents.length, ...(typeof first === 'number' ? { value: first } : {}) };
   } catch (error) {

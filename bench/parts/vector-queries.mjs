@@ -1,5 +1,5 @@
 // The ten nearest of many vectors: by the graph that is built of them, by a bare loop over all, and by PostgreSQL.
-import { compareOperations } from '../lib/api-bench.mjs';
+import { compareOperations, reportMemory } from '../lib/api-bench.mjs';
 import { runLoad } from '../lib/load.mjs';
 import { nearestOfAll, vectorTable } from '../lib/nearest.mjs';
 import { Postgres } from '../lib/postgres.mjs';
@@ -105,7 +105,8 @@ export async function measurePostgresVectorQueries({ seconds, vectors = VECTORS,
       countMin: 2 * PROBES,
     });
     const note = `Recall over ${SEARCHES} searches: ${number(recall)} for Orrery, ${number(peerRecall)} for pgvector.`;
-    return { title, peer, rows, note };
+    const memory = await reportMemory(targets);
+    return { title, peer, rows, peakMb: memory.peakMb, note: [note, memory.note] };
   } finally {
     await Promise.all([server.dispose(), postgres.dispose()]);
   }

@@ -1,5 +1,5 @@
 // The limit for durable writes: node:http and a group commit, with no database between them. POST appends its
-// body to a file and answers 1 KB when that is synced, together with all that came meanwhile.
+// body to a file and answers 1 KB when that is synced, together with all that came meanwhile. GET answers at once.
 import { constants, openSync, write, writeSync } from 'node:fs';
 import { createServer } from 'node:http';
 
@@ -33,6 +33,10 @@ function writeGroup() {
 }
 
 const server = createServer((request, response) => {
+  if (request.method === 'GET') {
+    response.writeHead(200, headers).end(answer);
+    return;
+  }
   const chunks = [];
   request.on('data', (chunk) => chunks.push(chunk));
   request.on('end', () => {

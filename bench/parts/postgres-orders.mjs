@@ -1,0 +1,104 @@
+// An application's queries of the NoSQL API beside PostgreSQL, which has an index for each indexed condition.
+import assert from 'node:assert/strict';
+import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
+import { orderOf, scatteredIn, TENANTS } from '../lib/orders.mjs';
+import { Postgres } from '../lib/postgres.mjs';
+import { settled } from '../lib/process-figures.mjs';
+import { number } from '../lib/report.mjs';
+import { idOf, keyOf } from '../lib/requests.mjs';
+import { startOrrery } from '../lib/servers.mjs';
+import { SqlClient } from '../lib/sql-client.mjs';
+import { makeContainer, makeDatabase } from '../lib/wire.mjs';
+import { NO_POSTGRES } from './postgres-queries.mjs';
+
+const POLICY = {
+  includedPaths: [{ path: '/*' }],
+  excludedPaths: [{ path: '/coupon/?' }],
+  compositeIndexes: [[{ path: '/priority', order: 'descending' }, { path: '/at' }]],
+};
+const [EMAIL, AT, PRIORITY] = ["lower(doc->>'email')", "(doc->>'at')", "((doc->'priority')::int)"];
+const INDEXES = [EMAIL, "(doc->>'tenant')", "(doc->>'state')", AT, `${PRIORITY} DESC, ${AT}`];
+
+/** Each is Orrery's query, PostgreSQL's, and the value of their parameter in the n-th call. */
+function queriesOver(count) {
+  const scattered = scatteredIn(count);
+  const indexed = {
+    'equality that ignores case': [
+      'SELECT * FROM c WHERE STRINGEQUALS(c.email, @p, true)',
+      `SELECT doc FROM items WHERE ${EMAIL} = lower($1)`,
+      (n) => `customer${scattered(n)}@EXAMPLE.test`,
+    ],
+    'latest 20 of a tenant, no composite index': [
+      'SELECT TOP 20 * FROM c WHERE c.tenant = @p ORDER BY c.at DESC',
+      `SELECT doc FROM items WHERE doc->>'tenant' = $1 ORDER BY ${AT} DESC LIMIT 20`,
+      (n) => `t${n % TENANTS}`,
+    ],
+    'head of a job queue, composite index': [
+      'SELECT TOP 1 * FROM c WHERE c.state = @p ORDER BY c.priority DESC, c.at',
+      `SELECT doc FROM items WHERE doc->>'state' = $1 ORDER BY ${PRIORITY} DESC, ${AT} LIMIT 1`,
+      () => 'open',
+    ],
+  };
+  const scans = {
+    'equality, no index': [
+      'SELECT * FROM c WHERE c.coupon = @p',
+      "SELECT doc FROM items WHERE doc->>'coupon' = $1",
+      () => 'k7',
+    ],
+  };
+  return [
+    [indexed, WARM_CALLS],
+    [scans, 0],
+  ];
+}
+
+/** A comparison; see `lib/ratios.mjs`. */
+export async function measurePostgresOrders(count, { seconds, postgres: installed }) {
+  const [title, peer] = [`SQL, ${number(count, 0)} orders`, 'PostgreSQL'];
+  if (installed === undefined) return { title, peer, skipped: NO_POSTGRES };
+  const [server, postgres] = await Promise.all([startOrrery(), Postgres.start(installed)]);
+  try {
+    const client = await load(server, postgres, count);
+    const targets = [
+      {
+        name: 'Orrery',
+        pid: server.pid,
+        client: ([sql], value) => client.send(client.queryRequest(sql, value)),
+      },
+      { name: peer, pid: postgres.pid, client: ([, sql], value) => postgres.query(sql, [value]) },
+    ];
+    const rows = [];
+    for (const [queries, countMin] of queriesOver(count)) {
+      const operations = {};
+      for (const [name, [ours, theirs, parameterOf]] of Object.entries(queries)) {
+        const found = await client.rows(client.queryRequest(ours, parameterOf(1)));
+        const expected = (await postgres.query(theirs, [parameterOf(1)])).map(([text]) => JSON.parse(text));
+        assert.deepEqual(idsOf(found), idsOf(expected), `${name}: the results differ`);
+        operations[name] = (send, n) => send([ours, theirs], parameterOf(n));
+      }
+      rows.push(...(await compareOperations(title, targets, operations, { seconds, callers: 1, countMin })));
+    }
+    return { title, peer, rows, ...(await reportMemory(targets)) };
+  } finally {
+    await Promise.all([server.dispose(), postgres.dispose()]);
+  }
+}
+
+const idsOf = (items) => items.map(({ id }) => id).sort();
+
+async function load({ port, pid }, postgres, count) {
+  await makeDatabase(port);
+  const client = new SqlClient(port, await makeContainer(port, 'orders', { indexingPolicy: POLICY }));
+  const textOf = (n) => JSON.stringify({ id: idOf(n), pk: keyOf(n), ...orderOf(n, count) });
+  let next = 0;
+  const create = async () => {
+    for (let n = next++; n < count; n = next++) await client.send(client.writeRequest(n, textOf(n), false));
+  };
+  const indexes = INDEXES.map((columns) => `(${columns})`);
+  await Promise.all([
+    ...Array.from({ length: 32 }, create),
+    postgres.load({ type: 'jsonb', count, rowOf: (n) => [idOf(n), textOf(n)], indexes }),
+  ]);
+  await settled(pid);
+  return client;
+}
