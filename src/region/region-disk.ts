@@ -12,6 +12,8 @@ import { demandKnownLog, type LogIdentity, noteKnownLog } from './storage/known-
 import type { StorageOptions } from './storage/storage-options.ts';
 
 const CHECKPOINT_BYTES = 16 << 20;
+/** A round of checkpoints costs about a third of the CPU of the overwrites that pay for it. */
+const BUSY_LOG_BYTES = 64 << 20;
 /** Trimming frees whole segments, and two are allocated ahead. */
 const SEGMENT_BYTES_MAX = 64 << 20;
 /** With a larger write buffer a store rewrites its first level less often; below the least it stalls. */
@@ -57,6 +59,7 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
   const storage = {
     blobs: options.media?.blobs ?? createFileBlobStore(disk, checkpointFolder(paths.root)),
     checkpointBytes,
+    busyLogBytes: settings?.checkpointBytes === undefined ? BUSY_LOG_BYTES : 0,
     logKeepBytes: settings?.logKeepBytes,
     initialLogBytes: log.retention().usedBytes,
     space,

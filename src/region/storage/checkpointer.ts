@@ -3,6 +3,11 @@ import { type FlushablePartition, writeCheckpoint } from '../../partition/index.
 import { CooperativeScheduler } from '../../runtime/index.ts';
 import type { StorageContext } from './storage-options.ts';
 
+/** Writes have paused once the log has not grown for this many ticks. */
+const QUIET_TICKS = 5;
+/** A round waits for more log only on a disk with room for this many times as much. */
+const ROOM_FACTOR = 16;
+
 /**
  * Decides when checkpoints are written. All partitions share the log's segments, so one idle partition could
  * pin them all: checkpoints are therefore written in rounds, for every partition that has changed. A round
@@ -19,6 +24,9 @@ export class Checkpointer {
   readonly #postponed = new WeakSet<FlushablePartition>();
   /** Bytes of log that no round has paid for yet. */
   #growth: number;
+  #quietTicks = QUIET_TICKS;
+  /** What the last round waited for beyond its cost. In a pause, it pays for the next round. */
+  #deferredBytes = 0;
 
   constructor(context: StorageContext) {
     this.#context = context;
@@ -52,6 +60,7 @@ export class Checkpointer {
   async tick(afterEach: (partition: FlushablePartition) => Promise<void>): Promise<void> {
     const { host, checkpointBytes, isStopped, warn } = this.#context;
     const partitions = [...host.numbers()].flatMap((number) => host.get(number) ?? []);
+    const before = this.#growth;
     for (const partition of partitions) {
       const { history } = partition;
       const { appendedBytes } = history.log;
@@ -62,10 +71,17 @@ export class Checkpointer {
       const shrunkAt = this.#shrunkAt.get(partition);
       if (shrunkAt !== undefined) await this.#supersede(partition, shrunkAt);
     }
+    this.#quietTicks = this.#growth > before ? 0 : this.#quietTicks + 1;
+    if (this.#quietTicks === QUIET_TICKS) {
+      this.#growth += this.#deferredBytes;
+      this.#deferredBytes = 0;
+    }
     if (this.#growth < checkpointBytes) return;
     const changed = partitions.filter((partition) => this.#hasChanged(partition));
-    const cost = this.#cost(changed);
+    const busyBytes = this.#busyBytes();
+    const cost = this.#cost(changed) + busyBytes;
     if (this.#growth < cost) return;
+    this.#deferredBytes = busyBytes;
     // A disk that the log has filled gets its space back only through a round.
     const freesSpace =
       2 * changed.reduce((sum, partition) => sum + sizeOf(partition), 0) < this.#growth &&
@@ -82,6 +98,13 @@ export class Checkpointer {
     }
     // What remains of a long log pays for the second round, which it takes to trim that log.
     this.#growth = changed.length === 0 ? 0 : Math.min(this.#growth - cost, this.#cost(changed));
+  }
+
+  /** What a round waits for beyond its cost, so that steady writes pay for fewer rounds. */
+  #busyBytes(): number {
+    const { busyLogBytes = 0, shares, space } = this.#context;
+    if (this.#quietTicks >= QUIET_TICKS || space?.hasRoomFor(ROOM_FACTOR * busyLogBytes) === false) return 0;
+    return busyLogBytes / Math.max(1, shares?.() ?? 1);
   }
 
   /** The log is trimmed to the older of two checkpoints, so an idle partition needs two at its tail. */

@@ -12,6 +12,8 @@ export interface StorageOptions {
   readonly blobs: BlobStore;
   /** The least growth of the log between two rounds of checkpoints. */
   readonly checkpointBytes: number;
+  /** How much more the logs of all shards may grow between two rounds while writes go on. Default 0. */
+  readonly busyLogBytes?: number;
   /** The most log that all shards together keep for absent regions and backups, if not the default. */
   readonly logKeepBytes?: number | undefined;
   /** The least that the log may grow during one pass of trimming, if not the default. See TrimPacer. */
@@ -20,7 +22,7 @@ export interface StorageOptions {
   readonly initialLogBytes?: number;
   readonly space?: DiskSpace;
   readonly tally?: FillTally;
-  /** How many shards share the memory for copying seeds; 1 by default. */
+  /** How many shards share `busyLogBytes`, and the memory for copying seeds; 1 by default. */
   readonly shares?: (() => number) | undefined;
   /** In a cluster: what the node last learnt about the database that holds the log. */
   readonly logHealth?: (() => EngineHealth | undefined) | undefined;

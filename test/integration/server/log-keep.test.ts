@@ -311,6 +311,30 @@ test.each(['startAt', 'append'])('a write that the seed lacks survives a crash a
   await expectEverywhere({ late: 1 });
 });
 
+test('steady writes pay for fewer checkpoints with a busy allowance, and a pause trims as far', async () => {
+  const results = [];
+  for (const busyLogBytes of [0, 40_000]) {
+    let checkpoints = 0;
+    const wrapBlobs = (blobs) => ({
+      ...blobs,
+      rename(from, to) {
+        if (to.endsWith('.checkpoint')) checkpoints++;
+        return blobs.rename(from, to);
+      },
+    });
+    if (results.length > 0) await deployment.close();
+    await open({ regions: ['A'], wrapBlobs, storage: { busyLogBytes } });
+    await churn(['A'], 21);
+    const whileBusy = checkpoints;
+    await run(10_000);
+    results.push({ whileBusy, kept: kept('A') });
+  }
+  const [eager, lazy] = results;
+  expect(lazy.whileBusy).toBeGreaterThan(1);
+  expect(lazy.whileBusy).toBeLessThan(eager.whileBusy / 3);
+  expect(lazy.kept).toBeLessThanOrEqual(eager.kept);
+});
+
 /** Leaves B empty, with a seed that it has yet to install. */
 async function copySeedToEmptyRegion() {
   deployment.isolate('B');
