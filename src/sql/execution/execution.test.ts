@@ -101,6 +101,17 @@ describe('queries that call functions', () => {
   const items = (count: number, more: JsonObject = {}) =>
     Array.from({ length: count }, (_, n) => ({ id: String(n), n, ...more }));
 
+  test.each([20_000, 300_000, 900_000])(
+    'the selection sees members that the condition does not read, in items of %i bytes',
+    async (bytes) => {
+      const source = new ArraySource(items(3, { m: 7, padding: 'x'.repeat(bytes) }), NO_POLICY);
+      const rowsOf = async (query) => (await page(source, query, { callFunctions })).rows.map(String);
+      const unfiltered = await rowsOf('SELECT udf.f(c.m) AS f, c.m FROM c');
+      expect(unfiltered).toEqual(Array(3).fill(expect.stringContaining('"m":7')));
+      expect(await rowsOf('SELECT udf.f(c.m) AS f, c.m FROM c WHERE c.n + 1 > 0')).toEqual(unfiltered);
+    },
+  );
+
   test.each([
     ['SELECT VALUE udf.f(c.n) FROM c', 0],
     ['SELECT VALUE udf.f(udf.f(c.n)) FROM c WHERE udf.f(c.n) > 3', 0],

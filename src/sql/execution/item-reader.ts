@@ -21,8 +21,8 @@ const PARSED_LIKE_EFFORT = 2;
 const PASSED_LIKE_EFFORT = 16;
 /** Texts of items that are kept, together: as much as the largest item has. */
 export const KEPT_BYTES_MAX = 2 * 1024 * 1024;
-/** No place in a text has it. */
-const READ_SITE = -1;
+/** No place in a text has these. A replay may skip a kept read, so the two readers cannot share one. */
+const SITE = { touched: -1, tested: -2 };
 const WITH_LONGS = { withLongs: true };
 
 type Loaded = readonly (SourceItem | undefined)[];
@@ -48,9 +48,9 @@ export class ItemReader {
   #loaded: Loaded | undefined;
 
   constructor({ touched, reader: { tested } }: CompiledQuery) {
-    this.#touched = new PathReader(touched);
+    this.#touched = new PathReader(touched, SITE.touched);
     const isLess = tested !== undefined && tested.length < (touched?.length ?? Number.POSITIVE_INFINITY);
-    this.#tested = isLess ? new PathReader(tested) : this.#touched;
+    this.#tested = isLess ? new PathReader(tested, SITE.tested) : this.#touched;
   }
 
   /** Announces the items that are likely to be read next, in this order. */
@@ -92,14 +92,16 @@ export class ItemReader {
 /** Reads some paths of items, or whole items. */
 class PathReader {
   readonly #paths: TouchedPaths;
+  readonly #site: number;
   /** Made on first use: a query that an index answers reads no item. */
   #extractor: FieldExtractor | undefined;
   /** Undefined unless items are looked at more than once. */
   #kept: Map<SourceItem, JsonObject> | undefined;
   #keptBytes = 0;
 
-  constructor(paths: TouchedPaths) {
+  constructor(paths: TouchedPaths, site: number) {
     this.#paths = paths;
+    this.#site = site;
   }
 
   get #fields(): FieldExtractor | undefined {
@@ -138,7 +140,7 @@ class PathReader {
     const fields = this.#fields;
     const effort = item.text.length / (fields === undefined ? PARSED_LIKE_EFFORT : PASSED_LIKE_EFFORT);
     const readSteps = () => fields?.readSteps(item.text, valueSteps) ?? parseItemSteps(item);
-    const read = work.valueOf(READ_SITE, effort, () => this.#readNow(item), readSteps);
+    const read = work.valueOf(this.#site, effort, () => this.#readNow(item), readSteps);
     assert(typeof read === 'object', 'an item is an object');
     return read as JsonObject;
   }
