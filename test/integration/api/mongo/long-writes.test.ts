@@ -9,20 +9,23 @@ const count = async (query = {}) => (await run({ count: 'c', query })).n;
 /** Makes each commit take this long. */
 function slowCommits(ms: number) {
   const { items } = endpoint('A').engine;
-  for (const name of ['modify', 'transact'] as const) {
+  for (const name of ['modify', 'transact', 'transactMany'] as const) {
     const commit = items[name].bind(items);
-    vi.spyOn(items, name).mockImplementation(async (target, change) => {
+    vi.spyOn(items, name).mockImplementation(async (...args) => {
       await sleep(regions.region('A').runtime, ms);
-      return commit(target, change);
+      return commit(...args);
     });
   }
 }
 
 test('an ordered insert into a sharded collection outlasts the default timeout', async () => {
   await run({ customAction: 'CreateCollection', collection: 'c', shardKey: '_id' });
+  const { runtime } = regions.region('A');
+  const startMs = runtime.monotonicMs();
   slowCommits(25_000);
-  expect((await run({ insert: 'c', documents: withIds(...ids(4)) })).n).toBe(4);
-  expect(await count()).toBe(4);
+  expect((await run({ insert: 'c', documents: withIds(...ids(1_600)) })).n).toBe(1_600);
+  expect(runtime.monotonicMs() - startMs).toBeGreaterThan(60_000);
+  expect(await count()).toBe(1_600);
 });
 
 test.each([
@@ -42,19 +45,21 @@ test('an update of many documents outlasts the default timeout', async () => {
   expect((await run({ update: 'c', updates })).nModified).toBe(1100);
 });
 
+const deletes = (count: number) => ids(count).map((_id) => ({ q: { _id }, limit: 1 }));
+
 test('maxTimeMS ends a write that advances', async () => {
-  await run({ customAction: 'CreateCollection', collection: 'c', shardKey: '_id' });
+  await run({ insert: 'c', documents: withIds(...ids(9)) });
   slowCommits(1000);
-  const insert = { insert: 'c', documents: withIds(...ids(9)), maxTimeMS: 2500 };
-  await expect(run(insert)).rejects.toMatchObject({ code: 50 });
-  expect(await count()).toBe(3);
+  await expect(run({ delete: 'c', deletes: deletes(9), maxTimeMS: 2500 })).rejects.toMatchObject({
+    code: 50,
+  });
+  expect(await count()).toBe(9 - 3);
 });
 
 test('a retryable write ends before its first retry records expire', async () => {
-  await run({ customAction: 'CreateCollection', collection: 'c', shardKey: '_id' });
+  await run({ insert: 'c', documents: withIds(...ids(36)) });
   slowCommits(50_000);
   const session = { lsid: { id: 1 }, txnNumber: 1 };
-  const insert = { insert: 'c', documents: withIds(...ids(36)), ...session };
-  await expect(run(insert)).rejects.toMatchObject({ code: 50 });
-  expect(await count()).toBe(25);
+  await expect(run({ delete: 'c', deletes: deletes(36), ...session })).rejects.toMatchObject({ code: 50 });
+  expect(await count()).toBe(36 - 25);
 });
