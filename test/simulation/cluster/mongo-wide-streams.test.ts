@@ -109,6 +109,17 @@ test('a stream on 100 collections keeps their order, has short tokens and reads 
     await expect(watch(run, 1, { resumeAfter: damaged })).rejects.toMatchObject({ code: 260 });
   }));
 
+test('one getMore returns the alternating writes of several collections', () =>
+  play(THREE, async ({ run }) => {
+    for (const at of range(0, 10)) await run({ create: `c${at}` });
+    const opened = await watch(run, 1);
+    for (const at of range(0, 10)) await run(insert(`c${at}`, [at]));
+    const { cursor } = await run(nextBatchOf(opened, { maxTimeMS: 1_000 }));
+    expect(cursor.nextBatch.length).toBeGreaterThan(3);
+    const events = [...cursor.nextBatch, ...(await eventsOf(run, opened))];
+    expect(events.map(({ documentKey }) => documentKey._id)).toEqual(range(0, 10));
+  }));
+
 test.each([
   [1, 4],
   [3, 4],

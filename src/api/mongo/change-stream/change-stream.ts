@@ -56,6 +56,8 @@ const EVENTS_MAX = 1000;
 const TOKENS_LENGTH_MAX = 8 << 20;
 /** A step that only passes over writes ends after this time, or after the client's wait. */
 const STEP_MS_MIN = 1_000;
+/** A step that has events reads on for this long while other collections have more pending. */
+const GATHER_MS_MAX = 100;
 
 interface Watched {
   /** Undefined for the account. */
@@ -257,6 +259,8 @@ class ChangeStream implements CursorSource {
     const { runtime } = operation.services;
     const endMs = runtime.monotonicMs() + Math.max(waitMs, STEP_MS_MIN);
     const hasPending = (): boolean => [...this.#feeds.values()].some(({ next }) => next !== undefined);
+    const events: Doc[] = [];
+    let gatherUntilMs: number | undefined;
     for (let isFirst = true; ; isFirst = false) {
       this.#follow();
       const round = ++this.#round;
@@ -268,8 +272,13 @@ class ChangeStream implements CursorSource {
       else await inGroups(due, (feed) => feed.read(operation, round, waits ? waitMs : 0));
       await operation.services.provisionals.reveal(this.#options.database);
       this.#follow();
-      const events = this.#merge();
-      if (events.length > 0) return events;
+      const awaitsRead = this.#merge(events);
+      if (events.length > 0) {
+        gatherUntilMs ??= runtime.monotonicMs() + GATHER_MS_MAX;
+        // No `pause` here: a short `maxTimeMS` would end the stream although it has events.
+        if (awaitsRead && !this.#hasEnding && runtime.monotonicMs() <= gatherUntilMs) continue;
+        return events;
+      }
       const isStalled = [...this.#feeds.values()].some((feed) => feed.isStalled(round));
       if (isStalled || (!hasPending() && !this.#hasEnding)) {
         const pollMs = isStalled ? STALL_POLL_MS : Math.max(POLL_MS, this.#marks.pollMs);
@@ -346,11 +355,11 @@ class ChangeStream implements CursorSource {
   }
 
   /**
-   * Delivers changes in the order of their times. A change waits until each collection has a later one, or
-   * was found without any after this one was known: only then can no earlier change follow.
+   * Adds changes to `events` in the order of their times. A change waits until each collection has a later
+   * one, or was found without any after this one was known: only then can no earlier change follow. Returns
+   * whether the next change waits for such a read.
    */
-  #merge(): Doc[] {
-    const events: Doc[] = [];
+  #merge(events: Doc[]): boolean {
     const nowMs = this.#operation.services.runtime.nowMs();
     while (!this.#isInvalidated && events.length < EVENTS_MAX) {
       if (events.length * this.#tokenLength > TOKENS_LENGTH_MAX) break;
@@ -365,12 +374,12 @@ class ChangeStream implements CursorSource {
       if (lost !== undefined && events.length === 0) throw historyLost(lost.name);
       if (lost !== undefined || first === undefined) break;
       const { round, timeMs } = first.pending;
-      if (feeds.some(({ needsRead, emptyRound }) => needsRead && emptyRound < round)) break;
+      if (feeds.some(({ needsRead, emptyRound }) => needsRead && emptyRound < round)) return true;
       if (feeds.some((feed) => feed.next === undefined && (feed.ending?.untilMs ?? Infinity) <= timeMs))
         break;
       events.push(...this.#deliver(first.feed, first.pending));
     }
-    return events;
+    return false;
   }
 
   #deliver(feed: CollectionFeed, pending: Pending): Doc[] {
