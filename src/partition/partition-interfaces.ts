@@ -48,7 +48,7 @@ export interface PartitionReader
   readonly rollback: Pick<Rollback, 'fences' | 'isDue'>;
   readonly dirty: Pick<
     DirtyItems,
-    'size' | 'has' | 'get' | 'keysWhere' | 'list' | 'updateLookup' | 'listWith'
+    'size' | 'isFeeding' | 'has' | 'get' | 'keysWhere' | 'list' | 'updateLookup' | 'listWith'
   >;
   readonly cache: PartitionCache;
   readonly indexer: Indexer;

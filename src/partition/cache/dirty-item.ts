@@ -105,6 +105,8 @@ export class DirtyItems {
   readonly #items = new Map<ItemKey, DirtyItem>();
   readonly #cache: PartitionCache;
   #lists = 0;
+  /** Items that `feed` gave and that are not `flushed` yet. */
+  #feeding = 0;
   /** Undefined unless scans ask for values. */
   #lookup: DirtyLookup | undefined;
 
@@ -114,6 +116,10 @@ export class DirtyItems {
 
   get size(): number {
     return this.#items.size;
+  }
+
+  get isFeeding(): boolean {
+    return this.#feeding > 0;
   }
 
   has(key: ItemKey): boolean {
@@ -174,6 +180,7 @@ export class DirtyItems {
   feed(): DirtyItem[] {
     const all = [...this.#items.values()];
     for (const dirty of all) dirty.feeding = dirty;
+    this.#feeding = all.length;
     this.#cache.beginFlush(all);
     if (this.#lookup?.isUsed) this.#lookup.isUsed = false;
     else this.#lookup = undefined;
@@ -198,6 +205,7 @@ export class DirtyItems {
     const { key } = given;
     const newest = this.#items.get(key);
     assert(newest?.feeding === given, 'an item is dirty until it is fed');
+    this.#feeding--;
     if (newest === given) {
       this.#items.delete(key);
       this.#lookup?.remove(key);

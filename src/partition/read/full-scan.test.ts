@@ -7,7 +7,7 @@ const COUNT = 500;
 
 /** A partition whose items are all in the store, and none in the cache. */
 async function open(options = { cacheBytesMax: 4 << 20 }) {
-  const { host, partition } = await PartitionNode.open({ number: 1, host: options });
+  const { host, partition, store } = await PartitionNode.open({ number: 1, host: options });
   const write = (n: number, group = n) => {
     const body = Buffer.from(JSON.stringify({ id: `i${n}`, group }));
     return partition.write(itemKey('AA', `i${n}`), () => ({ kind: 'put', render: () => body }));
@@ -30,7 +30,7 @@ async function open(options = { cacheBytesMax: 4 << 20 }) {
     await source.close();
     return { groups, read: decoded.mock.calls.length };
   };
-  return { host, partition, write, scan, source: (view = {}) => host.openSource(partition, view) };
+  return { host, partition, store, write, scan, source: (view = {}) => host.openSource(partition, view) };
 }
 
 const ALL = Array.from({ length: COUNT }, (_, n) => n);
@@ -65,4 +65,27 @@ test('a full scan that may show outdated items caches none', async () => {
   const offer = vi.spyOn(partition.cache, 'offer');
   await scan(await source({ matching: { kind: 'equals', path: ['group'], value: 300 } }));
   expect(offer).not.toHaveBeenCalled();
+});
+
+test('a source that may show outdated items caches none that a running flush replaces', async () => {
+  const { host, store, write, source } = await open({ cacheBytesMax: 20_000 });
+  const groupsIn = async (opened) => {
+    const cursor = opened.scanNumbers({ isBare: true });
+    const items = await opened.load(await cursor.next(COUNT));
+    await cursor.close();
+    await opened.close();
+    return items.map(({ text }) => JSON.parse(text).group);
+  };
+  let filtered: unknown;
+  const batch = store.batch();
+  const commit = batch.commit.bind(batch);
+  vi.spyOn(store, 'batch').mockReturnValueOnce(batch);
+  vi.spyOn(batch, 'commit').mockImplementation(async () => {
+    filtered = await source({ matching: { kind: 'equals', path: ['group'], value: 300 } });
+    await commit();
+  });
+  await Promise.all(ALL.map((n) => write(n, -1)));
+  await host.drain();
+  expect(await groupsIn(filtered)).toContain(0);
+  expect(new Set(await groupsIn(await source()))).toEqual(new Set([-1]));
 });

@@ -125,7 +125,7 @@ export async function openSource(
   // All of one moment, though there is more in it than others should have to wait for.
   const source = new PartitionSource(partition, store, dependencies, view);
   const unstored = found ?? partition.dirty.list();
-  source.mayShowOutdated = unstored.length < partition.dirty.size;
+  if (unstored.length < partition.dirty.size) source.allowOutdated(partition.dirty);
   const shown = view.withExpired === true ? (put?: StoredPut) => put : partition.expiry.asOfNow();
   const { indexer } = partition;
   const { lsn } = partition.applied;
@@ -142,7 +142,7 @@ export async function openSource(
 
 class PartitionSource implements QuerySource {
   /** Some dirty items are not hidden (see `SourceView.matching`), so a full scan must not fill the cache. */
-  mayShowOutdated = false;
+  #mayShowOutdated = false;
   readonly #number: PartitionNumber;
   readonly #snapshot: StoreSnapshot;
   readonly #documents: DocumentLoader;
@@ -194,6 +194,12 @@ class PartitionSource implements QuerySource {
     const { indexer } = partition;
     this.indexer = commonCoverage(this.#manifests, indexer);
     this.#embeddings = indexer.vectors;
+  }
+
+  /** A later flush evicts the outdated versions that `load` caches, but one that has begun does not. */
+  allowOutdated({ isFeeding }: { readonly isFeeding: boolean }): void {
+    this.#mayShowOutdated = true;
+    this.#documents.fillsCache = !isFeeding;
   }
 
   /** Takes note of all that the store did not have when the snapshot was taken. */
@@ -345,7 +351,7 @@ class PartitionSource implements QuerySource {
       );
       return new KeyedNumbers(scans, epkRange, after, this.#passing);
     }
-    if (this.#withUnindexed || (isBare !== true && this.mayShowOutdated)) return this.#allNumbers(after);
+    if (this.#withUnindexed || (isBare !== true && this.#mayShowOutdated)) return this.#allNumbers(after);
     const parts = this.#reader.scan({ ...ALL_RANGE, after: { term: ALL_TERM, number: after } });
     const listed = new StoredNumbers(parts, this.#passing);
     if (isBare === true) return listed;
@@ -366,7 +372,7 @@ class PartitionSource implements QuerySource {
     if (this.#hidden.has(number)) return undefined;
     const item = this.#sourceItem(number, value);
     if (item === undefined) return undefined;
-    if (!this.#withUnindexed && !this.mayShowOutdated) this.#documents.offer(item);
+    if (!this.#withUnindexed && !this.#mayShowOutdated) this.#documents.offer(item);
     // Whoever scans without loading must not fill the memory with what it passes by.
     if (this.#met.size >= MET_MAX) this.#met = new Map();
     this.#met.set(number, item);
