@@ -56,10 +56,12 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
   options.media?.watchSpace?.(space);
   const log = options.media?.log ?? (await openOwnLog(options, space));
   await space.watch();
+  // The room in a cluster's PostgreSQL is unknown.
+  const isLogOnDisk = options.media === undefined || options.media.watchSpace !== undefined;
   const storage = {
     blobs: options.media?.blobs ?? createFileBlobStore(disk, checkpointFolder(paths.root)),
     checkpointBytes,
-    busyLogBytes: settings?.checkpointBytes === undefined ? BUSY_LOG_BYTES : 0,
+    busyLogBytes: isLogOnDisk && settings?.checkpointBytes === undefined ? BUSY_LOG_BYTES : 0,
     logKeepBytes: settings?.logKeepBytes,
     initialLogBytes: log.retention().usedBytes,
     space,
