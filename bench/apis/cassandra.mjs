@@ -46,7 +46,7 @@ async function loadPostgres(postgres) {
       partition[0].map((_, column) => partition.map((row) => row[column])),
     );
   await postgres.query('VACUUM (ANALYZE) ks.rows');
-  await postgres.query('CHECKPOINT');
+  await postgres.checkpoint();
   const texts = Object.entries(STATEMENTS).map(([name, text]) => {
     let count = 0;
     return [name, text.replaceAll('?', () => `$${++count}`)];
@@ -76,7 +76,12 @@ try {
   postgres = await Postgres.start(installed);
   const targets = [
     { name: 'Orrery', pid: server.pid, client: await loadOrrery(driver) },
-    { name: 'PostgreSQL', pid: postgres.pid, client: await loadPostgres(postgres) },
+    {
+      name: 'PostgreSQL',
+      pid: postgres.pid,
+      checkpoint: postgres.checkpoint,
+      client: await loadPostgres(postgres),
+    },
   ];
   for (const { client } of targets) await checkRows(client);
   await settled(server.pid);

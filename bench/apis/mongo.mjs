@@ -1,8 +1,7 @@
 // The MongoDB API beside mongod (on PATH), both durable: `node bench/apis/mongo.mjs [SECONDS] [DOCUMENTS]`.
-// The driver comes from `npm ci --prefix conformance`.
 import assert from 'node:assert/strict';
-import { startMongod, startOrrery } from '../../conformance/mongo-judges/servers.mjs';
 import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
+import { startMongoTargets } from '../lib/mongo-targets.mjs';
 import { orderOf, scatteredIn, TENANTS } from '../lib/orders.mjs';
 import { settled } from '../lib/process-figures.mjs';
 
@@ -16,16 +15,14 @@ const scattered = scatteredIn(count);
 const documentOf = (n) => ({ _id: n, ...orderOf(n, count) });
 const documentsFrom = (first, length) => Array.from({ length }, (_, at) => documentOf(first + at));
 
-async function load([name, start]) {
-  const server = await start();
-  const client = server.db('bench').collection('orders', { writeConcern: { journal: true } });
+async function load(db) {
+  const client = db.collection('orders');
   await client.createIndex({ email: 1 }, { collation });
   for (const key of [{ state: 1, priority: -1, at: 1 }, { tenant: 1, at: -1 }, { group: 1 }])
     await client.createIndex(key);
   for (let n = 0; n < count; n += BATCH)
     await client.insertMany(documentsFrom(n, Math.min(BATCH, count - n)));
-  await settled(server.pid);
-  return { name, pid: server.pid, client };
+  return client;
 }
 
 const top = (orders, filter, sort, limit) => orders.find(filter, { sort, limit, raw }).toArray();
@@ -58,7 +55,8 @@ const BATCH_WRITES = {
     orders.insertMany(documentsFrom(BATCHES_FROM + n * BATCH, BATCH)),
 };
 
-const targets = await Promise.all(Object.entries({ Orrery: startOrrery, mongod: startMongod }).map(load));
+const targets = await startMongoTargets(load);
+await settled(targets[0].pid);
 for (const [name, read] of Object.entries({ ...INDEXED, ...SCANS, ...POINT_READS })) {
   const [ours, theirs] = await Promise.all(targets.map(({ client }) => read(client, 1)));
   assert.deepEqual(ours, theirs, `${name}: the results differ`);
@@ -67,10 +65,10 @@ const compare = (operations, settings) =>
   compareOperations(`MongoDB, ${count} documents`, targets, operations, { seconds, callers: 1, ...settings });
 await compare(INDEXED, { countMin: WARM_CALLS });
 await compare(SCANS);
-await compare(POINT_READS, { callers: 32 });
+await compare(POINT_READS, { callers: 32, countMin: WARM_CALLS });
 // Writes come last, since the two servers complete different numbers of them.
+await compare(POINT_WRITES, { callers: 32, isWrite: true, countMin: WARM_CALLS });
 await compare({ '$inc by _id, one caller': increment }, { isWrite: true });
-await compare(POINT_WRITES, { callers: 32, isWrite: true });
 await compare(BATCH_WRITES, { units: BATCH, isWrite: true });
 await reportMemory(targets);
 process.exit(0);

@@ -1,5 +1,5 @@
 // The Table API beside Azurite: `node bench/apis/table.mjs [SECONDS]`. Orrery is durable, Azurite in memory.
-import { compareOperations, reportMemory } from '../lib/api-bench.mjs';
+import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
 import { withTableTargets } from '../lib/table-targets.mjs';
 
 const ENTITIES = 1_000;
@@ -29,16 +29,17 @@ await withTableTargets(async (targets) => {
     for (let n = 0; n < ENTITIES; n += 25)
       await Promise.all(Array.from({ length: 25 }, (_, at) => insert(client, n + at)));
   }
-  const operations = {
+  const reads = {
     'point read': (send, n) => succeed(send('GET', address(n))),
     'partition of 50': (send, n) => query(send, `PartitionKey eq 'p${n % PARTITIONS}'`),
     'filter, 50 of 1,000': (send, n) => query(send, `group eq ${n % PARTITIONS}`),
+  };
+  const writes = {
     merge: (send, n) => succeed(send('PATCH', address(n), { price: n + 0.25 })),
     insert: (send, n) => insert(send, ENTITIES + n),
   };
-  await compareOperations('Table, 1 KB, 32 connections', targets, operations, {
-    countMin: 500,
-    seconds: Number(process.argv[2] ?? 3),
-  });
+  const [title, settings] = ['Table, 1 KB, 32 connections', { seconds: Number(process.argv[2] ?? 3) }];
+  await compareOperations(title, targets, reads, { ...settings, countMin: WARM_CALLS });
+  await compareOperations(title, targets, writes, { ...settings, isWrite: true });
   await reportMemory(targets);
 });

@@ -1,5 +1,5 @@
 // Server CPU per operation of an API, beside a peer in the same run.
-import { cpuMeter, memory, processTree, proportionalMemoryMb } from './process-figures.mjs';
+import { cpuMeter, memory, processTree, proportionalMemoryMb, settled } from './process-figures.mjs';
 import { printComparison } from './ratios.mjs';
 import { number } from './report.mjs';
 import { startOrrery } from './servers.mjs';
@@ -18,12 +18,14 @@ export async function startOrreryWithApis(options) {
   throw new Error('the management listener does not answer');
 }
 
-/** V8 needs a few thousand calls to compile the server's path. */
-export const WARM_CALLS = 4_000;
+/** V8 needs some thousand calls to compile the server's path. */
+export const WARM_CALLS = 8_000;
 /** The calls of a warm-up stop after so many turns' time. */
-const WARM_TURNS_MAX = 6;
+const WARM_TURNS_MAX = 10;
 /** Writes get longer turns, so that most rounds include a flush. */
 const WRITE_TURNS = 2;
+/** A flush begins within this time after a write. */
+const FLUSH_SECONDS = 3;
 
 /** Calls `next()` from several callers, each at least once, while `goesOn(ms, count)`. Returns the count. */
 async function runTurn(next, callers, goesOn) {
@@ -46,9 +48,11 @@ async function measureInRounds(targets, operation, { seconds, callers, countMin 
   });
   for (const [at, { next }] of sides.entries()) {
     const calls = at === 0 ? countMin : 0;
-    const isCold = (ms, count) => ms < 2 * turnMs || (count < calls && ms < WARM_TURNS_MAX * turnMs);
+    const warmMs = (seconds * 1_000) / ROUNDS;
+    const isCold = (ms, count) => ms < 2 * warmMs || (count < calls && ms < WARM_TURNS_MAX * warmMs);
     await runTurn(next, callers, isCold);
   }
+  if (isWrite) await finishWrites(targets, FLUSH_SECONDS);
   for (const side of sides) side.cpuUs();
   for (let round = 0; round < ROUNDS; round++) {
     for (const side of sides) side.rounds.push({ cpuUs: 0, count: 0 });
@@ -61,7 +65,23 @@ async function measureInRounds(targets, operation, { seconds, callers, countMin 
       }
     }
   }
+  if (isWrite) {
+    await finishWrites(targets);
+    for (const { rounds, cpuUs } of sides) {
+      const usPerOperation = cpuUs() / rounds.reduce((sum, { count }) => sum + count, 0);
+      for (const round of rounds) round.cpuUs += usPerOperation * round.count;
+    }
+  }
   return sides.map(({ rounds }) => rounds);
+}
+
+/** Waits for the background work that writes have left. A peer's `checkpoint` writes its dirty pages. */
+function finishWrites(targets, quietSeconds) {
+  const finish = async ({ pid, checkpoint }) => {
+    await checkpoint?.();
+    await settled(pid, quietSeconds);
+  };
+  return Promise.all(targets.map(finish));
 }
 
 async function tellParent(message) {

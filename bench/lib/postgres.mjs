@@ -99,8 +99,10 @@ export class Postgres {
     }
     for (const index of indexes) await this.query(`CREATE INDEX ON items ${index}`);
     await this.query('VACUUM (ANALYZE) items');
-    await this.query('CHECKPOINT');
+    await this.checkpoint();
   }
+
+  checkpoint = () => this.query('CHECKPOINT');
 
   async dispose() {
     await this.#pool.end();

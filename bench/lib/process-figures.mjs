@@ -111,12 +111,13 @@ function proportionalKb(pid) {
   }
 }
 
-/** Waits until a server, `pid`, has had nothing to do for two seconds. */
-export async function settled(pid) {
-  for (let before = -1; ; ) {
-    await new Promise((resolve) => setTimeout(resolve, 2_000));
+/** Waits until a server, `pid`, has had nothing to do for `seconds`. A checkpoint can wait for a pause of five. */
+export async function settled(pid, seconds = 7) {
+  let before = cpuSeconds(processTree(pid));
+  for (let quietSeconds = 0; quietSeconds < seconds; ) {
+    await new Promise((resolve) => setTimeout(resolve, 1_000));
     const now = cpuSeconds(processTree(pid));
-    if (before >= 0 && now - before < 0.1) return;
+    quietSeconds = now - before < 0.055 ? quietSeconds + 1 : 0;
     before = now;
   }
 }

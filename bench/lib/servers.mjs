@@ -11,7 +11,7 @@ import { call } from './wire.mjs';
 const PACKAGE = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
 /** The server runs with the flags of Node.js that `npm start` gives it. */
 export const NODE_FLAGS = PACKAGE.scripts.start.split(' ').filter((word) => word.startsWith('--'));
-const MAIN = fileURLToPath(new URL('../../dist/cli/launch.cjs', import.meta.url));
+const CHECKOUT = fileURLToPath(new URL('../../', import.meta.url));
 const PROBE = fileURLToPath(new URL('./turn-probe.mjs', import.meta.url));
 const TARGETS = fileURLToPath(new URL('../targets/', import.meta.url));
 const START_MS_MAX = 120_000;
@@ -90,14 +90,20 @@ export function startPeer({ heapMb } = {}) {
 }
 
 /** Durable, in a fresh folder unless `data` names an old one. `isProbed`: turns of its event loop are told. */
-export async function startOrrery({ regions = 1, data, flags = [], isProbed = false } = {}) {
+export async function startOrrery({
+  regions = 1,
+  data,
+  flags = [],
+  isProbed = false,
+  checkout = CHECKOUT,
+} = {}) {
   const folder = data ?? (await mkdtemp(join(tmpdir(), 'orrery-bench-')));
   const names = ALL_REGIONS.slice(0, regions).join(',');
   return launch(
     (port) => [
       ...NODE_FLAGS,
       ...(isProbed ? ['--import', PROBE] : []),
-      MAIN,
+      join(checkout, 'dist/cli/launch.cjs'),
       'start',
       '--port',
       String(port),

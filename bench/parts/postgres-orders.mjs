@@ -46,9 +46,10 @@ function queriesOver(count) {
       () => 'k7',
     ],
   };
+  // The scan comes first, because it fills the caches of both servers.
   return [
-    [indexed, WARM_CALLS],
     [scans, 0],
+    [indexed, WARM_CALLS],
   ];
 }
 

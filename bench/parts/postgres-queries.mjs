@@ -28,9 +28,10 @@ export async function measurePostgresQueries(items, { seconds, postgres: install
   try {
     const client = await load(server, postgres, items);
     const over = (name, pid, sql) => ({ name, pid, client: ([request]) => sql.send(request) });
+    const { pid, checkpoint } = postgres;
     const targets = [
       over('Orrery', server.pid, client),
-      { name: peer, pid: postgres.pid, client: ([, ...statement]) => postgres.query(...statement) },
+      { name: peer, pid, checkpoint, client: ([, ...statement]) => postgres.query(...statement) },
     ];
     const controls = bare ? [over('bare', bare.pid, new SqlClient(bare.port, ''))] : [];
     for (const operation of warmUp(client, items))
