@@ -4,6 +4,7 @@
 import { chmod, copyFile, readdir, rm } from 'node:fs/promises';
 import { isAbsolute, relative } from 'node:path';
 import { build } from 'rolldown';
+import { withoutClonedObjects } from './object-spreads.js';
 
 const BUNDLED = ['@peculiar/x509', 'asn1js'];
 /** A process loads these files only if it uses their exports, and not because an index.ts names them. */
@@ -12,10 +13,14 @@ const isPackage = (id) => !id.startsWith('.') && !isAbsolute(id);
 const isInPackage = (file = '.') => relative('.', file).includes('node_modules');
 
 /** One character beyond ASCII makes Node.js decode and parse the whole file with two bytes for each. */
-function escapeWideCharacters(_options, files) {
+function escapeWideCharacters(code) {
   const escaped = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return code.replace(/[\u0080-\uffff]/g, escaped);
+}
+
+function rewriteChunks(_options, files) {
   for (const file of Object.values(files))
-    if (file.type === 'chunk') file.code = file.code.replace(/[\u0080-\uffff]/g, escaped);
+    if (file.type === 'chunk') file.code = withoutClonedObjects(escapeWideCharacters(file.code));
 }
 
 const { output } = await build({
@@ -30,7 +35,7 @@ const { output } = await build({
   // every first start needs it, and it has hundreds of files.
   external: (id, importer) => isPackage(id) && !BUNDLED.includes(id) && !isInPackage(importer),
   treeshake: { moduleSideEffects: (id) => !ONLY_IF_USED.test(id) },
-  plugins: [{ name: 'ascii', generateBundle: escapeWideCharacters }],
+  plugins: [{ name: 'rewrite-chunks', generateBundle: rewriteChunks }],
   output: {
     dir: 'dist/cli',
     chunkFileNames: '[name].js',
