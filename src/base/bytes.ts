@@ -53,6 +53,14 @@ export function writeShortAscii(bytes: Uint8Array, at: number, text: string): bo
   return all < 0x80;
 }
 
+/** The bytes of a text that has one character for each, from the place `from` on. */
+export function latin1Bytes(text: string, from = 0): Buffer {
+  if (text.length - from > SHORT_TEXT_MAX) return Buffer.from(text.slice(from), 'latin1');
+  const bytes = Buffer.allocUnsafe(text.length - from);
+  for (let i = from; i < text.length; i++) bytes[i - from] = text.charCodeAt(i);
+  return bytes;
+}
+
 /** The same memory as a Buffer, which it mostly is already. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);

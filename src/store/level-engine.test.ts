@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vite
 import { tablesIn } from '../../test/kit/bit-flips.ts';
 import { BlockingFile } from '../runtime/index.ts';
 import { openLevelStore, type Store, StoreDamagedError } from './index.ts';
-import { type LevelEngine, STOCK_ENGINE } from './level-engine.ts';
+import { bestEngine, type LevelEngine, loadPatched, STOCK_ENGINE } from './level-engine.ts';
 import { FOOTER_BYTES, indexHandles, listedHandles } from './level-format.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'orrery-engine-'));
@@ -142,3 +142,32 @@ test.each([
     engine,
   ),
 );
+
+test('each engine scans any bytes that another has written, and accepts its checksums', async () => {
+  const engines = [bestEngine(), STOCK_ENGINE, loadPatched('.node') ?? STOCK_ENGINE, bestEngine()];
+  const records = [];
+  for (const [round, engine] of engines.entries()) {
+    const store = await openLevelStore({ directory: join(root, 'shared'), engine });
+    const added = Array.from({ length: 256 }, (_, n) => [
+      Buffer.concat([Buffer.of(round, n), noise(`${n}`, n % 130)]),
+      noise(`${round} ${n}`, n),
+    ]);
+    await store.write(added.map(([key, value]) => ({ key, value })));
+    records.push(...added);
+    const snapshot = store.snapshot();
+    for (const hasShortValues of [true, false]) {
+      const cursor = snapshot.scan({ from: Buffer.of(0, 0), to: Buffer.of(0xf0), hasShortValues });
+      expect(await cursor.next(2_000)).toEqual(records);
+      await cursor.close();
+    }
+    await snapshot.close();
+    await store.close();
+  }
+});
+
+test('an error of the engine spells its path correctly', async () => {
+  const options = { directory: join(root, 'größe €') };
+  const store = await openLevelStore(options);
+  await expect(openLevelStore(options)).rejects.toThrow(/in use: .*größe €.LOCK/);
+  await store.close();
+});

@@ -1,6 +1,7 @@
 /** Lookups, snapshots and cursors of the store on disk. Each read passes the ReadVerifier. */
-import type { ClassicLevel } from 'classic-level';
-import { assert, compareBytes } from '../base/index.ts';
+import type { ClassicLevel, IteratorOptions } from 'classic-level';
+import { assert, compareBytes, latin1Bytes } from '../base/index.ts';
+import type { EngineSnapshot, EngineSnapshots } from './engine-snapshots.ts';
 import { asDamage } from './level-engine.ts';
 import type { KeySpan, ReadVerifier } from './read-verifier.ts';
 import type { ScanRange, StoreCursor, StoreSnapshot } from './store.ts';
@@ -14,9 +15,17 @@ import { RESERVED } from './write-marks.ts';
  */
 const CURSOR_BYTES = 128 << 10;
 export const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
+/** For short keys and values. A buffer from the engine costs several times a string and a pooled buffer. */
+const BYTE_STRINGS = {
+  name: 'byte strings',
+  format: 'utf8',
+  encode: (bytes: Uint8Array) => bytes as unknown as string,
+  decode: (text: string): Uint8Array => latin1Bytes(text),
+} as const;
 
 export type Level = ClassicLevel<Uint8Array, Uint8Array>;
 type SnapshotOptions = typeof ENCODINGS & { readonly snapshot: ReturnType<Level['snapshot']> };
+type CursorOptions = IteratorOptions<Uint8Array, Uint8Array>;
 
 export interface LevelParts {
   readonly level: Level;
@@ -24,6 +33,9 @@ export interface LevelParts {
   readonly verifier: ReadVerifier;
   /** The open snapshots. */
   readonly snapshots: Set<StoreSnapshot>;
+  readonly engineSnapshots: EngineSnapshots;
+  /** See LevelEngine. */
+  readonly hasByteStrings: boolean;
 }
 
 export function readOne(
@@ -61,13 +73,15 @@ export class LevelSnapshot implements StoreSnapshot {
   readonly #parts: LevelParts;
   /** One object for all reads: the engine clones options that lack the encodings. */
   readonly #options: SnapshotOptions;
+  readonly #taken: EngineSnapshot;
   readonly #cursors = new Set<StoreCursor>();
   readonly #lookups = new Set<Promise<unknown>>();
   #isClosed = false;
 
   constructor(parts: LevelParts) {
     this.#parts = parts;
-    this.#options = { ...ENCODINGS, snapshot: parts.level.snapshot() };
+    this.#taken = parts.engineSnapshots.take();
+    this.#options = { keyEncoding: 'buffer', valueEncoding: 'buffer', snapshot: this.#taken.snapshot };
     parts.life.enter();
     parts.snapshots.add(this);
   }
@@ -88,7 +102,13 @@ export class LevelSnapshot implements StoreSnapshot {
     this.#check();
     const high = compareBytes(range.to, RESERVED) < 0 ? range.to : RESERVED;
     const span = { low: range.from, high, reverse: range.reverse === true };
-    const cursor: StoreCursor = new LevelCursor(this.#parts, this.#options, span, () =>
+    const short = this.#parts.hasByteStrings ? BYTE_STRINGS : 'buffer';
+    const options = {
+      keyEncoding: short,
+      valueEncoding: range.hasShortValues === true ? short : 'buffer',
+      snapshot: this.#taken.snapshot,
+    };
+    const cursor: StoreCursor = new LevelCursor(this.#parts, options, span, () =>
       this.#cursors.delete(cursor),
     );
     this.#cursors.add(cursor);
@@ -104,7 +124,7 @@ export class LevelSnapshot implements StoreSnapshot {
     this.#isClosed = true;
     for (const cursor of this.#cursors) await cursor.close();
     if (this.#lookups.size > 0) await Promise.allSettled(this.#lookups);
-    await this.#options.snapshot.close();
+    await this.#parts.engineSnapshots.release(this.#taken);
     this.#parts.snapshots.delete(this);
     this.#parts.life.leave();
   }
@@ -117,7 +137,7 @@ export class LevelSnapshot implements StoreSnapshot {
 
 class LevelCursor implements StoreCursor {
   readonly #parts: LevelParts;
-  readonly #options: SnapshotOptions;
+  readonly #options: CursorOptions;
   readonly #onClose: () => void;
   /** Made after the first verification, because making it opens tables. */
   #iterator: ReturnType<Level['iterator']> | undefined;
@@ -126,7 +146,7 @@ class LevelCursor implements StoreCursor {
   #reading: Promise<unknown> | undefined;
   #isClosed = false;
 
-  constructor(parts: LevelParts, options: SnapshotOptions, span: KeySpan, onClose: () => void) {
+  constructor(parts: LevelParts, options: CursorOptions, span: KeySpan, onClose: () => void) {
     this.#parts = parts;
     this.#options = options;
     this.#rest = span;

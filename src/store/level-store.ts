@@ -10,6 +10,8 @@
 import { join } from 'node:path';
 import { assert, compareBytes } from '../base/index.ts';
 import { createNodeDisk, createNodeRuntime, GradualDeletion, isDiskFull, sleep } from '../runtime/index.ts';
+import { messageOf } from './engine-message.ts';
+import { EngineSnapshots } from './engine-snapshots.ts';
 import { type LevelBatch, LevelBatches } from './level-batches.ts';
 import { asDamage, bestEngine, type LevelEngine } from './level-engine.ts';
 import { ENCODINGS, type Level, type LevelParts, LevelSnapshot, readOne } from './level-reads.ts';
@@ -78,7 +80,7 @@ export interface LevelStoreOptions {
  */
 export async function openLevelStore(options: LevelStoreOptions): Promise<Store> {
   const files = { disk: createNodeDisk(), directory: options.directory };
-  const { ClassicLevel, verifiesBlocks } = options.engine ?? bestEngine();
+  const { ClassicLevel, verifiesBlocks, hasByteStrings } = options.engine ?? bestEngine();
   // Before the engine opens: a compaction of the stock engine would give damaged bytes valid checksums.
   await verifyTables(files)
     .then(() => (verifiesBlocks ? undefined : limitMappings(files)))
@@ -111,7 +113,7 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<Store>
       keepsLinks: !verifiesBlocks,
       onDamage: (damage) => life.fail(damage),
     });
-    store = new LevelStore({ level, life, tables, files, verifiesBlocks }, last);
+    store = new LevelStore({ level, life, tables, files, verifiesBlocks, hasByteStrings }, last);
     tables.refresh();
     await tables.linked();
     await settleFormat(store, reserved, options);
@@ -138,7 +140,7 @@ export async function destroyLevelStore(directory: string): Promise<void> {
 function openingError(error: unknown, directory: string): Error {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = cause instanceof Error ? messageOf(cause) : String(cause);
   if (code === 'LEVEL_LOCKED') return new StoreLockedError(`${directory} is in use: ${reason}`, { cause });
   const message = `${directory} cannot be opened: ${reason}`;
   const isShortage = SHORTAGE.test(reason) || SHORTAGE_CODES.includes(code);
@@ -178,7 +180,7 @@ async function settleFormat(
   return store.writeFormat(formatVersion);
 }
 
-interface OpenLevel extends Pick<LevelParts, 'level' | 'life'> {
+interface OpenLevel extends Pick<LevelParts, 'level' | 'life' | 'hasByteStrings'> {
   readonly tables: TableSet;
   readonly files: TableFiles;
   readonly verifiesBlocks: boolean;
@@ -207,6 +209,7 @@ class LevelStore implements Store {
       ...open,
       verifier: verifiesBlocks ? NO_VERIFIER : new BlockVerifier(tables, this.#runtime),
       snapshots: new Set(),
+      engineSnapshots: new EngineSnapshots(level),
       plant: (keys, then) => this.#turns.take(() => this.#plant(keys).then(then)),
       release: () => this.#replaced.release(),
     };
@@ -383,7 +386,7 @@ class LevelStore implements Store {
       const n = this.#lastBatch + 1;
       batch.set(markKey(n - 1), undefined);
       batch.set(markKey(n), MARK_VALUE);
-      await batch.write();
+      await this.#parts.engineSnapshots.during(() => batch.write());
       this.#lastBatch = n;
     } catch (error) {
       if (!isDiskFull(error)) throw this.#life.fail(asDamage(error));

@@ -1,4 +1,5 @@
 import { assert } from '../base/index.ts';
+import { messageOf } from './engine-message.ts';
 import { StoreDamagedError, StoreFailedError } from './store.ts';
 
 /** Whether a store may still be used, and by how many it is: what every engine has to keep count of. */
@@ -54,7 +55,7 @@ export class StoreLife {
 
   #failedError(): StoreFailedError {
     const cause = this.#failure?.cause;
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = cause instanceof Error ? messageOf(cause) : String(cause);
     const Failure = cause instanceof StoreDamagedError ? StoreDamagedError : StoreFailedError;
     return new Failure(`the store failed: ${reason}`, { cause });
   }

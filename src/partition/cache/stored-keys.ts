@@ -79,7 +79,11 @@ export class StoredKeys {
   async #fill(filter: BloomFilter): Promise<void> {
     const { store, number } = this.#options;
     const snapshot = store.snapshot();
-    const cursor = snapshot.scan({ from: boundKey(number, 'k'), to: kindEnd(number, 'k') });
+    const cursor = snapshot.scan({
+      from: boundKey(number, 'k'),
+      to: kindEnd(number, 'k'),
+      hasShortValues: true,
+    });
     try {
       while (!this.#isComplete) {
         const pairs = await cursor.next(KEYS_AT_ONCE);

@@ -49,7 +49,8 @@ export async function* scanKeys(
   const { number } = partition;
   const snapshot = store.snapshot();
   const loader = new DocumentLoader(partition, snapshot);
-  const cursor = snapshot.scan({ from: stateKey(number, from), to: stateKey(number, to), reverse });
+  const range = { from: stateKey(number, from), to: stateKey(number, to), reverse, hasShortValues: true };
+  const cursor = snapshot.scan(range);
   // A function of its own: the generator's locals would outlive the batch, and be promoted by the collector.
   const readBatch = async (): Promise<{ rows: KeyedText[]; isLast: boolean }> => {
     const records = (await cursor.next(batchSize)).map(([key, state]) => ({ key: keyText(key), state }));

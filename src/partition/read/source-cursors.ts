@@ -1,5 +1,5 @@
 /** What a source's cursors are made of: the store's postings without hidden items, merged with memory's. */
-import { assert, sortNumbersInTurns } from '../../base/index.ts';
+import { assert, latin1Bytes, sortNumbersInTurns } from '../../base/index.ts';
 import {
   type TermPart,
   type TermText,
@@ -220,10 +220,10 @@ export class IndexPostings implements PostingCursor {
   async next(count: number): Promise<Posting[]> {
     const postings = await this.#postings.next(count);
     let last: TermText | undefined;
-    let value = NOTHING;
+    let value: Buffer = NOTHING;
     return postings.map(({ term, number }) => {
       // Postings of one value stand together and share it.
-      if (term !== last) value = Buffer.from(term.slice(this.#pathLength), 'latin1');
+      if (term !== last) value = latin1Bytes(term, this.#pathLength);
       last = term;
       return { value, number };
     });
