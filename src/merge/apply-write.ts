@@ -20,7 +20,6 @@ import {
   isDeleted,
   isInLineage,
   isOfBase,
-  parseItem,
   type StoredPut,
   sorted,
   type Tombstone,
@@ -117,7 +116,7 @@ function applyPatch(state: ItemState, rest: ItemState, put: PatchPut): ItemState
   const mayContest = put.keeps === true && !isDivisible(patch.base);
   if (isBroken || (mayContest && isContested(pending, put))) return applyContested(rest, put);
   const present = headsOf(state, patch.base)[0] ?? state.siblings.find(({ dot }) => sameDot(dot, patch.base));
-  return withHead(rest, put, withPatch(pending, put, present && (() => parseItem(present.body))));
+  return withHead(rest, put, withPatch(pending, put, present?.body));
 }
 
 /** The patch takes the place of the heads of its lineage that it had seen, which `rest` has withdrawn. */

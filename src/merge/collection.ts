@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { doubleOf } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';
-import { valueAt } from '../resource/index.ts';
+import { valueInBody } from './body-value.ts';
 import { collectConflicts } from './conflict.ts';
 import { termsOf } from './exact-sum.ts';
 import {
@@ -14,7 +14,6 @@ import {
   isRival,
   joinCells,
   joinsCells,
-  parseItem,
   type StoredPut,
   visiblePut,
   type WithdrawnHead,
@@ -151,7 +150,9 @@ function withoutDoneEdits(state: ItemState, isStable: IsStable): ItemState {
       compareWinners,
     );
   });
-  return isDeepStrictEqual(left, pending) ? state : { ...state, pending: left };
+  return left.length === pending.length && isDeepStrictEqual(left, pending)
+    ? state
+    : { ...state, pending: left };
 }
 
 /**
@@ -159,6 +160,6 @@ function withoutDoneEdits(state: ItemState, isStable: IsStable): ItemState {
  * later increments in this region, and not in one that collects later.
  */
 function isShownBy({ path, terms }: Counter, { body }: StoredPut): boolean {
-  const value = valueAt(parseItem(body), path);
+  const value = valueInBody(body, path);
   return doubleOf(value) === undefined || termsOf(value).join() === terms.join();
 }

@@ -25,6 +25,7 @@ import {
   setAt,
   valueAt,
 } from '../resource/index.ts';
+import { valueInBody } from './body-value.ts';
 import { type DeletedSeed, isDivisible, type PendingSeed, seedOf, withSeed } from './creation.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import type { Incarnation, Patch, Put } from './operation.ts';
@@ -74,13 +75,13 @@ export type PendingEdit = PlacedEdit | CountEdit | PendingSeed | DeletedSeed;
 export type PatchPut = Put & { readonly patch: Patch };
 
 /**
- * The pending edits of a base with those of one more patch of it. `baseItem`: the item before, as any write
+ * The pending edits of a base with those of one more patch of it. `baseBody`: the item before, as any write
  * of that base shows it; undefined where none is left, and the patch itself has to tell.
  */
 export function withPatch(
   pending: readonly PendingEdit[],
   put: PatchPut,
-  baseItem: (() => JsonObject) | undefined,
+  baseBody: Uint8Array | undefined,
 ): readonly PendingEdit[] {
   let next = pending;
   const { base, edits } = put.patch;
@@ -88,7 +89,7 @@ export function withPatch(
   const part = isInParts ? put.incarnation : undefined;
   for (const [index, edit] of edits.entries()) {
     if (edit.kind === 'seed') next = withSeed(next, put, edit);
-    else if (edit.kind === 'increment') next = withIncrement(next, put, edit, part, baseItem);
+    else if (edit.kind === 'increment') next = withIncrement(next, put, edit, part, baseBody);
     else next = withPlaced(next, put, edit, part, index);
   }
   // In one order everywhere, whatever came first here.
@@ -151,7 +152,7 @@ function withIncrement(
   put: PatchPut,
   edit: Extract<PathEdit, { kind: 'increment' }>,
   part: Incarnation | undefined,
-  baseItem: (() => JsonObject) | undefined,
+  baseBody: Uint8Array | undefined,
 ): readonly PendingEdit[] {
   const { base } = put.patch;
   const { path, by } = edit;
@@ -175,8 +176,10 @@ function withIncrement(
   }
   if (part !== undefined)
     return [...next, { kind: 'count', base, ...increased({ path, terms: [], increments: [] }, more) }];
-  const start = seedOf(pending, base)?.value ?? baseItem?.();
-  const before = start === undefined ? foundBy(put, edit) : valueAt(start, path);
+  const seed = seedOf(pending, base)?.value;
+  let before: Json | undefined;
+  if (seed !== undefined) before = valueAt(seed, path);
+  else before = baseBody === undefined ? foundBy(put, edit) : valueInBody(baseBody, path);
   const terms = termsOf(before);
   return [...next, { kind: 'count', base, ...increased({ path, terms, increments: [] }, more) }];
 }

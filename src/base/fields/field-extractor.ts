@@ -1,3 +1,4 @@
+import { parseExact } from '../exact-json.ts';
 import type { Json, JsonObject } from '../json.ts';
 import { isNestedAt, valueIn } from '../json-text.ts';
 import { numberOfText, parseWithLongs } from '../long-integers.ts';
@@ -10,6 +11,8 @@ import { SimdSearch } from './simd-search.ts';
 export interface ExtractorOptions {
   /** Numbers come out as from `parseWithLongs`, and not as from `JSON.parse`. */
   readonly withLongs?: boolean;
+  /** Numbers come out as from `parseExact`. */
+  readonly isExact?: boolean;
   /** Replaces the process's kernel, for tests and benchmarks. With null, only the scalar search runs. */
   readonly simd?: SimdSearch | null;
 }
@@ -37,6 +40,7 @@ function sharedSimd(): SimdSearch | null {
 export class FieldExtractor {
   readonly #tree: FieldTree | undefined;
   readonly #withLongs: boolean;
+  readonly #isExact: boolean;
   readonly #simd: SimdSearch | null;
   #expected: readonly Buffer[] = [];
   /** The place after that of the expected text which was read last. */
@@ -48,10 +52,11 @@ export class FieldExtractor {
 
   constructor(
     paths: readonly FieldPath[],
-    { withLongs = false, simd = sharedSimd() }: ExtractorOptions = {},
+    { withLongs = false, isExact = false, simd = sharedSimd() }: ExtractorOptions = {},
   ) {
     this.#tree = fieldTreeOf(paths);
     this.#withLongs = withLongs;
+    this.#isExact = isExact;
     this.#simd = simd;
   }
 
@@ -130,12 +135,14 @@ export class FieldExtractor {
 
   #value(text: Buffer, from: number, to: number): Json {
     if (text[from] === QUOTE) return shortStringIn(text, from + 1, to - 1) ?? valueIn(text, from, to);
+    if (this.#isExact) return parseExact(text.toString('utf8', from, to));
     if (!this.#withLongs || to - from < LONG_LENGTH_MIN) return valueIn(text, from, to);
     const literal = text.toString('utf8', from, to);
     return isNestedAt(text, from) ? parseWithLongs(literal) : numberOfText(literal);
   }
 
   #parse(text: string): Json {
+    if (this.#isExact) return parseExact(text);
     return this.#withLongs ? parseWithLongs(text) : (JSON.parse(text) as Json);
   }
 }
