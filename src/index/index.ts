@@ -10,7 +10,7 @@ export {
   toldLength,
 } from './composite.ts';
 export { compileIndexingPolicy, compileIndexRules, type Indexer } from './indexer.ts';
-export { findTerms, NO_TERMS, type PackedTerms, packTerms, unpackTerms } from './packed-terms.ts';
+export { findTerms, NO_TERMS, type PackedTerms, packTerms } from './packed-terms.ts';
 export {
   ARRAY_ELEMENT,
   GEOMETRY_CELLS,

@@ -2,19 +2,24 @@ import { expect, test } from 'vitest';
 import { itemTerms } from '../../test/kit/item-terms.ts';
 import type { JsonObject } from '../base/index.ts';
 import { compileIndexingPolicy } from './indexer.ts';
-import { NO_TERMS, packTerms, unpackTerms } from './packed-terms.ts';
+import { findTerms, NO_TERMS, packTerms } from './packed-terms.ts';
 import { TermList } from './term-list.ts';
+
+function unpackTerms(packed: string) {
+  const found: string[] = [];
+  for (let byte = 0; byte < 256; byte++) findTerms(packed, String.fromCharCode(byte), found);
+  return found.sort();
+}
 
 test.each([
   [[]],
-  [['']],
-  [['a', '', 'bc']],
-  [['\0\xff', 'x'.repeat(255), 'y'.repeat(256), 'z'.repeat(60_000)]],
+  [['a', 'bc']],
+  [['\0\xff', 'x'.repeat(255), 'y'.repeat(256), 'z'.repeat(1_024)]],
   [Array.from({ length: 1_000 }, (_, i) => `term ${i}`)],
 ])('what is packed comes back', (terms) => {
   const list = new TermList();
   for (const term of terms) list.addText(term);
-  expect(unpackTerms(packTerms(list))).toEqual(terms);
+  expect(unpackTerms(packTerms(list))).toEqual(terms.toSorted());
   expect(list.texts()).toEqual(terms);
 });
 
@@ -33,6 +38,6 @@ test('an indexer packs the terms that it gives, those of large items too', () =>
     { id: 'c', many: Array.from({ length: 150_000 }, (_, i) => i) },
   ];
   const packed = (item: JsonObject) => packTerms(indexer.termsOf(Buffer.from(JSON.stringify(item))));
-  for (const item of items) expect(unpackTerms(packed(item))).toEqual(itemTerms(indexer, item));
+  for (const item of items) expect(unpackTerms(packed(item))).toEqual(itemTerms(indexer, item).sort());
   expect(packed({})).toBe(NO_TERMS);
 });

@@ -41,12 +41,6 @@ function visitTerms(packed: PackedTerms, visit: (from: number, length: number) =
   }
 }
 
-export function unpackTerms(packed: PackedTerms): TermText[] {
-  const terms: TermText[] = [];
-  visitTerms(packed, (from, length) => terms.push(packed.slice(from, from + length)));
-  return terms;
-}
-
 /** Adds to `found` those of the terms that begin with `start`. */
 export function findTerms(packed: PackedTerms, start: string, found: TermText[]): void {
   const first = start.charCodeAt(0);

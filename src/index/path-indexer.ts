@@ -8,6 +8,7 @@ import {
   endOfScalar,
   endOfString,
   endOfValue,
+  FieldExtractor,
   isJsonObject,
   isNestedAt,
   type Json,
@@ -56,6 +57,7 @@ export class PathIndexer {
   readonly composites: readonly CompositeIndex[];
   readonly sorted: readonly SortedIndex[];
   readonly #readMembers: (text: Buffer) => JsonObject;
+  readonly #compositeFields: FieldExtractor | undefined;
   readonly #pathRules: PathRules;
   #tree: PathTree;
   /** How many objects were entered. */
@@ -76,6 +78,8 @@ export class PathIndexer {
     this.composites = parts.composites;
     this.sorted = parts.sorted;
     this.#readMembers = memberReader(parts.sorted);
+    const paths = parts.composites.flatMap((index) => index.parts.map(({ path }) => path));
+    this.#compositeFields = paths.length > 0 ? new FieldExtractor(paths) : undefined;
     this.#pathRules = parts.rules;
     this.#tree = this.#newTree();
   }
@@ -95,7 +99,7 @@ export class PathIndexer {
     this.#walk(text, true);
     // Of equal names the last counts, and nothing of the others. Written anew, an item has each once.
     if (this.#hasGivenUp) this.#walk(Buffer.from(JSON.stringify(JSON.parse(text.toString()))), false);
-    if (this.composites.length > 0) addComposites(this.composites, JSON.parse(text.toString()));
+    if (this.#compositeFields) addComposites(this.composites, this.#compositeFields.read(text));
     if (this.sorted.length > 0) addSorted(this.sorted, this.#readMembers(text));
     if (this.#tree.hasTwins) dropRepeatedTerms();
     return terms;

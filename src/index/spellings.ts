@@ -38,6 +38,32 @@ export function casesOf(character: string): readonly string[] {
   return casedByClass.get(classOf(character)) ?? [character];
 }
 
+/** A character's cases as the bytes of keys, ascending. */
+interface Place {
+  readonly alternatives: readonly string[];
+  readonly bytesMax: number;
+}
+
+/** Undefined for a character that keys escape. */
+function placeOf(character: string): Place | undefined {
+  if (/[\p{Cc}\p{Cs}]/u.test(character)) return undefined;
+  const alternatives = casesOf(character).map((one) => Buffer.from(one).toString('latin1'));
+  return {
+    alternatives: alternatives.sort(),
+    bytesMax: Math.max(...alternatives.map(({ length }) => length)),
+  };
+}
+
+/** By character code, once asked for. */
+const asciiPlaces: (Place | undefined)[] = [];
+
+function cachedPlaceOf(character: string): Place | undefined {
+  const code = character.charCodeAt(0);
+  if (code >= 0x80) return placeOf(character);
+  asciiPlaces[code] ??= placeOf(character);
+  return asciiPlaces[code];
+}
+
 /** How an index writes a string: a tag, then UTF-8, of which it keeps `bytesMax`. */
 export interface StringLayout {
   readonly tag: string;
@@ -52,47 +78,64 @@ export class Spellings {
   readonly #places: readonly (readonly string[])[];
 
   private constructor(places: readonly (readonly string[])[]) {
-    this.#places = places.map((alternatives) => alternatives.toSorted());
+    this.#places = places;
   }
 
   /** Spells only as much of the text as every key holds plainly: uncut, and before any escaped character. */
   static of(text: string, { tag, bytesMax, end }: StringLayout): Spellings {
-    const places = [[tag]];
+    const places: (readonly string[])[] = [[tag]];
     let bytes = 0;
     for (const character of text) {
-      const alternatives = casesOf(character).map((one) => Buffer.from(one).toString('latin1'));
-      bytes += Math.max(...alternatives.map(({ length }) => length));
-      if (bytes > bytesMax || /[\p{Cc}\p{Cs}]/u.test(character)) return new Spellings(places);
-      places.push(alternatives);
+      const place = cachedPlaceOf(character);
+      bytes += place?.bytesMax ?? 0;
+      if (place === undefined || bytes > bytesMax) return new Spellings(places);
+      places.push(place.alternatives);
     }
     return new Spellings(end === undefined ? places : [...places, [end]]);
   }
 
   /** For keys whose bits are flipped. */
   flipped(): Spellings {
-    return new Spellings(this.#places.map((alternatives) => alternatives.map(flipped)));
+    return new Spellings(this.#places.map((alternatives) => alternatives.map(flipped).sort()));
   }
 
   /** The spelling with which the key starts, or else the first one above the key; undefined if none is. */
   from(key: string): string | undefined {
+    const places = this.#places;
     let at = 0;
-    let above: { readonly place: number; readonly start: string } | undefined;
-    for (const [place, alternatives] of this.#places.entries()) {
-      const higher = alternatives.find((one) => one > key.slice(at, at + one.length));
-      if (higher !== undefined) above = { place, start: key.slice(0, at) + higher };
-      const same = alternatives.find((one) => key.startsWith(one, at));
-      if (same === undefined) return above && above.start + this.#lowestFrom(above.place + 1);
+    // The last place at which a spelling can rise above the key.
+    let [abovePlace, aboveAt, higher] = [-1, 0, ''];
+    for (let place = 0; place < places.length; place++) {
+      let same: string | undefined;
+      for (const one of places[place] as readonly string[]) {
+        const order = compareAt(one, key, at);
+        if (order === 0) same = one;
+        if (order <= 0) continue;
+        [abovePlace, aboveAt, higher] = [place, at, one];
+        break;
+      }
+      if (same === undefined)
+        return abovePlace < 0 ? undefined : key.slice(0, aboveAt) + higher + this.#lowestFrom(abovePlace + 1);
       at += same.length;
     }
     return key.slice(0, at);
   }
 
-  #lowestFrom(place: number): string {
-    return this.#places
-      .slice(place)
-      .map(([lowest]) => lowest)
-      .join('');
+  #lowestFrom(first: number): string {
+    let text = '';
+    for (let place = first; place < this.#places.length; place++) text += this.#places[place]?.[0];
+    return text;
   }
+}
+
+/** Negative, zero or positive as `text` sorts before, with or after as many characters of `key` from `at`. */
+function compareAt(text: string, key: string, at: number): number {
+  for (let place = 0; place < text.length; place++) {
+    if (at + place >= key.length) return 1;
+    const difference = text.charCodeAt(place) - key.charCodeAt(at + place);
+    if (difference !== 0) return difference;
+  }
+  return 0;
 }
 
 /** The text with which each match of a regular expression starts, in some case, if one is known. */

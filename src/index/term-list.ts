@@ -1,4 +1,4 @@
-import { compareTerms, type TermBytes, type TermText } from './postings/posting-block.ts';
+import { compareTerms, isSameTerm, type TermBytes, type TermText } from './postings/posting-block.ts';
 import type { ByteSink } from './value-encoding.ts';
 
 /** Comparing a term with so many costs less than making a text of it. */
@@ -86,6 +86,21 @@ export class TermList implements ByteSink {
     for (let i = 0; i < term.length; i++) bytes[length + i] = term.charCodeAt(i);
     this.length = length + term.length;
     this.end();
+  }
+
+  /** Replaces its terms by those of another list. */
+  copyFrom(other: TermList): void {
+    this.clear();
+    this.reserve(other.length);
+    this.bytes.set(other.bytes.subarray(0, other.length));
+    this.length = other.length;
+    this.count = other.count;
+    for (let place = 1; place <= other.count; place++) this.#starts[place] = other.startOf(place);
+  }
+
+  /** Whether the term at `place` equals one of another list. */
+  isSameAs(place: number, other: TermList, otherPlace: number): boolean {
+    return isSameTerm(this.bytesOf(place), other.bytesOf(otherPlace));
   }
 
   /** Negative, zero or positive as the term at `a` sorts before, with or after the one at `b`. */

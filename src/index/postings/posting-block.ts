@@ -314,6 +314,8 @@ function seek(block: Buffer, term: TermText): number {
 export interface EntryGroup {
   readonly terms: readonly TermText[];
   readonly listPlaces: readonly number[];
+  /** Whether further entries of the group were left unread. */
+  readonly isPartial: boolean;
 }
 
 /** Reading of a block. */
@@ -332,15 +334,18 @@ export class PostingBlock {
     return groupBefore(this.#bytes, term);
   }
 
-  /** Terms outside the range are not decoded: those below read as '', and `to` stands for all above. */
-  readGroup(group: number, { from, to }: TermRange): EntryGroup {
+  /**
+   * Terms outside the range are not decoded: those below read as '', and `to` stands for all above.
+   * `stopsEarly`: behind the first term that is not below.
+   */
+  readGroup(group: number, { from, to }: TermRange, stopsEarly = false): EntryGroup {
     const bytes = this.#bytes;
     const end = groupStart(bytes, group + 1);
     const place: ByteCursor = { bytes, at: groupStart(bytes, group) };
     const terms: TermText[] = [];
     const listPlaces: number[] = [];
     let term: TermText | undefined;
-    while (place.at < end && term !== to) {
+    while (place.at < end && (stopsEarly ? term === undefined : term !== to)) {
       const length = readTerm(place);
       if (term !== undefined || !isBelow(scratch, 0, length, from))
         term = isBelow(scratch, 0, length, to) ? scratch.toString('latin1', 0, length) : to;
@@ -348,7 +353,7 @@ export class PostingBlock {
       listPlaces.push(place.at);
       skipList(place);
     }
-    return { terms, listPlaces };
+    return { terms, listPlaces, isPartial: stopsEarly && place.at < end };
   }
 
   /** Numbers with terms in [from, to): those added, less those taken away. */

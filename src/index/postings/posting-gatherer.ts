@@ -1,5 +1,6 @@
 import { sortInTurns } from '../../base/index.ts';
 import { PATH_ID_BYTES } from '../path-id.ts';
+import { differingTerms } from '../term-difference.ts';
 import { TermList } from '../term-list.ts';
 import type { TermText } from './posting-block.ts';
 import { type Fences, RunBuilder } from './posting-run.ts';
@@ -30,6 +31,8 @@ export class PostingGatherer {
   #list: SignedNumber[] = [];
   /** For a term that comes as a text. */
   readonly #single = new TermList();
+  /** For the terms that an item had. */
+  readonly #old = new TermList();
 
   get isEmpty(): boolean {
     return this.size === 0;
@@ -44,15 +47,31 @@ export class PostingGatherer {
 
   /** The item `number` now has all these. */
   addAll(terms: TermList, number: number): void {
-    for (let place = 0; place < terms.count; place++) {
-      const known = this.#table.terms.count;
-      const term = this.#table.numberOf(terms, terms.startOf(place), terms.startOf(place + 1));
-      const isNew = term === known;
-      this.#numbers[this.size] = number;
-      this.#formers[this.size] = isNew ? -1 : (this.#lasts[term] as number);
-      this.#counts[term] = isNew ? 1 : (this.#counts[term] as number) + 1;
-      this.#lasts[term] = this.size++;
-    }
+    for (let place = 0; place < terms.count; place++) this.#addOne(terms, place, number);
+  }
+
+  /** The item `number`, which had all these, has none of them any more. */
+  removeAll(terms: TermList, number: number): void {
+    this.addAll(terms, -1 - number);
+  }
+
+  /** The item `number` had `old`, and now has what `termsNow` returns, which may overwrite that list. */
+  replaceAll(old: TermList, termsNow: () => TermList, number: number): void {
+    this.#old.copyFrom(old);
+    const now = termsNow();
+    const [gone, fresh] = differingTerms(this.#old, now);
+    for (const place of gone) this.#addOne(this.#old, place, -1 - number);
+    for (const place of fresh) this.#addOne(now, place, number);
+  }
+
+  #addOne(terms: TermList, place: number, number: SignedNumber): void {
+    const known = this.#table.terms.count;
+    const term = this.#table.numberOf(terms, terms.startOf(place), terms.startOf(place + 1));
+    const isNew = term === known;
+    this.#numbers[this.size] = number;
+    this.#formers[this.size] = isNew ? -1 : (this.#lasts[term] as number);
+    this.#counts[term] = isNew ? 1 : (this.#counts[term] as number) + 1;
+    this.#lasts[term] = this.size++;
   }
 
   /** The item `number`, which had `term`, no longer has it. */

@@ -88,7 +88,12 @@ export class RunCursor {
     // A group's last entries may lie behind the place: those are passed by, one by one.
     const target = after?.term ?? (this.#reverse ? to : from);
     this.#groupPlace = block.groupBefore(this.#reverse && after !== undefined ? `${target}\0` : target);
-    this.#enterGroup(block);
+    if (this.#reverse) this.#enterGroup(block);
+    else {
+      // Of most runs, a short scan takes no entry or only the first.
+      this.#group = block.readGroup(this.#groupPlace, { from: target, to }, true);
+      this.#entry = this.#group.terms.length - 1;
+    }
   }
 
   #enterGroup(block: PostingBlock): void {
@@ -103,6 +108,10 @@ export class RunCursor {
     if (block === undefined || group === undefined) return;
     this.#entry += this.#reverse ? -1 : 1;
     if (this.#entry >= 0 && this.#entry < group.terms.length) return;
+    if (group.isPartial) {
+      this.#group = block.readGroup(this.#groupPlace, this.#range);
+      return;
+    }
     this.#groupPlace += this.#reverse ? -1 : 1;
     if (this.#groupPlace >= 0 && this.#groupPlace < block.groupCount) {
       this.#enterGroup(block);
@@ -160,7 +169,8 @@ export class RunCursor {
   #isAtEdge(): boolean {
     if (this.#reverse) return this.#entry === 0 && this.#groupPlace === 0;
     return (
-      this.#entry === (this.#group?.terms.length ?? 0) - 1 &&
+      this.#group?.isPartial === false &&
+      this.#entry === this.#group.terms.length - 1 &&
       this.#groupPlace === (this.#block?.groupCount ?? 0) - 1
     );
   }

@@ -5,8 +5,8 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { assert, WeightedCache } from '../../base/index.ts';
-import { type Indexer, type PackedTerms, PostingGatherer } from '../../index/index.ts';
+import { assert } from '../../base/index.ts';
+import { type Indexer, PostingGatherer } from '../../index/index.ts';
 import { CLAIM_AWAITED, type Runtime, type SpareTime } from '../../runtime/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
 import type { DirtyItem } from '../cache/dirty-item.ts';
@@ -27,8 +27,6 @@ import { RUN_POSTINGS, writeRun, writeViews } from './view-writes.ts';
 const BATCH_DELAY_MS = 2_000;
 /** What a dirty item costs beside its body, in bytes: its index terms above all. */
 const ITEM_OVERHEAD_BYTES = 3000;
-/** Items whose index terms are remembered, at half a kilobyte each. */
-const RECENT_TERMS = 2048;
 /** Items turned into store writes before the flusher asks whether it may go on. */
 const PIECE_ITEMS = 4;
 /** The same of items whose texts have thousands of words. */
@@ -80,7 +78,6 @@ interface FlushBatch {
 
 export class Flusher {
   readonly #options: FlusherOptions;
-  readonly #recentTerms = new WeightedCache<string, PackedTerms>(RECENT_TERMS);
   /** Empty between the runs. */
   readonly #postings = new PostingGatherer();
   #waiting = new Map<FlushablePartition, Backlog>();
@@ -343,7 +340,7 @@ export class Flusher {
     let [itemsBefore, postingsBefore] = [0, 0];
     for (let place = 0; place < changes.length; place++) {
       const change = changes[place] as DirtyItem;
-      const indexing = { indexerOf, recent: this.#recentTerms, expiry, postings, links };
+      const indexing = { indexerOf, expiry, postings, links };
       writeViews(number, { before: change.stored, after: change.view() }, indexing, batch);
       if (postings.size >= RUN_POSTINGS) {
         added.push(await this.#writeRun(partition, postings, batch, turn));
@@ -379,8 +376,6 @@ export class Flusher {
   ): Promise<IndexRules> {
     const { rules: known } = partition.index.committed;
     if (known !== undefined && known.conversion === undefined && known.rules === indexer.rules) return known;
-    // Terms that were remembered are those of other rules.
-    this.#recentTerms.clear();
     const postings = this.#postings;
     const rules = await convertSome(partition, indexer, this.#options.store, postings, turn);
     if (!postings.isEmpty) added.push(await this.#writeRun(partition, postings, batch, turn));

@@ -1,18 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { asBuffer, type WeightedCache } from '../../base/index.ts';
-import {
-  encodeFences,
-  type Indexer,
-  NO_TERMS,
-  type PackedTerms,
-  type PostingGatherer,
-  type TermText,
-  unpackTerms,
-} from '../../index/index.ts';
+import { asBuffer } from '../../base/index.ts';
+import { encodeFences, type Indexer, type PostingGatherer, type TermText } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import { etagOf, type Incarnation, isEmpty, isSettled, type StoredPut } from '../../merge/index.ts';
+import { type Incarnation, isEmpty, isSettled, type StoredPut } from '../../merge/index.ts';
 import type { StoreBatch } from '../../store/index.ts';
-import { termsOf } from '../cache/dirty-item.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
 import { epkOf } from '../codec/item-key.ts';
 import { encodeState } from '../codec/record.ts';
@@ -36,11 +27,6 @@ export interface ItemChange {
 export interface Indexing {
   /** By which an item with this number has its terms. */
   readonly indexerOf: (number: Incarnation) => Indexer;
-  /**
-   * Terms of writes that were fed not long ago, by the writes' names: what is replaced often is read once
-   * for each version, not twice.
-   */
-  readonly recent: WeightedCache<string, PackedTerms>;
   /** Undefined unless the store keeps the items in the order of their deadlines. */
   readonly expiry: ExpiryBasis | undefined;
   /** Where postings go. */
@@ -78,7 +64,7 @@ export function writeViews(
       for (const term of standingTerms(now, after.key)) postings.add(term, now.incarnation);
     }
   }
-  writePostings(partition, change, indexing);
+  writePostings(change, indexing);
 }
 
 function isIndexed(put: StoredPut | undefined): boolean {
@@ -115,64 +101,16 @@ function writeState(
   }
 }
 
-function writePostings(
-  partition: PartitionNumber,
-  change: ItemChange,
-  { indexerOf, recent, postings }: Indexing,
-): void {
-  const old = change.before?.visible;
-  const now = change.after.visible;
-  if (old === undefined) {
-    if (now === undefined || !isIndexed(now)) return;
-    postings.addAll(indexerOf(now.incarnation).termsOf(asBuffer(now.body)), now.incarnation);
+function writePostings({ before, after }: ItemChange, { indexerOf, postings }: Indexing): void {
+  const termsOf = ({ incarnation, body }: StoredPut) => indexerOf(incarnation).termsOf(asBuffer(body));
+  const old = isIndexed(before?.visible) ? before?.visible : undefined;
+  const now = isIndexed(after.visible) ? after.visible : undefined;
+  if (old !== undefined && old.incarnation === now?.incarnation) {
+    postings.replaceAll(termsOf(old), () => termsOf(now), now.incarnation);
     return;
   }
-  const packed = now === undefined ? NO_TERMS : termsOf(now, indexerOf(now.incarnation));
-  const oldName = nameOf(partition, old);
-  let gone = unpackTerms(recent.get(oldName) ?? termsOf(old, indexerOf(old.incarnation)));
-  let fresh = unpackTerms(packed);
-  recent.delete(oldName);
-  if (old.incarnation === now?.incarnation) [gone, fresh] = differingTerms(gone, fresh);
-  for (const term of gone) postings.remove(term, old.incarnation);
-  if (now === undefined) return;
-  for (const term of fresh) postings.add(term, now.incarnation);
-  // Most items are written once: only one that was replaced is likely to be replaced again.
-  recent.set(nameOf(partition, now), packed, 1);
-}
-
-/**
- * A dot names one write of a partition set for ever, an etag also what several make together; the items that
- * one transaction wrote share both, and have numbers of their own.
- */
-function nameOf(partition: PartitionNumber, put: StoredPut): string {
-  const { dot, incarnation, patch } = put;
-  const version = patch?.merged === undefined ? `${dot.origin}:${dot.n}` : etagOf(put);
-  return `${partition}:${incarnation}:${version}`;
-}
-
-/**
- * The terms that only one of two versions of an item has. Most properties of a replaced item stay as they
- * were, and then their terms stand at the same places; only what is left after pairing those off is looked
- * up.
- */
-export function differingTerms(
-  old: readonly TermText[],
-  now: readonly TermText[],
-): [gone: TermText[], fresh: TermText[]] {
-  const oldLeft: TermText[] = [];
-  const nowLeft: TermText[] = [];
-  const longer = Math.max(old.length, now.length);
-  for (let place = 0; place < longer; place++) {
-    const a = old[place];
-    const b = now[place];
-    if (a === b) continue;
-    if (a !== undefined) oldLeft.push(a);
-    if (b !== undefined) nowLeft.push(b);
-  }
-  if (oldLeft.length === 0 || nowLeft.length === 0) return [oldLeft, nowLeft];
-  const inOld = new Set(oldLeft);
-  const inNow = new Set(nowLeft);
-  return [oldLeft.filter((term) => !inNow.has(term)), nowLeft.filter((term) => !inOld.has(term))];
+  if (old !== undefined) postings.removeAll(termsOf(old), old.incarnation);
+  if (now !== undefined) postings.addAll(termsOf(now), now.incarnation);
 }
 
 /** Whether nothing at all is known of the item any more. */

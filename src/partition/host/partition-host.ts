@@ -415,6 +415,7 @@ export class PartitionHost implements PartitionTable {
     isOurs: (origin: Origin) => boolean,
     members: () => readonly Origin[],
   ): Promise<void> {
+    for (const partition of this.#partitions.values()) this.#compactor.check(partition);
     return this.#collector.collect([...this.#partitions.values()], { stableIn, isOurs, members });
   }
 

@@ -118,6 +118,31 @@ describe('the runs of an index', () => {
     await node.close();
   });
 
+  test('become one without any write when queries search them often', async () => {
+    const node = await start(await makeFolder(), new MemoryStoreState());
+    const { host, partition } = node;
+    for (let round = 0; round < 5; round++) {
+      for (const id of [`i${round}`, 'again']) {
+        const render = () => Buffer.from(JSON.stringify({ id, v: round }));
+        await partition.write(itemKey('AA', id), () => ({ kind: 'put', priority: undefined, render }));
+      }
+      await host.drain();
+    }
+    const countRuns = async () => {
+      await host.collect(
+        () => partition.vector,
+        () => true,
+        () => [1],
+      );
+      await host.drain();
+      return partition.index.committed.runs.length;
+    };
+    expect([await countRuns(), await countRuns()]).toEqual([5, 5]);
+    for (let query = 0; query < 20; query++) await compareIndex(node);
+    await expect.poll(countRuns).toBe(1);
+    expect(await compareIndex(node)).toBe(6);
+  });
+
   test('are not merged at leisure while a stop waits for that, however busy the process is', async () => {
     let busyMs = 0;
     const soon = (task: () => void) =>
@@ -162,14 +187,16 @@ describe('the runs of an index', () => {
 });
 
 describe('the choice of runs', () => {
-  const run = (kilobytes: number): IndexRun => ({
+  const run = (kilobytes: number, seeks = 0): IndexRun => ({
     id: kilobytes,
     blockCount: 1,
     bytes: kilobytes * 1024,
     sum: 1,
     fences: undefined,
+    seeks,
   });
-  const sizes = (...kilobytes: number[]) => chooseRuns(kilobytes.map(run))?.map(({ id }) => id);
+  const sizes = (...kilobytes: number[]) =>
+    chooseRuns(kilobytes.map((size) => run(size)))?.map(({ id }) => id);
 
   test('takes enough runs of one tier, with the smaller ones after them', () => {
     expect(sizes()).toBeUndefined();
@@ -177,6 +204,16 @@ describe('the choice of runs', () => {
     expect(sizes(1, 1, 1, 1, 1, 1, 1, 1)).toEqual([1, 1, 1, 1, 1, 1, 1, 1]);
     expect(sizes(900, 50, 1, 1, 1, 1, 1, 1, 1, 1)).toHaveLength(8);
     expect(sizes(900, 50, 60, 70, 50, 60, 70, 50, 60, 1, 1)).toHaveLength(10);
+  });
+
+  test('takes as many of the newest runs as queries have paid for', () => {
+    const after = (seeks: number) =>
+      chooseRuns([90_000, 900, 50, 1].map((size) => run(size, seeks)))?.map(({ id }) => id);
+    expect(after(100)).toBeUndefined();
+    expect(after(1_000)).toEqual([50, 1]);
+    expect(after(10_000)).toEqual([900, 50, 1]);
+    expect(after(200_000)).toEqual([90_000, 900, 50, 1]);
+    expect(chooseRuns([run(1, 1e9)])).toBeUndefined();
   });
 
   test('never passes over a larger run', () => {

@@ -1,7 +1,8 @@
 /**
  * Merges the runs of indexes in the background. Each batch of the flusher leaves a run, and a query looks
  * into all of them, so runs of a size are merged when there are several: then there are few, and an item is
- * rewritten once for each tier, the number of which grows with the logarithm of the container.
+ * rewritten once for each tier, the number of which grows with the logarithm of the container. Runs that
+ * queries search often are merged sooner.
  *
  * A merger is written under an id that no manifest names, a piece at a time; it counts from the flusher's
  * next batch on, whose manifest names it in place of what it was made from.
@@ -19,6 +20,10 @@ import { type IndexRun, newRun } from './index-runs.ts';
 const FAN_IN = 8;
 /** Runs up to this size are in the lowest tier. */
 const SMALLEST_TIER_BYTES = 16_384;
+/** Searching one more run costs a query about as much as merging so many bytes. */
+const BYTES_PER_SEEK = 256;
+/** The three synced batches of a merge cost about as much as merging so many bytes. */
+const MERGE_BYTES_MIN = 64 << 10;
 /** Postings merged before a merger asks whether it may go on. */
 const PIECE_POSTINGS = 512;
 /** With so many runs queries suffer as much as writes would: a merger claims half of a busy event loop. */
@@ -62,6 +67,12 @@ export class IndexCompactor {
         this.#obsolete.push({ partition, runs: replaced });
       }
     }
+    this.check(partition);
+  }
+
+  /** Starts a merge if one is due. Queries can make one due between batches. */
+  check(partition: FlushablePartition): void {
+    const { index } = partition;
     if (!index.isMerging && chooseRuns(index.committed.runs) !== undefined) this.#due.add(partition);
     if (this.#due.size > 0 || this.#obsolete.length > 0) this.#start();
   }
@@ -258,5 +269,17 @@ export function chooseRuns(runs: readonly IndexRun[]): readonly IndexRun[] | und
     }
     if (count >= FAN_IN) return runs.slice(from);
   }
-  return undefined;
+  return searchedRuns(runs);
+}
+
+/** The most of the newest runs whose merge costs no more than queries have lost by searching them apart. */
+function searchedRuns(runs: readonly IndexRun[]): readonly IndexRun[] | undefined {
+  let [from, bytes, extraSeeks] = [runs.length, 0, 0];
+  for (let place = runs.length - 1; place >= 0; place--) {
+    const run = runs[place] as IndexRun;
+    bytes += run.bytes;
+    if (extraSeeks * BYTES_PER_SEEK >= MERGE_BYTES_MIN + bytes) from = place;
+    extraSeeks += run.seeks;
+  }
+  return from < runs.length ? runs.slice(from) : undefined;
 }

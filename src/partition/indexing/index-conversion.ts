@@ -17,7 +17,6 @@ import {
 import type { Store } from '../../store/index.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
-import { differingTerms } from '../flush/view-writes.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import type { IndexRules, Manifest } from './index-runs.ts';
 
@@ -84,9 +83,7 @@ export async function convertSome(
         const { put } = decodeDocument(value, upTo);
         if (put.isUnindexed === true) continue;
         const text = asBuffer(put.body);
-        const [gone, fresh] = differingTerms(from.termsOf(text).texts(), to.termsOf(text).texts());
-        for (const term of gone) postings.remove(term, upTo);
-        for (const term of fresh) postings.add(term, upTo);
+        postings.replaceAll(from.termsOf(text), () => to.termsOf(text), upTo);
       }
       items += pairs.length;
       // Whatever else is in memory is not in the store yet, and will come by the new rules.

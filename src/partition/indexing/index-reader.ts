@@ -27,6 +27,8 @@ type Reader = Pick<Store | StoreSnapshot, 'get' | 'getMany'>;
 
 /** Blocks that a cursor fetches at once when it has read many already. */
 const AHEAD_MAX = 16;
+/** Merging a whole block with those of other runs costs about as much as so many seeks. */
+const SEEKS_PER_BLOCK = 8;
 /** Charged to the cache for the key and the objects of a derived result, which may be almost empty. */
 const DERIVED_OVERHEAD_BYTES = 512;
 
@@ -60,6 +62,7 @@ export class IndexReader {
   scan(range: PostingRange): PostingScan {
     const cursors = new Map<RunCursor, IndexRun>();
     for (const run of this.#runs) {
+      run.seeks++;
       const cursor = new RunCursor(this.#fencesOf(run), range);
       if (cursor.wanted !== undefined) cursors.set(cursor, run);
     }
@@ -84,6 +87,7 @@ export class IndexReader {
         const block = span.fetched.shift() ?? this.#cache.get(this.#nameOf(span.run, span.first));
         merger.supply(block ?? (await this.#readAhead(span)), range);
         span.first++;
+        span.run.seeks += span.first < span.end ? SEEKS_PER_BLOCK : 1;
       }
       merger.work(postings);
       return !merger.isDone;
@@ -103,6 +107,7 @@ export class IndexReader {
     let count = 0;
     const edges: { readonly run: IndexRun; readonly place: number }[] = [];
     for (const run of this.#runs) {
+      run.seeks++;
       const { first, end } = blocksWithin(this.#fencesOf(run), from, to);
       for (let place = first; place < end; place++) {
         if (place === first || place === end - 1) edges.push({ run, place });

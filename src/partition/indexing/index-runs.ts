@@ -12,6 +12,8 @@ export interface IndexRun {
   readonly sum: number;
   /** Kept once they were read; they never change. */
   fences: Fences | undefined;
+  /** How often queries have searched it in this process; see `chooseRuns`. */
+  seeks: number;
 }
 
 /** By which rules (see Indexer) the items in the store have their terms. */
@@ -43,7 +45,7 @@ export function newRun(id: number, fences: Fences, bytes: number): IndexRun {
   let sum = 0;
   for (const each of fences.sums) sum += each;
   const blockCount = fences.terms.length;
-  return { id, blockCount, bytes, sum, fences: blockCount === 1 ? soleFence(sum) : fences };
+  return { id, blockCount, bytes, sum, fences: blockCount === 1 ? soleFence(sum) : fences, seeks: 0 };
 }
 
 /** Two manifests that a store may be between: the one it has, and the one that is being written. */
@@ -168,7 +170,8 @@ export function decodeManifest(bytes: Buffer): Manifest {
     const size = reader.uint();
     const code = reader.uint();
     const sum = code % 2 === 1 ? -(code + 1) / 2 : code / 2;
-    return { id, blockCount, bytes: size, sum, fences: blockCount === 1 ? soleFence(sum) : undefined };
+    const fences = blockCount === 1 ? soleFence(sum) : undefined;
+    return { id, blockCount, bytes: size, sum, fences, seeks: 0 };
   });
   return { version, runs, rules };
 }

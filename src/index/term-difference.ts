@@ -1,0 +1,27 @@
+import type { TermList } from './term-list.ts';
+
+/** Up to so many pairs of terms are compared one by one, which costs less than making texts of them. */
+const PAIRS_MAX = 256;
+
+/**
+ * The places of the terms that only one of two versions of an item has. Most properties of a replaced item
+ * stay as they were, and then their terms stand at the same places; only the others are looked up.
+ */
+export function differingTerms(old: TermList, now: TermList): [gone: number[], fresh: number[]] {
+  const oldLeft: number[] = [];
+  const nowLeft: number[] = [];
+  for (let place = 0; place < old.count || place < now.count; place++) {
+    if (place < old.count && place < now.count && old.isSameAs(place, now, place)) continue;
+    if (place < old.count) oldLeft.push(place);
+    if (place < now.count) nowLeft.push(place);
+  }
+  return [lackedBy(now, nowLeft, old, oldLeft), lackedBy(old, oldLeft, now, nowLeft)];
+}
+
+/** Those `places` of `terms` whose term is at none of the `otherPlaces` of `other`. */
+function lackedBy(other: TermList, otherPlaces: number[], terms: TermList, places: number[]): number[] {
+  if (places.length * otherPlaces.length <= PAIRS_MAX)
+    return places.filter((place) => !otherPlaces.some((at) => terms.isSameAs(place, other, at)));
+  const texts = new Set(otherPlaces.map((at) => other.textOf(at)));
+  return places.filter((place) => !texts.has(terms.textOf(place)));
+}
