@@ -223,7 +223,9 @@ function annotatedValue(plain: Value, json: Json | undefined, annotation: Json |
     }
   }
   const exact = exactValue(annotation, json);
-  return exact !== undefined && JSON.stringify(jsonOf(exact)) === JSON.stringify(json) ? exact : plain;
+  if (exact === undefined) return plain;
+  const written = jsonOf(exact);
+  return written === json || JSON.stringify(written) === JSON.stringify(json) ? exact : plain;
 }
 
 function exactValue(annotation: string, json: Json | undefined): MaybeValue {

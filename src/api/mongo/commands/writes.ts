@@ -122,7 +122,7 @@ async function findAndModify(operation: Operation): Promise<Doc> {
     });
   };
   const retry = RetryableStatement.of(operation, 0, replyOf);
-  const selection = { isMulti: false, sort: operation.document('sort'), retry };
+  const selection = { isMulti: false, sort: operation.document('sort'), retry, readsDeleted: true };
   const writing = isRemove
     ? writeMatches(query, 'delete', selection)
     : (isUpsert ? upsert : writeMatches)(query, updaterOf(operation, 'update', query), selection);

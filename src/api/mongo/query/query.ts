@@ -2,7 +2,7 @@ import type { JsonObject } from '../../../base/index.ts';
 import { mapScanPage, type ScanRequest, type ScanResult, type SortedRequest } from '../../../engine/index.ts';
 import { scanPages } from '../../protocol/index.ts';
 import { type Doc, fromItem, fromProperties, type MaybeValue, MongoError } from '../bson/index.ts';
-import type { Collection } from '../catalog/collection.ts';
+import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import type { Index } from '../catalog/index-definition.ts';
 import type { Context } from '../expression/index.ts';
 import type { Fields } from '../fields.ts';
@@ -83,7 +83,24 @@ export class Query {
     yield* scan === undefined ? this.byPaths(expected) : this.documentsOf(scan.pages);
   }
 
-  /** The same without sorted indexes, and so in insertion order unless `scan` has another. */
+  /** The keys of the matching documents. */
+  async *keys(): AsyncIterable<DocumentKey[]> {
+    const { collection } = this;
+    if (collection === undefined) return;
+    const paths = collection.shardKey === undefined ? ['_id'] : ['_id', collection.shardKey];
+    const scan = await openIndexScan(this, {});
+    const pages = scan === undefined ? this.#rows(FIRST_PAGE_ITEMS, {}) : this.#sliced(scan.pages);
+    for await (const batch of this.#documents(pages, paths))
+      yield batch.map((document) => collection.keyOf(document));
+  }
+
+  /** The top-level fields that `matcher` reads. */
+  get testedFields(): TopFields {
+    const paths = this.plan?.confinesTo ? undefined : filterFields(this.options.filter, []);
+    return paths && topFieldsOf(paths);
+  }
+
+  /** The matching documents without sorted indexes, and so in insertion order unless `scan` has another. */
   byPaths(expected = FIRST_PAGE_ITEMS, scan: ScanOptions = {}): AsyncIterable<Doc[]> {
     return this.#documents(this.#rows(Math.min(expected, FIRST_PAGE_ITEMS), scan));
   }

@@ -41,7 +41,7 @@ export class RowDecoder {
 /** Making a decoder costs a twentieth of a read by `_id`, so those reads share one. */
 let idDecoder: RowDecoder | undefined;
 
-function decoderOf(fields: TopFields): RowDecoder {
+export function decoderOf(fields: TopFields): RowDecoder {
   if (fields?.size !== 1 || !fields.has('_id')) return new RowDecoder(fields);
   idDecoder ??= new RowDecoder(fields);
   return idDecoder;

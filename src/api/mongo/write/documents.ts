@@ -19,6 +19,7 @@ import { timeOf } from '../catalog/time-series.ts';
 import { isEngineError } from '../error-reply.ts';
 import { compileFilter, explainMismatch, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
+import type { RowDecoder } from '../query/row-matcher.ts';
 import { checkDocumentSize } from './document-size.ts';
 import { asDuplicateKey, duplicateKey } from './duplicate-key.ts';
 import { storedEdits } from './merge-edits.ts';
@@ -139,13 +140,20 @@ export function putOf(
   };
 }
 
+/** Options of `modifyDocument`. */
+export interface ModifyOptions {
+  readonly retry?: RetryableStatement | undefined;
+  /** For a `decide` that writes no new version and reads only some fields. */
+  readonly decoder?: RowDecoder | undefined;
+}
+
 /** Atomic read-modify-write. `decide` may run more than once. @throws AlreadyExecuted */
 export async function modifyDocument(
   operation: Operation,
   collection: Collection,
   key: DocumentKey,
   decide: (current: Doc | undefined) => Decision,
-  retry?: RetryableStatement,
+  { retry, decoder }: ModifyOptions = {},
 ): Promise<void> {
   const { transaction, services } = operation;
   let written: Doc | undefined;
@@ -168,7 +176,7 @@ export async function modifyDocument(
     const target = retry?.claim === undefined ? place : { ...place, claim: retry.claim };
     const head = await throughOverload(operation, () =>
       services.engine.items.modify(target, (item) => {
-        const current = item && fromItemText(item.body.toString());
+        const current = item && (decoder?.decode(item.body) ?? fromItemText(item.body.toString()));
         const change = changeOf(current);
         return retry?.withResult(change, key.partitionKey, current, written) ?? change;
       }),
@@ -179,7 +187,7 @@ export async function modifyDocument(
     if (retry?.claim !== undefined && isEngineError(error, 'RetryWith')) {
       await operation.pause();
       await retry.claimFirstAttempt(collection);
-      return modifyDocument(operation, collection, key, decide, retry);
+      return modifyDocument(operation, collection, key, decide, { retry, decoder });
     }
     throw asDuplicateKey(error, services.catalog.find(collection.path) ?? collection, written);
   }
@@ -197,7 +205,7 @@ export function insertDocument(
     if (current !== undefined) throw duplicateKey(collection, document);
     return { document, edits };
   };
-  return modifyDocument(operation, collection, collection.keyOf(document), decide, retry);
+  return modifyDocument(operation, collection, collection.keyOf(document), decide, { retry });
 }
 
 /** Inserts within an engine transaction. */

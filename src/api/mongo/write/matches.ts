@@ -4,6 +4,7 @@ import { CODES, checkStorable, type Doc, MongoError } from '../bson/index.ts';
 import type { DocumentKey } from '../catalog/collection.ts';
 import { ordered, sliced } from '../query/ordering.ts';
 import { Query } from '../query/query.ts';
+import { decoderOf } from '../query/row-matcher.ts';
 import type { Updater } from '../update/index.ts';
 import { type Decision, insertDocument, modifyDocument, withId } from './documents.ts';
 import { upsertEdits } from './merge-edits.ts';
@@ -15,6 +16,8 @@ export interface Selection {
   readonly sort?: Doc | undefined;
   /** Only for a statement on one document. Its retry throws `AlreadyExecuted`. */
   readonly retry?: RetryableStatement | undefined;
+  /** The caller or its retry reads the deleted document. Otherwise it may have only the filter's fields. */
+  readonly readsDeleted?: boolean;
 }
 
 export interface WriteOutcome {
@@ -29,11 +32,12 @@ export interface WriteOutcome {
 export async function writeMatches(
   query: Query,
   updater: Updater | 'delete',
-  { isMulti, sort, retry }: Selection,
+  { isMulti, sort, retry, readsDeleted }: Selection,
 ): Promise<WriteOutcome> {
   const { operation, collection, matcher, plan } = query;
   const outcome: WriteOutcome = { matched: 0, modified: 0 };
   if (collection === undefined) return outcome;
+  const decoder = updater === 'delete' && !readsDeleted ? decoderOf(query.testedFields) : undefined;
   const write = async (key: DocumentKey) => {
     let before: Doc | undefined;
     let update: ReturnType<Updater['apply']> | undefined;
@@ -46,7 +50,7 @@ export async function writeMatches(
         ? { document: checkStorable(update.doc), edits: update.edits, isUpdate: update.isUpdate }
         : 'keep';
     };
-    await modifyDocument(operation, collection, key, decide, retry);
+    await modifyDocument(operation, collection, key, decide, { retry, decoder });
     if (before === undefined) return false;
     outcome.matched++;
     if (update?.isModified) outcome.modified++;
@@ -54,17 +58,16 @@ export async function writeMatches(
     outcome.after = update?.doc;
     return true;
   };
-  const writeCandidate = async (document: Doc) => write(collection.keyOf(document));
   if (plan?.key !== undefined) await write(plan.key);
   else if (!isMulti) {
     // A retry may now match a document in another partition, or none at all.
     if (collection.shardKey !== undefined) await retry?.claimFirstAttempt(collection);
-    await writeFirst(query, sort, writeCandidate);
+    await writeFirst(query, sort, async (document) => write(collection.keyOf(document)));
     if (outcome.matched === 0) await retry?.requireFirstAttempt(collection);
   } else {
-    for await (const batch of query.batches()) {
-      for (let at = 0; at < batch.length; at += WRITES_AT_ONCE)
-        await settleAll(batch.slice(at, at + WRITES_AT_ONCE).map(writeCandidate));
+    for await (const keys of query.keys()) {
+      for (let at = 0; at < keys.length; at += WRITES_AT_ONCE)
+        await settleAll(keys.slice(at, at + WRITES_AT_ONCE).map(write));
     }
   }
   return outcome;

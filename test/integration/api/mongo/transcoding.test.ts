@@ -130,6 +130,26 @@ test('the chunks of GridFS are neither parsed nor built', async () => {
   });
 });
 
+test.each(['plain', 'sharded'])('deletes from the %s collection build no document', async (name) => {
+  const documents = orders.map((one) => ({
+    ...one,
+    _id: `d${one._id}`,
+    email: `d${one.email}`,
+    doomed: true,
+  }));
+  await run({ insert: name, documents });
+  const left = async () => (await run({ count: name, query: { doomed: true } })).n;
+  const deleting = async (q, limit) => (await countBuilt({ delete: name, deletes: [{ q, limit }] })).built;
+  expect([await deleting({ _id: 'd0', tenant: 't0', rank: 1 }, 1), await left()]).toEqual([0, 20]);
+  expect([await deleting({ _id: 'd0', tenant: 't0', rank: 0 }, 1), await left()]).toEqual([0, 19]);
+  expect([await deleting({ tenant: 't1', doomed: true }, 0), await left()]).toEqual([0, 12]);
+  const { value } = await run({ findAndModify: name, query: { _id: 'd2', tenant: 't2' }, remove: true });
+  expect(value).toMatchObject({ _id: 'd2', unread: { text: 'sent' } });
+  await deleting({ $jsonSchema: { required: ['doomed', 'unread'] }, rank: { $gt: 15 } }, 0);
+  expect(await left()).toBe(7);
+  expect([await deleting({ $expr: { $eq: ['$doomed', true] } }, 0), await left()]).toEqual([0, 0]);
+});
+
 test('a validator sees the whole of an inserted document', async () => {
   await run({ create: 'checked', validator: { $jsonSchema: { maxProperties: 2, required: ['a'] } } });
   await run({ insert: 'checked', documents: [{ a: 1, _id: 1 }] });
