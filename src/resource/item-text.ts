@@ -221,15 +221,16 @@ const SYSTEM_TAIL_BYTES = 256;
  * creates an item with a new rid, which keeps the link of the old one.
  */
 export function inheritedRid(complete: Uint8Array): string | undefined {
-  const tail = asBuffer(complete).subarray(-SYSTEM_TAIL_BYTES);
-  const member = tail.lastIndexOf(RID_MEMBER);
-  if (member < 0) return undefined;
+  const text = asBuffer(complete);
+  let member = systemTailOf(text);
+  if (member < 0) member = text.lastIndexOf(RID_MEMBER);
+  if (member < Math.max(0, text.length - SYSTEM_TAIL_BYTES)) return undefined;
   const own = member + RID_MEMBER.length;
   const linked = own + LINKED_RID_OFFSET;
   let isOwn = true;
-  for (let place = 0; isOwn && place < RID_CHARS; place++) isOwn = tail[own + place] === tail[linked + place];
-  if (isOwn || tail.toString('latin1', linked - 6, linked) !== '/docs/') return undefined;
-  return tail.toString('latin1', linked, linked + RID_CHARS);
+  for (let place = 0; isOwn && place < RID_CHARS; place++) isOwn = text[own + place] === text[linked + place];
+  if (isOwn || text.toString('latin1', linked - 6, linked) !== '/docs/') return undefined;
+  return text.toString('latin1', linked, linked + RID_CHARS);
 }
 
 /** From the start of the system properties to the first digit of the etag. */

@@ -6,8 +6,10 @@ import { HintTable, neighbourOf } from './hint-table.ts';
 /** Also the distance between the addresses of two slabs. */
 const SLAB_BYTES_MAX = 256 << 10;
 const SLABS_MIN = 8;
-/** An entry larger than this share of a slab gets a slab of its own. */
+/** A record larger than this share of a slab is a slab of its own. */
 const LARGE_SHARE = 1 / 8;
+/** Such a record is copied only if it would keep more than so many other bytes in memory. */
+const SLACK_BYTES = 512;
 const ADDRESSES_SHARE = 1 / 32;
 /** A full cache admits one in so many misses: a scan then evicts little, and a hot item soon gets in. */
 const MISSES_PER_ADMISSION = 16;
@@ -23,7 +25,9 @@ const HEADER_BYTES = 37;
 interface Slab {
   readonly id: number;
   readonly bytes: Buffer;
+  /** Of the headers. They stand in `bytes`, unless that is one large record. */
   readonly view: DataView;
+  readonly isLarge: boolean;
   used: number;
   /** Counts of live entries, by owner. */
   readonly live: Map<number, number>;
@@ -67,19 +71,19 @@ export class DocumentCache {
     const found = this.#find(owner, number);
     if (found === undefined) return undefined;
     const { slab, at } = found;
-    const { view, bytes } = slab;
+    const { view, bytes, isLarge } = slab;
     if (view.getFloat64(at + FIELD.since) > asOf) return undefined;
-    const start = at + HEADER_BYTES;
+    const start = isLarge ? 0 : at + HEADER_BYTES;
     const end = view.getUint32(at + FIELD.end);
     const lsn = view.getFloat64(at + FIELD.lsn);
-    if (as === 'copy' && end - at < bytes.length) {
+    if (as === 'copy' && !isLarge) {
       const copy = this.#copies.take(end - start);
       bytes.copy(copy, 0, start, end);
       return StoredDocument.of(number, copy, lsn);
     }
     slab.isLent = true;
     const textStart = view.getUint32(at + FIELD.textStart);
-    const isUnindexed = bytes[at + FIELD.isUnindexed] === 1;
+    const isUnindexed = view.getUint8(at + FIELD.isUnindexed) === 1;
     return new StoredDocument(number, { bytes, start, textStart, end, isUnindexed }, lsn);
   }
 
@@ -96,14 +100,14 @@ export class DocumentCache {
     return fmix32(++this.#misses) % MISSES_PER_ADMISSION === 0;
   }
 
-  /** Copies the document in. */
+  /** Copies a small document in. The record of a large one may be kept, and must never change. */
   set(owner: number, { number, record, text, lsn, layout }: StoredDocument, since: number): void {
     this.delete(owner, number);
     const length = HEADER_BYTES + record.length;
     if (length > this.#bytesMax / SLABS_MIN) return;
-    const slab = this.#slabFor(length);
+    const slab = length > this.#slabBytes * LARGE_SHARE ? this.#slabOf(record) : this.#slabFor(length);
     const { view, used: at } = slab;
-    slab.used += length;
+    slab.used += slab.isLarge ? record.length : length;
     view.setFloat64(at + FIELD.number, number);
     view.setFloat64(at + FIELD.since, since);
     view.setFloat64(at + FIELD.lsn, lsn);
@@ -111,7 +115,7 @@ export class DocumentCache {
     view.setUint32(at + FIELD.textStart, slab.used - text.length);
     view.setUint32(at + FIELD.end, slab.used);
     view.setUint8(at + FIELD.isUnindexed, layout.isUnindexed ? 1 : 0);
-    slab.bytes.set(record, at + HEADER_BYTES);
+    if (!slab.isLarge) slab.bytes.set(record, at + HEADER_BYTES);
     slab.live.set(owner, (slab.live.get(owner) ?? 0) + 1);
     this.#addresses.set(hashOf(owner, number), slab.id * SLAB_BYTES_MAX + at);
   }
@@ -148,32 +152,43 @@ export class DocumentCache {
   }
 
   #slabFor(length: number): Slab {
-    if (length > this.#slabBytes * LARGE_SHARE) return this.#allocate(length);
-    if (this.#filling === undefined || this.#filling.used + length > this.#slabBytes)
-      this.#filling = this.#allocate(this.#slabBytes);
+    if (this.#filling !== undefined && this.#filling.used + length <= this.#slabBytes) return this.#filling;
+    this.#makeRoom(this.#slabBytes);
+    const bytes = this.#free.pop() ?? Buffer.allocUnsafeSlow(this.#slabBytes);
+    this.#filling = this.#add(bytes, new DataView(bytes.buffer), false);
     return this.#filling;
   }
 
-  #allocate(length: number): Slab {
+  #slabOf(record: Buffer): Slab {
+    this.#makeRoom(record.length);
+    let bytes = record;
+    if (record.buffer.byteLength > record.length + SLACK_BYTES) {
+      bytes = Buffer.allocUnsafeSlow(record.length);
+      bytes.set(record);
+    }
+    return this.#add(bytes, new DataView(new ArrayBuffer(HEADER_BYTES)), true);
+  }
+
+  #makeRoom(length: number): void {
     while (this.#bytes + length > this.#bytesMax) {
       const oldest = this.#slabs.get(this.#oldestId++);
       if (oldest !== undefined) this.#evict(oldest);
     }
-    const bytes = (length === this.#slabBytes && this.#free.pop()) || Buffer.allocUnsafeSlow(length);
-    const view = new DataView(bytes.buffer);
-    const slab: Slab = { id: this.#nextId++, bytes, view, used: 0, live: new Map(), isLent: false };
+  }
+
+  #add(bytes: Buffer, view: DataView, isLarge: boolean): Slab {
+    const slab: Slab = { id: this.#nextId++, bytes, view, isLarge, used: 0, live: new Map(), isLent: false };
     this.#slabs.set(slab.id, slab);
-    this.#bytes += length;
+    this.#bytes += bytes.length;
     return slab;
   }
 
   #evict(slab: Slab): void {
-    const { id, bytes, isLent } = slab;
+    const { id, bytes, isLarge, isLent } = slab;
     this.#slabs.delete(id);
     this.#bytes -= bytes.length;
     if (slab === this.#filling) this.#filling = undefined;
-    if (!isLent && bytes.length === this.#slabBytes && this.#free.length < FREE_SLABS_MAX)
-      this.#free.push(bytes);
+    if (!isLent && !isLarge && this.#free.length < FREE_SLABS_MAX) this.#free.push(bytes);
   }
 }
 

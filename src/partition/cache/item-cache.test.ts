@@ -4,7 +4,7 @@ import { hashText } from '../../base/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import type { StoreSnapshot } from '../../store/index.ts';
 import { trailingNumber } from '../codec/store-key.ts';
-import { encodeDocument } from '../codec/stored-document.ts';
+import { encodeDocument, StoredDocument } from '../codec/stored-document.ts';
 import { DocumentLoader } from '../read/document-loader.ts';
 import { DirtyItems } from './dirty-item.ts';
 import { type HeldItem, ItemCache } from './item-cache.ts';
@@ -35,6 +35,19 @@ test('items come back as they were, settled or not', () => {
   for (const item of items) cache.set(item);
   for (const item of items) expect(cache.get(item.key)).toEqual(item);
   expect(cache.document(3 * 1024 + 3, 0)).toMatchObject({ epk: 'AA', layout: { isUnindexed: true } });
+});
+
+test('a large record is kept without a copy, unless it is a view of much more memory', () => {
+  const cache = new ItemCache(1 << 20).forPartition();
+  const [own, other] = [held(1, 50_000), held(2, 50_000)].map(recordOf);
+  const view = Buffer.concat([other, other]).subarray(other.length);
+  const kept = [own, view].map((record, n) => {
+    const document = StoredDocument.of(n, record);
+    cache.offer(document, 0);
+    expect(cache.document(n, 0)).toMatchObject({ key: document.key, text: document.text });
+    return cache.document(n, 0)?.text.buffer === record.buffer;
+  });
+  expect(kept).toEqual([true, false]);
 });
 
 test('a created item costs one lookup, and then none', () => {

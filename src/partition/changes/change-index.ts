@@ -8,9 +8,10 @@
  *   z 2 <origin> <n> <item key>  the time of that write
  *   z 3 <item key>               the item may be deleted: check once its writes are stable
  */
-import { ByteReader, ByteWriter } from '../../base/index.ts';
+import { ByteReader, ByteWriter, sortInTurns } from '../../base/index.ts';
 import { type Dot, type HybridTime, type Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
+import type { ItemOperation } from '../../merge/index.ts';
 import { type Store, type StoreSnapshot, type StoreWrite, scanBatches } from '../../store/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import type { Checkpoint } from '../checkpoint/checkpoint-file.ts';
@@ -26,9 +27,8 @@ const SECTION_OFFSET = 5;
 const BODY_OFFSET = 6;
 /** Origin u16, n u48. */
 const DOT_BYTES = 8;
-const DOT_PADDING = '\0'.repeat(DOT_BYTES);
 /** Repeated writes to an item cost one update for each window of this many items. */
-const WINDOW_ITEMS = 32_768;
+const WINDOW_ITEMS = 65_536;
 const BATCH_ITEMS = 1024;
 const ITEMS_PER_TURN = 64;
 const PRESENT = Uint8Array.of(1);
@@ -37,8 +37,12 @@ function keyIn(partition: PartitionNumber, section: number, text = ''): Buffer {
   return textKey(partition, 'z', String.fromCharCode(section) + text);
 }
 
-function writeKey(partition: PartitionNumber, { origin, n }: Dot, item: ItemKey = ''): Buffer {
-  const key = keyIn(partition, Section.write, DOT_PADDING + item);
+/** The key of an item's write, from the item's key in the section `item`. */
+function writeKey(itemKey: Buffer, { origin, n }: Dot): Buffer {
+  const key = Buffer.allocUnsafe(itemKey.length + DOT_BYTES);
+  key.set(itemKey, DOT_BYTES);
+  for (let at = 0; at < SECTION_OFFSET; at++) key[at] = itemKey[at] as number;
+  key[SECTION_OFFSET] = Section.write;
   key.writeUInt16BE(origin, BODY_OFFSET);
   key.writeUIntBE(n, BODY_OFFSET + 2, 6);
   return key;
@@ -81,46 +85,54 @@ interface Extension {
   readonly turn: () => Promise<void>;
 }
 
-interface ItemWrites {
-  /** One for each origin. */
-  readonly writes: { dot: Dot; time: HybridTime }[];
-  mayBeDeleted: boolean;
+/** An item's last write of one origin in a window. */
+interface LastWrite extends Dot {
+  readonly time: HybridTime;
+  /** Whether this or an earlier write of the origin in the window was no put. */
+  readonly mayDelete: boolean;
+  /** That of the next origin. */
+  readonly next: LastWrite | undefined;
 }
+
+type Window = Map<ItemKey, LastWrite>;
 
 /** Indexes the log up to `last`, and drops deleted items from the index. Repeatable after a crash. */
 export async function extendChangeIndex(extension: Extension): Promise<void> {
   const { store, partition, last, turn } = extension;
-  const window = new Map<ItemKey, ItemWrites>();
+  const window: Window = new Map();
   let lsn = indexedLsn(store, partition.number);
   const markKey = keyIn(partition.number, Section.mark);
   let time = timeInMark(store.get(markKey));
   for await (const entries of partition.history.log.scan(lsn + 1, last)) {
-    for (const entry of entries) {
-      noteEntry(entry, partition, window);
-      time = Math.max(time, peekEntry(entry).time);
-    }
+    for (const entry of entries) time = Math.max(time, noteEntry(entry, partition, window));
     lsn += entries.length;
     await turn();
     partition.demandOpen();
     if (window.size < WINDOW_ITEMS && lsn < last) continue;
-    const items = [...window];
+    // In key order, neighbouring lookups share a block of the store.
+    const keys = await sortInTurns([...window.keys()], (a, b) => (a < b ? -1 : 1), turn);
+    for (let from = 0; from < keys.length; from += BATCH_ITEMS)
+      await updateItems(extension, keys.slice(from, from + BATCH_ITEMS), window);
     window.clear();
-    while (items.length > 0) await updateItems(extension, items.splice(0, BATCH_ITEMS));
     await store.write([{ key: markKey, value: new ByteWriter(16).uint(lsn).f64(time).take() }]);
   }
   await dropDeleted(extension);
 }
 
-function noteEntry(entry: Uint8Array, partition: PartitionReader, window: Map<ItemKey, ItemWrites>): void {
-  for (const { itemKey, operation } of decodeEntry(entry).changes) {
-    if (!partition.holds(itemKey)) continue;
-    const { dot, time, kind } = operation;
-    const item = window.get(itemKey) ?? { writes: [], mayBeDeleted: false };
-    window.set(itemKey, item);
-    const place = item.writes.findIndex((write) => write.dot.origin === dot.origin);
-    item.writes[place < 0 ? item.writes.length : place] = { dot, time };
-    if (kind !== 'put') item.mayBeDeleted = true;
-  }
+/** Returns the entry's time. */
+function noteEntry(entry: Uint8Array, partition: PartitionReader, window: Window): HybridTime {
+  const { changes } = decodeEntry(entry);
+  for (const { itemKey, operation } of changes)
+    if (partition.holds(itemKey)) window.set(itemKey, withWrite(window.get(itemKey), operation));
+  return (changes[0]?.operation ?? peekEntry(entry)).time;
+}
+
+function withWrite(known: LastWrite | undefined, operation: ItemOperation): LastWrite {
+  const { dot, time, kind } = operation;
+  if (known !== undefined && known.origin !== dot.origin)
+    return { ...known, next: withWrite(known.next, operation) };
+  const mayDelete = kind !== 'put' || known?.mayDelete === true;
+  return { origin: dot.origin, n: dot.n, time, mayDelete, next: known?.next };
 }
 
 function vectorIn(stored: Buffer | undefined): VersionVector {
@@ -129,22 +141,26 @@ function vectorIn(stored: Buffer | undefined): VersionVector {
 
 async function updateItems(
   { store, partition, turn }: Extension,
-  items: readonly [ItemKey, ItemWrites][],
+  keys: readonly ItemKey[],
+  window: Window,
 ): Promise<void> {
   const { number } = partition;
-  const itemKeys = items.map(([key]) => keyIn(number, Section.item, key));
+  const itemKeys = keys.map((key) => keyIn(number, Section.item, key));
   const stored = await store.getMany(itemKeys);
   const batch: StoreWrite[] = [];
-  for (const [place, [key, { writes, mayBeDeleted }]] of items.entries()) {
+  for (const [place, key] of keys.entries()) {
+    const itemKey = itemKeys[place] as Buffer;
     const vector = vectorIn(stored[place]);
-    for (const { dot, time } of writes) {
-      const previous = { origin: dot.origin, n: vector.get(dot.origin) };
-      if (previous.n >= dot.n) continue;
-      if (previous.n > 0) batch.push({ key: writeKey(number, previous, key), value: undefined });
-      batch.push({ key: writeKey(number, dot, key), value: new ByteWriter(8).f64(time).take() });
-      vector.advance(dot.origin, dot.n);
+    let mayBeDeleted = false;
+    for (let write = window.get(key); write !== undefined; write = write.next) {
+      mayBeDeleted ||= write.mayDelete;
+      const previous = { origin: write.origin, n: vector.get(write.origin) };
+      if (previous.n >= write.n) continue;
+      if (previous.n > 0) batch.push({ key: writeKey(itemKey, previous), value: undefined });
+      batch.push({ key: writeKey(itemKey, write), value: new ByteWriter(8).f64(write.time).take() });
+      vector.advance(write.origin, write.n);
     }
-    batch.push({ key: itemKeys[place] as Buffer, value: encodeVector(vector) });
+    batch.push({ key: itemKey, value: encodeVector(vector) });
     if (mayBeDeleted) batch.push({ key: keyIn(number, Section.deleted, key), value: PRESENT });
     if (place % ITEMS_PER_TURN === 0) await turn();
   }
@@ -162,13 +178,14 @@ async function dropDeleted({ store, partition, snapshot, stable, turn }: Extensi
       const obsolete: Buffer[] = [];
       for (const [marker] of records) {
         const key = marker.toString('utf8', BODY_OFFSET);
-        const vector = vectorIn(index.get(keyIn(number, Section.item, key)));
+        const itemKey = keyIn(number, Section.item, key);
+        const vector = vectorIn(index.get(itemKey));
         if (!stable.coversAll(vector)) continue;
         obsolete.push(marker);
         await turn();
         if (candidateOf(loadItem(snapshot, number, key)) !== undefined) continue;
-        obsolete.push(keyIn(number, Section.item, key));
-        for (const [origin, n] of vector.entries()) obsolete.push(writeKey(number, { origin, n }, key));
+        obsolete.push(itemKey);
+        for (const [origin, n] of vector.entries()) obsolete.push(writeKey(itemKey, { origin, n }));
       }
       partition.demandOpen();
       await store.write(obsolete.map((key) => ({ key, value: undefined })));
@@ -222,9 +239,11 @@ async function* writesOf(
   partition: PartitionNumber,
   { origin, first, last }: { readonly origin: Origin; readonly first: number; readonly last: number },
 ): AsyncGenerator<IndexedWrite> {
+  const noItem = keyIn(partition, Section.item);
   const range = {
-    from: writeKey(partition, { origin, n: first }),
-    to: writeKey(partition, { origin, n: last + 1 }),
+    from: writeKey(noItem, { origin, n: first }),
+    to: writeKey(noItem, { origin, n: last + 1 }),
+    hasShortValues: true,
   };
   let write: IndexedWrite | undefined;
   for await (const records of scanBatches(snapshot, range)) {
