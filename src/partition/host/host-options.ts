@@ -28,6 +28,8 @@ export interface PartitionHostOptions
     partition: PartitionNumber,
     entries: readonly Uint8Array[],
   ) => Promise<void> | undefined;
+  /** Whether the disk can spare so many bytes for work that can wait. */
+  readonly hasRoomFor?: (bytes: number) => boolean;
   /** Resolves when trimming has caught up enough for another write; undefined when it has. */
   readonly awaitTrim?: () => Promise<void> | undefined;
   /** Called with the size of each append to a partition's log. */

@@ -118,8 +118,9 @@ describe('the runs of an index', () => {
     await node.close();
   });
 
-  test('become one without any write when queries search them often', async () => {
-    const node = await start(await makeFolder(), new MemoryStoreState());
+  test('become one without any write when queries search them often and the disk has room', async () => {
+    let hasRoom = false;
+    const node = await PartitionNode.open({ number: NUMBER, host: { hasRoomFor: () => hasRoom } });
     const { host, partition } = node;
     for (let round = 0; round < 5; round++) {
       for (const id of [`i${round}`, 'again']) {
@@ -139,7 +140,9 @@ describe('the runs of an index', () => {
     };
     expect([await countRuns(), await countRuns()]).toEqual([5, 5]);
     for (let query = 0; query < 20; query++) await compareIndex(node);
-    await expect.poll(countRuns).toBe(1);
+    for (let round = 0; round < 10; round++) expect(await nextTurn().then(countRuns)).toBe(5);
+    hasRoom = true;
+    await expect.poll(countRuns, { timeout: 20_000 }).toBe(1);
     expect(await compareIndex(node)).toBe(6);
   });
 
@@ -214,6 +217,11 @@ describe('the choice of runs', () => {
     expect(after(10_000)).toEqual([900, 50, 1]);
     expect(after(200_000)).toEqual([90_000, 900, 50, 1]);
     expect(chooseRuns([run(1, 1e9)])).toBeUndefined();
+  });
+
+  test('takes for queries only what the disk has room for', () => {
+    const runs = [90_000, 900, 50, 1].map((size) => run(size, 200_000));
+    expect(chooseRuns(runs, (bytes) => bytes < 1 << 20)?.map(({ id }) => id)).toEqual([900, 50, 1]);
   });
 
   test('never passes over a larger run', () => {

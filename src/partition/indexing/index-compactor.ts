@@ -34,9 +34,13 @@ const CLEARED_AT_ONCE = 512;
 /** Blocks of one run that are read at a time. */
 const BLOCKS_AHEAD = 16;
 
+type HasRoomFor = (bytes: number) => boolean;
+
 export interface IndexCompactorOptions {
   readonly spareTime: SpareTime;
   readonly store: Store;
+  /** Whether the disk can spare so many bytes. Default: always. */
+  readonly hasRoomFor?: HasRoomFor;
   /** A merger waits for the next batch of this partition. */
   readonly onMerged: (partition: FlushablePartition) => void;
   readonly onFailed: (reason: unknown) => void;
@@ -72,8 +76,8 @@ export class IndexCompactor {
 
   /** Starts a merge if one is due. Queries can make one due between batches. */
   check(partition: FlushablePartition): void {
-    const { index } = partition;
-    if (!index.isMerging && chooseRuns(index.committed.runs) !== undefined) this.#due.add(partition);
+    const { isMerging, committed } = partition.index;
+    if (!isMerging && chooseRuns(committed.runs, this.#options.hasRoomFor)) this.#due.add(partition);
     if (this.#due.size > 0 || this.#obsolete.length > 0) this.#start();
   }
 
@@ -158,11 +162,11 @@ export class IndexCompactor {
 
   async #merge(partition: FlushablePartition): Promise<void> {
     const { index, number } = partition;
-    const { store, spareTime } = this.#options;
+    const { store, spareTime, hasRoomFor } = this.#options;
     await this.#sweep(partition);
     // A batch that came meanwhile made it due once more; the merger there is has to be taken in first.
     if (index.isMerging || this.#isOver(partition)) return;
-    const replaced = chooseRuns(index.committed.runs);
+    const replaced = chooseRuns(index.committed.runs, hasRoomFor);
     if (replaced === undefined) return;
     index.isMerging = true;
     const isOldest = replaced[0] === index.committed.runs[0];
@@ -259,7 +263,10 @@ function tierOf({ bytes }: IndexRun): number {
  * The newest runs up to a tier of which there are enough; undefined when there is nothing to merge. Always
  * consecutive ones: what one of them takes away was given by itself or by an older one.
  */
-export function chooseRuns(runs: readonly IndexRun[]): readonly IndexRun[] | undefined {
+export function chooseRuns(
+  runs: readonly IndexRun[],
+  hasRoomFor?: HasRoomFor,
+): readonly IndexRun[] | undefined {
   let from = runs.length;
   for (let tier = 0; from > 0; tier++) {
     let count = 0;
@@ -269,15 +276,19 @@ export function chooseRuns(runs: readonly IndexRun[]): readonly IndexRun[] | und
     }
     if (count >= FAN_IN) return runs.slice(from);
   }
-  return searchedRuns(runs);
+  return searchedRuns(runs, hasRoomFor);
 }
 
-/** The most of the newest runs whose merge costs no more than queries have lost by searching them apart. */
-function searchedRuns(runs: readonly IndexRun[]): readonly IndexRun[] | undefined {
+/**
+ * The most of the newest runs whose merge costs no more than queries have lost by searching them apart.
+ * A merge copies its runs before it deletes them, and reads must not use up the room that deletions need.
+ */
+function searchedRuns(runs: readonly IndexRun[], hasRoomFor?: HasRoomFor): readonly IndexRun[] | undefined {
   let [from, bytes, extraSeeks] = [runs.length, 0, 0];
   for (let place = runs.length - 1; place >= 0; place--) {
     const run = runs[place] as IndexRun;
     bytes += run.bytes;
+    if (hasRoomFor?.(bytes) === false) break;
     if (extraSeeks * BYTES_PER_SEEK >= MERGE_BYTES_MIN + bytes) from = place;
     extraSeeks += run.seeks;
   }

@@ -57,7 +57,7 @@ interface Jobs {
 export class RegionStorage {
   readonly hostOptions: Pick<
     PartitionHostOptions,
-    'checkpoints' | 'dropLog' | 'awaitSpace' | 'admitEntry' | 'awaitTrim' | 'onAppend'
+    'checkpoints' | 'dropLog' | 'awaitSpace' | 'admitEntry' | 'awaitTrim' | 'onAppend' | 'hasRoomFor'
   >;
   readonly skews: SkewHistory;
   readonly #options: RegionOptions;
@@ -104,6 +104,7 @@ export class RegionStorage {
       awaitTrim: this.#pacer.backpressure,
       onAppend: this.#pacer.noteAppend,
       checkpoints: this.#catalog,
+      hasRoomFor: (bytes) => storage.space?.hasRoomFor(bytes) !== false,
       dropLog: (number) => {
         void storage.space?.spendReserve();
         return this.#jobs.trimmer.drop(number);
