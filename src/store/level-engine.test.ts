@@ -171,3 +171,25 @@ test('an error of the engine spells its path correctly', async () => {
   await expect(openLevelStore(options)).rejects.toThrow(/in use: .*größe €.LOCK/);
   await store.close();
 });
+
+test('a store that holds a very long value reads no value as a string, also after reopening', async () => {
+  const engine = bestEngine();
+  const iterator = vi.spyOn(engine.ClassicLevel.prototype, 'iterator');
+  const usesStrings = async (store: Store) => {
+    const snapshot = store.snapshot();
+    const cursor = snapshot.scan({ ...ALL, hasShortValues: true });
+    await cursor.next(1);
+    await cursor.close();
+    await snapshot.close();
+    return iterator.mock.lastCall?.[0].valueEncoding !== 'buffer';
+  };
+  const open = () => openLevelStore({ directory: join(root, 'long') });
+  const store = await open();
+  expect(await usesStrings(store)).toBe(engine.hasByteStrings);
+  await store.write([{ key: Buffer.from('m'), value: Buffer.alloc(64 << 20) }]);
+  expect(await usesStrings(store)).toBe(false);
+  await store.close();
+  const reopened = await open();
+  expect(await usesStrings(reopened)).toBe(false);
+  await reopened.close();
+});

@@ -36,6 +36,8 @@ export interface LevelParts {
   readonly engineSnapshots: EngineSnapshots;
   /** See LevelEngine. */
   readonly hasByteStrings: boolean;
+  /** Whether a value may be too long for a string. */
+  hasLongValues: boolean;
 }
 
 export function readOne(
@@ -105,7 +107,7 @@ export class LevelSnapshot implements StoreSnapshot {
     const short = this.#parts.hasByteStrings ? BYTE_STRINGS : 'buffer';
     const options = {
       keyEncoding: short,
-      valueEncoding: range.hasShortValues === true ? short : 'buffer',
+      valueEncoding: range.hasShortValues === true && !this.#parts.hasLongValues ? short : 'buffer',
       snapshot: this.#taken.snapshot,
     };
     const cursor: StoreCursor = new LevelCursor(this.#parts, options, span, () =>

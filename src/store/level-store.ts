@@ -53,6 +53,9 @@ const SHORTAGE = /No space left on device|quota exceeded|Too many open files|Can
 /** Node.js reports the same by code. */
 const SHORTAGE_CODES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOMEM'];
 const FORMAT_KEY = Buffer.concat([RESERVED, Buffer.from('format')]);
+/** Present once a value of LONG_VALUE_BYTES was written. A string of V8 holds at most 512 MiB. */
+const LONG_VALUES_KEY = Buffer.concat([RESERVED, Buffer.from('long values')]);
+const LONG_VALUE_BYTES = 64 * MIB;
 const SNAPSHOT_POLL_MS = 50;
 
 export interface LevelStoreOptions {
@@ -113,7 +116,9 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<Store>
       keepsLinks: !verifiesBlocks,
       onDamage: (damage) => life.fail(damage),
     });
-    store = new LevelStore({ level, life, tables, files, verifiesBlocks, hasByteStrings }, last);
+    const hasLongValues = reserved.some(([key]) => key.equals(LONG_VALUES_KEY));
+    const open = { level, life, tables, files, verifiesBlocks, hasByteStrings, hasLongValues };
+    store = new LevelStore(open, last);
     tables.refresh();
     await tables.linked();
     await settleFormat(store, reserved, options);
@@ -180,7 +185,7 @@ async function settleFormat(
   return store.writeFormat(formatVersion);
 }
 
-interface OpenLevel extends Pick<LevelParts, 'level' | 'life' | 'hasByteStrings'> {
+interface OpenLevel extends Pick<LevelParts, 'level' | 'life' | 'hasByteStrings' | 'hasLongValues'> {
   readonly tables: TableSet;
   readonly files: TableFiles;
   readonly verifiesBlocks: boolean;
@@ -268,11 +273,14 @@ class LevelStore implements Store {
       return gathered;
     };
     return {
-      set(key, value) {
+      set: (key, value) => {
         assert(batch !== undefined, 'a batch that has ended takes nothing');
         assert(key.length > 0, 'keys have at least one byte');
         assert(key[0] !== 0xff || compareBytes(key, RESERVED) < 0, 'keys sort below the reserved ones');
         batch.set(key, value && toStored(key, value));
+        if (value === undefined || value.length < LONG_VALUE_BYTES) return;
+        this.#parts.hasLongValues = true;
+        batch.set(LONG_VALUES_KEY, MARK_VALUE);
       },
       commit: async () => this.#commit(end()),
       abandon: async () => this.#batches.giveBack(end()),
