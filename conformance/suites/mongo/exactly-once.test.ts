@@ -120,7 +120,7 @@ async function connectThroughRelay(server) {
       onReply = undefined;
     });
     // A cluster's balancer also drops the monitor. A driver that notices that first does not retry.
-    far.on('close', () => pause.then(() => setTimeout(() => near.destroy(), IS_CLUSTER ? 2_000 : 0)));
+    far.on('close', () => pause.then(() => setTimeout(() => near.destroy(), IS_CLUSTER ? 2_000 : 500)));
     near.on('close', () => far.destroy());
   }).listen(0, '127.0.0.1');
   await once(listener, 'listening');
