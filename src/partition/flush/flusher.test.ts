@@ -93,3 +93,12 @@ test('new items are fed in small batches while they come slowly; replaced ones w
   await write(30, 31);
   await expectFlushed(52);
 });
+
+test('a few large items make a batch without waiting for the timer', async () => {
+  const runtime = { ...createNodeRuntime(), after: () => () => undefined };
+  const { partition } = await PartitionNode.open({ number: 1, host: { runtime, dirtyBytesMax: 64 << 20 } });
+  const render = () => Buffer.from(JSON.stringify({ id: 'a', text: 'x'.repeat(250_000) }));
+  for (let id = 0; id < 30; id++)
+    await partition.write(itemKey('00', `${id}`), () => ({ kind: 'put', priority: undefined, render }));
+  await expect.poll(() => partition.flushed.lsn).toBeGreaterThan(20);
+});

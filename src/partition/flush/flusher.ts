@@ -25,6 +25,8 @@ import { RUN_POSTINGS, writeRun, writeViews } from './view-writes.ts';
 
 /** A batch is due when the first item has waited so long. What is written again meanwhile is fed once. */
 const BATCH_DELAY_MS = 2_000;
+/** So is one of so many bytes. The allocator keeps the memory of a much larger batch long after it. */
+const BATCH_BYTES = 6 << 20;
 /** What a dirty item costs beside its body, in bytes: its index terms above all. */
 const ITEM_OVERHEAD_BYTES = 3000;
 /** Items turned into store writes before the flusher asks whether it may go on. */
@@ -158,7 +160,7 @@ export class Flusher {
 
   #isWorthABatch(): boolean {
     const { runtime, batchItems } = this.#options;
-    if (this.#waitingItems >= batchItems) return true;
+    if (this.#waitingItems >= batchItems || this.#waitingBytes >= BATCH_BYTES) return true;
     if (this.#createdItems < CREATED_SHARE_MIN * batchItems) return false;
     return runtime.monotonicMs() - this.#takenMs >= CREATED_EVERY_MS;
   }
@@ -268,7 +270,8 @@ export class Flusher {
   /** Next to nothing while the flusher keeps up in the time that requests leave; see SpareTime. */
   #claim(): number {
     if (this.#isAwaited || this.#backpressureWaiters.length > 0) return CLAIM_AWAITED;
-    const batchesBehind = this.#waitingItems / this.#options.batchItems + (this.#converting.size > 0 ? 1 : 0);
+    const batches = Math.max(this.#waitingItems / this.#options.batchItems, this.#waitingBytes / BATCH_BYTES);
+    const batchesBehind = batches + (this.#converting.size > 0 ? 1 : 0);
     return Math.min(CLAIM_AWAITED, CLAIM_BEHIND * batchesBehind ** 2);
   }
 
