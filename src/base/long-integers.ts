@@ -78,12 +78,7 @@ function hasSharedDouble(value: Json, depth: number): boolean {
   if (typeof value !== 'object' || value === null) return false;
   if (depth === DEPTH_MAX) return true;
   if (Array.isArray(value)) {
-    for (let place = 0; place < value.length; place++) {
-      const element = value[place] as Json;
-      // Passing the elements of a vector to another call would box each of them.
-      if (typeof element === 'number' ? isSharedDouble(element) : hasSharedDouble(element, depth + 1))
-        return true;
-    }
+    for (const element of value) if (hasSharedDouble(element, depth + 1)) return true;
   } else for (const name in value) if (hasSharedDouble(value[name] as Json, depth + 1)) return true;
   return false;
 }
