@@ -1,9 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
+import { basename } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { FailedTests } from '../scripts/failed-tests.js';
 import { SlowestFiles } from '../scripts/slowest-files.js';
-import { tiered } from '../test/tiers.ts';
+import { slowTierOnly, tiered } from '../test/tiers.ts';
 import { NAMESPACE_POOL } from './chaos/namespace-pool.ts';
 
 const common = {
@@ -19,33 +20,10 @@ const common = {
 const LONG = ['chaos', 'changing-regions', 'durability', 'ranges', 'consistency', 'regions'];
 
 const ROOT = new URL('.', import.meta.url);
-const suites = (...names: string[]) => names.map((name) => `suites/${name}.test.ts`);
+const suites = (...names: string[]) => names.map((name) => `suites/${name}?(.slow).test.ts`);
 
 /** Suites that could depend on whether regions share a process. They run both ways, each with one SDK. */
-const SLOW_BOTH_WAYS = suites('durability', 'consistency', 'ranges', 'changing-regions');
-const BOTH_WAYS = [...suites('regions'), ...SLOW_BOTH_WAYS];
-
-const SLOW = suites(
-  'disks',
-  'failover',
-  'manual',
-  'slas',
-  ...['shards', 'query-clauses', 'search', 'command-line', 'default-client', 'merge-procedures'],
-  ...[
-    'mongo/collections',
-    'mongo/indexes',
-    'mongo/large-documents',
-    'mongo/replica-set',
-    'mongo/transactions',
-    'cassandra/change-feed',
-    'cassandra/regions',
-    'cassandra/reconnection',
-    'table/endpoints',
-    'table/read-region',
-    'provider/accounts',
-    'provider/resources',
-  ],
-);
+const BOTH_WAYS = suites('regions', 'durability', 'consistency', 'ranges', 'changing-regions');
 
 /** The suites that have cases for each SDK version. */
 const VERSIONED = readdirSync(new URL('suites', ROOT), { recursive: true })
@@ -64,7 +42,7 @@ const project = (name: string, files: ReturnType<typeof tiered>, extra: object) 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification) => {
-      const place = LONG.findIndex((name) => moduleId.endsWith(`/${name}.test.ts`));
+      const place = LONG.indexOf(basename(moduleId).split('.')[0]);
       return place < 0 ? LONG.length : place;
     };
     return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
@@ -78,22 +56,22 @@ export default defineConfig(({ mode }) => ({
     sequence: { sequencer: LongestFirst },
     reporters: ['default', new SlowestFiles(), new FailedTests()],
     projects: [
-      project('conformance', tiered(ROOT, suites('**/*'), SLOW, BOTH_WAYS), {
+      project('conformance', tiered(['suites/**/*.test.ts'], BOTH_WAYS), {
         globalSetup,
         env: { TEST_SDK: 'newest' },
       }),
-      project('older-sdk', tiered(ROOT, VERSIONED, VERSIONED, BOTH_WAYS), {
+      project('older-sdk', slowTierOnly(VERSIONED, BOTH_WAYS), {
         globalSetup,
         env: { TEST_SDK: 'oldest' },
       }),
-      project('one-process', tiered(ROOT, BOTH_WAYS, BOTH_WAYS), {
+      project('one-process', slowTierOnly(BOTH_WAYS), {
         env: { TEST_SDK: 'oldest', ORRERY_ISOLATION: 'none' },
       }),
-      project('processes', tiered(ROOT, BOTH_WAYS, SLOW_BOTH_WAYS), {
+      project('processes', tiered(BOTH_WAYS), {
         env: { TEST_SDK: 'newest', ORRERY_ISOLATION: 'process' },
       }),
       // The slow tier plays each fault once at each level; `npm run test:chaos` goes on for ten minutes.
-      project('chaos', tiered(ROOT, CHAOS, CHAOS), {
+      project('chaos', slowTierOnly(CHAOS), {
         pool: NAMESPACE_POOL,
         env: { CHAOS_SECONDS: process.env.CHAOS_SECONDS ?? (mode === 'chaos' ? '600' : '60') },
       }),

@@ -1,16 +1,19 @@
 /**
- * The unit, end-to-end, conformance and simulation suites have two tiers. `npm test` runs the quick one and
- * `npm run test:slow` the other. Without TEST_TIER, a suite runs all of its files.
+ * The unit, end-to-end, conformance and simulation suites have two tiers. A file named `*.slow.test.ts` is in
+ * the slow tier (`npm run test:slow`), any other in the quick tier (`npm test`). Without TEST_TIER, both run.
  */
-import { existsSync } from 'node:fs';
-
-/** The files of a Vitest project. `slow` lists paths or patterns within `all`, from the folder `root`. */
-export function tiered(root: URL, all: string[], slow: string[], exclude: string[] = []) {
-  const missing = slow.filter((path) => !existsSync(new URL(path.replace(/\*.*/, ''), root)));
-  if (missing.length > 0) throw new Error(`These slow tests do not exist: ${missing.join(', ')}`);
-  const tier = process.env.TEST_TIER;
-  if (tier === undefined) return { include: all, exclude };
-  if (tier === 'quick') return { include: all, exclude: [...exclude, ...slow] };
-  if (tier === 'slow') return { include: slow, exclude };
+const tier = process.env.TEST_TIER;
+if (tier !== undefined && tier !== 'quick' && tier !== 'slow')
   throw new Error(`TEST_TIER must be quick or slow, not '${tier}'`);
+
+/** The files of a Vitest project that belong to the current tier. */
+export function tiered(include: string[], exclude: string[] = []) {
+  if (tier === 'quick') return { include, exclude: [...exclude, '**/*.slow.test.ts'] };
+  if (tier === 'slow') return { include, exclude: [...exclude, '**/!(*.slow).test.ts'] };
+  return { include, exclude };
+}
+
+/** The files of a project that repeats other projects' tests in another setting, and is slow as a whole. */
+export function slowTierOnly(include: string[], exclude: string[] = []) {
+  return { include: tier === 'quick' ? [] : include, exclude };
 }

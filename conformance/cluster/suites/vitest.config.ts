@@ -18,7 +18,7 @@ export default defineConfig({
   test: {
     include:
       process.env.CLUSTER_SHORT === '1'
-        ? SHORT.map((name) => `suites/${name}.test.ts`)
+        ? SHORT.map((name) => `suites/${name}?(.slow).test.ts`)
         : ['suites/**/*.test.ts', 'cluster/suites/*.test.ts'],
     globalSetup: ['harness/cluster/engines.ts', 'harness/shared-server.ts'],
     setupFiles: 'harness/clean-up.ts',

@@ -1,4 +1,4 @@
-/** A cluster with `--objects`. The seeds of cluster-faults.test.ts mix these faults with the others. */
+/** A cluster with `--objects`. The seeds of cluster-faults.slow.test.ts mix these faults with the others. */
 import { expect, test } from 'vitest';
 import { FEATURES, openEmbeddedDirectory } from '../../../src/account/index.ts';
 import {
