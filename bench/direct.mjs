@@ -105,7 +105,6 @@ async function openRow(server, reads, form, connections) {
 }
 
 const server = await startOrrery();
-process.on('exit', () => server.child.kill());
 try {
   const port = server.regionPort(0);
   await makeDatabase(port);

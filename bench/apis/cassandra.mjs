@@ -2,11 +2,12 @@
 // `node bench/apis/cassandra.mjs [SECONDS] [ROWS] [POSTGRES_FOLDER]`. The driver comes from `npm ci --prefix conformance`.
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import { compareOperations, reportMemory, startOrreryWithApis } from '../lib/api-bench.mjs';
+import { compareOperations, reportMemory } from '../lib/api-bench.mjs';
 import { installedPostgres, Postgres } from '../lib/postgres.mjs';
 import { settled } from '../lib/process-figures.mjs';
+import { startOrrery } from '../lib/servers.mjs';
 
-const { Client } = createRequire(new URL('../../conformance/', import.meta.url))('cassandra-driver');
+const { Client } = createRequire(new URL('../../conformance/harness/', import.meta.url))('cassandra-driver');
 const seconds = Number(process.argv[2] ?? 3);
 const rows = Number(process.argv[3] ?? 100_000);
 const installed = process.argv[4] ?? installedPostgres();
@@ -63,7 +64,7 @@ async function checkRows(run) {
   assert.deepEqual(asText(await run('read', [keyOf(1), 1])), asText([rowOf(1)]));
 }
 
-const server = await startOrreryWithApis();
+const server = await startOrrery();
 const { contactPoint, localDataCenter, ...credentials } = server.apis.cassandra;
 const driver = new Client({
   contactPoints: [contactPoint],

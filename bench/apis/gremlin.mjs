@@ -3,10 +3,11 @@
 // Adding an edge, at 6,000 and 60,000 edges: `node bench/apis/gremlin.mjs add-edge [CALLERS]`.
 import assert from 'node:assert';
 import { randomUUID } from 'node:crypto';
-import { connect, createGraph, GRAPHSON_2, submit } from '../../conformance/gremlin-judges/graphs.mjs';
-import { compareOperations, reportMemory, startOrreryWithApis } from '../lib/api-bench.mjs';
+import { connect, createGraph, GRAPHSON_2, submit } from '../../conformance/harness/gremlin.mjs';
+import { compareOperations, reportMemory } from '../lib/api-bench.mjs';
 import { cpuSeconds, processTree, settled } from '../lib/process-figures.mjs';
 import { printComparison } from '../lib/ratios.mjs';
+import { startOrrery } from '../lib/servers.mjs';
 import { call } from '../lib/wire.mjs';
 
 const EDGES_PER_GROUP = 1_000;
@@ -161,7 +162,7 @@ async function compareAdding(server, callers = 32) {
 }
 
 const args = process.argv.slice(2);
-const server = await startOrreryWithApis();
+const server = await startOrrery();
 try {
   if (args[0] === 'add-edge') await compareAdding(server, ...args.slice(1).map(Number));
   else await compareReads(server, args.map(Number));

@@ -4,13 +4,14 @@ import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
+import { GridFSBucket } from '../../conformance/harness/mongo-servers.mjs';
 import { compareOperations, reportMemory } from '../lib/api-bench.mjs';
-import { driver, startMongoTargets } from '../lib/mongo-targets.mjs';
+import { startMongoTargets } from '../lib/mongo-targets.mjs';
 
 const mebibytes = Number(process.argv[2] ?? 50);
 const file = randomBytes(mebibytes * 2 ** 20);
 
-const targets = await startMongoTargets((db) => new driver.GridFSBucket(db));
+const targets = await startMongoTargets((db) => new GridFSBucket(db));
 
 // Each round takes one file, so that every file that is deleted has been uploaded.
 const upload = (bucket, n) =>

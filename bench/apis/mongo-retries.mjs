@@ -1,7 +1,8 @@
 // What retry records add to the server's CPU for a MongoDB update: `node bench/apis/mongo-retries.mjs [ROUNDS]`.
 // The driver comes from `npm ci --prefix conformance`.
-import { startOrrery } from '../../conformance/mongo-judges/servers.mjs';
+import { MongoClient } from '../../conformance/harness/mongo-servers.mjs';
 import { cpuSeconds, processTree } from '../lib/process-figures.mjs';
+import { startOrrery } from '../lib/servers.mjs';
 import { median, percentile } from '../lib/statistics.mjs';
 
 const rounds = Number(process.argv[2] ?? 9);
@@ -13,9 +14,8 @@ const DOCUMENTS = 2_000;
 const CALLERS = 32;
 
 const server = await startOrrery();
-const MongoClient = server.constructor;
 const sides = [false, true].map((retryWrites) => ({
-  items: new MongoClient(server.uri, { retryWrites }).db('bench').collection('items'),
+  items: new MongoClient(server.apis.mongo, { retryWrites }).db('bench').collection('items'),
   cpuUs: [],
 }));
 const documentOf = (_, n) => ({ _id: n, price: n + 0.5, text: `${n}`.padEnd(970, ' filler') });

@@ -1,6 +1,8 @@
 // The Table API beside Azurite: `node bench/apis/table.mjs [SECONDS]`. Orrery is durable, Azurite in memory.
+
+import { withTableTargets } from '../../conformance/harness/table-servers.mjs';
 import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
-import { withTableTargets } from '../lib/table-targets.mjs';
+import { startOrrery } from '../lib/servers.mjs';
 
 const ENTITIES = 1_000;
 /** Each partition and each group has 50 entities. */
@@ -23,7 +25,7 @@ async function succeed(sending) {
 const insert = (send, n) => succeed(send('POST', '/bench', entity(n), { prefer: 'return-no-content' }));
 const query = (send, filter) => succeed(send('GET', `/bench()?$filter=${filter}`));
 
-await withTableTargets(async (targets) => {
+await withTableTargets(startOrrery, async (targets) => {
   for (const { client } of targets) {
     await succeed(client('POST', '/Tables', { TableName: 'bench' }));
     for (let n = 0; n < ENTITIES; n += 25)

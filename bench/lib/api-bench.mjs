@@ -2,21 +2,7 @@
 import { cpuMeter, memory, processTree, proportionalMemoryMb, settled } from './process-figures.mjs';
 import { printComparison } from './ratios.mjs';
 import { number } from './report.mjs';
-import { startOrrery } from './servers.mjs';
 import { ROUNDS } from './statistics.mjs';
-
-/** A durable server with one region; `apis` has the connection strings of the ready line. */
-export async function startOrreryWithApis(options) {
-  const server = await startOrrery(options);
-  // The management listener opens last.
-  for (let attempt = 0; attempt < 200; attempt++) {
-    const response = await fetch(`http://127.0.0.1:${server.managementPort}/apis`).catch(() => undefined);
-    if (response?.ok) return Object.assign(server, { apis: (await response.json()).apis });
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-  await server.dispose();
-  throw new Error('the management listener does not answer');
-}
 
 /** V8 needs some thousand calls to compile the server's path. */
 export const WARM_CALLS = 8_000;

@@ -9,7 +9,8 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import pg from 'pg';
-import { folderOnPath, freePorts } from './servers.mjs';
+import { freePorts } from '../../conformance/harness/ports.mjs';
+import { folderOnPath } from '../../conformance/harness/requirements.mjs';
 
 /** PostgreSQL refuses to run as root, so root starts it as this user. */
 const UNPRIVILEGED_ID = 65_534;

@@ -1,10 +1,10 @@
-import { spawn } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { connect, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { freePorts } from '../../conformance/harness/ports.mjs';
+import { makeDataFolder, startProcess, startServer } from '../../conformance/harness/program.mjs';
 import { memory } from './process-figures.mjs';
 import { call } from './wire.mjs';
 
@@ -63,33 +63,34 @@ export class Server {
   }
 }
 
-/** The folder of PATH that has the program, if any. */
-export function folderOnPath(program) {
-  return process.env.PATH.split(':').find((folder) => existsSync(join(folder, program)));
-}
-
 export function startBare() {
-  return launch((port) => [join(TARGETS, 'bare.mjs'), String(port)]);
+  return startTarget((port) => [join(TARGETS, 'bare.mjs'), String(port)]);
 }
 
 /** Holds as many vectors as `createEach` makes, and compares each request's with all of them. */
 export function startBareVectors(vectors) {
-  return launch((port) => [join(TARGETS, 'bare-vectors.mjs'), String(port), String(vectors)]);
+  return startTarget((port) => [join(TARGETS, 'bare-vectors.mjs'), String(port), String(vectors)]);
 }
 
 /** Like the log, it writes to the disk of the temporary files. */
 export async function startBareDurable() {
-  const folder = await mkdtemp(join(tmpdir(), 'orrery-bench-'));
-  return launch((port) => [join(TARGETS, 'bare-durable.mjs'), String(port), join(folder, 'file')], folder);
+  const folder = await makeDataFolder();
+  return startTarget(
+    (port) => [join(TARGETS, 'bare-durable.mjs'), String(port), join(folder, 'file')],
+    folder,
+  );
 }
 
 /** `heapMb`: what it keeps is in there; the platform's own bound unless given. */
 export function startPeer({ heapMb } = {}) {
   const flags = heapMb === undefined ? [] : [`--max-old-space-size=${heapMb}`];
-  return launch((port) => [...flags, join(TARGETS, 'peer.mjs'), String(port)]);
+  return startTarget((port) => [...flags, join(TARGETS, 'peer.mjs'), String(port)]);
 }
 
-/** Durable, in a fresh folder unless `data` names an old one. `isProbed`: turns of its event loop are told. */
+/**
+ * Durable, in a fresh folder unless `data` names an old one. `isProbed`: turns of its event loop are told.
+ * The server's `apis` has the connection strings of the ready line.
+ */
 export async function startOrrery({
   regions = 1,
   data,
@@ -97,40 +98,32 @@ export async function startOrrery({
   isProbed = false,
   checkout = CHECKOUT,
 } = {}) {
-  const folder = data ?? (await mkdtemp(join(tmpdir(), 'orrery-bench-')));
-  const names = ALL_REGIONS.slice(0, regions).join(',');
-  return launch(
-    (port) => [
-      ...NODE_FLAGS,
-      ...(isProbed ? ['--import', PROBE] : []),
-      join(checkout, 'dist/cli/launch.cjs'),
-      'start',
-      '--port',
-      String(port),
-      '--regions',
-      names,
-      '--data',
-      folder,
-      '--json',
-      ...flags,
-    ],
-    folder,
-    isProbed,
-  );
+  const folder = data ?? (await makeDataFolder());
+  const request = {
+    data: folder,
+    flags: ['--regions', ALL_REGIONS.slice(0, regions).join(','), ...flags],
+    entry: [...NODE_FLAGS, ...(isProbed ? ['--import', PROBE] : []), join(checkout, 'dist/cli/launch.cjs')],
+    hasIpc: isProbed,
+    msMax: START_MS_MAX,
+  };
+  return timeStart((port) => startServer({ ...request, port }), folder);
 }
 
-async function launch(argvOf, data, isProbed = false) {
+function startTarget(argvOf, data) {
+  return timeStart((port) => startProcess([process.execPath, ...argvOf(port)]), data);
+}
+
+async function timeStart(startOn, data) {
   const port = await freePorts();
   const startedAt = performance.now();
-  const child = spawn(process.execPath, argvOf(port), {
-    stdio: ['ignore', 'ignore', 'inherit', ...(isProbed ? ['ipc'] : [])],
+  const { child, exited, ready } = startOn(port);
+  child.stderr.pipe(process.stderr);
+  const failed = exited.then(({ code, signal }) => {
+    throw new Error(`${child.spawnargs.join(' ')} ended with ${code ?? signal}`);
   });
-  const exited = new Promise((_, reject) => {
-    child.once('exit', (code) => reject(new Error(`${argvOf(port).join(' ')} ended with ${code}`)));
-  });
-  exited.catch(() => undefined);
-  await Promise.race([firstAnswer(port), exited]);
-  return new Server(child, port, (performance.now() - startedAt) / 1000, data);
+  const timed = firstAnswer(port).then(() => (performance.now() - startedAt) / 1000);
+  const [seconds, event] = await Promise.race([Promise.all([timed, ready]), failed]);
+  return Object.assign(new Server(child, port, seconds, data), { apis: event?.apis });
 }
 
 async function firstAnswer(port) {
@@ -155,23 +148,5 @@ function knock(port) {
       resolve();
     });
     socket.on('error', reject);
-  });
-}
-
-/** The first of ten free ports in a row, as the port plan of `orrery start` wants them. */
-export async function freePorts() {
-  for (let attempt = 0; attempt < 50; attempt++) {
-    const first = 20_000 + Math.floor(Math.random() * 20_000);
-    const free = await Promise.all(Array.from({ length: 10 }, (_, index) => isFree(first + index)));
-    if (free.every(Boolean)) return first;
-  }
-  throw new Error('no ten free ports in a row');
-}
-
-function isFree(port) {
-  return new Promise((resolve) => {
-    const probe = createServer();
-    probe.once('error', () => resolve(false));
-    probe.listen(port, '127.0.0.1', () => probe.close(() => resolve(true)));
   });
 }

@@ -1,8 +1,8 @@
 // The scripts of `bench/apis`, as parts of a run.
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
+import { folderOnPath } from '../../conformance/harness/requirements.mjs';
 import { number } from '../lib/report.mjs';
-import { folderOnPath } from '../lib/servers.mjs';
 import { NO_POSTGRES } from './postgres-queries.mjs';
 
 const APIS = {

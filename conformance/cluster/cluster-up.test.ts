@@ -13,8 +13,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { LogCandidate, loadLogEngine } from '../../src/log/index.ts';
 import { createClusterCertificate, createNodeRuntime, listenTcp } from '../../src/runtime/index.ts';
-import * as graphs from '../gremlin-judges/graphs.mjs';
 import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
+import * as graphs from '../harness/gremlin.mjs';
 import { mongoClients } from '../harness/mongo.ts';
 import { ENTRY, until } from './real-cluster.ts';
 import { clientAt } from './sdk-load.ts';

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CosmosClient } from '@azure/cosmos';
 import { expect } from 'vitest';
 import { clientsOf } from '../fixtures/five-apis.ts';
-import { createGraph, KEY } from '../gremlin-judges/graphs.mjs';
 import { CREATE_KEYSPACE } from './cassandra.ts';
+import { createGraph, KEY } from './gremlin.mjs';
 
 const CLIENTS_PER_API = 8;
 const THINK_MS = 250;

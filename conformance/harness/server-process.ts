@@ -1,11 +1,14 @@
-import type { ChildProcess } from 'node:child_process';
 import { rm } from 'node:fs/promises';
-import { createInterface } from 'node:readline';
-import { type Exit, launch, makeDataFolder, type Output, START_MS_MAX, within } from './program.ts';
+import { makeDataFolder, startServer, within } from './program.mjs';
 
-export { cleanUp, type Exit, launch, makeDataFolder, runCommand } from './program.ts';
+export { cleanUp, launch, makeDataFolder, runCommand } from './program.mjs';
 
 const STOP_MS_MAX = 20_000;
+
+export interface Exit {
+  readonly code: number | null;
+  readonly signal: NodeJS.Signals | null;
+}
 
 /** What connects a client to each API besides SQL. */
 export interface Apis {
@@ -78,11 +81,8 @@ export class ServerProcess {
   /** `orrery start`, also in a run on clusters. */
   static async startAlone(request: StartRequest): Promise<ServerProcess> {
     const data = request.data ?? (await makeDataFolder());
-    const port = String(request.port ?? 0);
-    const argv = ['start', '--port', port, '--json', '--data', data, ...(request.flags ?? [])];
-    const { child, exited, output } = launch(argv, request.env, request.launcher);
-    const ready = await readyEvent(child, exited, output);
-    return new ServerProcess(data, { process: child, exited, ready });
+    const { child, exited, ready } = startServer({ ...request, data });
+    return new ServerProcess(data, { process: child, exited, ready: await ready });
   }
 
   get pid(): number {
@@ -123,22 +123,4 @@ export interface ReadyEvent {
   readonly endpoint: string;
   readonly management: string;
   readonly regions: readonly NamedEndpoint[];
-}
-
-async function readyEvent(child: ChildProcess, exited: Promise<Exit>, output: Output): Promise<ReadyEvent> {
-  const ready = new Promise<ReadyEvent>((resolve) => {
-    createInterface({ input: child.stdout as NodeJS.ReadableStream }).on('line', (line) => {
-      const event = line.startsWith('{') ? JSON.parse(line) : {};
-      if (event.event === 'ready') resolve(event);
-    });
-  });
-  const failed = exited.then(({ code, signal }): never => {
-    throw new Error(`the server ended (${code ?? signal}) before it was ready:\n${output.stderr.join('\n')}`);
-  });
-  try {
-    return await within(START_MS_MAX, Promise.race([ready, failed]), 'the server does not become ready');
-  } catch (error) {
-    child.kill('SIGKILL');
-    throw error;
-  }
 }

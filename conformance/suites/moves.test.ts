@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { TableClient } from '@azure/data-tables';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import * as graphs from '../gremlin-judges/graphs.mjs';
 import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
+import * as graphs from '../harness/gremlin.mjs';
 import { codeOf, mongoClients } from '../harness/mongo.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 

@@ -2,9 +2,9 @@
 
 import { TableClient } from '@azure/data-tables';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { connect as connectGremlin, GRAPHSON_2 } from '../gremlin-judges/graphs.mjs';
 import { cassandraClients } from '../harness/cassandra.ts';
 import { processLayouts } from '../harness/deployment.ts';
+import { connect as connectGremlin, GRAPHSON_2 } from '../harness/gremlin.mjs';
 import { mongoClients } from '../harness/mongo.ts';
 import { connect, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
 import { TestedServer } from '../harness/tested-server.ts';

@@ -4,8 +4,8 @@ import { CosmosClient } from '@azure/cosmos';
 import gremlin from 'gremlin';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { clientsOf } from '../fixtures/five-apis.ts';
-import { authenticatorFor } from '../gremlin-judges/graphs.mjs';
 import { processLayouts } from '../harness/deployment.ts';
+import { authenticatorFor } from '../harness/gremlin.mjs';
 import { accountIn, provide } from '../harness/provider.ts';
 import { ServerProcess } from '../harness/server-process.ts';
 

@@ -1,7 +1,7 @@
 import { TableClient } from '@azure/data-tables';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { connect as connectGremlin, createGraph, GRAPHSON_2 } from '../gremlin-judges/graphs.mjs';
 import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
+import { connect as connectGremlin, createGraph, GRAPHSON_2 } from '../harness/gremlin.mjs';
 import { mongoClients } from '../harness/mongo.ts';
 import { connect, KEY, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
 import { TestedServer } from '../harness/tested-server.ts';

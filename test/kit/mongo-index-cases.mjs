@@ -1,5 +1,5 @@
 // Commands that an index should answer with little work, in relaxed Extended JSON.
-// `conformance/mongo-judges/index-work.mjs` records what mongod answers and examines for each.
+// `conformance/external/mongod/index-work.mjs` records what mongod answers and examines for each.
 import { createHash } from 'node:crypto';
 
 const COUNT = 2_000;

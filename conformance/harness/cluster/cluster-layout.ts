@@ -4,7 +4,7 @@ import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { loggedAccount } from '../../../dist/account/index.js';
 import { DataDirectory, slug } from '../../../dist/region/index.js';
 import { createClusterCertificate, createNodeDisk, createNodeRuntime } from '../../../dist/runtime/index.js';
-import { runCommand } from '../program.ts';
+import { runCommand } from '../program.mjs';
 import { freeNetwork, PORTS } from './addresses.ts';
 import type { clusterFlags } from './cluster-flags.ts';
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { apiConnections } from '../../../dist/server/index.js';
 import { FaultClient } from '../fault-client.ts';
-import { launch } from '../program.ts';
+import { launch } from '../program.mjs';
 import { KEY } from '../sdks.ts';
 import type { ReadyEvent, Running, StartRequest } from '../server-process.ts';
 import { GLOBAL_CASSANDRA_PORT, MANAGEMENT_PORT, PEER_PORT, PORTS } from './addresses.ts';

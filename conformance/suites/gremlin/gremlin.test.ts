@@ -1,14 +1,7 @@
 import gremlin from 'gremlin';
 import { PartitionStrategy } from 'gremlin/lib/process/traversal-strategy.js';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import {
-  authenticatorFor,
-  connect,
-  createGraph,
-  GRAPHSON_2,
-  KEY,
-  submit,
-} from '../../gremlin-judges/graphs.mjs';
+import { authenticatorFor, connect, createGraph, GRAPHSON_2, KEY, submit } from '../../harness/gremlin.mjs';
 import { TestedServer } from '../../harness/tested-server.ts';
 
 const { statics: __, P, t, order, cardinality } = gremlin.process;

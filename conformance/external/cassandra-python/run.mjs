@@ -1,0 +1,15 @@
+// Runs the Python driver and cqlengine against a built server: `npm run test:external cassandra-python`.
+import { start } from '../../../dist/cli/library.js';
+import { pythonWith, runPython } from '../../harness/python.mjs';
+
+const python = pythonWith('cassandra.cluster, lz4', 'python3-cassandra python3-lz4');
+const server = await start({ regions: ['West US'] });
+const variables = {
+  CASSANDRA_SETTINGS: JSON.stringify(server.apis.cassandra),
+  CQLENG_ALLOW_SCHEMA_MANAGEMENT: '1',
+};
+for (const file of ['test_driver.py', 'test_cqlengine.py']) {
+  const code = await runPython(python, new URL(file, import.meta.url), variables);
+  process.exitCode ||= code;
+}
+await server.stop();

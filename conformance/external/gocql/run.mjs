@@ -1,0 +1,19 @@
+// Runs gocql against a built server: `npm run test:external gocql`.
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { start } from '../../../dist/cli/library.js';
+import { notRun, requireProgram } from '../../harness/requirements.mjs';
+
+const GOPATH = '/usr/share/gocode';
+requireProgram('go', 'apt-get install golang-go');
+if (!existsSync(`${GOPATH}/src/github.com/gocql/gocql`))
+  notRun('gocql is missing: apt-get install golang-github-gocql-gocql-dev');
+const server = await start({ regions: ['West US'] });
+const CASSANDRA_SETTINGS = JSON.stringify(server.apis.cassandra);
+const { status } = spawnSync('go', ['test', '-v', '-vet=off', '-count=1'], {
+  cwd: new URL('.', import.meta.url),
+  stdio: 'inherit',
+  env: { ...process.env, GOPATH, GO111MODULE: 'off', CGO_ENABLED: '0', CASSANDRA_SETTINGS },
+});
+await server.stop();
+process.exitCode = status ?? 1;

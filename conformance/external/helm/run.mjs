@@ -1,0 +1,59 @@
+// `npm run test:external helm`: lints and renders the chart with `helm` from PATH. It needs no Kubernetes.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { readOptions } from '../../../dist/config/index.js';
+import { tenantPorts } from '../../../dist/server/index.js';
+import { requireProgram } from '../../harness/requirements.mjs';
+
+requireProgram('helm', 'conda-forge has it in the package kubernetes-helm');
+
+const CHART = fileURLToPath(new URL('../../../deploy/helm/orrery', import.meta.url));
+const helm = (args, input) => execFileSync('helm', args, { input, encoding: 'utf8', stdio: 'pipe' });
+const render = (values = '', ...flags) => helm(['template', 'us', CHART, '--values=-', ...flags], values);
+
+test('the chart passes the linter', () => {
+  assert.match(helm(['lint', '--strict', CHART]), /0 chart\(s\) failed/);
+});
+
+test('a rollout waits for a warm node, and only a dead one is restarted', () => {
+  assert.match(render(), /readinessProbe:\s+httpGet: \{ path: \/warm,/);
+  assert.match(render(), /livenessProbe:\s+httpGet: \{ path: \/alive,/);
+});
+
+test('a node drains before it gets SIGTERM, and keeps its minute to stop', () => {
+  const rendered = render('drainSeconds: 25');
+  assert.match(rendered, /preStop:\s+exec: \{ command: \[sleep, "25"\] \}/);
+  assert.match(rendered, /terminationGracePeriodSeconds: 85\n/);
+});
+
+test('a tag must be a string in a values file', () => {
+  for (const tag of ['20261228', '1.10'])
+    assert.throws(() => render(`image: { tag: ${tag} }`), /image\.tag must be a string/);
+  assert.match(render('image: { tag: "20261228" }'), /image: "orrery:20261228"/);
+  assert.match(render('', '--set=image.tag=20261228'), /image: "orrery:20261228"/);
+});
+
+test('other numbers keep their digits', () => {
+  const rendered = render(`
+secretName: 20261228
+extraArgs: [--checkpoint-bytes, 67108864, 0.5]
+storage: { size: 107374182400, className: 20261229 }`);
+  assert.doesNotMatch(rendered, /\de\+\d/);
+  for (const number of ['20261228', '67108864', '0.5', '107374182400', '20261229'])
+    assert.ok(rendered.includes(`"${number}"`), number);
+});
+
+test('the service has the ports on which nodes serve further accounts', () => {
+  const { options } = readOptions([], {});
+  const expected = [0, 1].flatMap((slot) => {
+    const { port, apis } = tenantPorts({ slot }, options);
+    const all = [{ api: 'sql', port }, ...apis, { api: 'cassandra-global', port: port + 14 }];
+    return all.map((one) => `name: ${one.api}-${slot + 1}, port: ${one.port}`);
+  });
+  const portsOf = (count) =>
+    render(`service: { furtherAccounts: ${count} }`).match(/name: [\w-]+-\d+, port: \d+/g);
+  assert.deepEqual(portsOf(2).sort(), expected.sort());
+  assert.equal(portsOf(0), null);
+});

@@ -1,0 +1,46 @@
+// Runs applications with their default options against a default server and its printed connection string.
+// Names select applications. `--mongod` runs them against a MongoDB replica set, to check the scenarios.
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { buildProject, hasDotnet, NO_DOTNET } from '../../harness/dotnet.mjs';
+import { startOrrery, startReplicaSet } from '../../harness/mongo-servers.mjs';
+import { notRun, quit } from '../../harness/requirements.mjs';
+
+const APPLICATIONS = ['better-auth', 'mikro-orm', 'migrate-mongo', 'agenda', 'hangfire'];
+const TIMEOUT_MS = 300_000;
+const pathOf = (relative) => fileURLToPath(new URL(relative, import.meta.url));
+
+function commandOf(name) {
+  if (name !== 'hangfire') return [process.execPath, pathOf(`${name}.mjs`)];
+  const artifacts = pathOf('../../../node_modules/.cache/hangfire');
+  buildProject(pathOf('hangfire/Jobs.csproj'), artifacts);
+  return ['dotnet', join(artifacts, 'bin/Jobs/debug/Jobs.dll')];
+}
+
+const { values, positionals } = parseArgs({
+  options: { mongod: { type: 'boolean' } },
+  allowPositionals: true,
+});
+const chosen = positionals.length > 0 ? positionals : APPLICATIONS;
+if (!chosen.every((name) => APPLICATIONS.includes(name))) quit(`Applications: ${APPLICATIONS.join(', ')}`);
+const lacksDotnet = chosen.includes('hangfire') && !hasDotnet();
+const names = chosen.filter((name) => name !== 'hangfire' || !lacksDotnet);
+if (names.length === 0) notRun(NO_DOTNET);
+const install = [pathOf('../../../scripts/install.js'), pathOf('.')];
+if (spawnSync(process.execPath, install, { stdio: 'inherit' }).status !== 0) process.exit(1);
+const commands = names.map(commandOf);
+const { uri } = await (values.mongod ? startReplicaSet() : startOrrery({}));
+const env = { ...process.env, BETTER_AUTH_TELEMETRY: '0', BETTER_AUTH_TELEMETRY_ENDPOINT: '' };
+let failures = 0;
+for (const [at, [program, script]] of commands.entries()) {
+  const child = spawn(program, [script, uri], { env, stdio: 'inherit', timeout: TIMEOUT_MS });
+  const [code] = await once(child, 'exit');
+  console.log(`${names[at]} ${code === 0 ? 'works' : 'FAILED'}`);
+  if (code !== 0) failures++;
+}
+if (failures > 0) process.exit(1);
+if (lacksDotnet) notRun(`${names.join(', ')} passed, but hangfire did not run. ${NO_DOTNET}`);
+process.exit(0);

@@ -1,0 +1,124 @@
+// Starts the `orrery` command for tests and benchmarks, and ends what they leave behind.
+// Plain JavaScript, because the benchmarks run without a compiler.
+import { spawn } from 'node:child_process';
+import { rmSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+
+/** The program under test, as its users start it. */
+const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
+/** A second is enough; a loaded machine fails nothing. */
+const START_MS_MAX = 60_000;
+/** Enough to explain a failure; a server under load may say a lot. */
+const OUTPUT_LINES_MAX = 200;
+
+const folders = new Set();
+const running = new Set();
+
+process.once('exit', () => {
+  for (const child of running) child.kill('SIGKILL');
+  for (const folder of folders) rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+});
+
+/** Removed when the test file or the process ends. */
+export async function makeDataFolder() {
+  const folder = await mkdtemp(join(tmpdir(), 'orrery-conformance-'));
+  folders.add(folder);
+  return folder;
+}
+
+/** Ends what a failed test left running and removes every folder; for the end of a test file. */
+export async function cleanUp() {
+  const closed = [...running].map((child) => new Promise((resolve) => child.once('close', resolve)));
+  for (const child of running) child.kill('SIGKILL');
+  await Promise.all(closed);
+  for (const folder of folders) await rm(folder, { recursive: true, force: true });
+  folders.clear();
+}
+
+/**
+ * Starts any program, which ends with the test file or the process. `exited` resolves with `{ code, signal }`,
+ * and `output` has the last lines of `stdout` and `stderr`.
+ */
+export function startProcess([program, ...argv], { env, hasIpc = false } = {}) {
+  const child = spawn(program, argv, {
+    stdio: ['ignore', 'pipe', 'pipe', ...(hasIpc ? ['ipc'] : [])],
+    env: { ...process.env, ...env },
+  });
+  running.add(child);
+  child.once('close', () => running.delete(child));
+  const output = { stdout: [], stderr: [] };
+  for (const stream of ['stdout', 'stderr']) {
+    createInterface({ input: child[stream] }).on('line', (line) => {
+      output[stream].push(line);
+      if (output[stream].length > OUTPUT_LINES_MAX) output[stream].shift();
+    });
+  }
+  const exited = new Promise((resolve) => {
+    child.on('close', (code, signal) => resolve({ code, signal }));
+  });
+  return { child, exited, output };
+}
+
+/** The first line of a process of `startProcess` that `isReady` accepts. Kills a process that prints none. */
+export async function readyLine({ child, exited, output }, isReady, msMax = START_MS_MAX) {
+  const ready = new Promise((resolve) => {
+    createInterface({ input: child.stdout }).on('line', (line) => isReady(line) && resolve(line));
+  });
+  const failed = exited.then(({ code, signal }) => {
+    throw new Error(`the server ended (${code ?? signal}) before it was ready:\n${output.stderr.join('\n')}`);
+  });
+  try {
+    return await within(msMax, Promise.race([ready, failed]), 'the server does not become ready');
+  } catch (error) {
+    child.kill('SIGKILL');
+    throw error;
+  }
+}
+
+/** Starts any command of `orrery`. `launcher` is a command that execs the rest of its command line. */
+export function launch(argv, env = {}, launcher = []) {
+  return startProcess([...launcher, process.execPath, MAIN, ...argv], { env });
+}
+
+/** Runs any command of `orrery` to its end. */
+export async function runCommand(argv, env) {
+  const { child, exited, output } = launch(argv, env);
+  const late = `orrery ${argv[0]} does not end`;
+  const exit = await within(START_MS_MAX, exited, late).finally(() => child.kill('SIGKILL'));
+  return { ...exit, stdout: output.stdout.join('\n'), stderr: output.stderr.join('\n') };
+}
+
+/**
+ * Runs `orrery start` on the folder `data`; `ready` resolves with the server's ready event.
+ * `entry` has the flags of Node.js and the script, for another build than this checkout's.
+ */
+export function startServer({
+  data,
+  port = 0,
+  flags = [],
+  launcher = [],
+  entry = [MAIN],
+  msMax,
+  ...options
+}) {
+  const argv = ['start', '--port', String(port), '--json', '--data', data, ...flags];
+  const started = startProcess([...launcher, process.execPath, ...entry, ...argv], options);
+  const isReady = (line) => line.startsWith('{') && JSON.parse(line).event === 'ready';
+  return { ...started, ready: readyLine(started, isReady, msMax).then(JSON.parse) };
+}
+
+export async function within(ms, promise, what) {
+  let timer;
+  const late = new Promise((_, reject) => {
+    timer = setTimeout(() => reject(new Error(`${what} within ${ms} ms`)), ms);
+  });
+  try {
+    return await Promise.race([promise, late]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
