@@ -1,10 +1,9 @@
-// The second half of `npm run build`: what `orrery` runs, in a few files. Node.js takes three times as long to
-// load the five hundred modules that the compiler makes; those are for whoever measures a single one. Where a
-// module refers to a file beside it, that is in `dist/cli` too.
+// The second step of `npm run build`: bundles what `orrery` runs into a few files, which Node.js loads faster
+// than the compiler's modules (decision 120). Benchmarks and tests of a single module use those modules.
+// Where a module refers to a file beside it, that file is in `dist/cli` too.
 import { chmod, copyFile, readdir, rm } from 'node:fs/promises';
 import { isAbsolute, relative } from 'node:path';
 import { build } from 'rolldown';
-import { withoutClonedObjects } from './object-spreads.js';
 
 const BUNDLED = ['@peculiar/x509', 'asn1js'];
 /** A process loads these files only if it uses their exports, and not because an index.ts names them. */
@@ -18,9 +17,9 @@ function escapeWideCharacters(code) {
   return code.replace(/[\u0080-\uffff]/g, escaped);
 }
 
-function rewriteChunks(_options, files) {
+function escapeChunks(_options, files) {
   for (const file of Object.values(files))
-    if (file.type === 'chunk') file.code = withoutClonedObjects(escapeWideCharacters(file.code));
+    if (file.type === 'chunk') file.code = escapeWideCharacters(file.code);
 }
 
 const { output } = await build({
@@ -35,7 +34,7 @@ const { output } = await build({
   // every first start needs it, and it has hundreds of files.
   external: (id, importer) => isPackage(id) && !BUNDLED.includes(id) && !isInPackage(importer),
   treeshake: { moduleSideEffects: (id) => !ONLY_IF_USED.test(id) },
-  plugins: [{ name: 'rewrite-chunks', generateBundle: rewriteChunks }],
+  plugins: [{ name: 'escape-chunks', generateBundle: escapeChunks }],
   output: {
     dir: 'dist/cli',
     chunkFileNames: '[name].js',
