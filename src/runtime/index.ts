@@ -37,7 +37,6 @@ export { createTlsNetwork, type MutualTls, NODE_TLS_NAME } from './net/tls-netwo
 export { createNodeRuntime, sleepInBackground } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
 export { keepHeapFloor } from './process/heap-floor.ts';
-export { hasProcessorFlag } from './process/processor.ts';
 export {
   commandLineOf,
   findUser,

@@ -1,5 +1,5 @@
-/** As much of LevelDB's file formats as it takes to verify every table block, and to write empty tables. */
-import { ByteWriter, maskedCrc32c } from '../base/index.ts';
+/** As much of LevelDB's file formats as it takes to verify every table block. */
+import { maskedCrc32c } from '../base/index.ts';
 import { StoreDamagedError } from './store.ts';
 
 export const FOOTER_BYTES = 48;
@@ -16,10 +16,6 @@ const FRAGMENT_HEADER_BYTES = 7;
 const FRAGMENT = { whole: 1, last: 4 } as const;
 /** Fields of a manifest record. Each of the others holds one number. */
 const FIELD = { comparator: 1, compactionPointer: 5, deletedTable: 6, newTable: 7 } as const;
-/** The numbers that every manifest must state. */
-const COUNTER = { log: 2, nextFile: 3, lastSequence: 4 } as const;
-/** LevelDB never compacts a table out of this level. */
-const LAST_LEVEL = 6;
 
 /** Where a block lies in its table, trailer included. */
 export interface BlockHandle {
@@ -90,41 +86,8 @@ export class Decoder {
 }
 
 /** The file name of a table. */
-export function tableName(number: number): string {
+function tableName(number: number): string {
   return `${String(number).padStart(6, '0')}.ldb`;
-}
-
-/** A table without records: one empty block serves as both of its indexes. */
-export function emptyTable(): Buffer {
-  // One restart point at offset 0, and the count of restart points.
-  const content = [0, 0, 0, 0, 1, 0, 0, 0];
-  const footer = Buffer.alloc(FOOTER_BYTES);
-  footer.set([0, content.length, 0, content.length]);
-  footer.writeBigUInt64LE(TABLE_MAGIC, FOOTER_BYTES - 8);
-  const block = Buffer.of(...content, UNCOMPRESSED);
-  return Buffer.concat([block, checksumOf(block), footer]);
-}
-
-/** A manifest of at most one page, in which tables 1, 2, … each cover one of the ascending keys. */
-export function manifestOf(keys: readonly Buffer[], tableBytes: number): Buffer {
-  const writer = new ByteWriter().u8(FRAGMENT.whole);
-  for (const counter of Object.values(COUNTER)) writer.uint(counter).uint(keys.length + 1);
-  for (const [index, key] of keys.entries()) {
-    const withSequence = Buffer.concat([key, Buffer.alloc(SEQUENCE_BYTES)]);
-    writer.uint(FIELD.newTable).uint(LAST_LEVEL);
-    writer.uint(index + 1).uint(tableBytes);
-    writer.bytes(withSequence).bytes(withSequence);
-  }
-  const fragment = writer.finish();
-  const length = Buffer.alloc(2);
-  length.writeUInt16LE(fragment.length - 1);
-  return Buffer.concat([checksumOf(fragment), length, fragment]);
-}
-
-function checksumOf(bytes: Buffer): Buffer {
-  const checksum = Buffer.alloc(4);
-  checksum.writeUInt32LE(maskedCrc32c(bytes));
-  return checksum;
 }
 
 /** Sizes by file name of the tables in use. Other tables are obsolete, or unfinished after a crash. */
@@ -180,14 +143,10 @@ function decodeEdit(record: Buffer, end: number): ManifestEdit {
   return edit;
 }
 
-/** Whether the bytes are a table's footer, which LevelDB writes last. */
-export function isFooter(bytes: Buffer): boolean {
-  return bytes.length === FOOTER_BYTES && bytes.readBigUInt64LE(FOOTER_BYTES - 8) === TABLE_MAGIC;
-}
-
 /** A table's two index blocks: one lists the filter block, the other the data blocks. */
 export function indexHandles(footer: Buffer): [BlockHandle, BlockHandle] {
-  if (!isFooter(footer)) throw new StoreDamagedError('the footer is wrong');
+  if (footer.length !== FOOTER_BYTES || footer.readBigUInt64LE(FOOTER_BYTES - 8) !== TABLE_MAGIC)
+    throw new StoreDamagedError('the footer is wrong');
   const fields = new Decoder(footer);
   return [fields.handle(), fields.handle()];
 }

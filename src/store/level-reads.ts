@@ -1,8 +1,8 @@
 /** Lookups, snapshots and cursors of the store on disk. Each read passes the ReadVerifier. */
-import type { ClassicLevel, IteratorOptions } from 'classic-level';
-import { assert, compareBytes, latin1Bytes } from '../base/index.ts';
+import type { ClassicLevel } from 'classic-level';
+import { assert, compareBytes } from '../base/index.ts';
 import type { EngineSnapshot, EngineSnapshots } from './engine-snapshots.ts';
-import { asDamage } from './level-engine.ts';
+import { asDamage } from './level-errors.ts';
 import type { KeySpan, ReadVerifier } from './read-verifier.ts';
 import type { ScanRange, StoreCursor, StoreSnapshot } from './store.ts';
 import type { StoreLife } from './store-life.ts';
@@ -15,17 +15,9 @@ import { RESERVED } from './write-marks.ts';
  */
 const CURSOR_BYTES = 128 << 10;
 export const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
-/** For short keys and values. A buffer from the engine costs several times a string and a pooled buffer. */
-const BYTE_STRINGS = {
-  name: 'byte strings',
-  format: 'utf8',
-  encode: (bytes: Uint8Array) => bytes as unknown as string,
-  decode: (text: string): Uint8Array => latin1Bytes(text),
-} as const;
 
 export type Level = ClassicLevel<Uint8Array, Uint8Array>;
 type SnapshotOptions = typeof ENCODINGS & { readonly snapshot: ReturnType<Level['snapshot']> };
-type CursorOptions = IteratorOptions<Uint8Array, Uint8Array>;
 
 export interface LevelParts {
   readonly level: Level;
@@ -34,10 +26,6 @@ export interface LevelParts {
   /** The open snapshots. */
   readonly snapshots: Set<StoreSnapshot>;
   readonly engineSnapshots: EngineSnapshots;
-  /** See LevelEngine. */
-  readonly hasByteStrings: boolean;
-  /** Whether a value may be too long for a string. */
-  hasLongValues: boolean;
 }
 
 export function readOne(
@@ -104,13 +92,7 @@ export class LevelSnapshot implements StoreSnapshot {
     this.#check();
     const high = compareBytes(range.to, RESERVED) < 0 ? range.to : RESERVED;
     const span = { low: range.from, high, reverse: range.reverse === true };
-    const short = this.#parts.hasByteStrings ? BYTE_STRINGS : 'buffer';
-    const options = {
-      keyEncoding: short,
-      valueEncoding: range.hasShortValues === true && !this.#parts.hasLongValues ? short : 'buffer',
-      snapshot: this.#taken.snapshot,
-    };
-    const cursor: StoreCursor = new LevelCursor(this.#parts, options, span, () =>
+    const cursor: StoreCursor = new LevelCursor(this.#parts, this.#options, span, () =>
       this.#cursors.delete(cursor),
     );
     this.#cursors.add(cursor);
@@ -139,7 +121,7 @@ export class LevelSnapshot implements StoreSnapshot {
 
 class LevelCursor implements StoreCursor {
   readonly #parts: LevelParts;
-  readonly #options: CursorOptions;
+  readonly #options: SnapshotOptions;
   readonly #onClose: () => void;
   /** Made after the first verification, because making it opens tables. */
   #iterator: ReturnType<Level['iterator']> | undefined;
@@ -148,7 +130,7 @@ class LevelCursor implements StoreCursor {
   #reading: Promise<unknown> | undefined;
   #isClosed = false;
 
-  constructor(parts: LevelParts, options: CursorOptions, span: KeySpan, onClose: () => void) {
+  constructor(parts: LevelParts, options: SnapshotOptions, span: KeySpan, onClose: () => void) {
     this.#parts = parts;
     this.#options = options;
     this.#rest = span;

@@ -13,7 +13,6 @@ import {
   StoreLockedError,
   StoreVersionError,
 } from './index.ts';
-import { STOCK_ENGINE } from './level-engine.ts';
 
 let directory: string;
 
@@ -92,6 +91,13 @@ test('a store that is open cannot be opened or destroyed by somebody else', asyn
   await expect(openLevelStore({ directory })).rejects.toThrow(StoreLockedError);
   await expect(destroyLevelStore(directory)).rejects.toThrow(StoreLockedError);
   await store.write([{ key: key(1), value: Buffer.of(1) }]);
+  await store.close();
+});
+
+test('an error of LevelDB spells its path correctly', async () => {
+  const options = { directory: join(directory, 'größe €') };
+  const store = await openLevelStore(options);
+  await expect(openLevelStore(options)).rejects.toThrow(/in use: .*größe €.LOCK/);
   await store.close();
 });
 
@@ -211,7 +217,7 @@ test.runIf(process.platform === 'linux')('a mapped table that is deleted can sti
   await first.write(Array.from({ length: 8 }, (_, i) => ({ key: key(i), value })));
   await first.close();
   // Opening makes one table of the write-ahead log. The engine maps it; who keeps it open is the store.
-  const store = await openLevelStore({ directory, engine: STOCK_ENGINE });
+  const store = await openLevelStore({ directory });
   const tables = () => openFilesIn(directory).filter((name) => name.endsWith('.ldb'));
   await expect.poll(tables, { timeout: 10_000 }).toHaveLength(1);
   await removeAll(/\.ldb$/);

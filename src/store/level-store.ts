@@ -4,28 +4,25 @@
  * An LSM tree, because index keys fall all over the key space and a B-tree would rewrite a page for each.
  * Every batch is synced: LevelDB's recovery skips damaged records, so after a power cut an unsynced position
  * key could be there while earlier batches are not. Whatever still gets lost in the middle, the marks tell
- * (write-marks.ts). Checksums find damaged bytes (stored-value.ts, level-engine.ts). On macOS the
+ * (write-marks.ts). Checksums find damaged bytes (stored-value.ts, read-verifier.ts). On macOS the
  * store depends on both: LevelDB's plain fsync does not flush the drive's cache there.
  */
 import { join } from 'node:path';
+import { type ChainedBatch, ClassicLevel } from 'classic-level';
 import { assert, compareBytes } from '../base/index.ts';
 import { createNodeDisk, createNodeRuntime, GradualDeletion, isDiskFull, sleep } from '../runtime/index.ts';
-import { messageOf } from './engine-message.ts';
 import { EngineSnapshots } from './engine-snapshots.ts';
-import { type LevelBatch, LevelBatches } from './level-batches.ts';
-import { asDamage, bestEngine, type LevelEngine } from './level-engine.ts';
+import { asDamage, openingError } from './level-errors.ts';
 import { ENCODINGS, type Level, type LevelParts, LevelSnapshot, readOne } from './level-reads.ts';
 import { clearRange } from './range-clearing.ts';
 import { type CompactedStore, compactRange, flush } from './range-compaction.ts';
-import { BlockVerifier, NO_VERIFIER } from './read-verifier.ts';
+import { ReadVerifier } from './read-verifier.ts';
 import {
   type Store,
   type StoreBatch,
   StoreDamagedError,
   StoreFailedError,
   type StoreFiles,
-  StoreLockedError,
-  StoreShortageError,
   type StoreSnapshot,
   StoreVersionError,
   type StoreWrite,
@@ -33,7 +30,6 @@ import {
 import { StoreLife } from './store-life.ts';
 import { toStored } from './stored-value.ts';
 import { ReplacedTables, removeLinks } from './table-links.ts';
-import { CAN_LIMIT_MAPPINGS, limitMappings } from './table-mappings.ts';
 import { TableSet } from './table-set.ts';
 import { readLiveTables, type TableFiles, verifyTables } from './table-verification.ts';
 import { lastMark, MARK_VALUE, markKey, RESERVED } from './write-marks.ts';
@@ -44,19 +40,18 @@ const MIB = 1024 * 1024;
 const TABLE_BYTES = 3 * MIB;
 /** A read decompresses a whole block. Smaller ones compress worse and cost compactions more system calls. */
 const BLOCK_BYTES = 4 << 10;
-/** An open table keeps its index and its filter in memory, or all its pages if it is mapped. */
-const OPEN_FILES = CAN_LIMIT_MAPPINGS ? 2000 : 74;
+/**
+ * An open table keeps its index and its filter in memory. LevelDB maps the first 1,000 of a process, whose
+ * cached pages then count as resident, and holds a descriptor for each of the others (decision 173).
+ */
+const OPEN_FILES = 2000;
 /** Files that are held open in order to be deleted gradually. */
 const GRADUAL_FILES = 128;
-/** The engine tells of ENOSPC, EDQUOT, EMFILE, ENFILE and ENOMEM in the system's words alone. */
-const SHORTAGE = /No space left on device|quota exceeded|Too many open files|Cannot allocate memory/;
-/** Node.js reports the same by code. */
-const SHORTAGE_CODES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOMEM'];
 const FORMAT_KEY = Buffer.concat([RESERVED, Buffer.from('format')]);
-/** Present once a value of LONG_VALUE_BYTES was written. A string of V8 holds at most 512 MiB. */
-const LONG_VALUES_KEY = Buffer.concat([RESERVED, Buffer.from('long values')]);
-const LONG_VALUE_BYTES = 64 * MIB;
 const SNAPSHOT_POLL_MS = 50;
+
+/** It copies each key and value at once, and is closed by its write. */
+type LevelBatch = ChainedBatch<Level, Uint8Array, Uint8Array>;
 
 export interface LevelStoreOptions {
   /** Made when missing, with its parents. */
@@ -72,8 +67,6 @@ export interface LevelStoreOptions {
   readonly writeBufferBytes?: number;
   /** Uncompressed blocks kept for reads. Default 8 MiB. */
   readonly cacheBytes?: number;
-  /** Default: the best for this platform. */
-  readonly engine?: LevelEngine;
 }
 
 /**
@@ -83,13 +76,10 @@ export interface LevelStoreOptions {
  */
 export async function openLevelStore(options: LevelStoreOptions): Promise<Store> {
   const files = { disk: createNodeDisk(), directory: options.directory };
-  const { ClassicLevel, verifiesBlocks, hasByteStrings } = options.engine ?? bestEngine();
-  // Before the engine opens: a compaction of the stock engine would give damaged bytes valid checksums.
-  await verifyTables(files)
-    .then(() => (verifiesBlocks ? undefined : limitMappings(files)))
-    .catch((error: unknown) => {
-      throw error instanceof StoreFailedError ? error : openingError(error, options.directory);
-    });
+  // Before LevelDB opens: a compaction would copy the damage, or abort the process at every start.
+  await verifyTables(files).catch((error: unknown) => {
+    throw error instanceof StoreFailedError ? error : openingError(error, options.directory);
+  });
   const level: Level = new ClassicLevel(options.directory, {
     ...ENCODINGS,
     writeBufferSize: options.writeBufferBytes ?? 16 * MIB,
@@ -112,13 +102,8 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<Store>
     // Old links were verified above.
     await removeLinks(files, 'all');
     const life = new StoreLife();
-    const tables = await TableSet.open(files, {
-      keepsLinks: !verifiesBlocks,
-      onDamage: (damage) => life.fail(damage),
-    });
-    const hasLongValues = reserved.some(([key]) => key.equals(LONG_VALUES_KEY));
-    const open = { level, life, tables, files, verifiesBlocks, hasByteStrings, hasLongValues };
-    store = new LevelStore(open, last);
+    const tables = await TableSet.open(files, (damage) => life.fail(damage));
+    store = new LevelStore({ level, life, tables, files }, last);
     tables.refresh();
     await tables.linked();
     await settleFormat(store, reserved, options);
@@ -134,22 +119,12 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<Store>
 /** Removes the files, damaged or not; no error when there are none. @throws StoreLockedError when open. */
 export async function destroyLevelStore(directory: string): Promise<void> {
   try {
-    await bestEngine().ClassicLevel.destroy(directory);
+    await ClassicLevel.destroy(directory);
     // Links go last: after a crash they may be the only evidence of damage.
     await removeLinks({ disk: createNodeDisk(), directory }, 'all');
   } catch (error) {
     throw openingError(error, directory);
   }
-}
-
-function openingError(error: unknown, directory: string): Error {
-  const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
-  const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;
-  const reason = cause instanceof Error ? messageOf(cause) : String(cause);
-  if (code === 'LEVEL_LOCKED') return new StoreLockedError(`${directory} is in use: ${reason}`, { cause });
-  const message = `${directory} cannot be opened: ${reason}`;
-  const isShortage = SHORTAGE.test(reason) || SHORTAGE_CODES.includes(code);
-  return new (isShortage ? StoreShortageError : StoreFailedError)(message, { cause });
 }
 
 async function readReserved(level: Level): Promise<[Buffer, Buffer][]> {
@@ -185,10 +160,9 @@ async function settleFormat(
   return store.writeFormat(formatVersion);
 }
 
-interface OpenLevel extends Pick<LevelParts, 'level' | 'life' | 'hasByteStrings' | 'hasLongValues'> {
+interface OpenLevel extends Pick<LevelParts, 'level' | 'life'> {
   readonly tables: TableSet;
   readonly files: TableFiles;
-  readonly verifiesBlocks: boolean;
 }
 
 class LevelStore implements Store {
@@ -199,7 +173,6 @@ class LevelStore implements Store {
   readonly #level: Level;
   readonly #life: StoreLife;
   readonly #turns = new WriteTurns();
-  readonly #batches: LevelBatches;
   /** Number of the last batch; see write-marks.ts. */
   #lastBatch: number;
   /** A write failed for lack of space. Until the store is reopened it takes no write, but can be read. */
@@ -209,10 +182,10 @@ class LevelStore implements Store {
   #closing: Promise<void> | undefined;
 
   constructor(open: OpenLevel, lastBatch: number) {
-    const { level, life, tables, files, verifiesBlocks } = open;
+    const { level, life, tables, files } = open;
     this.#parts = {
       ...open,
-      verifier: verifiesBlocks ? NO_VERIFIER : new BlockVerifier(tables, this.#runtime),
+      verifier: new ReadVerifier(tables, this.#runtime),
       snapshots: new Set(),
       engineSnapshots: new EngineSnapshots(level),
       plant: (keys, then) => this.#turns.take(() => this.#plant(keys).then(then)),
@@ -220,12 +193,8 @@ class LevelStore implements Store {
     };
     this.#level = level;
     this.#life = life;
-    this.#batches = new LevelBatches(level);
     this.#lastBatch = lastBatch;
-    this.#replaced = new ReplacedTables(files, tables, {
-      mapsTables: !verifiesBlocks,
-      onDamage: (damage) => life.fail(damage),
-    });
+    this.#replaced = new ReplacedTables(files, tables, (damage) => life.fail(damage));
     this.files = {
       damaged: life.damaged,
       sizeOf: (from, to) => this.#whileOpen(() => this.#sizeOf(from, to)),
@@ -265,7 +234,7 @@ class LevelStore implements Store {
   /** The engine copies what it is given at once, so nothing of a batch waits in our memory. */
   batch(): StoreBatch {
     this.#life.check();
-    let batch: LevelBatch | undefined = this.#batches.take();
+    let batch: LevelBatch | undefined = this.#level.batch();
     const end = (): LevelBatch => {
       const gathered = batch;
       assert(gathered !== undefined, 'a batch ends once');
@@ -277,13 +246,11 @@ class LevelStore implements Store {
         assert(batch !== undefined, 'a batch that has ended takes nothing');
         assert(key.length > 0, 'keys have at least one byte');
         assert(key[0] !== 0xff || compareBytes(key, RESERVED) < 0, 'keys sort below the reserved ones');
-        batch.set(key, value && toStored(key, value));
-        if (value === undefined || value.length < LONG_VALUE_BYTES) return;
-        this.#parts.hasLongValues = true;
-        batch.set(LONG_VALUES_KEY, MARK_VALUE);
+        if (value === undefined) batch.del(key);
+        else batch.put(key, toStored(key, value));
       },
       commit: async () => this.#commit(end()),
-      abandon: async () => this.#batches.giveBack(end()),
+      abandon: async () => end().close(),
     };
   }
 
@@ -341,17 +308,17 @@ class LevelStore implements Store {
 
   async #plant(keys: readonly Uint8Array[]): Promise<void> {
     this.#life.check();
-    const batch = this.#batches.take();
+    const batch = this.#level.batch();
     try {
       // No record has this key. It keeps the batch from being skipped as empty.
-      batch.set(RESERVED, undefined);
+      batch.del(RESERVED);
       for (let key of keys.filter((one) => compareBytes(one, RESERVED) < 0)) {
         while (this.get(key) !== undefined) key = Buffer.concat([key, Buffer.of(0)]);
-        batch.set(key, undefined);
+        batch.del(key);
       }
       await this.#apply(batch);
     } finally {
-      await this.#batches.giveBack(batch);
+      await batch.close();
     }
   }
 
@@ -370,8 +337,8 @@ class LevelStore implements Store {
   }
 
   async writeFormat(version: number): Promise<void> {
-    const batch = this.#batches.take();
-    batch.set(FORMAT_KEY, Buffer.from(String(version)));
+    const batch = this.#level.batch();
+    batch.put(FORMAT_KEY, Buffer.from(String(version)));
     await this.#commit(batch);
   }
 
@@ -380,21 +347,21 @@ class LevelStore implements Store {
     try {
       await this.#turns.take(() => this.#apply(batch));
     } finally {
-      await this.#batches.giveBack(batch);
+      await batch.close();
       this.#life.leave();
     }
   }
 
   async #apply(batch: LevelBatch): Promise<void> {
-    if (batch.bytes === 0) return;
+    if (batch.length === 0) return;
     // A batch that was waiting behind one that failed must not reach the disk: it would leave a hole.
     this.#life.checkFailure();
     if (this.#full !== undefined) throw this.#full;
     try {
       const n = this.#lastBatch + 1;
-      batch.set(markKey(n - 1), undefined);
-      batch.set(markKey(n), MARK_VALUE);
-      await this.#parts.engineSnapshots.during(() => batch.write());
+      batch.del(markKey(n - 1));
+      batch.put(markKey(n), MARK_VALUE);
+      await this.#parts.engineSnapshots.during(() => batch.write({ sync: true }));
       this.#lastBatch = n;
     } catch (error) {
       if (!isDiskFull(error)) throw this.#life.fail(asDamage(error));

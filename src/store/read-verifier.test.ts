@@ -6,10 +6,8 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { flipInTables, tablesIn } from '../../test/kit/bit-flips.ts';
 import { BlockingFile } from '../runtime/index.ts';
 import { openLevelStore, type Store, StoreDamagedError, scanBatches } from './index.ts';
-import { STOCK_ENGINE } from './level-engine.ts';
 import { FOOTER_BYTES, indexHandles, listedHandles } from './level-format.ts';
 
-const engine = STOCK_ENGINE;
 const root = mkdtempSync(join(tmpdir(), 'orrery-damage-'));
 const directory = join(root, 'copy');
 const noise = (seed: string, outputLength: number) =>
@@ -45,7 +43,7 @@ afterAll(() => rmSync(root, { recursive: true }));
 async function withCopy(use: (store: Store, tables: string[]) => Promise<void>) {
   rmSync(directory, { recursive: true, force: true });
   cpSync(join(root, 'original'), directory, { recursive: true });
-  const store = await openLevelStore({ directory, cacheBytes: 0, engine });
+  const store = await openLevelStore({ directory, cacheBytes: 0 });
   const tables = tablesIn(directory).filter((path) => readFileSync(path).length > 10_000);
   expect(tables).toHaveLength(2);
   await use(store, tables).finally(() => store.close());
@@ -143,7 +141,7 @@ test.runIf(process.platform === 'linux')('an idle store reports a table that is 
 
 test('a key that decay has hidden does not read as absent after a compaction has copied it', async () => {
   const age = hideWrites();
-  const options = { directory: join(root, 'compacted'), writeBufferBytes: 64 << 10, cacheBytes: 0, engine };
+  const options = { directory: join(root, 'compacted'), writeBufferBytes: 64 << 10, cacheBytes: 0 };
   const key = Buffer.from('balance');
   const first = await openLevelStore(options);
   await first.write([{ key, value: Buffer.of(1) }]);

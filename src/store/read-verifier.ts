@@ -1,5 +1,5 @@
 /**
- * Verifies the table blocks on which a read depends, for the stock engine (level-engine.ts).
+ * Verifies the table blocks on which a read depends. LevelDB does not verify their checksums.
  *
  * Blocks are verified before LevelDB reads them, because LevelDB aborts the process on some malformed ones.
  * Afterwards their files are checked for a change during the read. See decision 176.
@@ -33,17 +33,8 @@ interface Reach {
 
 const UNLIMITED: Reach = { records: Number.POSITIVE_INFINITY, bytes: Number.POSITIVE_INFINITY };
 
-export type ReadVerifier = Pick<BlockVerifier, 'get' | 'getMany' | 'verifySpan'>;
-
-/** For an engine that verifies blocks itself. */
-export const NO_VERIFIER: ReadVerifier = {
-  get: (_key, read) => read(),
-  getMany: (_keys, read) => read(),
-  verifySpan: async () => undefined,
-};
-
 /** Every method throws StoreDamagedError, or the disk's error. */
-export class BlockVerifier {
+export class ReadVerifier {
   readonly #tables: TableSet;
   readonly #runtime: Pick<Runtime, 'monotonicMs' | 'soon'>;
   #refreshedMs = Number.NEGATIVE_INFINITY;

@@ -1,5 +1,4 @@
 import { assert } from '../base/index.ts';
-import { messageOf } from './engine-message.ts';
 import { StoreDamagedError, StoreFailedError } from './store.ts';
 
 /** Whether a store may still be used, and by how many it is: what every engine has to keep count of. */
@@ -55,7 +54,7 @@ export class StoreLife {
 
   #failedError(): StoreFailedError {
     const cause = this.#failure?.cause;
-    const reason = cause instanceof Error ? messageOf(cause) : String(cause);
+    const reason = cause instanceof Error ? cause.message : String(cause);
     const Failure = cause instanceof StoreDamagedError ? StoreDamagedError : StoreFailedError;
     return new Failure(`the store failed: ${reason}`, { cause });
   }

@@ -9,8 +9,6 @@ export interface ScanRange {
   /** Exclusive. */
   readonly to: Uint8Array;
   readonly reverse?: boolean;
-  /** Most values have less than a kilobyte, which lets a store read them more cheaply. */
-  readonly hasShortValues?: boolean;
 }
 
 /** The store has failed: close and reopen it, and rebuild it if reopening fails. */

@@ -1,22 +1,15 @@
 /**
- * A compaction of the stock engine gives damaged bytes valid checksums, and deletes the table that showed the
+ * LevelDB's compaction gives damaged bytes valid checksums, and deletes the table that showed the
  * damage. A hard link, made by TableSet, keeps each table until it is verified again, also across a crash.
  */
 import { join } from 'node:path';
 import { SerialQueue } from '../base/index.ts';
 import { sleepInBackground } from '../runtime/index.ts';
 import { StoreDamagedError } from './store.ts';
-import { limitMappings } from './table-mappings.ts';
-import type { TableSet } from './table-set.ts';
+import type { DamageListener, TableSet } from './table-set.ts';
 import { LINK_SUFFIX, replacedTables, type TableFiles, verifyReplacedTable } from './table-verification.ts';
 
 const POLL_MS = 1000;
-
-interface ReplacedTablesOptions {
-  /** The engine maps tables, which table-mappings.ts limits as the store grows. */
-  readonly mapsTables: boolean;
-  readonly onDamage: (damage: StoreDamagedError) => void;
-}
 
 /** Verifies and frees the replaced tables of an open store, until it finds damage. */
 export class ReplacedTables {
@@ -26,10 +19,10 @@ export class ReplacedTables {
   readonly #passes = new SerialQueue();
   readonly #polling: Promise<void>;
 
-  constructor(files: TableFiles, tables: TableSet, options: ReplacedTablesOptions) {
+  constructor(files: TableFiles, tables: TableSet, onDamage: DamageListener) {
     this.#files = files;
     this.#tables = tables;
-    this.#polling = this.#poll(options);
+    this.#polling = this.#poll(onDamage);
   }
 
   /** Runs a pass now. The link to a damaged table stays, so the store cannot be opened again. */
@@ -53,13 +46,12 @@ export class ReplacedTables {
     await this.#polling;
   }
 
-  async #poll({ mapsTables, onDamage }: ReplacedTablesOptions): Promise<void> {
+  async #poll(onDamage: DamageListener): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
       try {
         await sleepInBackground(POLL_MS, signal);
         this.#tables.refresh();
-        if (mapsTables) await limitMappings(this.#files);
         await this.release();
       } catch (error) {
         // Another failure, such as a lack of descriptors, says nothing about the tables.

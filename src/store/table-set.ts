@@ -12,12 +12,8 @@ const INDEXES_MAX = 2000;
 /** Tables in key order that do not overlap. */
 export type Run = readonly TableFile[];
 
-interface TableSetOptions {
-  /** Gives each table a hard link (table-links.ts). */
-  readonly keepsLinks: boolean;
-  /** Hears of damage that another program does, without waiting for a read. */
-  readonly onDamage: (damage: StoreDamagedError) => void;
-}
+/** Hears of damage that the store finds in the background, without waiting for a read. */
+export type DamageListener = (damage: StoreDamagedError) => void;
 
 /**
  * Follows the manifest of an open LevelDB, to know the tables on which a read can depend. A replaced table
@@ -28,7 +24,7 @@ export class TableSet implements TableListener {
   runs: readonly Run[] = [];
   readonly #directory: string;
   readonly #manifest: BlockingFile;
-  readonly #options: TableSetOptions;
+  readonly #onDamage: DamageListener;
   readonly #tables = new Map<string, { readonly table: TableFile; readonly unwatch: Cancel }>();
   readonly #opened = new Set<TableFile>();
   readonly #loaded = new Set<TableFile>();
@@ -36,16 +32,16 @@ export class TableSet implements TableListener {
   #manifestBytes = 0;
   #linking = Promise.resolve();
 
-  static async open(files: TableFiles, options: TableSetOptions): Promise<TableSet> {
-    return new TableSet(files.directory, (await currentManifest(files)) ?? 'MANIFEST', options);
+  static async open(files: TableFiles, onDamage: DamageListener): Promise<TableSet> {
+    return new TableSet(files.directory, (await currentManifest(files)) ?? 'MANIFEST', onDamage);
   }
 
-  private constructor(directory: string, manifest: string, options: TableSetOptions) {
+  private constructor(directory: string, manifest: string, onDamage: DamageListener) {
     const file = BlockingFile.open(join(directory, manifest));
     if (file === undefined) throw new StoreDamagedError(`${directory} has lost its manifest`);
     this.#directory = directory;
     this.#manifest = file;
-    this.#options = options;
+    this.#onDamage = onDamage;
     this.#unwatchManifest = this.#watch(manifest, () => this.refresh());
   }
 
@@ -103,7 +99,6 @@ export class TableSet implements TableListener {
       table.verifyIfChanged();
     });
     this.#tables.set(record.name, { table, unwatch });
-    if (!this.#options.keepsLinks) return table;
     // The table may be gone already, and some file systems have no hard links.
     this.#linking = this.#linking.then(() => createHardLink(path, path + LINK_SUFFIX)).catch(() => undefined);
     return table;
@@ -120,7 +115,7 @@ export class TableSet implements TableListener {
         onChange();
       } catch (error) {
         // Another failure, such as a lack of descriptors, says nothing about the tables.
-        if (error instanceof StoreDamagedError) this.#options.onDamage(error);
+        if (error instanceof StoreDamagedError) this.#onDamage(error);
       }
     });
   }

@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { copyFile, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -12,7 +12,6 @@ import {
   type StoreSnapshot,
   scrubTables,
 } from './index.ts';
-import { STOCK_ENGINE } from './level-engine.ts';
 import { verifyTables } from './table-verification.ts';
 
 const KEY = Buffer.from('balance');
@@ -24,9 +23,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true }));
 
-/** Only the stock engine needs links. */
-const open = () =>
-  openLevelStore({ directory, cacheBytes: 0, writeBufferBytes: 64 << 10, engine: STOCK_ENGINE });
+const open = () => openLevelStore({ directory, cacheBytes: 0, writeBufferBytes: 64 << 10 });
 
 /** Writes or deletes KEY, and returns the table that the next opening makes of that. */
 async function writeTable(text: string | undefined): Promise<string> {
@@ -59,10 +56,16 @@ test.each([
 test('a table that a crash left unfinished is no damage, but a truncated one in use is', async () => {
   const table = await writeTable('value');
   await writeFile(join(directory, '000999.ldb'), 'half a block');
-  await writeFile(join(directory, '000998.ldb.link'), 'half a block');
   await (await open()).close();
   await truncate(table, 60);
   await expect(open()).rejects.toThrow(StoreDamagedError);
+});
+
+test.each([0, 60])('a replaced table that was cut to %i bytes is found on opening', async (size) => {
+  const link = join(directory, '000998.ldb.link');
+  await copyFile(await writeTable('value'), link);
+  await truncate(link, size);
+  await expect(open()).rejects.toThrow(/table 000998.ldb.link is damaged/);
 });
 
 test('compactions, compressed indexes and a manifest of many pages raise no false alarm', async () => {

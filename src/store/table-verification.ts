@@ -10,7 +10,6 @@ import {
   type BlockHandle,
   FOOTER_BYTES,
   indexHandles,
-  isFooter,
   isIntact,
   listedHandles,
   liveTables,
@@ -63,12 +62,8 @@ export async function verifyReplacedTable(
   pause?: () => Promise<void>,
 ): Promise<void> {
   try {
-    await withFile(files, name, async (file) => {
-      const size = await file.size();
-      const end = await file.read(Math.max(0, size - FOOTER_BYTES), FOOTER_BYTES);
-      // An interrupted compaction leaves a table without a footer, which was never in use.
-      if (isFooter(end)) await verifyTable(file, size, pause);
-    });
+    // Only a table that the manifest lists gets a link, so the file was complete.
+    await withFile(files, name, async (file) => verifyTable(file, await file.size(), pause));
   } catch (error) {
     if (!(error instanceof StoreDamagedError)) throw error;
     // A link that is gone has been verified meanwhile, and its file may have been truncated since.
@@ -139,6 +134,7 @@ async function withFile<T>(
 }
 
 async function verifyTable(file: DiskFile, size: number, pause?: () => Promise<void>): Promise<void> {
+  if (size < FOOTER_BYTES) throw new StoreDamagedError('the file is cut short');
   let buffered: Buffer = Buffer.alloc(0);
   let start = 0;
   const read = async ({ offset, length }: BlockHandle) => {

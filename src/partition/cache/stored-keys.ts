@@ -79,11 +79,7 @@ export class StoredKeys {
   async #fill(filter: BloomFilter): Promise<void> {
     const { store, number } = this.#options;
     const snapshot = store.snapshot();
-    const cursor = snapshot.scan({
-      from: boundKey(number, 'k'),
-      to: kindEnd(number, 'k'),
-      hasShortValues: true,
-    });
+    const cursor = snapshot.scan({ from: boundKey(number, 'k'), to: kindEnd(number, 'k') });
     try {
       while (!this.#isComplete) {
         const pairs = await cursor.next(KEYS_AT_ONCE);

@@ -243,7 +243,6 @@ async function* writesOf(
   const range = {
     from: writeKey(noItem, { origin, n: first }),
     to: writeKey(noItem, { origin, n: last + 1 }),
-    hasShortValues: true,
   };
   let write: IndexedWrite | undefined;
   for await (const records of scanBatches(snapshot, range)) {

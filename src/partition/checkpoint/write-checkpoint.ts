@@ -79,10 +79,8 @@ async function* recordsOf(
   // Kind `c` describes the order of this region's log, which a copy does not share.
   const sections = [
     scanBatches(snapshot, { from: partitionBounds(number).from, to: boundKey(number, 'c') }),
-    scanBatches(snapshot, { from: kindEnd(number, 'c'), to: kindEnd(number, 'd') }),
-    scanBatches(snapshot, { from: kindEnd(number, 'd'), to: boundKey(number, 'x'), hasShortValues: true }),
-    scanBatches(snapshot, { from: boundKey(number, 'x'), to: boundKey(number, 'z') }),
-    scanBatches(later, { from: boundKey(number, 'z'), to: kindEnd(number, 'z'), hasShortValues: true }),
+    scanBatches(snapshot, { from: kindEnd(number, 'c'), to: boundKey(number, 'z') }),
+    scanBatches(later, { from: boundKey(number, 'z'), to: kindEnd(number, 'z') }),
   ];
   try {
     for (const section of sections) {

@@ -132,7 +132,7 @@ async function readLeftovers(
 ): Promise<StoredLeftovers> {
   const from = after === undefined ? boundKey(partition, 'u') : unsettledKey(partition, `${after}\0`);
   const snapshot = store.snapshot();
-  const cursor = snapshot.scan({ from, to: kindEnd(partition, 'u'), hasShortValues: true });
+  const cursor = snapshot.scan({ from, to: kindEnd(partition, 'u') });
   try {
     const pairs = await cursor.next(CHUNK);
     return pairs.map(([record, value]) => {

@@ -49,7 +49,7 @@ export async function* scanKeys(
   const { number } = partition;
   const snapshot = store.snapshot();
   const loader = new DocumentLoader(partition, snapshot);
-  const range = { from: stateKey(number, from), to: stateKey(number, to), reverse, hasShortValues: true };
+  const range = { from: stateKey(number, from), to: stateKey(number, to), reverse };
   const cursor = snapshot.scan(range);
   // A function of its own: the generator's locals would outlive the batch, and be promoted by the collector.
   const readBatch = async (): Promise<{ rows: KeyedText[]; isLast: boolean }> => {
