@@ -49,7 +49,7 @@ for (let round = 0; round < 5; round++) {
     const snapshot = store.snapshot();
     await scan(snapshot, 0, RECORDS);
     for (const [row, [, calls, read]] of READS.entries()) {
-      // The stock engine trusts a verified block for a second, from which no row must profit.
+      // The store trusts a verified block for a second, from which no row must profit.
       await new Promise((resolve) => setTimeout(resolve, 1000));
       const before = process.cpuUsage();
       for (let call = 0; call < calls; call++) await read(snapshot);
