@@ -15,7 +15,7 @@ export function asDamage(error: unknown): unknown {
   return isDamage ? new StoreDamagedError(`LevelDB reports "${error.message}"`, { cause: error }) : error;
 }
 
-/** Why the store in `directory` cannot be opened: it is locked, the system lacks resources, or it has failed. */
+/** Why the store cannot be opened: it is locked, the system lacks resources, or it has failed. */
 export function openingError(error: unknown, directory: string): Error {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { afterAll, expect, test, vi } from 'vitest';
 import { accountResourceId } from '../../src/api/protocol/index.ts';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
-import { listenTcp } from '../../src/runtime/index.ts';
+import { freeAddress } from './kit/free-address.ts';
 import { LAUNCH, ServerProcess } from './kit/server-process.ts';
 import { SqlClient } from './kit/sql-client.ts';
 
@@ -29,15 +29,6 @@ function launch([command, ...flags]: string[], env = {}): ServerProcess {
 async function run(args: string[], env = {}): Promise<string> {
   const command = launch(args, env);
   return `${(await command.exited).code} ${command.stderr}`.trim();
-}
-
-async function freeAddress(): Promise<string> {
-  // Below the range that other tests get for port 0.
-  const address = { host: '127.0.0.1', port: 12_000 + Math.floor(Math.random() * 8_000) };
-  return listenTcp(address, (socket) => socket.destroy()).then(
-    ({ port, close }) => close().then(() => `127.0.0.1:${port}`),
-    freeAddress,
-  );
 }
 
 const clientOf = async (server: ServerProcess) =>

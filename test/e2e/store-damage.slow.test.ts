@@ -58,5 +58,5 @@ test.each([
   expect((await ask(client)).status).toBe(503);
   await expect.poll(async () => (await client.read(DOCS, ID)).status, { timeout: 30_000 }).not.toBe(503);
   expect((await client.read(DOCS, ID)).json.balance).toBe(BALANCE);
-  expect(server.stderr).toMatch(/does not match its checksum|block checksum mismatch/);
+  expect(server.stderr).toContain('does not match its checksum');
 });
