@@ -1,44 +1,41 @@
+/** The newest release: directory format 4, account log 2, entries with transaction parts and retry records. */
 import { readFileSync, rmSync } from 'node:fs';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { unpack } from '../../test/fixtures/recorded-data.ts';
-import { change, clientsOf, insert, observe } from '../fixtures/five-apis.ts';
-import { FaultClient } from '../harness/fault-client.ts';
-import { makeDataFolder, runCommand, ServerProcess } from '../harness/server-process.ts';
+import { sendRetryable } from '../fixtures/pending-writes.ts';
+import { expectWhole, openAt, restored } from '../fixtures/reopened.ts';
+import { backupFormats, hasAccountFormat2 } from '../fixtures/stored-formats.ts';
+import { observeBank, transfer } from '../fixtures/transactions.ts';
+import { makeDataFolder } from '../harness/server-process.ts';
 
-const fixture = (kind: string) => new URL(`../../test/fixtures/f91c152-${kind}.json.br`, import.meta.url);
+const fixture = (kind: string) => new URL(`../../test/fixtures/e3676b7d-${kind}.json.br`, import.meta.url);
 
-/** Both regions answer as the released build did, and then replicate new writes. */
-async function expectWhole(data: string, recorded) {
-  const server = await ServerProcess.start({ data });
-  const [one, two] = server.regions.map(clientsOf);
-  onTestFinished(async () => {
-    await Promise.all([one.close(), two.close()]);
-    await server.dispose();
-  });
-  for (const region of [one, two]) expect(await observe(region)).toEqual(recorded);
-
-  for (const n of [30, 31]) await insert(one, n);
-  await change(one, 3);
-  await new FaultClient(server.management).quiesce();
-  const later = await observe(two);
-  expect(Object.values(later).map(({ all }) => all.length)).toEqual([27, 27, 27, 27, 27]);
-  expect(later.cassandra.counters).toEqual([{ pk: 'p0', total: '5' }]);
-  expect(await observe(one)).toEqual(later);
+async function expectWholeWithBank(data: string, { answers, bank }) {
+  const account = await openAt(data);
+  const [one, two] = account.regions;
+  for (const region of [one, two]) expect(await observeBank(region)).toEqual(bank);
+  await transfer(one, 100);
+  await expectWhole(account, answers);
+  expect((await observeBank(two)).accounts.map(({ total }) => total)).toEqual([-136, 136]);
 }
 
-test('a data directory of f91c152 serves all five APIs, with and without its stores', async () => {
+test('a data directory of e3676b7d serves all five APIs, with and without its stores', async () => {
   const data = await makeDataFolder();
   const recorded = unpack(fixture('data'), data);
-  expect(readFileSync(`${data}/format`, 'utf8')).toBe('3\n');
+  expect([readFileSync(`${data}/format`, 'utf8'), hasAccountFormat2(data)]).toEqual(['4\n', true]);
   for (const store of ['store', 'shards/1/store'])
     rmSync(`${data}/regions/Two/${store}`, { recursive: true });
-  await expectWhole(data, recorded);
+  await expectWholeWithBank(data, recorded);
 });
 
-test('a backup of f91c152 restores all five APIs', async () => {
-  const [backup, data] = [await makeDataFolder(), await makeDataFolder()];
-  const recorded = unpack(fixture('backup'), backup);
-  const { code, stderr } = await runCommand(['restore', '--from', backup, '--data', data]);
-  expect(code, stderr).toBe(0);
-  await expectWhole(data, recorded);
+test('a backup of e3676b7d restores all five APIs, and its retry records', async () => {
+  const { backup, data, recorded } = await restored(fixture('backup'));
+  expect(await backupFormats(backup)).toEqual({ catalog: 2, hasParts: true, hasRetryRecords: true });
+
+  const early = await openAt(data, recorded.writtenMs + 60_000);
+  for (const region of early.regions)
+    for (const [round, first] of recorded.replies.entries())
+      expect(await sendRetryable(region, round)).toEqual(first);
+  await early.stop();
+  await expectWholeWithBank(data, recorded);
 });

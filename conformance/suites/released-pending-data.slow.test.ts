@@ -1,6 +1,6 @@
 /** Directory format 4 and backup format 2: retry records, merge state, compacted segments, announced trims. */
 import { readFileSync, rmSync } from 'node:fs';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { unpack } from '../../test/fixtures/recorded-data.ts';
 import {
   clientsOf,
@@ -10,25 +10,12 @@ import {
   sendRetryable,
   upsert,
 } from '../fixtures/pending-writes.ts';
-import { FaultClient } from '../harness/fault-client.ts';
-import { makeDataFolder, runCommand, ServerProcess } from '../harness/server-process.ts';
+import { openAt } from '../fixtures/reopened.ts';
+import { makeDataFolder, runCommand } from '../harness/server-process.ts';
 
 const MINUTE_MS = 60_000;
 const YEAR_MS = 365 * 24 * 60 * MINUTE_MS;
 const fixture = (kind: string) => new URL(`../../test/fixtures/2a84dbc7-${kind}.json.br`, import.meta.url);
-
-/** Starts a server whose clock shows `nowMs`, since retry records expire. */
-async function openAt(data: string, nowMs: number) {
-  const clock = `const now = Date.now; Date.now = () => now() + ${nowMs - Date.now()};`;
-  const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(clock)}` };
-  const server = await ServerProcess.start({ data, env });
-  const regions = server.regions.map(clientsOf);
-  onTestFinished(async () => {
-    await Promise.all(regions.map(({ close }) => close()));
-    await server.dispose();
-  });
-  return { regions, quiesce: () => new FaultClient(server.management).quiesce() };
-}
 
 /** Every region converges as the released build did, and the merged counters go on counting. */
 async function expectWhole({ regions, quiesce }, answers) {
@@ -60,7 +47,7 @@ test('a data directory of 2a84dbc7 merges its upserts and recognizes retries, wi
   expect(recorded.answers.byIndex.map(({ n }) => n)).toEqual([22, 122, 22]);
   rmSync(`${data}/regions/Two/store`, { recursive: true });
 
-  const account = await openAt(data, recorded.writtenMs + MINUTE_MS);
+  const account = await openAt(data, recorded.writtenMs + MINUTE_MS, clientsOf);
   await expectWhole(account, recorded.answers);
   await expectRetriesRecognized(account, recorded);
 });
@@ -69,7 +56,7 @@ test('a data directory of 2a84dbc7 opens whole after its retry records and reten
   const data = await makeDataFolder();
   const { writtenMs, answers } = unpack(fixture('data'), data);
   rmSync(`${data}/regions/One/store`, { recursive: true });
-  await expectWhole(await openAt(data, writtenMs + YEAR_MS), answers);
+  await expectWhole(await openAt(data, writtenMs + YEAR_MS, clientsOf), answers);
 });
 
 test('a pruned backup of 2a84dbc7 restores its upserts and retry records', async () => {
@@ -81,7 +68,7 @@ test('a pruned backup of 2a84dbc7 restores its upserts and retry records', async
   const { code, stderr } = await restore();
   expect(code, stderr).toBe(0);
 
-  const account = await openAt(data, recorded.writtenMs + MINUTE_MS);
+  const account = await openAt(data, recorded.writtenMs + MINUTE_MS, clientsOf);
   await expectWhole(account, recorded.answers);
   await expectRetriesRecognized(account, recorded);
 });
