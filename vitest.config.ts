@@ -1,6 +1,5 @@
 import { defineConfig } from 'vitest/config';
-import { FailedTests } from './scripts/failed-tests.js';
-import { SlowestFiles } from './scripts/slowest-files.js';
+import { TestResults } from './scripts/test-results.js';
 import { tiered } from './test/tiers.ts';
 
 const project = (name: string, include: string[], extra: Record<string, unknown> = {}) => ({
@@ -21,9 +20,9 @@ const LARGE_YOUNG_GENERATION = ['--min-semi-space-size=16', '--max-semi-space-si
 // Each kind of test has its own files and time limit; see CONTRIBUTING.md.
 export default defineConfig({
   test: {
-    // By itself the runner leaves one core to itself: half of two.
+    // By default Vitest leaves one core idle, which is half of a machine with two.
     maxWorkers: '100%',
-    reporters: ['default', new SlowestFiles(), new FailedTests()],
+    reporters: ['default', new TestResults()],
     projects: [
       // Generous: what hangs is found all the same, and a loaded machine fails nothing.
       project('unit', ['src/**/*.test.ts', 'test/{integration,semantics,checkers}/**/*.test.ts'], {

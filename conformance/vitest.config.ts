@@ -2,8 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { FailedTests } from '../scripts/failed-tests.js';
-import { SlowestFiles } from '../scripts/slowest-files.js';
+import { TestResults } from '../scripts/test-results.js';
 import { slowTierOnly, tiered } from '../test/tiers.ts';
 import { NAMESPACE_POOL } from './chaos/namespace-pool.ts';
 
@@ -54,7 +53,7 @@ export default defineConfig(({ mode }) => ({
   test: {
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
-    reporters: ['default', new SlowestFiles(), new FailedTests()],
+    reporters: ['default', new TestResults()],
     projects: [
       project('conformance', tiered(['suites/**/*.test.ts'], BOTH_WAYS), {
         globalSetup,

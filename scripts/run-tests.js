@@ -1,15 +1,31 @@
-// `node scripts/run-tests.js quick|slow` runs one tier of the tests (see test/tiers.ts), stage by stage, and
-// prints the time of each and the failed tests. Only a failed build stops the later stages.
+// `node scripts/run-tests.js quick|slow` runs one tier of the tests (see test/tiers.ts). It prints a line for
+// each stage and then a summary, and keeps the stages' own output in files. Only a failed build stops it early.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { constants, getPriority, setPriority, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { constants, getPriority, setPriority } from 'node:os';
+import { summaryOf } from './test-summary.js';
 
-const SUITES = ['test:unit', 'test:e2e', 'test:conformance', 'test:sim-stories'];
+const VITEST = 'npx vitest run';
+const BUILD = { name: 'build', title: 'types and build', script: 'build' };
+const LINT = { name: 'lint', title: 'lint', script: 'lint' };
+const SUITES = [
+  { name: 'unit', title: 'unit and integration tests', script: 'test:unit', vitest: VITEST },
+  { name: 'e2e', title: 'end-to-end tests', script: 'test:e2e', vitest: VITEST },
+  {
+    name: 'clients',
+    title: 'official clients',
+    script: 'test:conformance',
+    vitest: 'npm test --prefix conformance --',
+  },
+  { name: 'stories', title: 'simulated stories', script: 'test:sim-stories', vitest: VITEST },
+];
+const seeds = (script) => ({ name: 'seeds', title: 'simulator seeds', script });
+
+/** The stages `beside` read no real clock, so they run at a low priority while tests of real processes wait. */
 const TIERS = {
-  quick: { stages: ['lint', ...SUITES], seeds: 'sim -- --seeds 24 --scale brief --jobs 1' },
-  slow: { stages: SUITES, seeds: 'test:sim-seeds' },
+  quick: { budgetSeconds: 240, beside: [LINT, seeds('sim -- --seeds 6 --scale brief --jobs 1')] },
+  slow: { budgetSeconds: 1200, beside: [seeds('test:sim-seeds')] },
 };
 
 const [tier, ...extra] = process.argv.slice(2);
@@ -18,52 +34,46 @@ if (!Object.hasOwn(TIERS, tier) || extra.length > 0) {
   process.exit(2);
 }
 
-/** @type {{ stage: string, seconds: number, isPassed: boolean }[]} */
+const folder = `node_modules/.cache/orrery-tests/${tier}`;
+rmSync(folder, { recursive: true, force: true });
+mkdirSync(folder, { recursive: true });
+
+/** @type {import('./test-summary.js').StageResult[]} */
 const results = [];
 
-const folder = mkdtempSync(join(tmpdir(), 'orrery-tests-'));
-process.on('exit', () => rmSync(folder, { recursive: true }));
-const failuresPath = join(folder, 'failures.txt');
-writeFileSync(failuresPath, '');
-
-/**
- * @param {string} stage an npm script with its arguments
- * @param {import('node:child_process').StdioOptions} stdio
- */
-function start(stage, stdio = 'inherit') {
+/** Runs an npm script with its arguments, and resolves with whether it passed. */
+async function run({ name, title, script, vitest }, priority = getPriority()) {
   const startMs = performance.now();
-  const env = { ...process.env, TEST_TIER: tier, TEST_FAILURES: failuresPath };
-  const child = spawn(process.execPath, [process.env.npm_execpath, 'run', ...stage.split(' ')], {
-    stdio,
-    env,
+  const [logPath, resultsPath] = [`${folder}/${name}.log`, `${process.cwd()}/${folder}/${name}.jsonl`];
+  writeFileSync(resultsPath, '');
+  const log = openSync(logPath, 'w');
+  const child = spawn(process.execPath, [process.env.npm_execpath, 'run', '--silent', ...script.split(' ')], {
+    stdio: ['ignore', log, log],
+    env: { ...process.env, TEST_TIER: tier, TEST_RESULTS: resultsPath, NO_COLOR: '1' },
   });
-  const passed = once(child, 'close').then(([code]) => {
-    results.push({ stage, seconds: (performance.now() - startMs) / 1000, isPassed: code === 0 });
-    return code === 0;
-  });
-  return { child, passed };
+  setPriority(child.pid, Math.max(getPriority(), priority));
+  const [code] = await once(child, 'close');
+  closeSync(log);
+  const isPassed = code === 0;
+  const lines = readFileSync(resultsPath, 'utf8').split('\n').slice(0, -1);
+  const files = lines.map((line) => JSON.parse(line));
+  results.push({ command: `npm run ${script}`, vitest, isPassed, log: readFileSync(logPath, 'utf8'), files });
+  const seconds = ((performance.now() - startMs) / 1000).toFixed(0).padStart(5);
+  console.log(`${isPassed ? 'passed' : 'FAILED'} ${seconds} s  ${title}`);
+  return isPassed;
 }
 
-if (!(await start('build').passed)) process.exit(1);
+async function runEach(stages, priority) {
+  for (const stage of stages) await run(stage, priority);
+}
 
-// The simulator uses no real clock, so it can run at a low priority while tests of real processes wait.
-const simulator = start(TIERS[tier].seeds, ['ignore', 'pipe', 'pipe']);
-setPriority(simulator.child.pid, Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
-const output = [];
-for (const stream of [simulator.child.stdout, simulator.child.stderr])
-  stream.on('data', (chunk) => output.push(chunk));
+const { budgetSeconds, beside } = TIERS[tier];
+console.log(
+  `The ${tier} tier should take under ${budgetSeconds / 60} minutes. Its full output goes to ${folder}.`,
+);
+if (tier === 'quick') console.log('It leaves out the slow tier: npm run test:slow');
+if (await run(BUILD))
+  await Promise.all([runEach(SUITES), runEach(beside, constants.priority.PRIORITY_BELOW_NORMAL)]);
 
-for (const stage of TIERS[tier].stages) await start(stage).passed;
-
-console.log('Waiting for the simulator, which ran beside these stages');
-await simulator.passed;
-process.stdout.write(Buffer.concat(output));
-
-const failures = readFileSync(failuresPath, 'utf8');
-if (failures !== '') console.log(`\nFailed tests:\n${failures}`);
-
-console.log(`\nThe ${tier} tier took ${Math.round(performance.now() / 1000)} s:`);
-for (const { stage, seconds, isPassed } of results)
-  console.log(`${seconds.toFixed(0).padStart(6)} s  ${isPassed ? 'passed' : 'FAILED'}  npm run ${stage}`);
-if (tier === 'quick') console.log('Not run: the slow tier (npm run test:slow), which .ci/run includes.');
+console.log(summaryOf(results, { seconds: performance.now() / 1000, budgetSeconds }).join('\n'));
 if (results.some(({ isPassed }) => !isPassed)) process.exitCode = 1;

@@ -1,6 +1,4 @@
 import { defineConfig } from 'vitest/config';
-import { FailedTests } from '../../../scripts/failed-tests.js';
-import { SlowestFiles } from '../../../scripts/slowest-files.js';
 
 /** The short form: one file for each API, for access and for the provider. */
 const SHORT = [
@@ -24,7 +22,6 @@ export default defineConfig({
     setupFiles: 'harness/clean-up.ts',
     env: { TEST_SDK: 'newest' },
     server: { deps: { external: [/\/dist\//] } },
-    reporters: ['default', new SlowestFiles(), new FailedTests()],
     isolate: false,
     maxWorkers: 3,
     expect: { poll: { timeout: 30_000 } },
