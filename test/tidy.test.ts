@@ -341,10 +341,17 @@ test('no dead file: each is reached from the command line, or from tests other t
   for (const file of tests) visit(file.path);
   for (const file of sources) {
     if (!file.path.endsWith('.test.ts')) continue;
-    const own = file.path.replace(/\.test\.ts$/, '.ts');
+    const own = file.path.replace(/(\.slow)?\.test\.ts$/, '.ts');
     for (const { target } of file.imports) if (target !== undefined) visit(target, own);
   }
   expect(product.map((file) => file.path).filter((path) => !reached.has(path))).toEqual([]);
+});
+
+test('every module has tests in the quick tier', () => {
+  const quick = [...sources, ...tests].filter(({ path }) => /(?<!\.slow)\.test\.ts$/.test(path));
+  const tested = new Set(quick.map(({ path }) => boundaryOf(path).split('/')[0]));
+  // This file tests the catalogue of errors.
+  expect(ORDER.filter((module) => !tested.has(module))).toEqual(['errors']);
 });
 
 describe('pages', () => {
