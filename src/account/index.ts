@@ -2,6 +2,14 @@
 
 export { accountDocument, type RegionEndpoint } from './account-document.ts';
 export type { AccountLookups } from './account-view.ts';
+export {
+  CLUSTER_VERSION,
+  CLUSTER_VERSION_MIN,
+  clusterVersionOf,
+  namesOfVersion,
+  raiseClusterVersion,
+  type Versioned,
+} from './cluster-version.ts';
 export { accessOf } from './commands/access.ts';
 export { applyCommand } from './commands/apply-command.ts';
 export type { Command, CommandResult, RangePosition } from './commands/command.ts';
@@ -36,7 +44,6 @@ export {
   owesReport,
   writesUnder,
 } from './dropped-containers.ts';
-export { enableFeatures, FEATURES, hasFeature, lackedFeatures } from './features.ts';
 export { type AccountPlan, initialAccountState } from './initial-state.ts';
 export { isHiddenDatabase, isProbeContainer, PROBE_PATH, userContainers } from './probe-container.ts';
 export {
@@ -106,7 +113,6 @@ export type {
   ConsistencyLevel,
   ContainerRecord,
   DatabaseRecord,
-  Feature,
   FormerName,
   MergeRecord,
   OfferRecord,

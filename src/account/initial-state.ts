@@ -1,9 +1,9 @@
 import { assert } from '../base/index.ts';
 import { ORIGIN_MAX } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
+import { CLUSTER_VERSION, namesOfVersion } from './cluster-version.ts';
 import { NO_FENCING } from './commands/fencing.ts';
 import { CONSISTENCY_LEVELS, checkConsistencyPolicy } from './consistency-policy.ts';
-import { FEATURES } from './features.ts';
 import type { AccountState, Topology } from './state.ts';
 import { wholeQuorum } from './topology/quorum.ts';
 import { checkTopology } from './topology/topology.ts';
@@ -44,7 +44,7 @@ export function initialAccountState(plan: AccountPlan): AccountState {
     revision: 0,
     id: plan.id,
     tokenSecret: plan.tokenSecret,
-    features: FEATURES,
+    features: namesOfVersion(CLUSTER_VERSION),
     epoch: 1,
     multipleWriteRegions: plan.multipleWriteRegions,
     // Bounds below the published minimum were permitted by whoever made the plan.

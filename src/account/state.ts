@@ -241,8 +241,8 @@ export interface AccountState {
   readonly tokenSecret: string;
   /** Of a restored account: the original's `tokenSecret`, so that revoked keys stay revoked. */
   readonly keySecret?: string;
-  /** Absent from the accounts of older releases; see features.ts. */
-  readonly features?: readonly Feature[];
+  /** The stored form of the cluster version; read it through `clusterVersionOf`. */
+  readonly features?: readonly string[];
   /** The membership epoch: increases when the set of origins changes. Also the session token version. */
   readonly epoch: number;
   readonly multipleWriteRegions: boolean;
@@ -283,9 +283,9 @@ export interface AccountState {
   readonly shardCount?: number;
   /** Only in a shard's view: see ShardRecord. */
   readonly logGroup?: string;
-  /** The only move, before the feature `shardGrowth`. Undefined until the first move begins. */
+  /** Undefined until the first move begins, and then null. Below cluster version 1, the only move. */
   readonly move?: MoveRecord | null;
-  /** With that feature: at most one for each shard. Read both fields through `movesOf`. */
+  /** At most one for each shard. Read both fields through `movesOf`. */
   readonly moves?: readonly MoveRecord[];
   /** Whether partitions move by themselves to even out the shards; true if undefined. */
   readonly balancing?: boolean;
@@ -333,33 +333,3 @@ export interface WriterTerm {
   /** The length of each partition's log at the failover, by partition number. */
   readonly afterLsns: Readonly<Record<PartitionNumber, number>>;
 }
-
-export type Feature =
-  | 'retryRecords'
-  | 'sessionRouting'
-  | 'mongoCatalog'
-  | 'mergingUpserts'
-  | 'divisibleUpserts'
-  | 'attemptFences'
-  | 'jointCommits'
-  | 'jointSnapshots'
-  | 'controlPlane'
-  | 'releaseGate'
-  | 'tenants'
-  | 'shardGrowth'
-  | 'objectRows'
-  | 'logGroups'
-  | 'registrars'
-  | 'hiddenCollections'
-  | 'mergedMoves'
-  | 'spanningCollections'
-  | 'shardBudgets'
-  | 'reservations'
-  | 'wideFeeds'
-  | 'logLimit'
-  | 'sortedIndexes'
-  | 'elementEdits'
-  | 'exactPatches'
-  | 'largeItems'
-  | 'cqlSchemas'
-  | 'exactIntegers';

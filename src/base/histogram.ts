@@ -76,6 +76,6 @@ export interface HistogramSnapshot {
   /** One for each bound, and a last one for what exceeds them all; each counts its class alone. */
   readonly counts: readonly number[];
   readonly sum: number;
-  /** The same values by `FINE_BOUNDS`, up to the highest. Absent without `isFine`, and from older nodes. */
+  /** The same values by `FINE_BOUNDS`, up to the highest. Absent without `isFine`. */
   readonly fine?: readonly number[] | undefined;
 }

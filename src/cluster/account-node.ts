@@ -2,15 +2,15 @@
 
 import {
   type AccountState,
+  CLUSTER_VERSION,
+  clusterVersionOf,
   DEFAULT_LOG_GROUP,
   type Directory,
   DirectoryReplica,
-  FEATURES,
   findRegion,
-  hasFeature,
   isGone,
-  lackedFeatures,
   logGroupsOf,
+  namesOfVersion,
   type RegionEndpoint,
   servingRegions,
   writeRegionFor,
@@ -34,7 +34,7 @@ import { type Member, Members } from './members.ts';
 import { PeerWatch } from './membership/peer-watch.ts';
 import { NodeFaults } from './node-faults.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
-import { demandFeatures, readableAccount } from './release-gate.ts';
+import { canRead, demandVersion, isOutdated, readableAccount, refuseOutdated } from './release-gate.ts';
 import { RegionApiNodes } from './routing/api-nodes.ts';
 import { ClientRouter } from './routing/client-router.ts';
 import { NodeShards } from './routing/node-shards.ts';
@@ -70,6 +70,7 @@ export interface AccountNodeOptions
   readonly onRouteChange?: () => void;
 }
 
+const FEATURES = namesOfVersion(CLUSTER_VERSION);
 const RECONCILE_MS = 250;
 /** After a tenant's failure on this node, its standbys get this long to take over. */
 const RETRY_MS = 10_000;
@@ -93,6 +94,7 @@ export class AccountNode {
   readonly #placement: NodeShards;
   readonly #apiNodes: RegionApiNodes;
   readonly #balancer: ShardBalancer;
+  #directory: Directory | undefined;
   #access: AccountAccess | undefined;
   /** Settles when the shards that were closed last have stopped. */
   #closing: Promise<unknown> = Promise.resolve();
@@ -176,7 +178,6 @@ export class AccountNode {
       account: () => this.account,
       shard: () => this.#placement.front(),
       leader: () => this.#placement.firstLeader(),
-      spreadsMongo: () => this.#apiNodes.isEnabled,
       writer: () => (this.writesElsewhere ? this.#firstRegionLeader() : undefined),
       runsApis: (node) => this.#apiNodes.all().includes(node),
       isGone: () => this.account !== undefined && isGone(this.account, region),
@@ -185,9 +186,18 @@ export class AccountNode {
     this.#loop = new Loop(runtime, RECONCILE_MS, () => this.#reconcile(), report);
   }
 
-  /** The node's copy; undefined until a new node has reached the coordinator. */
+  /** The node's copy. Undefined, so that the node serves nothing, while it has none or an outdated one. */
   get directory(): Directory | undefined {
-    return this.#link.account;
+    const copy = this.#link.account;
+    // The version never falls, so the usual request does not ask.
+    if (this.#directory === undefined && copy !== undefined && !isOutdated(copy.state))
+      this.#directory = copy;
+    return this.#directory;
+  }
+
+  /** The account on the node's disk, even an outdated one. */
+  get storedAccount(): AccountState | undefined {
+    return this.#link.account?.state;
   }
 
   get account(): AccountState | undefined {
@@ -280,8 +290,8 @@ export class AccountNode {
       saved,
       isSupervised: supervision !== undefined,
       self: () => this.#self(),
-      admits: (member) => lackedFeatures(this.account ?? {}, member).length === 0,
-      hasRegistrars: () => hasFeature(this.account ?? {}, 'registrars'),
+      admits: (member) => canRead(this.account, clusterVersionOf(member)),
+      hasAccount: () => this.account !== undefined,
       onChange: () => this.#membersChanged(),
     });
   }
@@ -296,11 +306,11 @@ export class AccountNode {
       askApi: this.#apiNodes.serve,
       gossip: (caller) => {
         this.members.hear(caller);
-        demandFeatures(this.account, caller);
+        demandVersion(this.account, clusterVersionOf(caller));
         return this.members.own();
       },
       list: (call) => {
-        demandFeatures(this.account, call.registrar);
+        demandVersion(this.account, clusterVersionOf(call.registrar));
         return this.members.takeList(call);
       },
       status: (shard) => leased(shard)?.status(),
@@ -380,8 +390,8 @@ export class AccountNode {
   /** Keeps the shards in step with the region's origin. */
   async #reconcile(): Promise<void> {
     const { shared, supervision } = this.#options;
-    const { account } = this.#link;
-    if (account === undefined) return;
+    const account = this.directory;
+    if (account === undefined) return refuseOutdated(this.members.live());
     await this.#closing;
     const origin = findRegion(account.state, shared.region)?.origin;
     if (origin !== this.#origin) await this.#closeShards();

@@ -240,7 +240,7 @@ export class ClusterDeployment implements Deployment {
     return this.#gather(region, (address) => this.#options.peers.call(address, 'slowOperations', undefined));
   }
 
-  /** The answers of the region's live nodes. A node that fails, or does not know the call, adds nothing. */
+  /** The answers of the region's live nodes. A node that fails adds nothing. */
   async #gather<T>(region: string, ask: (address: string) => Promise<T | T[]>): Promise<T[]> {
     const nodes = this.#options.members.live().filter((member) => member.region === region);
     const answers = await Promise.all(nodes.map(({ address }) => ask(address).catch((): T[] => [])));

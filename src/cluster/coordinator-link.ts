@@ -7,7 +7,7 @@ import { Loop } from './loop.ts';
 import type { Members } from './members.ts';
 import type { NodeFaults } from './node-faults.ts';
 import type { NodeCalls, Peers } from './peers.ts';
-import { isTooOld } from './release-gate.ts';
+import { isOutdated, isTooOld } from './release-gate.ts';
 import { WriteLease } from './write-lease.ts';
 
 export const DIRECTORY_SERVICE = 'directory';
@@ -114,6 +114,10 @@ export class CoordinatorLink implements AccountLink {
     const { runtime, network, log } = this.#options;
     const channel = await network.connect(`${address}/${DIRECTORY_SERVICE}`);
     const directory = await connectDirectory({ runtime, channel, timeoutMs: COMMAND_TIMEOUT_MS });
+    if (isOutdated(directory.state)) {
+      await directory.close();
+      throw new ClusterError("this node waits until the account's cluster version is raised");
+    }
     this.#connection = { address, directory };
     void directory.closed.then(() => {
       if (this.#connection?.directory === directory) this.#connection = undefined;

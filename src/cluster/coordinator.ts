@@ -1,10 +1,11 @@
-import { type AccountState, hasFeature } from '../account/index.ts';
+import type { AccountState } from '../account/index.ts';
 import { AssertionError, assert } from '../base/index.ts';
 import type { Documents } from '../monitor/index.ts';
+import { sleep } from '../runtime/index.ts';
 import type { Service } from '../server/index.ts';
 import type { AccountNode } from './account-node.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
-import { AccountTerm } from './control/account-term.ts';
+import { AccountTerm, DISCOVERY_MS } from './control/account-term.ts';
 import { openClusterService } from './control/cluster-service.ts';
 import { openLoggedStore } from './control/logged-store.ts';
 import { Binder, type Bindings } from './logs/log-bindings.ts';
@@ -14,7 +15,7 @@ import { Loop } from './loop.ts';
 import type { Member } from './members.ts';
 import { describeCluster } from './node-management.ts';
 import type { NodeHandlers } from './peers.ts';
-import { isTooOld, readableAccount } from './release-gate.ts';
+import { isOutdated, isTooOld, readableAccount, refuseOutdated } from './release-gate.ts';
 import type { TenantNodes } from './tenants/tenant-nodes.ts';
 import { TenantTerms } from './tenants/tenant-terms.ts';
 
@@ -58,6 +59,7 @@ export class Coordinator {
   readonly #loop: Loop;
   readonly #terms = new TermHistory();
   #term: Term | undefined;
+  #isAwaitingFullStop = false;
 
   constructor(options: CoordinatorOptions) {
     this.#options = options;
@@ -78,6 +80,7 @@ export class Coordinator {
       return tenant === undefined ? term.account : term.tenants.termOf(tenant);
     };
     const renew = async (caller: Member) => {
+      if (this.#isAwaitingFullStop) this.#options.main.members.hear(caller);
       const account = await accountTerm();
       // A grant needs the lease now, and a tenant's term may have taken long to open.
       const { tenants } = this.#leasedTerm();
@@ -112,7 +115,9 @@ export class Coordinator {
   #isCandidate(): boolean {
     const { main, home } = this.#options;
     const { account, members, isCoordinated, seat } = main;
-    if (!isCoordinated || !hasFeature(account ?? {}, 'registrars')) return true;
+    // Outdated nodes keep serving their cluster, which needs one of them as its coordinator.
+    if (account === undefined && members.live().some(isOutdated)) return false;
+    if (!isCoordinated) return true;
     return members.rank() < CANDIDATES || home.leader() === seat.address;
   }
 
@@ -127,14 +132,35 @@ export class Coordinator {
     }
   }
 
+  /**
+   * An outdated account may be raised only if no outdated node runs. One that does sends its heartbeats
+   * to the directory's leader, or answers this node's gossip.
+   * @throws ClusterError, which gives the directory up.
+   */
+  async #awaitFullStop(): Promise<void> {
+    const { runtime, members } = this.#options.main.seat;
+    const endMs = runtime.monotonicMs() + DISCOVERY_MS;
+    this.#isAwaitingFullStop = true;
+    try {
+      while (runtime.monotonicMs() < endMs) {
+        await sleep(runtime, POLL_MS);
+        refuseOutdated(members.live());
+        if (this.#loop.isStopped) throw new ClusterError('the node is stopping');
+      }
+    } finally {
+      this.#isAwaitingFullStop = false;
+    }
+  }
+
   async #lead(leadership: Leadership): Promise<void> {
     const { main, tenants: nodes, seed, localMonitor } = this.#options;
     const { runtime, logger, members } = main.seat;
     const { log } = leadership;
     assert(this.#term === undefined, 'a node coordinates in one term at a time');
     this.#terms.begin(leadership);
-    const initial = (await readableAccount(log)) ?? seed(main.account);
+    const initial = (await readableAccount(log)) ?? seed(main.storedAccount);
     if (initial === undefined) throw new ClusterError('it holds no account; see --restore-directory');
+    if (isOutdated(initial)) await this.#awaitFullStop();
     const bindings = await LoggedValue.open<Bindings>(log, this.#options.bindings ?? {});
     const isBound = (stream: string) => bindings.value[stream] !== undefined;
     const account = await AccountTerm.open({ ...main.seat, isBound }, log, initial);

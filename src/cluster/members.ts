@@ -1,4 +1,3 @@
-import type { Feature } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { ApiPorts } from '../deployment/index.ts';
 import type { LoggedValue } from './logs/logged-value.ts';
@@ -11,8 +10,8 @@ export interface Holdings {
   /** The id of the placement that the node works towards, and whether it has reached its part. */
   readonly placement: number;
   readonly isSettled: boolean;
-  /** How many shards that placement has. Absent from releases in which the number is fixed. */
-  readonly shardCount?: number;
+  /** How many shards that placement has. */
+  readonly shardCount: number;
   readonly held: readonly number[];
   /** The shards that it leads, or could lead without a long replay. */
   readonly warm: readonly number[];
@@ -30,16 +29,16 @@ export interface Member {
   readonly apiPorts: ApiPorts;
   /** Absent with one shard, and while the node is stopping or cannot reach its only log group. */
   readonly holdings?: Holdings | undefined;
-  /** Absent from releases that would look for a moved partition in its first shard. */
+  /** Nodes of cluster version 1 move no range unless every node says this. */
   readonly knowsMoves?: true;
   /** The node runs with `--allow-faults`. */
   readonly allowsFaults?: true;
   /** The names of the node's `--log-group` flags. */
   readonly logGroups?: readonly string[];
-  /** The account features that the node's release can read. */
-  readonly features?: readonly Feature[];
+  /** The cluster version of the node's release; read it through `clusterVersionOf`. */
+  readonly features?: readonly string[];
   readonly leads: readonly { readonly origin: Origin; readonly shard: number; readonly term: number }[];
-  /** The node keeps its region's list of nodes, or could. Absent while it stops, and from older releases. */
+  /** The node keeps its region's list of nodes, or could. Absent while it stops. */
   readonly registrar?: 'acting' | 'ready' | undefined;
   /** Its term as the coordinator. Only in the default account. */
   readonly coordinates?: number | undefined;
@@ -99,11 +98,6 @@ export class Members {
     return [{ ...this.#self(), isLive: true }, ...others];
   }
 
-  /** False during an upgrade from a release without partition moves. */
-  allKnowMoves(): boolean {
-    return this.all().every(({ knowsMoves }) => knowsMoves);
-  }
-
   /** This node, and those that answer it or its registrar. */
   live(): Member[] {
     const found = [this.#self()];
@@ -131,9 +125,8 @@ export class Members {
     return this.#leaders.get(`${origin}/${shard}`)?.member;
   }
 
-  /** The live node that reports the highest term as the coordinator, once all nodes would report one. */
+  /** The live node that reports the highest term as the coordinator. */
   coordinator(): string | undefined {
-    if (!this.#options.hasRegistrars()) return undefined;
     let found = { address: this.#options.address, term: this.#coordinates ?? -1 };
     for (const contact of this.#contacts.values()) {
       const { address, coordinates: term = -1 } = contact.member;

@@ -1,4 +1,4 @@
-import { hasFeature, servingRegions, shardNumbers } from '../account/index.ts';
+import { clusterVersionOf, servingRegions, shardNumbers } from '../account/index.ts';
 import { isDirectFromLoopback } from '../api/protocol/index.ts';
 import {
   type HttpHandler,
@@ -15,7 +15,7 @@ import { RELAY_TIMEOUT_MS } from './routing/client-router.ts';
 
 const NO_SIGN_IN = jsonResponse(503, {
   code: 'ServiceUnavailable',
-  message: 'Sign-in starts when this node has reached the coordinator, and every node has been upgraded.',
+  message: 'Sign-in starts when this node has reached the coordinator.',
 });
 
 /** A node's management listener. `/healthz` and `/cluster` are answered here, the rest by the coordinator. */
@@ -25,11 +25,10 @@ export function createNodeManagement(node: AccountNode): HttpHandler {
     const path = request.method === 'GET' ? request.target.split('?')[0] : undefined;
     if (path === '/healthz') return jsonResponse(200, { status: 'ok' });
     if (path === '/cluster') return (await refuseStranger(node, request)) ?? describeCluster(node);
-    // A coordinator of an older release would serve callers who have not signed in.
-    const mayBeOpen = node.account === undefined || !hasFeature(node.account, 'controlPlane');
     const needsSignIn =
       !isFromAdmin(request) && (node.management.requireSignIn || !isLoopback(`${request.peer}`));
-    if (mayBeOpen && needsSignIn) return NO_SIGN_IN;
+    // Until the node has an account, the coordinator may be of a release that lets every caller in.
+    if (node.account === undefined && needsSignIn) return NO_SIGN_IN;
     try {
       if (coordinator === null) throw new ClusterError('none is known');
       return await peers.call(coordinator, 'manage', request, RELAY_TIMEOUT_MS);
@@ -57,6 +56,7 @@ export function describeCluster({ coordinator, account, members }: AccountNode):
   return jsonResponse(200, {
     coordinator: coordinator ?? null,
     revision: account?.revision ?? null,
+    clusterVersion: account === undefined ? null : clusterVersionOf(account),
     regions,
     shards: account === undefined ? null : shardNumbers(account).length,
     nodes: members.all(),

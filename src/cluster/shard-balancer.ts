@@ -203,7 +203,7 @@ export class ShardBalancer implements ShardPolicy {
 
   #isReadyFor(shard: number, holdings: Holdings | undefined): boolean {
     if (holdings === undefined) return false;
-    const { placement, shardCount = this.#count, warm } = holdings;
+    const { placement, shardCount, warm } = holdings;
     return placement === this.#placement.id && shardCount === this.#count && warm.includes(shard);
   }
 

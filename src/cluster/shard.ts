@@ -23,7 +23,7 @@ import type { Members } from './members.ts';
 import type { NodeFaults } from './node-faults.ts';
 import type { NodeMemory } from './node-memory.ts';
 import type { Peers } from './peers.ts';
-import { readableAccount } from './release-gate.ts';
+import { isOutdated, readableAccount } from './release-gate.ts';
 import { Standby } from './standby.ts';
 import type { Supervision } from './supervision.ts';
 import type { WriteLease } from './write-lease.ts';
@@ -280,9 +280,11 @@ export class Shard {
     const account = await this.#openAccount(leadership);
     this.#isMisplaced = false;
     void account.closed.then(endTerm);
-    const offloading = offload(this.#options.shared, this.#name, leadership, account);
+    let offloading: Loop | undefined;
     try {
       await account.follow(this.#options.account);
+      assert(!isOutdated(account.state), 'a shard logs the raised cluster version before it writes');
+      offloading = offload(this.#options.shared, this.#name, leadership);
       const shard = this.#createRegion(leadership, account, endTerm);
       const { local } = shard;
       // The region may leave the account before the node closes its shards, even while this one opens.
@@ -376,7 +378,6 @@ export class Shard {
       shard: number,
       mayGrow: supervision === undefined,
       transport: this.#options.transport,
-      mayBalance: () => members.allKnowMoves(),
       // A supervisor starts all shards of a region together, and names only a node's own peers.
       isServed: (other) =>
         supervision !== undefined ||

@@ -3,7 +3,7 @@ import { findRegion } from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { AccountNode } from './account-node.ts';
 
-/** The longest that a warm node waits for a broken tenant, or for an older node to hand over shards. */
+/** The longest that a warm node waits for a broken tenant, or for another node to hand over shards. */
 const SETTLE_MS_MAX = 120_000;
 
 type Warmth = 'cold' | 'warm' | 'settled';

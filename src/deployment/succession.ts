@@ -183,7 +183,7 @@ function haveSameRanges(one: RegionStatus, other: RegionStatus): boolean {
 function sideSizes(candidates: readonly RegionStatus[], lost: string): number[] {
   const names = candidates.map(({ region }) => region);
   const sides = new Map<string, ReadonlySet<string>>();
-  for (const { region, sources = names } of candidates) {
+  for (const { region, sources } of candidates) {
     const side = new Set([region, ...sources].flatMap((name) => [...(sides.get(name) ?? [name])]));
     for (const name of side) sides.set(name, side);
   }

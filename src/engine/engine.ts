@@ -219,7 +219,7 @@ export interface ChangeRequest extends FeedScope {
   readonly roomBytes?: number;
   /**
    * With `withDetails`: the caller takes an etag of any length and pages of any count, so the request may
-   * cover any number of ranges. Needs the account feature `wideFeeds`.
+   * cover any number of ranges.
    */
   readonly isWide?: boolean;
   /** Set for one shard's part of a wide read: that shard, and its partitions. */
@@ -232,7 +232,7 @@ export interface ChangeResult extends FeedResult {
   readonly etag: string;
   /** True if there are changes or more may follow; false once the reader has caught up. */
   readonly isModified: boolean;
-  /** With `withDetails`: the writes that the reader has had by now. Older nodes leave it out. */
+  /** With `withDetails`: the writes that the reader has had by now. */
   readonly seen?: Positions;
 }
 
@@ -259,7 +259,7 @@ export interface Items extends ModelOperations, TransactionOperations {
    * `all` for a start before the container's retention window.
    */
   changes(request: ChangeRequest): Promise<ChangeResult>;
-  /** Free of charge. Needs the account feature `wideFeeds`. */
+  /** Free of charge. */
   logMarks(request: LogMarksRequest): Promise<LogMarks>;
   deletePartitionKey(scope: FeedScope): Promise<ResultHead>;
   /** Also resolves when an operation fails, which aborts the whole batch: check `isCommitted`. */

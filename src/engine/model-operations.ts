@@ -142,7 +142,7 @@ export interface ScanRequest extends FeedScope, InTransaction {
   readonly countOnly?: boolean | undefined;
   /** For a caller that reads a few properties of all matches, without an order: see `ScanResult.table`. */
   readonly columns?: ColumnRequest | undefined;
-  /** Reads sorted indexes, in place of `filter` and `order`. Needs the account feature `sortedIndexes`. */
+  /** Reads sorted indexes, in place of `filter` and `order`. */
   readonly sorted?: SortedRequest | undefined;
 }
 
@@ -172,8 +172,8 @@ export interface ScanResult extends FeedResult {
   readonly indexPaths: readonly FilterPath[];
   /** The number of items loaded for this page. */
   readonly examinedCount: number;
-  /** The number of index entries read for this page. A node of an older release does not report it. */
-  readonly examinedKeys?: number;
+  /** The number of index entries read for this page. */
+  readonly examinedKeys: number;
   readonly sorted?: SortedOutcome | undefined;
 }
 

@@ -17,7 +17,7 @@ export interface JointScope extends PartitionScope {
   readonly reserver?: string;
   /**
    * `make` commits nothing: it checks the writes, and keeps other writers from their keys and unique values.
-   * `use` commits them, and no budget refuses that. Both need `reserver` and the feature `reservations`.
+   * `use` commits them, and no budget refuses that. Both need `reserver`.
    */
   readonly reservation?: 'make' | 'use' | undefined;
 }
@@ -79,8 +79,7 @@ export interface TransactionOperations {
    * Like `transact`, with one `ItemTransaction` for the scope's logical partition and then one for each of
    * the `others`. All writes have one time, and are applied together in every region. Seeds and restores
    * keep them together in the containers of `hasJointCommits`.
-   * @throws DatabaseError `BadRequest` if they lie in several shards (see `shardFor`), `ServiceUnavailable`
-   * while the account lacks the feature `jointCommits`.
+   * @throws DatabaseError `BadRequest` if they lie in several shards (see `shardFor`).
    */
   transactMany(scope: JointScope, body: (parts: readonly ItemTransaction[]) => void): Promise<JointResult>;
   /** Idempotent. The result has no rows. */

@@ -87,14 +87,14 @@ export class Sampler {
       const latency = histogramSummary(usage.pointLatencyMs[kind], before?.usage.pointLatencyMs[kind]);
       this.#add('LatencyP99', [region, kind], latency);
     }
-    for (const { target, reads, violations, skipped = 0 } of usage.probes) {
+    for (const { target, reads, violations, skipped } of usage.probes) {
       const old = before?.usage.probes.find((probe) => probe.target === target) ?? {
         reads: 0,
         violations: 0,
         skipped: 0,
       };
       this.#addRatio('ConsistencyCompliance', [target], reads - old.reads, violations - old.violations);
-      const added = skipped - (old.skipped ?? 0);
+      const added = skipped - old.skipped;
       this.#add('SkippedProbes', [target], summaryOf(added, added));
     }
     for (const { region: target, visibility, missing } of now.peers) {

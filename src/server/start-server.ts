@@ -3,11 +3,13 @@
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import {
+  CLUSTER_VERSION,
+  clusterVersionOf,
   DIRECTORY_PARTITION,
   type Directory,
-  enableFeatures,
   findRegion,
   openEmbeddedDirectory,
+  raiseClusterVersion,
 } from '../account/index.ts';
 import type { ConsoleBackend } from '../api/management/index.ts';
 import { awaitConvergence, type Deployment } from '../api/management/index.ts';
@@ -17,7 +19,13 @@ import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
 import { BODY_BYTES_MAX, endpointsFor, LocalDeployment, latencyOf, urlHost } from '../deployment/index.ts';
 import type { Log } from '../log/index.ts';
-import { AccountAccess, AccountSpace, DataDirectory, DiskReserve } from '../region/index.ts';
+import {
+  AccountAccess,
+  AccountSpace,
+  DataDirectory,
+  DataDirectoryError,
+  DiskReserve,
+} from '../region/index.ts';
 import {
   createNodeDisk,
   createNodeRuntime,
@@ -380,9 +388,11 @@ class Server {
     void directory.closed.then((reason) => {
       if (!isClosing) this.#lifetime.fail(reason);
     });
+    if (clusterVersionOf(directory.state) > CLUSTER_VERSION)
+      throw new DataDirectoryError('a newer version of Orrery has upgraded this account; use that version');
     checkSameAccount(directory.state, this.#options);
     await data.raiseFormat();
-    await enableFeatures(directory);
+    await raiseClusterVersion(directory);
     if (tenant === undefined) await guardPublicKey(directory, this.#options, this.#around.terminal.logger);
     else if (!tenant.isKeyPublic) await rememberOwnKey(directory);
     await applyAllowedRegions(directory, this.#options);

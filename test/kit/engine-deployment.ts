@@ -15,7 +15,6 @@ import { createMemoryStore, MemoryStoreState } from '../../src/store/index.ts';
 
 export interface EngineDeploymentOptions {
   /** Those of the account, where it lacks some of this release. */
-  readonly features?: readonly string[];
   /** Two unless given. */
   readonly regions?: readonly string[];
   /** On unless given. */
@@ -77,7 +76,7 @@ export class EngineDeployment {
     const directory = await openEmbeddedDirectory({
       runtime,
       log,
-      initial: { ...initial, features: options.features ?? initial.features },
+      initial,
     });
     const deployment = new EngineDeployment(directory, log, options);
     for (const region of deployment.regions) await region.listen();

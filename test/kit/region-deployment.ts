@@ -68,8 +68,6 @@ function impatientRunner(machine: SimulatedMachine, options: RegionDeploymentOpt
 
 export interface RegionDeploymentOptions extends Partial<Omit<AccountPlan, 'id'>> {
   readonly seed?: number;
-  /** The account's features at the start; all unless given. */
-  readonly features?: readonly string[];
   readonly settings?: Settings;
   readonly link?: Partial<LinkQuality>;
   readonly operationTimeoutMs?: number;
@@ -242,7 +240,6 @@ export class RegionDeployment {
           },
           ...(options.topology === undefined ? {} : { topology: options.topology }),
         }),
-        ...(options.features && { features: options.features }),
       },
     });
     const directory = await settle(runtime, opening);

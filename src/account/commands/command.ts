@@ -13,7 +13,6 @@ import type {
   AccountState,
   ContainerRecord,
   DatabaseRecord,
-  Feature,
   Handover,
   MergeRecord,
   OfferRecord,
@@ -35,7 +34,8 @@ import type { TrimCommand } from './trims.ts';
  * record by the time the command applies.
  */
 export type Command =
-  | { readonly kind: 'enableFeatures'; readonly features: readonly Feature[] }
+  /** Raises the cluster version; see cluster-version.ts. */
+  | { readonly kind: 'enableFeatures'; readonly features: readonly string[] }
   | {
       readonly kind: 'addShards';
       /** How many shards the account has afterwards. */
@@ -69,7 +69,7 @@ export type Command =
       readonly kind: 'deleteDatabase';
       readonly rid: string;
       readonly ifMatch?: string | undefined;
-      /** Refuses a database that has containers. Needs the feature `hiddenCollections`. */
+      /** Refuses a database that has containers. */
       readonly ifEmpty?: boolean | undefined;
       /** As in `deleteContainer`. */
       readonly timeMs?: number | undefined;

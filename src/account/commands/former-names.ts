@@ -11,7 +11,6 @@ import {
   isAmong,
   owesReport,
 } from '../dropped-containers.ts';
-import { hasFeature } from '../features.ts';
 import { shardOf, shardState, shardsOf } from '../shards/shard-state.ts';
 import type { AccountState, ContainerRecord, FormerName, Positions } from '../state.ts';
 import { type Decision, find, stamp, step } from './decision.ts';
@@ -51,10 +50,7 @@ export function endNames(
 ): Edits {
   const { state } = view;
   const isKept = ({ definition }: ContainerRecord) =>
-    timeMs !== undefined &&
-    definition.model?.api === 'mongo' &&
-    historyMinutes(definition) > 0 &&
-    hasFeature(state, 'hiddenCollections');
+    timeMs !== undefined && definition.model?.api === 'mongo' && historyMinutes(definition) > 0;
   let lastMs = state.lastNameEndMs ?? 0;
   const withId = (record: ContainerRecord, id: string): ContainerRecord => {
     const definition = { ...record.definition, id };

@@ -1,7 +1,6 @@
 import { DatabaseError } from '../../errors/index.ts';
 import { checkResourceId } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
-import { hasFeature } from '../features.ts';
 import type { ContainerRecord } from '../state.ts';
 import type { Command } from './command.ts';
 import { type Decision, nameTaken, stamp, step } from './decision.ts';
@@ -13,8 +12,6 @@ export function renameContainer(
   command: Extract<Command, { kind: 'renameContainer' }>,
 ): Decision<ContainerRecord> {
   const { state } = view;
-  if (!hasFeature(state, 'mongoCatalog'))
-    throw new DatabaseError('NotImplemented', 'A container can be renamed once every node is upgraded.');
   const old = findLive(state, command.rid);
   const id = checkResourceId(command.id);
   const deleted = command.deletedRids.map((rid) => findLive(state, rid).rid);

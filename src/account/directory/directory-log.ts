@@ -1,7 +1,6 @@
 import { assert, ByteReader, ByteWriter } from '../../base/index.ts';
 import { type Log, LogDamagedError, type Lsn } from '../../log/index.ts';
 import { NO_FENCING } from '../commands/fencing.ts';
-import { hasFeature } from '../features.ts';
 import type { AccountState, RegionRecord } from '../state.ts';
 import { wholeQuorum } from '../topology/quorum.ts';
 import { type AccountChange, withChanges } from './account-change.ts';
@@ -14,12 +13,9 @@ import { type AccountChange, withChanges } from './account-change.ts';
  *   change:        body
  *   snapshot part: index, count, body (a slice of the state's bytes)
  */
-const FORMAT = 1;
-/**
- * The same layout, for the entries that give an account the feature `releaseGate`. Releases before it do not
- * check an account's features, but refuse this format in whichever log they meet it.
- */
-const GATED_FORMAT = 2;
+const FORMAT = 2;
+/** The same layout. Releases that do not check the cluster version read only this format. */
+const FORMAT_OLDEST = 1;
 const KIND_CHANGE = 1;
 const KIND_SNAPSHOT_PART = 2;
 
@@ -31,7 +27,7 @@ const READ_BYTES = 4 * 1024 * 1024;
 export const DIRECTORY_PARTITION = 1;
 
 export function encodeChange(change: AccountChange): Buffer {
-  return frame(change.fields ?? {}, KIND_CHANGE, Buffer.from(JSON.stringify(change)));
+  return frame(KIND_CHANGE, Buffer.from(JSON.stringify(change)));
 }
 
 /** `partBytes`: the most that one entry may hold of the state. */
@@ -40,18 +36,12 @@ export function encodeSnapshot(state: AccountState, partBytes = PART_BYTES_MAX):
   const count = Math.ceil(body.length / partBytes);
   return Array.from({ length: count }, (_, index) => {
     const part = body.subarray(index * partBytes, (index + 1) * partBytes);
-    return frame(state, KIND_SNAPSHOT_PART, part, [index, count]);
+    return frame(KIND_SNAPSHOT_PART, part, [index, count]);
   });
 }
 
-function frame(
-  fields: Pick<AccountState, 'features'>,
-  kind: number,
-  body: Uint8Array,
-  numbers: readonly number[] = [],
-): Buffer {
-  const format = hasFeature(fields, 'releaseGate') ? GATED_FORMAT : FORMAT;
-  const writer = new ByteWriter(body.length + 16).u8(format).u8(kind);
+function frame(kind: number, body: Uint8Array, numbers: readonly number[] = []): Buffer {
+  const writer = new ByteWriter(body.length + 16).u8(FORMAT).u8(kind);
   for (const number of numbers) writer.uint(number);
   return writer.raw(body).finish();
 }
@@ -135,7 +125,7 @@ class Recovery {
     const format = reader.u8();
     const kind = reader.u8();
     if (
-      (format !== FORMAT && format !== GATED_FORMAT) ||
+      (format !== FORMAT && format !== FORMAT_OLDEST) ||
       (kind !== KIND_CHANGE && kind !== KIND_SNAPSHOT_PART)
     ) {
       throw new LogDamagedError(`directory entry has unknown format ${format} or kind ${kind}`);

@@ -4,7 +4,6 @@ import { AccountView } from '../account-view.ts';
 import {
   applyCommand,
   balancingMove,
-  FEATURES,
   gatheringMove,
   initialAccountState,
   movesOf,
@@ -13,7 +12,7 @@ import {
 } from '../index.ts';
 
 /** An account of two regions whose containers, with these numbers of ranges, were all created in shard 0. */
-function grownAccount(rangeCounts, shards, more = {}, features = FEATURES) {
+function grownAccount(rangeCounts, shards, more = {}) {
   const consistency = { level: 'Session', stalenessOperations: 100_000, stalenessSeconds: 300 };
   let state = initialAccountState({
     id: 'a',
@@ -22,7 +21,6 @@ function grownAccount(rangeCounts, shards, more = {}, features = FEATURES) {
     multipleWriteRegions: false,
     consistency,
   });
-  state = { ...state, features };
   const run = (command) => {
     const applied = applyCommand(state, { timeMs: 0, ...command });
     state = applied.state;
@@ -80,13 +78,9 @@ test('the balancer leaves pinned ranges where they are', () => {
   expect(balance()).toEqual(['11']);
 });
 
-test('a sharded MongoDB collection spreads once every node is upgraded, and an unsharded one never', () => {
+test('a sharded MongoDB collection spreads, and an unsharded one never', () => {
   const model = { api: 'mongo' };
   expect(grownAccount([2], 2, { model }).balance()).toEqual(['01']);
-  const older = FEATURES.filter((feature) => feature !== 'spanningCollections');
-  const upgrading = grownAccount([2], 2, { model }, older);
-  expect(upgrading.balance()).toEqual(['00']);
-  expect(upgrading.begin).toThrow('every node is upgraded');
   const partitionKey = { paths: ['/_partitionKey'], kind: 'Hash', systemKey: true };
   expect(grownAccount([3], 2, { model, partitionKey }).balance()).toEqual(['000']);
 });
@@ -117,14 +111,11 @@ test.each([
   expect(() => finish(move)).toThrow('The move has ended');
 });
 
-test('with shardGrowth each shard takes part in one move, and an obstacle aborts only its own', () => {
-  const { begin, finish, run, state } = grownAccount([4], 4, {}, []);
+test('each shard takes part in one move, and an obstacle aborts only its own', () => {
+  const { begin, finish, run, state } = grownAccount([4], 4);
   const [first, second, third] = ['3', '4', '5'];
   finish(begin({ rangeId: second, to: 2 }));
   const earlier = begin({ rangeId: first, to: 1 });
-  expect(() => begin({ rangeId: second, to: 3 })).toThrow('another move');
-  expect(state().moves).toBeUndefined();
-  run({ kind: 'enableFeatures', features: ['shardGrowth'] });
   expect(() => begin({ rangeId: third, to: 3 })).toThrow('another move');
   expect(() => begin({ rangeId: second, to: 1 })).toThrow('another move');
   const later = begin({ rangeId: second, to: 3 });
@@ -194,16 +185,9 @@ test('a split aborts the move of a merged range, and ends its pin', () => {
   expect(balance()).toEqual(['01']);
 });
 
-test('a merged range stays until every node has the feature', () => {
-  const { begin, merge, balance } = grownAccount([4], 2, {}, ['shardGrowth']);
-  const [rangeId] = ['3', '5'].map(merge);
-  expect(() => begin({ rangeId })).toThrow('upgraded');
-  expect(balance()).toEqual(['0000']);
-});
-
 /** Three containers that share their database's throughput, created in an account of three shards. */
-function sharingAccount(more = {}, features = FEATURES) {
-  const account = grownAccount([], 3, {}, features);
+function sharingAccount(more = {}) {
+  const account = grownAccount([], 3);
   const throughput = { kind: 'manual', throughput: 400 };
   const databaseRid = account.run({ kind: 'createDatabase', id: 'shared', throughput }).rid;
   const [first] = ['a', 'b', 'c'].map((id) => {
@@ -213,13 +197,8 @@ function sharingAccount(more = {}, features = FEATURES) {
   return { ...account, move: () => account.begin({ containerRid: first.rid, rangeId: '0', to: 2 }) };
 }
 
-test('containers with shared throughput spread once every node has the feature', () => {
+test('containers with shared throughput spread', () => {
   expect(sharingAccount().balance()).toEqual(['0', '1', '2']);
-  const { balance, move, run } = sharingAccount({}, ['shardGrowth']);
-  expect(balance()).toEqual(['0', '0', '0']);
-  expect(move).toThrow('upgraded');
-  run({ kind: 'enableFeatures', features: ['shardBudgets'] });
-  expect(balance().sort()).toEqual(['0', '1', '2']);
 });
 
 test('tables that share the throughput of a keyspace stay together until an operator moves one', () => {
@@ -237,4 +216,12 @@ test('unsharded MongoDB collections with shared throughput stay together, and fo
   const next = () => gatheringMove(new AccountView(state()));
   while (next() !== undefined) finish(run(next()));
   expect(balance()).toEqual(['2', '2', '2']);
+});
+
+test('the only move of an account below cluster version 1 goes on', () => {
+  const { begin, state } = grownAccount([2], 2);
+  const move = begin();
+  const stored = { ...state(), move, moves: undefined };
+  const { state: later } = applyCommand(stored, { kind: 'extendMove', copy: move.copy.number });
+  expect([later.move, movesOf(later)]).toEqual([null, [{ ...move, heartbeats: 1 }]]);
 });

@@ -14,11 +14,10 @@ import type { AccountView } from '../account-view.ts';
 import { type Decision, find, step } from '../commands/decision.ts';
 import { mustTakeOver } from '../commands/fencing.ts';
 import { withChanges } from '../directory/account-change.ts';
-import { hasFeature } from '../features.ts';
 import { isProbeContainer } from '../probe-container.ts';
 import { changeOf, type ListedRange, lineagesOf, rangeById, rangeIdOf } from '../ranges.ts';
 import type { AccountState, ContainerRecord, Fencing, PartitionRecord } from '../state.ts';
-import { collectionsByDatabase, homeShard, isFixed, isUnshardedCollection, maySpan } from './homes.ts';
+import { isUnshardedCollection } from './homes.ts';
 import { fencesOfPartitions, shardOf, shardState } from './shard-state.ts';
 
 type Position = readonly (readonly [Origin, number])[];
@@ -36,7 +35,7 @@ export interface MovePart {
 /** A move in progress, identified by the copy of its first partition. A shard takes part in at most one. */
 export interface MoveRecord extends MovePart {
   readonly containerRid: string;
-  /** The further partitions of a merged range. Needs the feature `mergedMoves`. */
+  /** The further partitions of a merged range. */
   readonly others?: readonly MovePart[];
   readonly from: number;
   readonly to: number;
@@ -86,11 +85,11 @@ export function moveOf(state: AccountState, shard = state.shard): MoveRecord | u
 
 /** Whether a move in progress keeps the shard from beginning another. */
 export function isBusy(state: AccountState, shard: number): boolean {
-  return hasFeature(state, 'shardGrowth') ? moveOf(state, shard) !== undefined : movesOf(state).length > 0;
+  return moveOf(state, shard) !== undefined;
 }
 
-function fieldsOf(state: AccountState, moves: readonly MoveRecord[]): Pick<AccountState, 'move' | 'moves'> {
-  return hasFeature(state, 'shardGrowth') ? { move: null, moves } : { move: moves[0] ?? null };
+function fieldsOf(moves: readonly MoveRecord[]): Pick<AccountState, 'move' | 'moves'> {
+  return { move: null, moves };
 }
 
 /** The partitions of the moving range, in key order. */
@@ -126,11 +125,6 @@ export function moveObstacle(
   const range = rangeById(container, rangeIdOf(partition));
   const change = changeOf(container, range);
   if (change !== undefined) return `it is being ${change}`;
-  if (range.partitions.length > 1 && !hasFeature(state, 'mergedMoves'))
-    return 'a merged range moves only when every node has been upgraded';
-  if (container.partitions.length > 1 && !maySpan(state, container))
-    return 'a MongoDB collection spans shards only once every node is upgraded';
-  if (isBound(state, container, to)) return 'shared throughput moves only when every node has been upgraded';
   const views = [shardState(state, from), shardState(state, to)] as const;
   for (const view of views) {
     const absent = view.regions.find(({ phase }) => phase !== undefined);
@@ -152,7 +146,7 @@ export function abortingOvertakenMoves(state: AccountState, decision: Decision):
     (move) => isSameAccount && isIntact(next, move) && moveObstacle(next, move) === undefined,
   );
   if (kept.length === movesOf(next).length) return decision;
-  return { ...decision, change: { ...change, fields: { ...change.fields, ...fieldsOf(next, kept) } } };
+  return { ...decision, change: { ...change, fields: { ...change.fields, ...fieldsOf(kept) } } };
 }
 
 /** False after a split of a merged range, which takes effect at once and changes no partition number. */
@@ -170,10 +164,7 @@ export function decideMove(view: AccountView, command: MoveCommand): Decision<Mo
   const replaceBy = (next: MoveRecord | null) => ({
     change: {
       ...step(state),
-      fields: fieldsOf(
-        state,
-        moves.flatMap((one) => (one === move ? (next ?? []) : one)),
-      ),
+      fields: fieldsOf(moves.flatMap((one) => (one === move ? (next ?? []) : one))),
     },
     result: move,
   });
@@ -189,8 +180,7 @@ export function decideMove(view: AccountView, command: MoveCommand): Decision<Mo
   if (next !== undefined) return replaceBy({ ...reported, step: next, ready: [] });
   const container = switched(find(state.containers, move.containerRid), move);
   const change = { ...replaceBy(null).change, containers: { put: [container] } };
-  if (!isUnshardedCollection(container) || !hasFeature(state, 'jointCommits'))
-    return { change, result: move };
+  if (!isUnshardedCollection(container)) return { change, result: move };
   const put = [{ ...find(state.databases, container.databaseRid), shard: move.to }];
   return { change: { ...change, databases: { put } }, result: move };
 }
@@ -232,7 +222,7 @@ function beginMove(
     heartbeats: 0,
   };
   const fields = {
-    ...fieldsOf(state, [...movesOf(state), move]),
+    ...fieldsOf([...movesOf(state), move]),
     next: { ...state.next, partition: next + range.partitions.length },
     shards: state.shards.with(to, { ...target, fencing: fencingOfTarget(state, container, move) }),
   };
@@ -244,14 +234,6 @@ function partOf(partition: PartitionRecord, number: PartitionNumber): MovePart {
   const { ancestors: _, ...kept } = partition;
   const copy = { ...kept, number, formerLineages: lineagesOf(partition) };
   return { source: partition.number, copy, goal: [] };
-}
-
-/** Whether the container is fixed, or would leave a fixed collection that it must stay with. */
-function isBound(state: AccountState, container: ContainerRecord, to: number): boolean {
-  if (isFixed(state, container)) return true;
-  const group =
-    (isUnshardedCollection(container) && collectionsByDatabase(state).get(container.databaseRid)) || [];
-  return group.some((one) => isFixed(state, one)) && homeShard(state, group) !== to;
 }
 
 /** The copy needs the source's fences, and later fences must have a higher generation than those. */

@@ -1,8 +1,7 @@
 import type { AccountView } from '../account-view.ts';
 import type { Command } from '../commands/command.ts';
-import { hasFeature } from '../features.ts';
 import { userContainers } from '../probe-container.ts';
-import { homeShard, isUnshardedCollection, maySpan } from './homes.ts';
+import { homeShard, isUnshardedCollection } from './homes.ts';
 import { rangeCounts, shardsOf } from './shard-state.ts';
 import { staysWithKeyspace } from './shared-throughput.ts';
 
@@ -15,18 +14,14 @@ export function placeContainer(
 ): number[] {
   const { state } = view;
   const others = view.containersOf(databaseRid);
-  const sibling = others.find((one) =>
-    hasFeature(state, 'shardBudgets')
-      ? definition.model?.api === 'cassandra' && staysWithKeyspace(view, one)
-      : view.offerFor(one.rid) === undefined,
-  );
+  const sibling = others.find((one) => definition.model?.api === 'cassandra' && staysWithKeyspace(view, one));
   if (isShared && sibling !== undefined) return Array(count).fill(shardsOf(sibling)[0]);
   const home = homeShard(
     state,
     isUnshardedCollection({ definition }) ? others.filter(isUnshardedCollection) : [],
   );
   if (home !== undefined) return Array(count).fill(home);
-  const width = maySpan(state, { definition }) && !isUnshardedCollection({ definition }) ? count : 1;
+  const width = isUnshardedCollection({ definition }) ? 1 : count;
   const avoided = new Set(avoidedShards);
   const chosen = rangeCounts(state, userContainers(state))
     .flatMap((load, shard) => (avoided.has(shard) ? [] : { shard, load }))

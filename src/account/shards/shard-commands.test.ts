@@ -3,16 +3,9 @@ import { AccountView } from '../account-view.ts';
 import { decide } from '../commands/apply-command.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { encodeChange } from '../directory/directory-log.ts';
-import {
-  applyCommand,
-  chooseLogGroups,
-  FEATURES,
-  initialAccountState,
-  logGroupsOf,
-  SHARDS_MAX,
-} from '../index.ts';
+import { applyCommand, chooseLogGroups, initialAccountState, logGroupsOf, SHARDS_MAX } from '../index.ts';
 
-function accountOf(count: number, features = FEATURES) {
+function accountOf(count: number) {
   const state = initialAccountState({
     id: 'a',
     tokenSecret: 's',
@@ -23,7 +16,7 @@ function accountOf(count: number, features = FEATURES) {
   const logGroups = Array.from({ length: count - 1 }, (_, index) =>
     index < 63 ? 'default' : `g${(index + 1) >> 6}`,
   );
-  return count === 1 ? { ...state, features } : grown({ ...state, features }, count, { logGroups });
+  return count === 1 ? state : grown(state, count, { logGroups });
 }
 
 const grown = (state, count, more = {}) => applyCommand(state, { kind: 'addShards', count, ...more }).state;
@@ -42,18 +35,14 @@ test('adding a shard logs only its record', () => {
   expect([Object.keys(change.shards), change.fields.shards]).toEqual([['40'], undefined]);
 });
 
-test('without shardGrowth a change has the form that earlier releases read, and leads to the same shards', () => {
-  const [before, after] = [[], FEATURES].map((features) => accountOf(3, features));
-  expect(changeOf(before, IN_SHARD).shards).toBeUndefined();
-  const replayed = (state) =>
-    withChanges(state, [JSON.parse(JSON.stringify(changeOf(state, IN_SHARD)))]).shards;
-  expect(replayed(after)).toEqual(replayed(before));
-  expect(replayed(after).map(({ quorum }) => quorum.origins.length)).toEqual([3, 2, 3]);
+test('a logged change of one shard leaves the others as they were', () => {
+  const state = accountOf(3);
+  const { shards } = withChanges(state, [JSON.parse(JSON.stringify(changeOf(state, IN_SHARD)))]);
+  expect(shards.map(({ quorum }) => quorum.origins.length)).toEqual([3, 2, 3]);
 });
 
-test('a running account gains no shard before the upgrade, during a failover, or past the limit', () => {
+test('a running account gains no shard during a failover, or past the limit', () => {
   const online = { isOnline: true };
-  expect(() => grown(accountOf(2, []), 3, online)).toThrow('every node has been upgraded');
   const { state } = applyCommand(accountOf(2), { kind: 'beginHandover', to: 'B' });
   expect(() => grown(state, 3, online)).toThrow('A failover is in progress');
   expect(() => grown(accountOf(2), SHARDS_MAX + 1, online)).toThrow('from 2 to 4096 shards');
@@ -76,8 +65,7 @@ test('new shards even out the log groups, and keep their group through every cha
   expect(logGroupsOf(state)).toEqual(['default', 'default', ...logGroups]);
 });
 
-test('a log group takes 64 shards, and no shard has a further group before the upgrade', () => {
+test('a log group takes 64 shards', () => {
   expect(() => grown(accountOf(64), 65)).toThrow("'default' would have 65 shards");
   expect(() => grown(accountOf(2), 67, { logGroups: Array(65).fill('b') })).toThrow("'b' would have 65");
-  expect(() => grown(accountOf(2, ['shardGrowth']), 3, { logGroups: ['b'] })).toThrow('upgraded');
 });

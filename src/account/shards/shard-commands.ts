@@ -5,7 +5,6 @@ import { AccountView } from '../account-view.ts';
 import type { Command } from '../commands/command.ts';
 import { type Decision, step } from '../commands/decision.ts';
 import { NO_FENCING } from '../commands/fencing.ts';
-import { hasFeature } from '../features.ts';
 import type { AccountState } from '../state.ts';
 import { wholeQuorum } from '../topology/quorum.ts';
 import { findRegion, hasAllAnswered, servingRegions } from '../topology/region-roles.ts';
@@ -32,9 +31,6 @@ export function addShards(
   state: AccountState,
   { count, isOnline, logGroups = [], keepers }: Extract<Command, { kind: 'addShards' }>,
 ): Decision<undefined> {
-  const namesGroups = logGroups.some((name) => name !== DEFAULT_LOG_GROUP);
-  if ((isOnline && !hasFeature(state, 'shardGrowth')) || (namesGroups && !hasFeature(state, 'logGroups')))
-    throw new DatabaseError('Conflict', 'Shards can be added only when every node has been upgraded.');
   if (isOnline && state.handover !== null) throw moving();
   const present = state.shards ?? [shardRecord(state, state.regions)];
   if (count <= present.length || count > SHARDS_MAX)
@@ -59,7 +55,7 @@ export function addShards(
 /** The same decision, with only those records of shards that it changes. */
 export function withShardEdits(state: AccountState, decision: Decision): Decision {
   const { change } = decision;
-  if (change.fields?.shards === undefined || !hasFeature(state, 'shardGrowth')) return decision;
+  if (change.fields?.shards === undefined) return decision;
   const { shards, ...fields } = change.fields;
   const edits = [...shards.entries()].filter(
     ([shard, one]) => !isDeepStrictEqual(one, state.shards?.[shard]),

@@ -1,6 +1,5 @@
 /** Where the containers lie that share their database's throughput; see decision 181. */
 import type { AccountView } from '../account-view.ts';
-import { hasFeature } from '../features.ts';
 import { userContainers } from '../probe-container.ts';
 import type { AccountState, ContainerRecord, OfferRecord } from '../state.ts';
 import { shardsOf } from './shard-state.ts';
@@ -42,5 +41,5 @@ export function sizingOffer(account: Account, container: ContainerRecord): Offer
   if (own !== undefined || (state.shards === undefined && state.shard === undefined)) return own;
   const isWhole =
     container.definition.partitionKey.systemKey === true || staysWithKeyspace(account, container);
-  return isWhole || !hasFeature(state, 'shardBudgets') ? undefined : account.offerFor(container.databaseRid);
+  return isWhole ? undefined : account.offerFor(container.databaseRid);
 }

@@ -120,8 +120,8 @@ export interface RegionStatus {
   readonly isSettled: boolean;
   /** Whether nothing waits to be sent, received or applied. */
   readonly isIdle: boolean;
-  /** The regions from which it pulls now. Absent in the status of a node of an older release. */
-  readonly sources?: readonly string[];
+  /** The regions from which it pulls now. */
+  readonly sources: readonly string[];
   readonly partitions: readonly PartitionStatus[];
   readonly storage?: StorageStatus | undefined;
   readonly clockSkews?: readonly ClockSkew[] | undefined;

@@ -37,12 +37,11 @@ export interface StorageStatus {
   readonly checkpointBytes: number;
   /** The regions that lack entries which could otherwise be trimmed. */
   readonly trimHeldBy: readonly string[];
-  /** Absent from the cluster nodes of older releases. */
-  readonly logHolders?: readonly LogHolder[];
-  /** The ranges that refuse writes, because their logs are at twice `--log-keep`. Older nodes omit it. */
-  readonly fullRanges?: readonly string[];
-  /** The ranges that are not served, because they lack a part of a transaction. Older nodes omit it. */
-  readonly incompleteRanges?: readonly string[];
+  readonly logHolders: readonly LogHolder[];
+  /** The ranges that refuse writes, because their logs are at twice `--log-keep`. */
+  readonly fullRanges: readonly string[];
+  /** The ranges that are not served, because they lack a part of a transaction. */
+  readonly incompleteRanges: readonly string[];
   /** Whether entries are kept until a running backup has copied them. */
   readonly hasBackup: boolean;
   readonly isDiskFull: boolean;

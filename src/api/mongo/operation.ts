@@ -13,7 +13,6 @@ import { Fields } from './fields.ts';
 import { Interruption, interrupted } from './interruption.ts';
 import type { RegionNodes } from './nodes/region-nodes.ts';
 import type { Query } from './query/query.ts';
-import type { BufferedTransaction } from './session/buffered-transaction.ts';
 import { timestampAt } from './session/cluster-time.ts';
 import type { Cursors } from './session/cursors.ts';
 import type { Provisionals } from './session/provisionals.ts';
@@ -111,8 +110,6 @@ export class Operation extends Fields {
   transaction: Transaction | undefined;
   /** Set in a transaction or a snapshot session: the state that the command reads. */
   snapshot: Snapshot | undefined;
-  /** In place of a snapshot, while older nodes remain: what the transaction lays over its reads. */
-  buffer: BufferedTransaction | undefined;
   /** For a retryable write: the results of its finished statements, by position. */
   completed: Map<number, unknown> | undefined;
   /** Set for a retryable write or a commit, whose writes then carry retry records. */

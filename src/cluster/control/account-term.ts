@@ -1,18 +1,18 @@
 import {
   type AccountState,
+  CLUSTER_VERSION,
+  CLUSTER_VERSION_MIN,
   type Command,
+  clusterVersionOf,
   type Directory,
-  enableFeatures,
-  FEATURES,
-  hasFeature,
   openEmbeddedDirectory,
+  raiseClusterVersion,
   serveDirectory,
 } from '../../account/index.ts';
 import { awaitPropagation } from '../../api/management/index.ts';
 import { accountResourceId } from '../../api/protocol/index.ts';
 import type { Logger, Settings } from '../../base/index.ts';
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
 import type { Log } from '../../log/index.ts';
 import type { Documents } from '../../monitor/index.ts';
 import { AccountAccess } from '../../region/index.ts';
@@ -23,7 +23,7 @@ import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
 import type { Member, Members } from '../members.ts';
 import type { NodeFaults } from '../node-faults.ts';
 import type { NodeCalls, Peers } from '../peers.ts';
-import { demandFeatures } from '../release-gate.ts';
+import { demandVersion } from '../release-gate.ts';
 import { ClusterFaults } from './cluster-faults.ts';
 import { regionAccess } from './region-access.ts';
 import { keepersOf, ShardGrowth } from './shard-growth.ts';
@@ -56,7 +56,7 @@ export interface AccountSeat {
 }
 
 /** A new coordinator has heard from every running node by then. */
-const DISCOVERY_MS = 5_000;
+export const DISCOVERY_MS = 5_000;
 const SERVING_POLL_MS = 100;
 const DEFINITION_TIMEOUT_MS = 1_000;
 /** The parts of an account that clients change through the data APIs. */
@@ -75,12 +75,8 @@ export class AccountTerm {
   #listener: NetworkListener | undefined;
   #hasEnded = false;
 
-  /** `initial` is the account for an empty log. */
+  /** `initial` is the account for an empty log. The caller has made sure that no outdated node runs. */
   static async open(seat: AccountSeat, log: Log, initial: AccountState): Promise<AccountTerm> {
-    const admit = ({ kind }: Command): void => {
-      if (kind === 'beginMove' && !seat.members.allKnowMoves())
-        throw new DatabaseError('Conflict', 'Ranges can move only when every node has been upgraded.');
-    };
     const amend = <C extends Command>(command: C): C =>
       command.kind === 'createContainer'
         ? { ...command, avoidedShards: unservedShards(directory.state, seat.members) }
@@ -89,9 +85,9 @@ export class AccountTerm {
       runtime: seat.runtime,
       log,
       initial,
-      admit,
       amend,
     });
+    await raiseClusterVersion(directory, CLUSTER_VERSION_MIN);
     const term = new AccountTerm(seat, log, directory);
     term.#listener = await seat.network.listen(`${seat.address}/${DIRECTORY_SERVICE}`, (channel) => {
       serveDirectory(directory, channel, (before) => term.#awaitDefinitions(before));
@@ -144,13 +140,10 @@ export class AccountTerm {
 
   renew(caller: Member): ReturnType<NodeCalls['renew']> {
     const { runtime, members } = this.#seat;
-    demandFeatures(this.directory.state, caller);
+    demandVersion(this.directory.state, clusterVersionOf(caller));
     this.#grants.set(caller.region, runtime.monotonicMs());
     members.hear(caller);
-    // If the directory refuses, the next heartbeat tries again.
-    const isLacking = FEATURES.some((feature) => !hasFeature(this.directory.state, feature));
-    if (isLacking && runtime.monotonicMs() - this.#startedAtMs > DISCOVERY_MS)
-      enableFeatures(this.directory, members.all()).catch(() => undefined);
+    if (runtime.monotonicMs() - this.#startedAtMs > DISCOVERY_MS) this.#raiseVersion();
     return { revision: this.directory.state.revision, faults: this.#deployment.faults.plan };
   }
 
@@ -169,10 +162,9 @@ export class AccountTerm {
       accountLog: this.#log,
       endpoints: () => ({
         ...regions.endpoints(),
-        ...(!this.#seat.isTenant &&
-          hasFeature(directory.state, 'controlPlane') && {
-            resourceId: accountResourceId(directory.state.id),
-          }),
+        ...(!this.#seat.isTenant && {
+          resourceId: accountResourceId(directory.state.id),
+        }),
       }),
       hasFailed: () => this.hasEnded,
       close: () => this.close(),
@@ -184,6 +176,16 @@ export class AccountTerm {
     this.#deployment.stop();
     await this.directory.close();
     await this.#listener?.close();
+  }
+
+  /** A node that is down holds the version back too, unless it is already too old to return. */
+  #raiseVersion(): void {
+    const current = clusterVersionOf(this.directory.state);
+    if (current === CLUSTER_VERSION) return;
+    const versions = this.#seat.members.all().map(clusterVersionOf);
+    const common = Math.min(...versions.filter((version) => version >= current));
+    // If the directory refuses, the next heartbeat tries again.
+    raiseClusterVersion(this.directory, common).catch(() => undefined);
   }
 
   /** A client finds its new container or permission at every node. Failovers must not wait like this. */

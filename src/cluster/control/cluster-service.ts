@@ -1,5 +1,4 @@
 /** The managed service of a cluster, which the coordinator runs during its term. */
-import { hasFeature } from '../../account/index.ts';
 import { dateOfBackupSignature, signBackupRequest } from '../../api/management/index.ts';
 import type { Caller } from '../../api/protocol/index.ts';
 import { Provider, type TenantHost } from '../../api/provider/index.ts';
@@ -29,13 +28,6 @@ export async function openClusterService(
     publicUrl: seat.management.publicUrl,
     allowPublicKey: false,
     openProvider: Provider.open,
-    admitProvider() {
-      if (!hasFeature(account.directory.state, 'controlPlane'))
-        throw new DatabaseError(
-          'Conflict',
-          'The resource provider starts when every node has been upgraded.',
-        );
-    },
     demandRoom(region) {
       if (!seat.members.all().some((node) => node.region === region))
         throw new DatabaseError(

@@ -81,7 +81,6 @@ export class LocalNodes {
     ];
     // Not a flag: every user can read arguments, and the URL has the password.
     const log = postgres.url(await detour?.(name, postgres.addresses));
-    // A node of an older release ignores an unknown variable, and would refuse an unknown flag.
     const variables = { ORRERY_LOG: log, ORRERY_GLOBAL_CASSANDRA_PORT: `${globalCassandra}` };
     workspace.run(name, argv, { ...variables, ...objectVariables(workspace.options) });
     this.all.push(node);

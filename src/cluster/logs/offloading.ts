@@ -1,4 +1,4 @@
-import { DIRECTORY_PARTITION, type Directory, hasFeature } from '../../account/index.ts';
+import { DIRECTORY_PARTITION } from '../../account/index.ts';
 import type { Logger } from '../../base/index.ts';
 import { ObjectOutageError } from '../../log/index.ts';
 import { parseCheckpointName } from '../../partition/index.ts';
@@ -16,21 +16,16 @@ const RULES = {
 };
 
 /**
- * Runs a term's offloader, if it has one. `account` is the copy in the shard's own log: once that has the
- * feature, a node of an older release refuses the log before it can meet a pointer.
+ * Runs a term's offloader, if it has one. Call it once the shard's log has the current account, so that a
+ * node of an older release refuses the log before it can meet a pointer.
  */
 export function offload(
   { runtime, logger }: { readonly runtime: Runtime; readonly logger: Logger },
   name: string,
   { offloader }: Leadership,
-  account: Directory,
 ): Loop | undefined {
   if (offloader === undefined) return undefined;
-  const enableIfKnown = () => {
-    if (hasFeature(account.state, 'objectRows')) offloader.enable(RULES);
-  };
-  enableIfKnown();
-  account.onChange(enableIfKnown);
+  offloader.enable(RULES);
   const report = problemReporter(logger, `${name}: moving data to object storage`);
   // The node reports an outage once for all its shards.
   const reportOwn = (error: unknown) => report(error instanceof ObjectOutageError ? undefined : error);

@@ -21,8 +21,8 @@ export interface GossipOptions {
   readonly region: string;
   /** The node's record, with its `role` and without a stamp. */
   readonly self: () => Member;
-  /** Whether every node of the account understands lists. */
-  readonly hasRegistrars: () => boolean;
+  /** Until then the node is no registrar, because its peers may be too old to take a list. */
+  readonly hasAccount: () => boolean;
 }
 
 /** The calls to one node. */
@@ -226,7 +226,7 @@ export class Gossip {
   #awaitCandidacy(): void {
     this.#after(CANDIDACY_MS, () => {
       if (this.#candidacy !== 'early') return;
-      if (!this.#options.hasRegistrars()) return this.#awaitCandidacy();
+      if (!this.#options.hasAccount()) return this.#awaitCandidacy();
       this.#candidacy = 'ready';
       this.review();
     });

@@ -1,4 +1,4 @@
-import { type AccountState, hasFeature } from '../../account/index.ts';
+import type { AccountState } from '../../account/index.ts';
 import type { ApiName, ApiNodes, NodeOutcome } from '../../api/protocol/index.ts';
 import { NoResponseError } from '../../runtime/index.ts';
 import type { NodeHandlers, Peers } from '../peers.ts';
@@ -26,16 +26,10 @@ export class RegionApiNodes implements ApiNodes {
     this.#options = options;
   }
 
-  /** False while a node of an older release remains, which expects all MongoDB connections in one node. */
-  get isEnabled(): boolean {
-    return hasFeature(this.#options.account() ?? {}, 'sessionRouting');
-  }
-
   all(): readonly string[] {
     const account = this.#options.account();
     if (account === undefined) return NONE;
-    if (this.#known?.account !== account)
-      this.#known = { account, all: this.isEnabled ? this.#options.shards.leaders() : NONE };
+    if (this.#known?.account !== account) this.#known = { account, all: this.#options.shards.leaders() };
     return this.#known.all;
   }
 

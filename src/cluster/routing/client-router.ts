@@ -31,8 +31,6 @@ export interface ClientRouterOptions {
   readonly shard: () => Shard | undefined;
   /** The address of the first shard's leader, if that is another node. */
   readonly leader: () => string | undefined;
-  /** Whether every node takes MongoDB connections, and passes each command to the node of its session. */
-  readonly spreadsMongo: () => boolean;
   /** The address of a leader in the write region, if that is another region and has one. */
   readonly writer: () => string | undefined;
   /** Whether that node of the region leads a shard, and may take any of its clients. */
@@ -56,7 +54,7 @@ export class ClientRouter {
   readonly #options: ClientRouterOptions;
   readonly #unavailable: Record<HttpApiName, HttpHandler>;
   readonly #timedOut: Record<HttpApiName, HttpHandler>;
-  #target: { readonly to: unknown; readonly first: unknown; readonly apis: ApiTarget } | undefined;
+  #target: { readonly to: unknown; readonly apis: ApiTarget } | undefined;
   /** For each target that passes its connections on, the node that gets them. */
   readonly #tunnelled = new WeakMap<ApiTarget, string>();
   #writer: { readonly address: string; readonly apis: ApiTarget } | undefined;
@@ -85,19 +83,13 @@ export class ClientRouter {
    */
   readonly apis = (): ApiTarget | undefined => {
     const { shard, leader } = this.#options;
-    const own = shard()?.leased?.apis;
-    const first = own !== undefined && this.#options.spreadsMongo() ? undefined : leader();
-    const to = own ?? first;
+    const to = shard()?.leased?.apis ?? leader();
     if (to === undefined) return undefined;
-    if (this.#target?.to !== to || this.#target.first !== first) {
-      const accept: ApiTarget['accept'] = (api, client) => {
-        // While older nodes remain, one node of the region holds all of MongoDB's cursors and transactions.
-        const host = api === 'mongo' ? (first ?? to) : to;
-        return typeof host === 'string' ? this.#tunnel(host, api, client) : host.accept(api, client);
-      };
+    if (this.#target?.to !== to) {
+      const accept: ApiTarget['accept'] = (api, client) =>
+        typeof to === 'string' ? this.#tunnel(to, api, client) : to.accept(api, client);
       this.#target = {
         to,
-        first,
         apis: { accept, handle: (_api, request) => this.#route('table', request), keeps: this.#keeps },
       };
       if (typeof to === 'string') this.#tunnelled.set(this.#target.apis, to);

@@ -2,8 +2,9 @@ import { createHash } from 'node:crypto';
 import {
   type AccountState,
   applyCommand,
-  FEATURES,
+  CLUSTER_VERSION,
   logAccount,
+  namesOfVersion,
   type RegionEndpoint,
   shardNumbers,
 } from '../../account/index.ts';
@@ -77,10 +78,13 @@ export async function initCluster(plan: ClusterPlan, logger: Logger): Promise<st
 
 /**
  * An imported account keeps its shards, and may gain more. No node of an older release exists yet,
- * so the first clients need not wait until the coordinator has heard every node's features.
+ * so the first clients need not wait until the coordinator has heard every node's version.
  */
 function forCluster(given: AccountState, count = 1): AccountState {
-  const account = applyCommand(given, { kind: 'enableFeatures', features: FEATURES }).state;
+  const account = applyCommand(given, {
+    kind: 'enableFeatures',
+    features: namesOfVersion(CLUSTER_VERSION),
+  }).state;
   return count <= shardNumbers(account).length
     ? account
     : applyCommand(account, { kind: 'addShards', count }).state;

@@ -2,7 +2,6 @@ import {
   type AccountState,
   applyCommand,
   type Command,
-  hasFeature,
   initialAccountState,
   logAccount,
   logGroupsOf,
@@ -134,7 +133,7 @@ export class TenantTerms {
     const open = async () => {
       const log = tenantLog(this.#options.log, plan.instanceId);
       const node = await Promise.race([nodes.nodeOf(plan), this.#closed]);
-      const initial = (await readableAccount(log)) ?? (node?.account && seed(node.account));
+      const initial = (await readableAccount(log)) ?? (node?.storedAccount && seed(node.storedAccount));
       if (node === undefined || this.#isClosed) throw new ClusterError('the term has ended');
       if (initial?.id !== plan.name)
         throw new ClusterError('the directory lacks it; see --restore-directory');
@@ -149,11 +148,6 @@ export class TenantTerms {
 
   async #create(plan: TenantPlan): Promise<void> {
     const { runtime, log, state } = this.#options;
-    if (!hasFeature(state(), 'tenants'))
-      throw new DatabaseError(
-        'Conflict',
-        'A cluster hosts further accounts when every node has been upgraded.',
-      );
     const { plans, deleted } = this.roster;
     const taken = [...plans.map(({ instanceId }) => instanceId), ...deleted].map(firstPartitionOf);
     if (taken.includes(firstPartitionOf(plan.instanceId)))

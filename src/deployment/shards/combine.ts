@@ -97,13 +97,13 @@ function addPeers(a: PeerMetrics, b: PeerMetrics): PeerMetrics {
 }
 
 function addStorage(a: StorageStatus, b: StorageStatus): StorageStatus {
-  const holders = [...(a.logHolders ?? []), ...(b.logHolders ?? [])];
+  const holders = [...a.logHolders, ...b.logHolders];
   return {
     checkpointBytes: a.checkpointBytes + b.checkpointBytes,
     trimHeldBy: [...new Set([...a.trimHeldBy, ...b.trimHeldBy])],
     logHolders: [...new Map(holders.map((one) => [one.kind + one.name, one])).values()],
-    fullRanges: [...(a.fullRanges ?? []), ...(b.fullRanges ?? [])],
-    incompleteRanges: [...(a.incompleteRanges ?? []), ...(b.incompleteRanges ?? [])],
+    fullRanges: [...a.fullRanges, ...b.fullRanges],
+    incompleteRanges: [...a.incompleteRanges, ...b.incompleteRanges],
     hasBackup: a.hasBackup || b.hasBackup,
     isDiskFull: a.isDiskFull || b.isDiskFull,
     seeding: either(a.seeding, b.seeding, addFields),

@@ -19,7 +19,7 @@ import {
   type MoveLinks,
 } from '../../region/index.ts';
 
-export interface ShardRegionOptions extends LocalRegionOptions, Pick<MoveLinks, 'mayBalance' | 'isServed'> {
+export interface ShardRegionOptions extends LocalRegionOptions, Pick<MoveLinks, 'isServed'> {
   readonly shard: number;
   /** Whether an account with one shard may gain more while the region is open. */
   readonly mayGrow?: boolean;
@@ -107,7 +107,7 @@ function resultOf(outcome: ShardOutcome): unknown {
 }
 
 function moveLinks(options: ShardRegionOptions): MoveLinks {
-  const { directory: account, transport, region, mayBalance, isServed } = options;
+  const { directory: account, transport, region, isServed } = options;
   const ask = async (shard: number, name: ShardCall['name'], containerRid: string, ...rest: unknown[]) => {
     const { containers, revision } = account.state;
     const path = { database: containers[containerRid]?.databaseRid ?? '', container: containerRid };
@@ -123,7 +123,6 @@ function moveLinks(options: ShardRegionOptions): MoveLinks {
   };
   return {
     account,
-    mayBalance,
     isServed,
     askSource: ({ containerRid, from }, source, request) =>
       ask(from, 'copy', containerRid, source, request) as Promise<CopyResponse | undefined>,

@@ -36,8 +36,6 @@ export interface ContainerHandle {
   readonly keyPaths: readonly (readonly string[])[];
   /** Where the number stands that decides between concurrent writes; undefined for the hybrid time. */
   readonly priorityPath: readonly string[] | undefined;
-  /** Set while nodes of an older release remain, which compare integers as doubles. */
-  readonly roundsIntegers: true | undefined;
   /** Whether a write with an invalid `ttl` is refused. */
   readonly checksTtl: boolean;
   /** What a write has to know of its item. */
@@ -82,11 +80,7 @@ function indexerFor(record: ContainerRecord): Indexer {
 export function prepareContainer(
   database: DatabaseRecord,
   record: ContainerRecord,
-  {
-    hasOneWriter,
-    isStrict = false,
-    roundsIntegers = false,
-  }: { readonly hasOneWriter: boolean; readonly isStrict?: boolean; readonly roundsIntegers?: boolean },
+  { hasOneWriter, isStrict = false }: { readonly hasOneWriter: boolean; readonly isStrict?: boolean },
 ): ContainerHandle {
   const { definition } = record;
   const { conflictResolutionPath: priority, conflictResolutionProcedure: procedure } =
@@ -100,7 +94,6 @@ export function prepareContainer(
     selfLink: selfLink(record.rid),
     keyPaths,
     priorityPath,
-    roundsIntegers: roundsIntegers || undefined,
     checksTtl: definition.defaultTtl !== undefined || (isStrict && definition.model === undefined),
     idBytesMax: definition.model === undefined ? undefined : MODEL_ID_BYTES_MAX,
     wanted: wantedMembers([...keyPaths, priorityPath ?? []]),
@@ -144,11 +137,11 @@ export function computedPropertiesOf(definition: ContainerDefinition): ComputedP
 
 /** The number, which may be a long, that ranks this item among concurrent writes; undefined for none. */
 export function priorityOf(handle: ContainerHandle, { members, text }: ReadItem): number | undefined {
-  const { priorityPath: path, roundsIntegers } = handle;
+  const { priorityPath: path } = handle;
   if (path === undefined) return undefined;
   const value = memberAt(members, path);
   if (typeof value !== 'number' || !Number.isFinite(value)) return undefined;
-  if (roundsIntegers || !isSharedDouble(value)) return value;
+  if (!isSharedDouble(value)) return value;
   return memberAt(parseWithLongs(text.toString()), path) as number;
 }
 

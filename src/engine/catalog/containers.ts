@@ -2,7 +2,6 @@ import {
   type ContainerRecord,
   type DatabaseRecord,
   type Directory,
-  hasFeature,
   isHiddenDatabase,
   type PartitionRecord,
 } from '../../account/index.ts';
@@ -71,17 +70,13 @@ export class Containers {
       this.#handles.clear();
     }
     const known = this.#handles.get(record.rid);
-    // A feature is never disabled, so the usual request does not ask.
-    if (known?.record === record && known.roundsIntegers === undefined) return known;
-    const roundsIntegers = !hasFeature(this.#directory.state, 'exactIntegers');
-    if (known?.record === record && roundsIntegers) return known;
+    if (known?.record === record) return known;
     // Not as a reference: another database may have this rid for its name.
     const database = databases[record.databaseRid];
     if (database === undefined) throw ownerNotFound();
     const handle = prepareContainer(database, record, {
       hasOneWriter: !multipleWriteRegions,
       isStrict: this.#isStrict,
-      roundsIntegers,
     });
     this.#handles.set(record.rid, handle);
     return handle;

@@ -2,7 +2,7 @@
  * The change feed: readers come again and again, each time with the place at which their last answer ended,
  * in whichever region they like. What they are promised: decision 110.
  */
-import { type Directory, hasFeature, isInShard, type PartitionRecord } from '../../account/index.ts';
+import { type Directory, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert, murmur3x86Hash32 } from '../../base/index.ts';
 import { hybridTime, type Origin, unixMs, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -425,9 +425,7 @@ export class ChangeFeed {
     const last = heads.at(-1);
     assert(last !== undefined, 'a request touches at least one range');
     const remote = read.flatMap((step) => ('partition' in step ? [] : (step.head ?? [])));
-    const paid = hasFeature(state, 'shardBudgets')
-      ? remote.reduce((sum, head) => sum + rowsCharge(head), 0)
-      : 0;
+    const paid = remote.reduce((sum, head) => sum + rowsCharge(head), 0);
     const sessionToken = heads.map((head) => head.sessionToken).join(',');
     return { ...last, charge, chargedElsewhere: Math.min(paid, charge), sessionToken };
   }

@@ -1,4 +1,4 @@
-import { type AccountState, hasFeature, isInShard, type PartitionRecord } from '../../account/index.ts';
+import { type AccountState, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
 import { bandSize, JoinedSource, type QuerySource, SourcesApart } from '../../scan/index.ts';
@@ -82,11 +82,10 @@ export async function openParts(
  * all share the rest equally. Returns the part of the other shards.
  */
 export function billOtherShards(
-  state: AccountState,
   { members }: OpenParts,
   page: { readonly charge: number; readonly retrievedCount: number; readonly retrievedBytes: number },
 ): number {
-  if (members.length === 1 || !hasFeature(state, 'shardBudgets')) return 0;
+  if (members.length === 1) return 0;
   const remotes = members.flatMap(({ source }) => (source instanceof RemoteSource ? source : []));
   const forItems = Math.min(page.charge, loadCharge(page.retrievedCount, page.retrievedBytes));
   const loaded = remotes.reduce((sum, remote) => sum + remote.loadCharge, 0);

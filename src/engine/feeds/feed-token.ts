@@ -19,7 +19,7 @@ export interface FeedToken {
   readonly startedMs: number;
   /** By rising range, one or more; all keys above the last one are left too, not yet begun. */
   readonly segments: readonly FeedSegment[];
-  /** Names what a server may have kept of a long query. It comes last, where older releases ignore it. */
+  /** Names what a server may have kept of a long query. */
   readonly runName?: string | undefined;
 }
 

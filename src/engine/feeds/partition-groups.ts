@@ -1,5 +1,3 @@
-/** Aggregates over several shards: every partition groups its own items, all at the same time. */
-import { isLong } from '../../base/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
@@ -31,7 +29,7 @@ export async function groupPartition(
   source: QuerySource,
   { spec, epkRange, times, bytesMax }: GroupingTask,
 ): Promise<PartialGroups | undefined> {
-  const partial = await executePartial(await compiledFor(spec, handle, pace.turn), {
+  return executePartial(await compiledFor(spec, handle, pace.turn), {
     parameters: spec.parameters,
     environment: { ...beginEnvironment(runtime, handle), ...times },
     source,
@@ -42,14 +40,6 @@ export async function groupPartition(
     isLate: pace.isLate,
     ...(epkRange && { epkRange }),
   });
-  // A node of an older release cannot merge longs, and reads the items itself instead.
-  const isLost =
-    handle.roundsIntegers && partial?.groups.some(({ keys, states }) => keys.concat(...states).some(hasLong));
-  return isLost === true ? undefined : partial;
-}
-
-function hasLong(value: unknown): boolean {
-  return isLong(value) || (typeof value === 'object' && value !== null && Object.values(value).some(hasLong));
 }
 
 /** Implements `ExecuteOptions.groupPartitions`. */

@@ -153,7 +153,7 @@ export class RangeReader {
         detail === undefined
           ? { page: await executePage(compiled, options), ...UNTRACED }
           : await tracedPage(compiled, options, { nowMs: () => runtime.monotonicMs(), detail });
-      const chargedElsewhere = billOtherShards(directory.state, opened, page);
+      const chargedElsewhere = billOtherShards(opened, page);
       const functionMs = waited.ms;
       return { page, indexLookupMs, documentLoadMs, explanation, remoteTokens, chargedElsewhere, functionMs };
     } catch (error) {

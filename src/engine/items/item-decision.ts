@@ -94,26 +94,19 @@ export function decideReplace(
   };
 }
 
-/**
- * `condition`: the patch's own, if any. Unless `isExact`, the patch rounds numbers to doubles, because nodes
- * of an older release would merge it in that way.
- */
+/** `condition`: the patch's own, if any. */
 export function decidePatch(
   handle: ContainerHandle,
   patch: Patch,
   conditions: Preconditions & IndexingChoice,
   condition: PatchCondition | undefined,
-  isExact: boolean,
 ): Decide {
   return (visible) => {
     const current = requireVisible(visible);
     checkMatch(current, conditions);
     const text = asBuffer(current.body).toString();
     condition?.require(parseWithLongs(text) as JsonObject, etagOf(current));
-    const exact = applyPatch(parseExact(text) as JsonObject, patch.operations);
-    const { item: changed, edits }: typeof exact = isExact
-      ? exact
-      : JSON.parse(stringifyJson(exact as unknown as Json));
+    const { item: changed, edits } = applyPatch(parseExact(text) as JsonObject, patch.operations);
     const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted, handle.idBytesMax);
     // Increments of several regions may have added up to what is no time to live: not this patch's fault.
     const ttlOf = edits.some(({ path }) => path[0] === 'ttl') ? itemTtl : ownTtl;
@@ -174,7 +167,6 @@ export function putIntent(
   return {
     kind: 'put',
     priority: priorityOf(handle, item),
-    roundsIntegers: handle.roundsIntegers,
     keeps: handle.keepsConflicts,
     contestsDeletes: handle.contestsDeletes,
     // Without the rule it is a property like any other; but the container may get the rule later.

@@ -3,7 +3,7 @@
  * partition a decision to take atomically against the newest state.
  */
 
-import { demandWriteRole, hasFeature, type PartitionRecord } from '../../account/index.ts';
+import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import type { VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -224,7 +224,7 @@ export class ItemOperations {
     const { condition } = patch;
     const own =
       condition === undefined ? undefined : new PatchCondition(condition, handle, this.#options.runtime);
-    return decidePatch(handle, patch, target, own, hasFeature(this.#options.directory.state, 'exactPatches'));
+    return decidePatch(handle, patch, target, own);
   }
 
   async delete(target: ItemTarget): Promise<ItemResult> {

@@ -255,7 +255,7 @@ export class ModelReads {
     order: readonly PathOrder[],
   ): Promise<ScanOutcome> {
     const { handle, epkRange, page, start } = context;
-    const { directory, otherShards } = this.#options;
+    const { otherShards } = this.#options;
     const isFiltered = sorted === undefined && page.columns === undefined;
     const opened = await openParts(context, (one) => this.#openSource(one, context, isFiltered), otherShards);
     const { source, remoteTokens } = opened;
@@ -296,7 +296,7 @@ export class ModelReads {
       return { next, isOrdered: true, indexPaths };
     } finally {
       const { charge, examinedCount: retrievedCount, examinedBytes: retrievedBytes } = page;
-      page.chargedElsewhere = billOtherShards(directory.state, opened, {
+      page.chargedElsewhere = billOtherShards(opened, {
         charge,
         retrievedCount,
         retrievedBytes,

@@ -1,6 +1,5 @@
 /** A partition's transaction in the terms of the model operations. */
 
-import { type AccountState, hasFeature } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import { LARGE_ENTRY_BYTES_MAX } from '../../log/index.ts';
 import {
@@ -55,19 +54,13 @@ export class ModelTransaction implements ItemTransaction {
   /** Request units by item id. The charge of a write includes reading the item. */
   readonly #charges = new Map<string, number>();
 
-  constructor(
-    handle: ContainerHandle,
-    scope: Scope,
-    inner: Transaction,
-    account: AccountState,
-    onStep?: (step: WriteStep) => void,
-  ) {
+  constructor(handle: ContainerHandle, scope: Scope, inner: Transaction, onStep?: (step: WriteStep) => void) {
     this.#onStep = onStep;
     this.#handle = handle;
     this.#scope = scope;
     this.#inner = inner;
     // Only MongoDB documents may exceed the limit of the NoSQL API.
-    const isLarge = handle.record.definition.model?.api === 'mongo' && hasFeature(account, 'largeItems');
+    const isLarge = handle.record.definition.model?.api === 'mongo';
     this.#itemBytesMax = isLarge ? LARGE_ITEM_BYTES_MAX : undefined;
     if (isLarge) inner.entryBytesMax = LARGE_ENTRY_BYTES_MAX;
   }

@@ -71,7 +71,7 @@ export function transact(
       return { ...head(LOOKUP_CHARGE), earlier };
     }
     requireUnfenced(runtime, attempts, scope);
-    const transaction = new ModelTransaction(handle, scope, partition.begin(epk), directory.state);
+    const transaction = new ModelTransaction(handle, scope, partition.begin(epk));
     try {
       await transaction.run(body, attempts.reservations);
     } catch (error) {

@@ -40,7 +40,7 @@ export type SnapshotRead =
   | { readonly kind: 'group'; readonly task: GroupingTask; readonly isResumable?: boolean }
   | { readonly kind: 'close'; readonly bill?: SnapshotBill };
 
-/** The partition's part of the page's charge. Needs the feature `shardBudgets`. */
+/** The partition's part of the page's charge. */
 export interface SnapshotBill extends Pick<OpenRequest, 'epkRange' | 'priority'> {
   readonly charge: number;
 }

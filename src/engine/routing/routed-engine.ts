@@ -1,7 +1,5 @@
-import { hasFeature } from '../../account/index.ts';
-import { AssertionError, stringifyWithLongs } from '../../base/index.ts';
+import { AssertionError } from '../../base/index.ts';
 import type { PartitionWriter } from '../../partition/index.ts';
-import type { QuerySpec } from '../../sql/index.ts';
 import { AccessResources } from '../catalog/access-resources.ts';
 import { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -11,7 +9,6 @@ import type { Engine, Items, ResultHead } from '../engine.ts';
 import { modifyBy } from '../models/model-writes.ts';
 import { defineItems } from '../operations.ts';
 import { TokenSeal } from '../requests/token-seal.ts';
-import { demandJointCommits } from '../transactions/joint-writes.ts';
 import { routeJoint } from './joint-calls.ts';
 import { demandFit, demandShallow } from './message-size.ts';
 import { listConflicts, readMany, readRetry, usage, whereFound } from './scatter-gather.ts';
@@ -49,7 +46,7 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
     },
     region,
     resources,
-    items: routedItems(router, directory),
+    items: routedItems(router),
     access: new AccessResources({ ...options, seal: new TokenSeal(directory.state.tokenSecret) }),
     scripts: {
       ...createScriptResources({ ...options, containers }),
@@ -68,18 +65,13 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
   };
 }
 
-function routedItems(router: ShardRouter, directory: ShardRouterOptions['directory']): Items {
+function routedItems(router: ShardRouter): Items {
   const call = router.call.bind(router) as (name: keyof Items, ...all: unknown[]) => Promise<ResultHead>;
   return {
     ...defineItems((name) => call.bind(undefined, name)),
     async query(request) {
       demandShallow(request.spec.parameters);
-      if (hasFeature(directory.state, 'exactIntegers')) return router.call('query', request);
-      // The shard may run an older release, which knows only doubles.
-      return router.call('query', {
-        ...request,
-        spec: JSON.parse(stringifyWithLongs(request.spec)) as QuerySpec,
-      });
+      return router.call('query', request);
     },
     async scan(request) {
       demandShallow(request.filter);
@@ -88,10 +80,7 @@ function routedItems(router: ShardRouter, directory: ShardRouterOptions['directo
     readMany: (request) => throughSplits(() => readMany(router, request)),
     readRetry: (request) => readRetry(router, request),
     transact: (scope, body) => router.transact(scope, body),
-    async transactMany(scope, body) {
-      demandJointCommits(directory);
-      return routeJoint(router, scope, body);
-    },
+    transactMany: async (scope, body) => routeJoint(router, scope, body),
     async stage(target, change) {
       demandFit([change.kind === 'put' ? change.body : undefined]);
       return router.call('stage', target, change);

@@ -3,7 +3,7 @@
  * shard checks its items, and enforces the key until the account has it.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { demandWriteRole, hasFeature, shardsOf } from '../../account/index.ts';
+import { demandWriteRole, shardsOf } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { ModelUniqueKey } from '../../resource/index.ts';
 import { sleep } from '../../runtime/index.ts';
@@ -25,7 +25,7 @@ export async function withKeysInAllShards<R>(
 ): Promise<R> {
   const present = router.containerOf(path).definition.model?.uniqueKeys ?? [];
   const hasNewKey = keys.some((key) => !present.some((one) => isDeepStrictEqual(one, key)));
-  if (!hasNewKey || !hasFeature(directory.state, 'spanningCollections')) return commit();
+  if (!hasNewKey) return commit();
   demandWriteRole(directory.state, region);
   const id = runtime.uuid();
   const asked = new Set<number>();

@@ -3,7 +3,7 @@
  * collection. Whatever the script asks for wrongly is an answer to it, never an error here.
  */
 
-import { hasFeature, type PartitionRecord } from '../../account/index.ts';
+import type { PartitionRecord } from '../../account/index.ts';
 import {
   asBuffer,
   assert,
@@ -219,14 +219,13 @@ export class ScriptTransaction {
   }
 
   async #patch({ link, body, options }: HostRequest, endMs: number): Promise<Json | undefined> {
-    const { runtime, directory } = this.#options;
+    const { runtime } = this.#options;
     const { handle } = this.#scope;
     const key = this.#keyOf(link);
     const patch = parsePatch(body ?? null, handle.keyPaths);
     const condition =
       patch.condition === undefined ? undefined : new PatchCondition(patch.condition, handle, runtime);
-    const isExact = hasFeature(directory.state, 'exactPatches');
-    const decide = decidePatch(handle, patch, conditionsIn(options), condition, isExact);
+    const decide = decidePatch(handle, patch, conditionsIn(options), condition);
     for (;;) {
       try {
         const { status, intent } = decide(this.get(key));

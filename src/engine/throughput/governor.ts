@@ -4,7 +4,6 @@ import {
   type AccountState,
   type ContainerRecord,
   type Directory,
-  hasFeature,
   isInShard,
   isProbeContainer,
   isRateLimited,
@@ -140,18 +139,14 @@ export class Governor {
    * @throws DatabaseError `TooManyRequests`
    */
   admitPart(request: ChargedRequest): void {
-    const { directory, runtime } = this.#options;
-    if (!hasFeature(directory.state, 'shardBudgets')) return;
-    const nowMs = runtime.monotonicMs();
+    const nowMs = this.#options.runtime.monotonicMs();
     const refusal = refusalBy(this.#budgetsOf(request, nowMs), nowMs, request.priority === 'Low');
     if (refusal !== undefined) throw refusal;
   }
 
   /** Pays for such a part; see `ResultHead.chargedElsewhere`. */
   payPart(request: ChargedRequest, units: number): void {
-    const { directory, runtime } = this.#options;
-    if (!hasFeature(directory.state, 'shardBudgets')) return;
-    const nowMs = runtime.monotonicMs();
+    const nowMs = this.#options.runtime.monotonicMs();
     spend(
       { budgets: this.#budgetsOf(request, nowMs), isLowPriority: request.priority === 'Low' },
       nowMs,

@@ -14,7 +14,7 @@ function region(seed: number) {
   const world = new SimulatedRuntime({ random: random.split('runtime'), trace: new Trace() });
   const runtime = world.forRegion('A');
   const containers = SHARDS.map((shard) => ({ rid: `${shard}`, databaseRid: 'd', shards: [shard] }));
-  const state = { features: ['shardBudgets'], databases: { d: {} }, containers };
+  const state = { databases: { d: {} }, containers };
   const links = { loss: 0, delayMsMax: 2, cut: new Set<number>() };
   const arrives = async (...ends: number[]) => {
     await world.sleep(random.between(0, links.delayMsMax), 'link');

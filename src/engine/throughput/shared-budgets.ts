@@ -1,4 +1,4 @@
-import { hasFeature, sharingShards } from '../../account/index.ts';
+import { sharingShards } from '../../account/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 import { Budget } from './budget.ts';
 import { ShareDivider } from './share-divider.ts';
@@ -98,7 +98,7 @@ export class SharedBudgets {
       budget.resize(nowMs, silenceMs < SILENCE_MS.take ? Math.min(budget.share, equal) : equal);
       budget.usedElsewhere = 0;
     }
-    if (hasFeature(state, 'shardBudgets')) void this.#divider.divide();
+    void this.#divider.divide();
   }
 
   /** When the holders change, each begins anew with an equal share. */
@@ -129,7 +129,6 @@ export class SharedBudgets {
     const [divider] = holding.shards;
     if (divider === undefined || need <= HURRY_GROWTH * holding.toldNeed) return;
     holding.toldNeed = need;
-    if (hasFeature(this.#links.account.state, 'shardBudgets'))
-      void this.#links.ask(divider, { kind: 'hurry' });
+    void this.#links.ask(divider, { kind: 'hurry' });
   }
 }

@@ -41,6 +41,6 @@ export interface ProbeCounts {
   readonly target: string;
   reads: number;
   violations: number;
-  /** Reads that a refusal or a timeout prevented. Absent from older nodes. */
-  skipped?: number;
+  /** Reads that a refusal or a timeout prevented. */
+  skipped: number;
 }

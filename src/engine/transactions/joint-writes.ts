@@ -1,6 +1,3 @@
-/** `transactMany`: like `transact`, callback and commit run in one synchronous step. */
-import { hasFeature } from '../../account/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
 import { JointCommit, type PartitionWriter } from '../../partition/index.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -26,7 +23,6 @@ export function transactMany(
   const { retry, reserver, reservation } = scope;
   const { reservations } = attempts;
   return throughSplits(async () => {
-    demandJointCommits(directory);
     const places = await openAll(options, scope);
     const physical = [...new Map(places.toReversed().map((one) => [one.partition, one])).values()];
     const resultOf = (charge: number): JointResult => {
@@ -50,7 +46,6 @@ export function transactMany(
             handle,
             { partitionKey, retry },
             joint.join(partition, epk, record.range),
-            directory.state,
             (step) => joint.noteStep(partition, step),
           ),
       );
@@ -84,15 +79,6 @@ function findEarlier(
       if (earlier !== undefined) return { earlier, earlierStatement: statement };
     }
   return undefined;
-}
-
-/** @throws DatabaseError `ServiceUnavailable` while a node of an older release remains. */
-export function demandJointCommits({ state }: ModelWritesOptions['directory']): void {
-  if (hasFeature(state, 'jointCommits')) return;
-  throw new DatabaseError(
-    'ServiceUnavailable',
-    'Transactions over several logical partitions become available once all nodes are upgraded.',
-  );
 }
 
 /** Waits once for each physical partition. */

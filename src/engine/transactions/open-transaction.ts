@@ -1,5 +1,3 @@
-/** One transaction that spans requests: its snapshot of the shard, and the writes that it has staged. */
-import type { AccountState } from '../../account/index.ts';
 import { DatabaseError, uniqueViolationOf } from '../../errors/index.ts';
 import {
   type ItemKey,
@@ -96,7 +94,7 @@ export class OpenTransaction {
   }
 
   /** See `TransactionOperations.stage`. */
-  stage(place: Place, { path, partitionKey, id }: ModifyTarget, change: Change, account: AccountState): void {
+  stage(place: Place, { path, partitionKey, id }: ModifyTarget, change: Change): void {
     const { handle, partition, epk } = place;
     const key = itemKey(epk, id);
     this.demandUnchanged(partition, key);
@@ -109,7 +107,7 @@ export class OpenTransaction {
       containerRid,
       keys: new Set(),
     };
-    const { inner, model } = this.#scratchOf(draft, place, account);
+    const { inner, model } = this.#scratchOf(draft, place);
     const staged = this.#staged.get(partition.family) ?? new Map<ItemKey, StagedItem>();
     const replaces = staged.has(key) ? staged.get(key)?.replaces : inner.get(key)?.incarnation;
     try {
@@ -127,14 +125,10 @@ export class OpenTransaction {
   }
 
   /** After a split, repeats the draft's writes in the child. */
-  #scratchOf(
-    draft: Draft,
-    { handle, partition, epk }: Place,
-    account: AccountState,
-  ): NonNullable<Draft['scratch']> {
+  #scratchOf(draft: Draft, { handle, partition, epk }: Place): NonNullable<Draft['scratch']> {
     if (draft.scratch?.partition === partition) return draft.scratch;
     const inner = partition.begin(epk);
-    const model = new ModelTransaction(handle, draft.scope, inner, account);
+    const model = new ModelTransaction(handle, draft.scope, inner);
     for (const key of draft.keys) this.demandUnchanged(partition, key);
     if (draft.keys.size > 0) this.#repeatWrites((one) => (one === draft ? model : undefined));
     draft.scratch = { partition, inner, model };

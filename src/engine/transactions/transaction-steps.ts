@@ -14,7 +14,7 @@ import { EVERYTHING } from '../feeds/feed-token.ts';
 import type { ModelWritesOptions } from '../models/model-writes.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { ReadSet, TransactionOperations } from '../transaction-operations.ts';
-import { demandJointCommits, transactMany } from './joint-writes.ts';
+import { transactMany } from './joint-writes.ts';
 import { type OpenTransaction, transactionLost, writeConflict } from './open-transaction.ts';
 import type { OpenTransactions } from './open-transactions.ts';
 import { awaitWholeParts, type WholePartsOptions } from './whole-parts.ts';
@@ -35,7 +35,6 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
     transactMany: (scope, body) => transactMany(options, scope, body),
     beginTransaction: (request) =>
       throughSplits(async () => {
-        demandJointCommits(directory);
         const { head } = await open(items.owner(request.path, request), request.epkRange?.min ?? '');
         do {
           await awaitWholeParts(options);
@@ -51,7 +50,7 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
         const handle = items.owner(target.path, target);
         const place = await open(handle, effectiveKeyOf(handle, target.partitionKey));
         try {
-          transactions.get(target.transaction).stage(place, target, change, directory.state);
+          transactions.get(target.transaction).stage(place, target, change);
           // A staged write tells nothing of stored items, so it waits for no commit.
           return { ...place.head(), basedOn: 0 };
         } catch (error) {

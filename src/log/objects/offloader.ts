@@ -60,7 +60,7 @@ export class Offloader {
     this.#dueAtMs = { measure: nowMs, round: nowMs, moveOut: nowMs, collect };
   }
 
-  /** Begins to upload. Call it only once every node can read pointers and packs. */
+  /** Begins to upload. */
   enable(rules: OffloadRules): void {
     this.#rules = rules;
     this.blobs.uploads = this.#uploads;

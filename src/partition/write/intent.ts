@@ -29,8 +29,6 @@ export interface PutIntent {
   readonly isUnindexed?: true | undefined;
   /** See merge's Put. */
   readonly isUpdate?: true | undefined;
-  /** Refuses unique values that round to those of another item, which an older node would suppress. */
-  readonly roundsIntegers?: true | undefined;
   /** For a patch: what it does to the item that the decision was shown. Left out for whole items. */
   readonly edits?: readonly PathEdit[] | undefined;
 }

@@ -158,7 +158,7 @@ export class Transaction {
     const put = this.#render(touched, created, intent);
     const bytes = this.#writtenBytes + put.body.length - writtenBytes(touched);
     if (bytes > this.entryBytesMax) throw tooLarge();
-    this.#takeValues(key, put, touched, intent.roundsIntegers === true);
+    this.#takeValues(key, put, touched);
     this.#writtenBytes = bytes;
     // Patches of one item add up; with a whole write among them they are part of a whole write.
     const isPatch = intent.edits !== undefined && hasSeed(intent.edits) === isCreation && !touched.endsOld;
@@ -243,10 +243,10 @@ export class Transaction {
    * transaction.
    * @throws DatabaseError `Conflict` when another item has one of them, and then nothing changes.
    */
-  #takeValues(key: ItemKey, put: StoredPut, touched: Touched, isRounded: boolean): void {
+  #takeValues(key: ItemKey, put: StoredPut, touched: Touched): void {
     const { unique } = this.#host;
     if (unique === undefined) return;
-    const values = unique.valuesToTake(key, put.body, isRounded);
+    const values = unique.valuesOf(key, put.body);
     for (const value of values) {
       const holder = this.#holderOf(value, unique) ?? key;
       if (holder !== key)
@@ -347,8 +347,7 @@ export class Transaction {
       if (touched.intent === undefined) continue;
       touched.shown = this.#render(touched, touched.created, touched.intent);
       const { unique } = this.#host;
-      const values =
-        unique?.valuesToTake(key, touched.shown.body, touched.intent.roundsIntegers === true) ?? [];
+      const values = unique?.valuesOf(key, touched.shown.body) ?? [];
       if (unique !== undefined && values.some((value) => this.#isTaken(value, unique))) return false;
     }
     return true;

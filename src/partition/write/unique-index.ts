@@ -169,12 +169,6 @@ export class UniqueIndex {
     });
   }
 
-  /** The values that a write must find free. With `isRounded`, each stands for all that round to it. */
-  valuesToTake(key: ItemKey, body: Uint8Array, isRounded: boolean): readonly UniqueValue[] {
-    const values = this.valuesOf(key, body);
-    return isRounded ? values.map((value) => this.#filedAs(value)) : values;
-  }
-
   /** The values of model keys have a form of their own, and a container has only one kind. */
   #filedAs(value: UniqueValue): UniqueValue {
     return this.#keys.length === 0 ? value : roundedUniqueText(value);

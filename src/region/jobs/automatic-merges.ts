@@ -119,7 +119,7 @@ export class AutomaticMerges {
     if (last !== undefined && atMs - last.atMs < last.pauseMs) return;
     const isFree = (shard: number) =>
       !isBusy(this.#account.state, shard) && moves?.isServed?.(shard) !== false;
-    if (!isFree(from) || !isFree(to) || moves?.mayBalance?.() === false) return;
+    if (!isFree(from) || !isFree(to)) return;
     await this.#account.execute({ kind: 'beginMove', containerRid, rangeId, to });
     surplus.move = { rangeId, atMs, pauseMs: last ? Math.min(2 * last.pauseMs, DELAY_MS) : MOVE_PAUSE_MS };
   }

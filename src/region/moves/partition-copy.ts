@@ -22,7 +22,7 @@ export interface CopyResponse {
   /** Oldest first. */
   readonly checkpoints: readonly (ListedCheckpoint & { readonly lsn: Lsn })[];
   readonly pieces: readonly Uint8Array[];
-  /** Only if asked for, and not from an older release. */
+  /** Only if asked for. */
   readonly fences?: FenceCopy;
 }
 

@@ -19,8 +19,6 @@ export interface MoveLinks extends Pick<MoveContext, 'askSource'> {
   readonly account: Directory;
   /** The bytes of a range's items in this region; undefined if its shard does not answer. */
   readonly askBytes: (container: ContainerRecord, range: ListedRange) => Promise<number | undefined>;
-  /** False while a node, perhaps the coordinator, runs a release without moves. */
-  readonly mayBalance?: (() => boolean) | undefined;
   /** Whether every region has a leader for the shard, as far as this process knows. */
   readonly isServed?: ((shard: number) => boolean) | undefined;
 }
@@ -78,10 +76,10 @@ export class ShardMoves {
   }
 
   #balance(balancer: Balancer): void {
-    const { directory, origin, mayBalance } = this.#context;
+    const { directory, origin } = this.#context;
     this.#after(BALANCE_MS, async () => {
       const { shard, regions } = directory.state;
-      if (shard === 0 && regions[0]?.origin === origin && mayBalance?.() !== false) await balancer.tick();
+      if (shard === 0 && regions[0]?.origin === origin) await balancer.tick();
       this.#balance(balancer);
     });
   }

@@ -29,8 +29,8 @@ export type Offer =
       readonly kind: 'checkpoint';
       readonly name: string;
       readonly sizeBytes: number;
-      /** Of the partition's items in the checkpoint. Older releases omit it. */
-      readonly itemBytes?: number;
+      /** Of the partition's items in the checkpoint. */
+      readonly itemBytes: number;
       /** Another region may lack its writes, so the receiver announces the seed like a trim. */
       readonly mustAnnounce?: boolean;
     }

@@ -157,7 +157,7 @@ export class Seeder {
   async #download(
     client: TransferClient<SeedRequest>,
     partition: PartitionNumber,
-    { name, sizeBytes, itemBytes = 0, mustAnnounce }: Extract<Offer, { kind: 'checkpoint' }>,
+    { name, sizeBytes, itemBytes, mustAnnounce }: Extract<Offer, { kind: 'checkpoint' }>,
   ): Promise<void> {
     const { blobs, tally } = this.#context;
     const download = renamedCheckpoint(name, { partition, stage: 'download' });

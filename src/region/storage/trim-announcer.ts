@@ -1,7 +1,6 @@
 import {
   type AnnouncedTrim,
   type ContainerRecord,
-  hasFeature,
   type PartitionRecord,
   regionsTrimmedPast,
   type TrimCommand,
@@ -95,7 +94,7 @@ export class TrimAnnouncer {
 
   /** False after a refusal or an unknown outcome. */
   async #execute(command: TrimCommand): Promise<boolean> {
-    if (this.#context.isStopped() || !hasFeature(this.#context.directory.state, 'logLimit')) return false;
+    if (this.#context.isStopped()) return false;
     try {
       await this.#context.directory.execute(command);
       return true;

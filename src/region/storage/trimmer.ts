@@ -1,4 +1,4 @@
-import { type ContainerRecord, hasFeature, moveOf } from '../../account/index.ts';
+import { type ContainerRecord, moveOf } from '../../account/index.ts';
 import type { LogHolder } from '../../api/management/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
@@ -173,13 +173,13 @@ export class Trimmer {
   /** Beyond `--log-keep`, stops keeping the log for silent backups and for regions. See decision 142. */
   async #enforceLimit(of: ListedPartition): Promise<void> {
     const { container, record, partition } = of;
-    const { directory, origin, warn } = this.#context;
+    const { origin, warn } = this.#context;
     const wanted = this.#candidates(container, partition).at(-1);
     if (wanted === undefined || !this.#isHeld(partition, wanted)) return this.limit.release(partition);
     if (!(await this.limit.isExceededBy(partition)) || partition.isEnded) return;
     if (await this.#backups.releaseSilent(partition.number, this.#ownLsn(partition, wanted)))
       warn('the log has passed --log-keep, and is no longer kept for a backup that has stopped reporting');
-    const mayAnnounce = hasFeature(directory.state, 'logLimit') && this.#announcer.isFinal(partition, wanted);
+    const mayAnnounce = this.#announcer.isFinal(partition, wanted);
     if (!mayAnnounce || !this.#awaitsRegions(partition, wanted)) return this.limit.unstick(partition);
     const blockers = this.#announcer.blockers(record, origin, partition.vector);
     for (const name of blockers) this.holders.note({ kind: 'handover', name });

@@ -13,8 +13,6 @@ export interface ServiceOptions
   readonly allowPublicKey: boolean;
   /** Replaces the loading on demand, which the simulator could not schedule. */
   readonly openProvider?: typeof Provider.open;
-  /** Throws to refuse a request to the resource provider. */
-  readonly admitProvider?: () => void;
 }
 
 export interface Service {
@@ -51,7 +49,6 @@ export async function openService(options: ServiceOptions): Promise<Service> {
       ...auditLog,
       manage: options.defaultAccount.manage,
       async provide(request, caller) {
-        options.admitProvider?.();
         return (await load()).handle(request, caller);
       },
     }),

@@ -98,7 +98,7 @@ interface Profile {
   readonly hasUniqueKeys: boolean;
   /** Items are created by upserts, and edits make their parents. The reference knows neither. */
   readonly hasUpserts?: boolean;
-  /** Upserts choose their bases as they do while older nodes remain. */
+  /** Upserts choose their bases as earlier releases did. */
   readonly isIndivisible?: boolean;
 }
 

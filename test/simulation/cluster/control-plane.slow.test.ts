@@ -1,5 +1,4 @@
 import { expect } from 'vitest';
-import { FEATURES } from '../../../src/account/index.ts';
 import { signBackupRequest } from '../../../src/api/management/index.ts';
 import { accountResourceId, SUBSCRIPTION_ID } from '../../../src/api/protocol/index.ts';
 import { PERFECT_LINK } from '../environment/simulated-network.ts';
@@ -154,21 +153,6 @@ story('otherwise loopback callers operate the cluster, but get no keys', {}, asy
   for (const path of ['/account', '/cluster'])
     expect((await cluster.manage('A1', 'GET', path, undefined, { peer: '192.0.2.7' })).status).toBe(401);
 });
-
-story(
-  'the provider and remote callers wait for the end of an upgrade',
-  { features: FEATURES.filter((name) => name !== 'controlPlane') },
-  async (cluster) => {
-    const remote = { ...signedIn(KEY), peer: '192.0.2.7' };
-    const statuses = async () => [
-      (await provide(cluster, 'GET', ACCOUNT)).status,
-      (await cluster.manage('A1', 'GET', '/account', undefined, remote)).status,
-    ];
-    expect(await statuses()).toEqual([409, 503]);
-    await cluster.sleep(8_000);
-    expect(await statuses()).toEqual([200, 200]);
-  },
-);
 
 story(
   'a permission holds at every node once it is created, and at none once it is deleted',

@@ -1,7 +1,5 @@
 // A load balancer may give each of a MongoDB client's connections to another node.
-import { expect, test, vi } from 'vitest';
-import { FEATURES } from '../../../src/account/index.ts';
-import { ClusterNode } from '../../../src/cluster/index.ts';
+import { expect, test } from 'vitest';
 import { PERFECT_LINK } from '../environment/simulated-network.ts';
 import { connectTo, nextBatchOf, transactionOf } from './mongo-story.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
@@ -171,31 +169,3 @@ test('the pages of a statement continue on any node', () =>
     }
     expect([count, continuation]).toEqual([320, undefined]);
   }));
-
-test('while an older node remains, one node gets all connections', async () => {
-  const features = FEATURES.filter((feature) => feature !== 'sessionRouting');
-  let hasOldNode = true;
-  const { open } = ClusterNode;
-  const spy = vi.spyOn(ClusterNode, 'open').mockImplementation(async (options) => {
-    const node = await open(options);
-    const all = node.main.members.all.bind(node.main.members);
-    node.main.members.all = () => all().map((one) => (hasOldNode ? { ...one, features } : one));
-    return node;
-  });
-  await play(
-    async ({ cluster, run }) => {
-      const cursors = await openCursors(run);
-      expect(new Set(cursors.map(tagOf)).size).toBe(1);
-      hasOldNode = false;
-      await cluster.until(() =>
-        NODES.every((name) => cluster.running.get(name).node.account.features.length > features.length),
-      );
-      await cluster.sleep(500);
-      const upgraded = await connectTo(cluster, 'A2');
-      for (const cursor of cursors)
-        expect((await upgraded.run(nextBatchOf(cursor))).cursor.nextBatch).toHaveLength(5);
-      expect(new Set((await openCursors(upgraded.run)).map(tagOf)).size).toBe(3);
-    },
-    { features },
-  ).finally(() => spy.mockRestore());
-});

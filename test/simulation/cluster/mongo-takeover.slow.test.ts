@@ -1,10 +1,8 @@
 import { expect, test, vi } from 'vitest';
-import { FEATURES } from '../../../src/account/index.ts';
-import { ClusterNode } from '../../../src/cluster/index.ts';
 import { API_LOADERS } from '../../../src/region/index.ts';
 import { MemoryConnection } from '../../kit/memory-connection.ts';
 import { connectMongo } from '../../kit/mongo-client.ts';
-import { DOCS, KEY, SimulatedCluster } from './simulated-cluster.ts';
+import { KEY, SimulatedCluster } from './simulated-cluster.ts';
 
 // Simulated time must not wait for a module to load.
 const create = await API_LOADERS.mongo();
@@ -42,35 +40,5 @@ test.each([1, 2])('a standby recognizes retries after a takeover (shards: %i)', 
     await cluster.start(first);
     await cluster.sleep(15_000);
     await sendAll(first);
-  });
-});
-
-test('an older account gets new formats only when every node can read them', async () => {
-  const cluster = new SimulatedCluster(1, 'Session', { features: [] });
-  let oldNode = 'C2:1';
-  const { open } = ClusterNode;
-  vi.spyOn(ClusterNode, 'open').mockImplementation(async (options) => {
-    const node = await open(options);
-    const all = node.main.members.all.bind(node.main.members);
-    node.main.members.all = () =>
-      all().map((one) => (one.address === oldNode ? { ...one, features: [] } : one));
-    return node;
-  });
-  const features = () => cluster.running.get('A1').node.account.features;
-  const addTwo = async (id) => {
-    await cluster.client('A1').upsert({ id, value: 2 ** 53 });
-    const operations = [{ op: 'incr', path: '/value', value: 1 }];
-    const headers = { 'x-ms-documentdb-partitionkey': `["${id}"]` };
-    const addOne = () => cluster.request('A1', 'PATCH', `${DOCS}/${id}`, { operations }, headers);
-    return (await addOne().then(addOne)).body.value - 2 ** 53;
-  };
-  await cluster.play(async () => {
-    await cluster.sleep(10_000);
-    expect(features()).toEqual([]);
-    expect(await addTwo('rounded')).toBe(0);
-    oldNode = undefined;
-    await cluster.sleep(3_000);
-    expect(features()).toEqual(FEATURES);
-    expect(await addTwo('exact')).toBe(2);
   });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { FEATURES, movesOf, openEmbeddedDirectory, rangesOf, shardOf } from '../../../src/account/index.ts';
+import { movesOf, openEmbeddedDirectory, rangesOf, shardOf } from '../../../src/account/index.ts';
 import { BackupWriter, planRestore, restoreRegion, signBackupRequest } from '../../../src/backup/index.ts';
 import { createNodeManagement } from '../../../src/cluster/index.ts';
 import { createFileBlobStore, createMemoryLog } from '../../../src/log/index.ts';
@@ -597,23 +597,6 @@ test('increments apply once during moves, the feed has each version, and a new r
     expect((await cluster.manage('A1', 'POST', '/regions/add', { region: 'D' })).status).toBe(200);
     await cluster.until(async () => (await cluster.client('D1').read(IDS[0])).status === 200);
     expect(await cluster.items('D1')).toEqual(await cluster.items('A1'));
-  }));
-
-test('no range moves while a node of a release without moves is known, even if it is down', () =>
-  play('Session', async (cluster) => {
-    const old = { address: 'C3:1', region: 'C', endpoint: '', apiPorts: {}, leads: [], features: FEATURES };
-    for (const { node } of cluster.running.values()) node.members.hear(old);
-    for (const range of ['0', '2']) await order(cluster, 'split', { range });
-    await cluster.sleep(13_000);
-    expect(placement(cluster)).toBe('0001');
-    expect(
-      await cluster.manage('A1', 'POST', '/move', { container: 'c', range: '1', shard: 0 }),
-    ).toMatchObject({
-      status: 409,
-      body: { message: expect.stringContaining('upgraded') },
-    });
-    await cluster.start('C3');
-    await cluster.until(() => placement(cluster) === '0011');
   }));
 
 test('a write that reaches a sealed source stops its node', () =>

@@ -1,6 +1,6 @@
 /** A cluster with `--objects`. The seeds of cluster-faults.slow.test.ts mix these faults with the others. */
 import { expect, test } from 'vitest';
-import { FEATURES, openEmbeddedDirectory } from '../../../src/account/index.ts';
+import { openEmbeddedDirectory } from '../../../src/account/index.ts';
 import {
   BackupWriter,
   BucketBlobs,
@@ -13,7 +13,7 @@ import { createFileBlobStore, createMemoryLog, packReferenceOf } from '../../../
 import { openRegion } from '../../../src/region/index.ts';
 import { createMemoryStore } from '../../../src/store/index.ts';
 import { SimulatedDisk } from '../environment/simulated-disk.ts';
-import { DOCS, KEY, NODES, SimulatedCluster } from './simulated-cluster.ts';
+import { DOCS, KEY, SimulatedCluster } from './simulated-cluster.ts';
 import { SimulatedObjects } from './simulated-objects.ts';
 import { bytesIn, keysIn } from './simulated-rows.ts';
 
@@ -383,27 +383,6 @@ story('a node with another bucket writes nothing to it', ONE_REGION, async (worl
   store.bucket = 'cluster';
   await world.expectWhole();
 });
-
-story(
-  'no row points to an object until every node has the feature',
-  { features: FEATURES.filter((feature) => feature !== 'objectRows') },
-  async (world) => {
-    const { cluster } = world;
-    const { peers, members } = cluster.running.get('A1').node;
-    const old = { ...members.all()[0], address: 'A9:1', leads: [], features: members.all()[0].features };
-    old.features = old.features.filter((feature) => feature !== 'objectRows');
-    for (let round = 0; round < 15; round++) {
-      await peers.call(`${cluster.coordinator}:1`, 'heartbeat', old);
-      await world.write();
-    }
-    expect(world.checkpoints).not.toEqual([]);
-    expect(world.stored).toEqual([]);
-    await cluster.running
-      .get(NODES[0])
-      .node.directory.execute({ kind: 'enableFeatures', features: ['objectRows'] });
-    await world.writeUntil(() => world.referenced.length > 0);
-  },
-);
 
 async function openBackup({ cluster, store }: World) {
   const runtime = cluster.runtime.forRegion('backup');

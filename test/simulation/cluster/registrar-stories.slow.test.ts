@@ -1,9 +1,8 @@
 import { expect, test } from 'vitest';
-import { FEATURES } from '../../../src/account/index.ts';
 import { accountResourceId } from '../../../src/api/protocol/index.ts';
 import { locations, NAMES, provide } from './service-kit.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
-import { countTraffic, peakOf } from './traffic-kit.ts';
+import { countTraffic } from './traffic-kit.ts';
 
 const NODES = ['A1', 'A2', 'A3', 'A4', 'A5', 'B1', 'B2'];
 const IDS = Array.from({ length: 24 }, (_, index) => `item-${index}`);
@@ -217,24 +216,6 @@ story('a registrar that stops leaves its job before its shards', {}, async (clus
   await closing;
   cluster.crash(registrar);
   await cluster.start(registrar);
-});
-
-test('all nodes call each other until every one has the feature', () => {
-  const features = FEATURES.filter((feature) => feature !== 'registrars');
-  const cluster = new SimulatedCluster(1, 'Session', { features });
-  return cluster.play(async () => {
-    const { peers, members } = cluster.running.get('A1').node;
-    const old = { ...members.own(), address: 'A9:1', leads: [], coordinates: undefined, features };
-    await peers.call(`${cluster.coordinator}:1`, 'heartbeat', old);
-    await cluster.sleep(10_000);
-    expect(cluster.registrars('A')).toEqual([]);
-    const ordinary = cluster.nodes.filter((name) => name !== cluster.coordinator);
-    const before = peakOf(await countTraffic(cluster, 4_000), ordinary);
-    await peers.call(`${cluster.coordinator}:1`, 'heartbeat', { ...old, features: FEATURES });
-    await cluster.until(() => cluster.hasMembersInStep());
-    await cluster.sleep(5_000);
-    expect(peakOf(await countTraffic(cluster, 4_000), ordinary).messages).toBeLessThan(before.messages - 2);
-  });
 });
 
 test('nodes that start together choose one registrar, and do not all connect to each other', () => {

@@ -1,6 +1,5 @@
 /** A region joins a cluster of several shards, whose logs are trimmed. */
 import { expect, test } from 'vitest';
-import { FEATURES } from '../../../src/account/index.ts';
 import { account, anyNode, placement, underLoad } from './growth-kit.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { SimulatedObjects } from './simulated-objects.ts';
@@ -15,7 +14,6 @@ function world({ hasObjects = false } = {}) {
     regions: ['A'],
     nodes: ['A1', 'A2', 'A3'],
     shards: SHARDS,
-    features: [...FEATURES],
   });
   if (hasObjects) cluster.objects = new SimulatedObjects(cluster.runtime, cluster.random.split('objects'));
   return cluster;

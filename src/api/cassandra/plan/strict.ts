@@ -1,9 +1,16 @@
 /** Refuses what Azure Cosmos DB for Apache Cassandra lacks. It follows CQL of Cassandra 3.11. */
-import type { BatchType, CqlStatement, Definition, Modification, Select, Term } from '../cql/syntax.ts';
+import type {
+  BatchType,
+  CqlStatement,
+  Definition,
+  Modification,
+  Select,
+  Term,
+  TypeSyntax,
+} from '../cql/syntax.ts';
 import { subterms } from '../cql/term-text.ts';
 import { refuse } from '../errors.ts';
 import { type Mutation, partitionOf } from '../rows/mutations.ts';
-import { needsNewSchema } from '../schema/define.ts';
 import type { Table } from '../schema/table.ts';
 
 const FUNCTIONS = new Set(
@@ -49,9 +56,13 @@ function checkModification({ assignments, where, condition }: Modification): voi
   for (const { right } of [...where, ...(typeof condition === 'object' ? condition : [])]) checkTerm(right);
 }
 
+const hasVector = ({ dimension, parts }: TypeSyntax): boolean =>
+  dimension !== undefined || parts.some(hasVector);
+
 function checkDefinition(definition: Definition): void {
-  const { kind, object, isOptional, isChangeOptional } = definition;
-  if (needsNewSchema(definition)) lacking('A vector, a custom index or COMPACT STORAGE');
+  const { kind, object, isOptional, isChangeOptional, added, index, isCompact } = definition;
+  if (isCompact !== undefined || index?.using !== undefined || added.some(({ type }) => hasVector(type)))
+    lacking('A vector, a custom index or COMPACT STORAGE');
   if (kind === 'alter' && object === 'type') lacking('ALTER TYPE');
   if (kind === 'alter' && (isOptional || isChangeOptional)) lacking('IF [NOT] EXISTS in ALTER');
 }

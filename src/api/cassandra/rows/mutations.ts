@@ -1,5 +1,4 @@
 /** Commits writes: one engine transaction for each partition or, in a logged batch, for each shard. */
-import { hasFeature } from '../../../account/index.ts';
 import { assert } from '../../../base/index.ts';
 import { type ItemTransaction, shardFor } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -119,8 +118,7 @@ async function commitByShard(
   groups: Group<Mutation>[],
   time: CellTime,
 ): Promise<Group<Mutation>[]> {
-  const { account, resources } = request.node.context.engine;
-  if (!hasFeature(account, 'jointCommits')) return groups;
+  const { resources } = request.node.context.engine;
   const shardOf = (group: Group<Mutation>) => {
     const scope = scopeOf(group);
     return String(shardFor(resources.containerOf(scope.path), scope));

@@ -1,10 +1,9 @@
 /** Runs CREATE, ALTER and DROP. A keyspace is a database and a table is a container. */
-import { hasFeature } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { containerBody } from '../../../resource/index.ts';
-import type { Definition, TypeSyntax } from '../cql/syntax.ts';
+import type { Definition } from '../cql/syntax.ts';
 import { CqlError, refuse } from '../errors.ts';
 import { containsType, nativeType } from '../types/cql-type.ts';
 import { Catalog, checkModifiable, type SchemaChange, tableOfIndex } from './catalog.ts';
@@ -34,24 +33,11 @@ export async function define(
   }
 }
 
-const hasVector = ({ dimension, parts }: TypeSyntax): boolean =>
-  dimension !== undefined || parts.some(hasVector);
-
-/** Whether the statement stores what older releases would misread. */
-export function needsNewSchema({ added, index, isCompact }: Definition): boolean {
-  return isCompact !== undefined || index?.using !== undefined || added.some(({ type }) => hasVector(type));
-}
-
 async function defineOnce(
   engine: Engine,
   definition: Definition,
   current: string | undefined,
 ): Promise<SchemaChange | undefined> {
-  if (needsNewSchema(definition) && !hasFeature(engine.account, 'cqlSchemas'))
-    throw new CqlError(
-      'unavailable',
-      'Vectors, storage-attached indexes and COMPACT STORAGE become available once all nodes are upgraded',
-    );
   const catalog = new Catalog(engine.account);
   const {
     kind,

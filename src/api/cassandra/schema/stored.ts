@@ -28,7 +28,7 @@ export interface StoredIndex {
   column: string;
   /** `keys`, `values`, `entries` or `full` for a collection, otherwise empty. */
   part: string;
-  /** The options of a storage-attached index. Needs the feature `cqlSchemas`. */
+  /** The options of a storage-attached index. */
   attached?: Record<string, string>;
 }
 
@@ -39,7 +39,7 @@ export interface StoredTable {
   indexes: StoredIndex[];
   /** Unix seconds. Cells that lived then do not expire, until `default_time_to_live` is set again. */
   ttlDisabledAt?: number;
-  /** WITH COMPACT STORAGE. Needs the feature `cqlSchemas`. */
+  /** WITH COMPACT STORAGE. */
   isCompact?: true;
   options: StoredOptions;
 }

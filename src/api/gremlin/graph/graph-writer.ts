@@ -2,7 +2,6 @@
  * Writes vertices, edges and properties. Each write is one atomic item operation, which checks the
  * traversal's reads of that element against the stored version.
  */
-import { hasFeature } from '../../../account/index.ts';
 import {
   isNumeric,
   isSharedDouble,
@@ -242,7 +241,7 @@ export class GraphWriter {
       const edits = edited.map(
         (name): PathEdit =>
           Object.hasOwn(item, name)
-            ? { kind: 'set', path: [name], value: this.#editValue(item[name] ?? null) }
+            ? { kind: 'set', path: [name], value: item[name] ?? null }
             : { kind: 'remove', path: [name] },
       );
       if (edits.length === 0) return KEEP;
@@ -261,12 +260,6 @@ export class GraphWriter {
       element.isWritten = true;
     }
     return [];
-  }
-
-  /** A node of an older release would merge a long as a double, so all do until the last one is upgraded. */
-  #editValue(value: Json): Json {
-    if (hasFeature(this.#context.engine.account, 'exactIntegers')) return value;
-    return JSON.parse(stringifyWithLongs(value)) as Json;
   }
 
   #encode(item: Json, stringify: (item: Json) => string = stringifyWithLongs): Buffer {

@@ -1,9 +1,9 @@
-import { type DatabaseRecord, DROPPED_KEEP_MS, hasFeature } from '../../../account/index.ts';
+import { type DatabaseRecord, DROPPED_KEEP_MS } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import type { ErrorCode } from '../../../errors/index.ts';
 import type { Throughput } from '../../../resource/index.ts';
 import type { Runtime } from '../../../runtime/index.ts';
-import { MongoError, unsupported } from '../bson/index.ts';
+import { MongoError } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { CatalogIndex } from './catalog-index.ts';
 import {
@@ -18,11 +18,8 @@ import { containerBodyOf, containerModelOf, type ModelOptions } from './containe
 import { changeOfRename, changesBetween, changesOfCreation, extended } from './definition-history.ts';
 import { checkNewName, collectionNameOf, containerIdOf } from './namespace.ts';
 import { completeSchema } from './option-indexes.ts';
-import { requireKnownLanguages } from './text-language-gate.ts';
 
 const ALTER_ATTEMPTS_MAX = 64;
-/** An older node would take a collection with one of these for an ordinary one. */
-const GATED_OPTIONS = ['viewOn', 'capped', 'timeseries', 'clusteredIndex'];
 
 export interface CatalogParts {
   readonly engine: Engine;
@@ -170,17 +167,12 @@ export class Catalog {
   async create(namespace: Namespace, given: Schema, throughput?: Throughput): Promise<Collection> {
     const { database } = namespace;
     const id = checkNewName(namespace);
-    const gated = id.includes('$') ? 'This name' : GATED_OPTIONS.find((option) => given.options.has(option));
-    if (gated !== undefined && !hasFeature(this.#engine.account, 'mongoCatalog'))
-      throw unsupported(`${gated}, until every node of the cluster is upgraded,`);
-    requireKnownLanguages(given, this.#engine.account);
     const createdMs = Math.floor(this.#runtime.nowMs());
     const history = extended([], changesOfCreation(given), createdMs);
     const creation = this.#creator?.creation;
     const schema = completeSchema({ ...given, createdMs, history, creation });
-    const sorts = hasFeature(this.#engine.account, 'sortedIndexes');
-    const body = containerBodyOf(id, schema, sorts);
-    const model = containerModelOf(schema, { sorts });
+    const body = containerBodyOf(id, schema);
+    const model = containerModelOf(schema);
     const { resources } = this.#engine;
     for (let attempt = 0; attempt < ALTER_ATTEMPTS_MAX; attempt++) {
       const holder = this.#holder(namespace);
@@ -228,17 +220,15 @@ export class Catalog {
       const isSame =
         indexes === current.indexes && options === current.options && history === current.history;
       if (isSame && changed.creation === current.creation) return;
-      requireKnownLanguages(changed, this.#engine.account);
       const changes = changesBetween(current, changed);
       const schema = { ...changed, history: extended(history, changes, this.#runtime.nowMs()) };
-      const sorts = hasFeature(this.#engine.account, 'sortedIndexes');
       const present = current.record.definition.model?.uniqueKeys ?? [];
-      const body = containerBodyOf(current.path.container, schema, sorts);
+      const body = containerBodyOf(current.path.container, schema);
       const replacement = resources.replaceContainer(
         current.path,
         body,
         current.record.etag,
-        containerModelOf(schema, { sorts, present, collatesIds }),
+        containerModelOf(schema, { present, collatesIds }),
       );
       if (await succeeds(replacement, 'PreconditionFailed')) return;
     }

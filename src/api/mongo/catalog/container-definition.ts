@@ -6,7 +6,7 @@ import {
   type FilterPath,
   type ModelUniqueKey,
 } from '../../../resource/index.ts';
-import { isIndex, itemPath, show, unsupported } from '../bson/index.ts';
+import { itemPath, show } from '../bson/index.ts';
 import { encodeSchema, type Schema } from './collection.ts';
 import { fieldPaths, languagePaths } from './field-paths.ts';
 import { cannotCreateIndex, ID_INDEX, type Index } from './index-definition.ts';
@@ -43,11 +43,11 @@ function keptRules(field: string, isColumn: boolean): string[] {
   return kept.map((path) => `${pathText(path)}/?`);
 }
 
-/** The container as the engine's resource operations take it. `sorts`: the account has sorted indexes. */
-export function containerBodyOf(id: string, schema: Schema, sorts: boolean): JsonObject {
+/** The container as the engine's resource operations take it. */
+export function containerBodyOf(id: string, schema: Schema): JsonObject {
   const { indexes, shardKey } = schema;
   const rulesOf = (index: Index) => {
-    if (!sorts || !isSorted(index)) return index.fields.flatMap(valueRules);
+    if (!isSorted(index)) return index.fields.flatMap(valueRules);
     const hasColumns = !index.partialFilter && !collationOf(index, schema);
     return index.fields.flatMap((field) => keptRules(field, hasColumns));
   };
@@ -86,8 +86,6 @@ export function containerBodyOf(id: string, schema: Schema, sorts: boolean): Jso
 }
 
 export interface ModelOptions {
-  /** Whether the account has sorted indexes. */
-  readonly sorts: boolean;
   /** The unique keys that the container has; undefined for a new one. */
   readonly present?: readonly ModelUniqueKey[] | undefined;
   /** Makes `_id` unique under the collation of a collection that an earlier release created. */
@@ -96,25 +94,20 @@ export interface ModelOptions {
 
 export function containerModelOf(
   schema: Schema,
-  { sorts, present, collatesIds }: ModelOptions,
+  { present, collatesIds }: ModelOptions = {},
 ): ContainerModel {
   const { indexes } = schema;
   for (const { partialFilter } of indexes) if (partialFilter) lowerPartialFilter(partialFilter);
-  const uniqueKeys = indexes
-    .filter(({ isUnique }) => isUnique)
-    .map((index) => uniqueKeyOf(index, schema, sorts));
+  const uniqueKeys = indexes.filter(({ isUnique }) => isUnique).map((index) => uniqueKeyOf(index, schema));
   const hasIdKey = collatesIds || (present?.some(({ name }) => name === ID_INDEX.name) ?? true);
-  if (sorts && hasIdKey && collationOf(ID_INDEX, schema))
+  if (hasIdKey && collationOf(ID_INDEX, schema))
     uniqueKeys.push({ name: ID_INDEX.name, paths: [['_id']], sorted: sortedDefinitionOf(ID_INDEX, schema) });
-  const sortedIndexes = sorts
-    ? indexes.filter(isSorted).map((index) => sortedDefinitionOf(index, schema))
-    : undefined;
   return {
     api: 'mongo',
     schema: encodeSchema(schema),
     // A unique key keeps the table of its first day: a new one could call stored documents duplicates.
     uniqueKeys: uniqueKeys.map((key) => present?.find((old) => isSameKey(old, key)) ?? key),
-    ...(sortedIndexes && { sortedIndexes }),
+    sortedIndexes: indexes.filter(isSorted).map((index) => sortedDefinitionOf(index, schema)),
   };
 }
 
@@ -123,24 +116,18 @@ function isSameKey(a: ModelUniqueKey, b: ModelUniqueKey): boolean {
   return textOf(a) === textOf(b);
 }
 
-function uniqueKeyOf(index: Index, schema: Schema, sorts: boolean): ModelUniqueKey {
+function uniqueKeyOf(index: Index, schema: Schema): ModelUniqueKey {
   const { name, key, fields, isSparse, partialFilter } = index;
   const { shardKey } = schema;
   if (shardKey !== undefined && !fields.includes(shardKey))
     throw cannotCreateIndex(
       `cannot create unique index over ${show(key)} with shard key pattern { ${shardKey}: "hashed" }`,
     );
-  const parts = fields.map((field) => field.split('.'));
-  const needsSortKeys = collationOf(index, schema) !== undefined || parts.flat().some(isIndex);
-  if (needsSortKeys && !sorts)
-    throw unsupported(
-      'A unique index with a collation or an array position, until every node of the cluster is upgraded,',
-    );
   return {
     name,
-    paths: parts.map(itemPath),
+    paths: fields.map((field) => itemPath(field.split('.'))),
     isSparse,
     ...(partialFilter && { where: lowerPartialFilter(partialFilter) }),
-    ...(sorts && { sorted: sortedDefinitionOf(index, schema) }),
+    sorted: sortedDefinitionOf(index, schema),
   };
 }

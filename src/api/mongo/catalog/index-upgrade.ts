@@ -1,5 +1,5 @@
 /** Gives sorted indexes to collections of earlier releases, and renews those whose collation has changed. */
-import { hasFeature, servingRegions, takesWrites } from '../../../account/index.ts';
+import { servingRegions, takesWrites } from '../../../account/index.ts';
 import { uniqueViolationOf } from '../../../engine/index.ts';
 import { toMongoError } from '../error-reply.ts';
 import type { Services } from '../operation.ts';
@@ -26,7 +26,7 @@ export async function upgradeIndexes(services: Services): Promise<void> {
   const { catalog, engine } = services;
   const { account, region } = engine;
   const isInCharge = servingRegions(account)[0]?.name === region && takesWrites(account, region);
-  if (!isInCharge || !hasFeature(account, 'sortedIndexes')) return;
+  if (!isInCharge) return;
   const rewrite = ({ indexes }: Collection) => ({ indexes: [...indexes] });
   for (const collection of catalog.list()) {
     const namespace = { database: collection.path.database, container: collection.name };

@@ -16,10 +16,10 @@ export interface ChangeRow {
     /** Of a patch, if known: the paths that it set. None for an update that was written whole. */
     readonly assigned?: readonly (readonly string[])[];
     readonly timeMs: number;
-    /** The write's hybrid time, which older nodes leave out. */
-    readonly time?: number;
-    /** The partition and the dot of the write's entry, which older nodes leave out. */
-    readonly entry?: { readonly rangeId: string; readonly origin: number; readonly n: number };
+    /** The write's hybrid time. */
+    readonly time: number;
+    /** The partition and the dot of the write's entry. */
+    readonly entry: { readonly rangeId: string; readonly origin: number; readonly n: number };
     /** Of a transaction: its `txnNumber`, and BSON with its `lsid` in base64. */
     readonly commit?: { readonly sequence: number; readonly result: string };
   };

@@ -1,5 +1,5 @@
 /** Change streams on a collection, a database or the account, over the engine's change feed. */
-import { type FormerName, hasFeature, type PurgedName } from '../../../account/index.ts';
+import type { FormerName, PurgedName } from '../../../account/index.ts';
 import { NARROW_RANGES_MAX } from '../../../engine/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import { type Doc, firstName, keyOf, MongoError, Timestamp } from '../bson/index.ts';
@@ -135,7 +135,6 @@ async function startPosition(
   if (time instanceof Timestamp) return { ...emptyPosition(), sinceMs: unixMsOf(time) };
   if (time !== undefined) options.wrongType('startAtOperationTime', 'timestamp');
   const position = { ...emptyPosition(), droppedMs: operation.services.engine.account.lastNameEndMs ?? 0 };
-  const isWide = hasFeature(operation.services.engine.account, 'wideFeeds');
   await inGroups(collections, async (collection) => {
     const { path, record } = collection;
     // A write that lands during this read is concurrent with opening the stream.
@@ -144,7 +143,7 @@ async function startPosition(
       mode: 'all',
       start: { kind: 'now' },
       withDetails: true,
-      isWide,
+      isWide: true,
       ...(epkRange && { epkRange }),
     });
     position.etags.set(record.rid, etag);
@@ -228,8 +227,7 @@ class ChangeStream implements CursorSource {
   }
 
   resumeToken(): Doc {
-    const mayPack = hasFeature(this.#operation.services.engine.account, 'wideFeeds');
-    const token = mayPack ? this.#packer.encode(this.#position) : encodeToken(this.#position);
+    const token = this.#packer.encode(this.#position);
     this.#tokenLength = String(token.get('_data')).length;
     return token;
   }
@@ -297,7 +295,7 @@ class ChangeStream implements CursorSource {
   get #isWide(): boolean {
     let count = 0;
     for (const { collection } of this.#feeds.values()) count += collection?.record.partitions.length ?? 0;
-    return count > NARROW_RANGES_MAX && hasFeature(this.#operation.services.engine.account, 'wideFeeds');
+    return count > NARROW_RANGES_MAX;
   }
 
   /** Reads those of the feeds whose collections have been written since they last found nothing. */

@@ -4,7 +4,6 @@ import {
   DROPPED_DATABASE,
   DROPPED_KEEP_MS_MAX,
   type FormerName,
-  hasFeature,
   type Positions,
   type PurgedName,
   writesUnder,
@@ -57,7 +56,7 @@ type PendingDefinition = Pending & { readonly kind: 'definition' };
 export function precedes(a: Pending, b: Pending): boolean {
   if (a.kind === 'write' && b.kind === 'write' && a.step && a.step.transaction === b.step?.transaction)
     return a.step.turn < b.step.turn;
-  const timeOf = (one: Pending): number => (one.kind === 'write' ? (one.row.metadata.time ?? 0) : Infinity);
+  const timeOf = (one: Pending): number => (one.kind === 'write' ? one.row.metadata.time : Infinity);
   return a.timeMs === b.timeMs ? timeOf(a) < timeOf(b) : a.timeMs < b.timeMs;
 }
 
@@ -372,7 +371,6 @@ export class CollectionFeed {
     const { range, sinceMs = 0 } = this.#position;
     const ms = Math.max(sinceMs, createdMs - CLOCK_SKEW_MS);
     const start: ChangeStart = etag === undefined ? { kind: 'time', ms } : { kind: 'etag', etag };
-    const isWide = hasFeature(engine.account, 'wideFeeds');
     const request = {
       path,
       intendedContainerRid: this.rid,
@@ -381,7 +379,7 @@ export class CollectionFeed {
       ...(range && { epkRange: range }),
     };
     try {
-      return await engine.items.changes({ ...request, mode: 'all', withDetails: true, isWide });
+      return await engine.items.changes({ ...request, mode: 'all', withDetails: true, isWide: true });
     } catch (error) {
       if (pathNow()?.container !== path.container) return undefined;
       // A shard has learned of the drop or rename before this node, or after it.

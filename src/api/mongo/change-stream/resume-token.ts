@@ -88,7 +88,7 @@ const tokenOf = (fields: Doc): Doc => doc({ _data: encodeDocument(fields).toStri
 
 function fieldsOf(position: StreamPosition): Doc {
   const { etags, seen, defined, sinceMs, droppedMs, range, delivered, rewinds, renamed } = position;
-  // Older releases read one digest, under these two names.
+  // A token has its first digest under these two names.
   const [[rid, digest] = [], ...digests] = delivered;
   const more = {
     digests: digests.length > 0 ? new Map(digests) : undefined,
@@ -101,7 +101,7 @@ function fieldsOf(position: StreamPosition): Doc {
   return doc({ etags, sinceMs, ...range, rid, digest, ...more });
 }
 
-/** The form that every release reads. */
+/** The uncompressed form. */
 export function encodeToken(position: StreamPosition): Doc {
   return tokenOf(fieldsOf(position));
 }

@@ -1,6 +1,5 @@
 /** `validate` reads one snapshot of a collection, and compares each sorted index with the documents. */
 import { createHash } from 'node:crypto';
-import { hasFeature } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { SortedRequest } from '../../../engine/index.ts';
 import { SECTIONS } from '../../../index/index.ts';
@@ -172,8 +171,6 @@ async function validate(request: Operation): Promise<Doc> {
   // Every run is a full one that blocks no write.
   for (const option of ['full', 'background', 'checkBSONConformance']) operation.flag(option);
   const collection = services.catalog.require(operation.namespace);
-  if (!hasFeature(services.engine.account, 'jointCommits'))
-    throw new MongoError('CommandNotSupported', 'validate is supported once every node is upgraded');
   const lost = () => new MongoError('SnapshotTooOld', 'The snapshot that validate was reading has ended');
   const snapshot = new Snapshot(services, {
     id: services.runtime.uuid(),

@@ -1,5 +1,4 @@
 /** Chooses a plan over sorted indexes, and reads its pages. */
-import { hasFeature } from '../../../account/index.ts';
 import type { IndexTraits, ScanResult, SortedBranch, SortedRequest } from '../../../engine/index.ts';
 import { TRAITS } from '../../../index/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
@@ -235,13 +234,8 @@ async function* pagesOf(
   }
 }
 
-/** All documents, the last inserted first; undefined while a node of an older release remains. */
-export function pagesBackwards(
-  query: Query,
-  limit: number | undefined,
-): AsyncIterable<IndexPage> | undefined {
-  if (!query.collection || !hasFeature(query.operation.services.engine.account, 'sortedIndexes'))
-    return undefined;
+/** All documents of an existing collection, the last inserted first. */
+export function pagesBackwards(query: Query, limit: number | undefined): AsyncIterable<IndexPage> {
   const branches: SortedBranch[] = [{ bounds: [], reverse: true }];
   query.stats.isBackward = true;
   return pagesOf(query, { branches, assumed: {} }, pageSizes(limit, false));

@@ -37,11 +37,11 @@ export async function* sortMatches(
   pages?: AsyncIterable<IndexPage>,
 ): Batches {
   query.stats.sortsInMemory = true;
-  const { options, operation } = query;
+  const { options } = query;
   const hasScore = [...sort.values()].some(isDoc) || options.filter.has('$text');
   const isSmall = limit !== undefined && limit <= STORED_ROWS_MAX;
   // A result that is only sent carries its row already.
-  if (!isSmall || hasScore || options.isOnlySent || operation.buffer !== undefined)
+  if (!isSmall || hasScore || options.isOnlySent)
     return yield* sortInMemory(query, pages ? query.documentsOf(pages) : query.byPaths(), sort, limit);
   const keys = query.partial([...sort.keys()], pages, (document, row) =>
     document.set(STORED_ROW, new Binary(row, 0)),

@@ -80,7 +80,7 @@ export async function indexSizes(all: Query, count: number): Promise<Map<string,
   const sizes = new Map<string, number>();
   for (const index of collection.indexes) {
     const view = sortedViewsOf(collection).get(index);
-    const body = containerBodyOf('sample', { ...collection, indexes: view ? [] : [index] }, true);
+    const body = containerBodyOf('sample', { ...collection, indexes: view ? [] : [index] });
     const definition = normalizeContainer({ ...body, partitionKey: { paths: ['/id'] } });
     const sorted = view ? [view.sorted.definition] : [];
     const indexer = compileIndexingPolicy(definition.indexingPolicy, searchPolicies(definition), sorted);

@@ -51,9 +51,8 @@ export function ordered(
     return ordered(query, doc({ _id: isDescending(natural) ? -1 : 1 }), limit, fields);
   if (natural === undefined) return byPlan(query, limit, fields);
   if (!isDescending(natural)) return query.byPaths(limit);
-  const isScan = query.plan?.key === undefined && query.operation.buffer === undefined;
-  const pages = isScan ? pagesBackwards(query, limit) : undefined;
-  if (pages !== undefined) return query.documentsOf(pages);
+  if (query.collection && query.plan?.key === undefined)
+    return query.documentsOf(pagesBackwards(query, limit));
   let position = 0;
   return byRank(query, query.byPaths(), () => position--, limit);
 }
@@ -119,12 +118,12 @@ function narrowed(filter: Filter | undefined, condition: Filter): Filter {
 }
 
 async function* bySort(query: Query, sort: Doc, limit?: number, fields?: readonly string[]): Batches {
-  const { plan, operation, options } = query;
+  const { plan, options } = query;
   const wanted = { sort, limit, fields };
-  const scan = operation.buffer ? undefined : await openIndexScan(query, wanted);
+  const scan = await openIndexScan(query, wanted);
   const [field = ''] = sort.keys();
   const direction = sort.get(field);
-  const isEligible = isNumeric(direction) && !plan?.key && !operation.buffer && !options.context.collation;
+  const isEligible = isNumeric(direction) && !plan?.key && !options.context.collation;
   const index =
     isEligible && plan ? [...plan.used, ...plan.pathIndexes].find((one) => covers(one, field)) : undefined;
   const paths = index && fieldPaths(field);

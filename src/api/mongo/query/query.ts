@@ -90,7 +90,7 @@ export class Query {
     const paths = collection.shardKey === undefined ? ['_id'] : ['_id', collection.shardKey];
     const scan = await openIndexScan(this, {});
     const pages = scan === undefined ? this.#rows(FIRST_PAGE_ITEMS, {}) : this.#sliced(scan.pages);
-    for await (const batch of this.#documents(pages, paths))
+    for await (const batch of this.#match(pages, paths))
       yield batch.map((document) => collection.keyOf(document));
   }
 
@@ -102,17 +102,17 @@ export class Query {
 
   /** The matching documents without sorted indexes, and so in insertion order unless `scan` has another. */
   byPaths(expected = FIRST_PAGE_ITEMS, scan: ScanOptions = {}): AsyncIterable<Doc[]> {
-    return this.#documents(this.#rows(Math.min(expected, FIRST_PAGE_ITEMS), scan));
+    return this.#match(this.#rows(Math.min(expected, FIRST_PAGE_ITEMS), scan));
   }
 
   /** The matching documents in the pages of a scan over sorted indexes. */
   documentsOf(pages: AsyncIterable<IndexPage>, paths?: Iterable<string>): AsyncIterable<Doc[]> {
-    return this.#documents(this.#sliced(pages), paths);
+    return this.#match(this.#sliced(pages), paths);
   }
 
   /**
    * Of each match in `pages`, or else in insertion order, what `keep` makes of its row and of a document with
-   * at least the dotted `paths`. Not for an operation with a buffer.
+   * at least the dotted `paths`.
    */
   async *partial<T>(
     paths: Iterable<string>,
@@ -157,13 +157,6 @@ export class Query {
     }
   }
 
-  #documents(pages: AsyncIterable<readonly Buffer[]>, paths?: Iterable<string>): AsyncIterable<Doc[]> {
-    const { buffer } = this.operation;
-    return buffer && this.collection
-      ? buffer.overlay(pages, this.collection, (document) => this.matcher.test(document))
-      : this.#match(pages, paths);
-  }
-
   /**
    * All matching documents, for a caller that reads only these dotted `fields` and changes no document. If
    * indexes cover the fields, the documents are built from them and have no others.
@@ -182,7 +175,7 @@ export class Query {
     const { plan, operation, matcher } = this;
     const isScan = plan !== undefined && !plan.key && !plan.confinesTo && operation.transaction === undefined;
     const columns = isScan ? columnsFor(fields, this.options.filter, plan.usable) : undefined;
-    if (columns === undefined) return yield* this.#documents(this.#rows(FIRST_PAGE_ITEMS, {}), fields);
+    if (columns === undefined) return yield* this.#match(this.#rows(FIRST_PAGE_ITEMS, {}), fields);
     const convert = (item: JsonObject, isWhole: boolean) => {
       const document = isWhole ? fromItem(item, this.options.fields) : fromProperties(item);
       return matcher.test(document) ? document : null;
@@ -202,7 +195,7 @@ export class Query {
     }
   }
 
-  /** The result of a plan that has a key, without a buffer. */
+  /** The result of a plan that has a key. */
   async readByKey(): Promise<Doc[]> {
     return this.#matching(await this.#rowsByKey(), this.#rowMatcher(), (document) => document);
   }
@@ -219,7 +212,7 @@ export class Query {
 
   /** The same in parts. The caller stops at `limit`. */
   async *counts(limit: number | undefined): AsyncIterable<number> {
-    if (this.options.filter.size === 0 && this.operation.buffer === undefined && !this.plan?.confinesTo) {
+    if (this.options.filter.size === 0 && !this.plan?.confinesTo) {
       for await (const page of this.pages(-1, { countOnly: true })) yield page.count;
       return;
     }
@@ -231,7 +224,7 @@ export class Query {
     const unsorted = () =>
       limit === undefined
         ? this.#fromColumns([])
-        : this.#documents(this.#rows(Math.min(limit, FIRST_PAGE_ITEMS), {}), []);
+        : this.#match(this.#rows(Math.min(limit, FIRST_PAGE_ITEMS), {}), []);
     for await (const batch of scan ? this.documentsOf(scan.pages, []) : unsorted()) yield batch.length;
   }
 
@@ -308,7 +301,7 @@ export class Query {
     }
   }
 
-  #noteKeys(count = 0): void {
+  #noteKeys(count: number): void {
     this.stats.examinedKeys += count;
     this.operation.examinedKeys += count;
   }

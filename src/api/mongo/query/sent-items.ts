@@ -32,11 +32,11 @@ export interface SentShape {
 
 /** The options of a query whose results are only sent; undefined if it has to decode them whole. */
 export function sentOptions(
-  { buffer, transaction }: Operation,
+  { transaction }: Operation,
   collection: Collection | undefined,
   { filter, sort, projection }: SentShape,
 ): { readonly fields: Set<string>; readonly isOnlySent: true } | undefined {
-  if (buffer !== undefined || (projection !== undefined && !isSelection(projection))) return undefined;
+  if (projection !== undefined && !isSelection(projection)) return undefined;
   // The text score of `$meta` reads other fields than the one that names it.
   if (sort !== undefined && [...sort.values()].some(isDoc)) return undefined;
   const paths = filterFields(filter, sort?.keys() ?? []);

@@ -2,7 +2,6 @@
  * The outcome of a commit whose transaction is not in memory. After an error with the label
  * TransientTransactionError a driver runs the whole transaction again, so no such error may follow a commit.
  */
-import { hasFeature } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import { MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
@@ -41,7 +40,7 @@ export async function isCommitted(operation: Operation): Promise<boolean> {
 export async function settleCommit(operation: Operation, sinceMs: number): Promise<boolean> {
   if (await isCommitted(operation)) return true;
   const { engine } = operation.services;
-  if (operation.retry === undefined || !hasFeature(engine.account, 'attemptFences')) throw unknownOutcome();
+  if (operation.retry === undefined) throw unknownOutcome();
   const regions = isOnlyWriter(engine, sinceMs)
     ? [undefined]
     : engine.account.regions.map(({ name }) => name);

@@ -5,7 +5,7 @@ import { type Change, type ItemTransaction, type ReadSet, uniqueViolationOf } fr
 import { etagWithin } from '../../../resource/index.ts';
 import type { Collection, DocumentKey, Namespace } from '../catalog/collection.ts';
 import { hasMovedSince, partitionOfKey, shardOfKey } from './placement.ts';
-import { type DocumentPlace, writeConflict } from './transaction.ts';
+import { type DocumentPlace, writeConflict } from './transaction-errors.ts';
 
 /** Of a collection with more reads than this in one shard, any change there conflicts. */
 const READ_KEYS_MAX = 50_000;

@@ -3,7 +3,7 @@
  * first attempt there. Clients move when a region starts or another becomes the first. For a short time after
  * either, a session's first write here therefore asks the other regions. No other write pays for that.
  */
-import { hasFeature, servingRegions } from '../../../account/index.ts';
+import { servingRegions } from '../../../account/index.ts';
 import type { Operation } from '../operation.ts';
 import { ask, endEarlierAttempts } from './earlier-attempts.ts';
 
@@ -32,7 +32,7 @@ export class MovedSessions {
     if (startedMs - this.#sinceMs > WINDOW_MS || (lastMs !== undefined && lastMs >= this.#sinceMs))
       return false;
     // After a start, nearly every session with the number 1 is new.
-    return (this.#hasChanged || retry.sequence > 1) && hasFeature(account, 'attemptFences');
+    return this.#hasChanged || retry.sequence > 1;
   }
 
   /** Brings the retry records of the command here, from the regions that answer. */

@@ -11,7 +11,8 @@ import type { CatalogIndex } from '../catalog/catalog-index.ts';
 import type { Collection, Creation } from '../catalog/collection.ts';
 import { Operation, type Services } from '../operation.ts';
 import { settleCommit } from './commit-outcome.ts';
-import { LIFETIME_MS, writeConflict } from './transaction.ts';
+import { LIFETIME_MS } from './transaction.ts';
+import { writeConflict } from './transaction-errors.ts';
 
 const POLL_MS = 20;
 /** After this time, another process ends a commit that may still be running. */

@@ -1,17 +1,15 @@
 /** Logical sessions: open transactions and running attempts. write/retry.ts keeps the durable part. */
 
-import { hasFeature } from '../../../account/index.ts';
 import { type Doc, keyOf, MongoError } from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Command, Operation } from '../operation.ts';
-import { BufferedTransaction } from './buffered-transaction.ts';
 import { isCommitted, settleCommit } from './commit-outcome.ts';
 import { MovedSessions } from './moved-sessions.ts';
 import { SnapshotReads } from './snapshot-reads.ts';
 import { AnsweringShards } from './snapshot-shards.ts';
-import { SnapshotTransaction } from './snapshot-transaction.ts';
-import { noSuchTransaction, type Transaction, writeConflict } from './transaction.ts';
+import { Transaction } from './transaction.ts';
+import { noSuchTransaction, writeConflict } from './transaction-errors.ts';
 
 export const SESSION_TIMEOUT_MINUTES = 30;
 const SESSIONS_MAX = 100_000;
@@ -43,8 +41,7 @@ export class Sessions {
     operation.written = session.written;
     const isTransaction = operation.body.has('autocommit');
     const isRecorded = !isTransaction || operation.name === 'commitTransaction';
-    if (isRecorded && hasFeature(operation.services.engine.account, 'retryRecords'))
-      operation.retry = { session: session.id, sequence: session.txnNumber };
+    if (isRecorded) operation.retry = { session: session.id, sequence: session.txnNumber };
     if (operation.name === 'commitTransaction' && isTransaction) return commit(operation, command, session);
     if (isTransaction) return runInTransaction(operation, command, session.transaction);
     operation.completed = session.completed;
@@ -101,7 +98,9 @@ export class Sessions {
     known?.transaction?.abort();
     const { startedMs, written } = operation;
     const isStart = operation.flag('startTransaction');
-    const transaction = isStart ? this.#newTransaction(operation, id, txnNumber) : undefined;
+    const transaction = isStart
+      ? new Transaction(operation, this.#transactionMemory, { session: id, sequence: txnNumber })
+      : undefined;
     const session = {
       id,
       txnNumber,
@@ -114,12 +113,6 @@ export class Sessions {
     };
     this.#sessions.set(id, session);
     return session;
-  }
-
-  #newTransaction(operation: Operation, session: string, sequence: number): Transaction {
-    return hasFeature(operation.services.engine.account, 'jointCommits')
-      ? new SnapshotTransaction(operation, this.#transactionMemory, { session, sequence })
-      : new BufferedTransaction(operation.startedMs, this.#transactionMemory);
   }
 }
 
@@ -143,8 +136,7 @@ function idOf(lsid: Doc): string {
 function mayCreate(operation: Operation, transaction: Transaction): boolean {
   const { name, services } = operation;
   const { creations } = transaction;
-  if (services.strict || creations === undefined || (name !== 'create' && name !== 'createIndexes'))
-    return false;
+  if (services.strict || (name !== 'create' && name !== 'createIndexes')) return false;
   // MongoDB creates only ordinary collections in a transaction.
   if (name === 'create') return !['viewOn', 'timeseries', 'capped'].some((option) => operation.value(option));
   const collection = services.catalog.find(operation.namespace);
@@ -185,7 +177,7 @@ async function runInTransaction(
   const { creations } = transaction;
   const isCommit = operation.name === 'commitTransaction';
   operation.transaction = transaction;
-  if (creations !== undefined && !isCommit) operation.services = creations.services;
+  if (!isCommit) operation.services = creations.services;
   try {
     if (!command.isTransactional && !mayCreate(operation, transaction))
       throw new MongoError(
@@ -195,15 +187,15 @@ async function runInTransaction(
     if (!isCommit) transaction.requireActive();
     if (command.access === 'write' || command.followsReadPreference) await transaction.enter(operation);
     const reply = await command.run(operation);
-    if (reply.has('writeErrors') && creations?.isOvertaken) throw writeConflict();
+    if (reply.has('writeErrors') && creations.isOvertaken) throw writeConflict();
     if (reply.has('writeErrors')) transaction.abort();
     return reply;
   } catch (error) {
-    const isOvertaken = !isCommit && transaction.isActive && creations?.isOvertaken;
+    const isOvertaken = !isCommit && transaction.isActive && creations.isOvertaken;
     transaction.abort();
     throw isOvertaken ? writeConflict() : asRetryable(operation, error);
   } finally {
     // So that the client's next transaction finds the names free, also in another process.
-    if (creations?.discarded !== undefined) await creations.discarded;
+    if (creations.discarded !== undefined) await creations.discarded;
   }
 }

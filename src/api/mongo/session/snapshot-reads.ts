@@ -1,5 +1,5 @@
 /** The read concern `snapshot` outside transactions. A session names its snapshot by `atClusterTime`. */
-import { findRegion, hasFeature, servingRegions } from '../../../account/index.ts';
+import { findRegion, servingRegions } from '../../../account/index.ts';
 import { type Doc, isDoc, MongoError, Timestamp } from '../bson/index.ts';
 import type { Command, Operation } from '../operation.ts';
 import { originOf, timestampAfter } from './cluster-time.ts';
@@ -17,7 +17,7 @@ export class SnapshotReads {
 
   async run(operation: Operation, command: Command): Promise<Doc> {
     const { name, services } = operation;
-    if (services.strict || !hasFeature(services.engine.account, 'jointCommits'))
+    if (services.strict)
       throw new MongoError('InvalidOptions', 'The read concern snapshot is supported only in transactions');
     if (!COMMANDS.includes(name))
       throw new MongoError('InvalidOptions', `Command ${name} does not support the read concern snapshot`);

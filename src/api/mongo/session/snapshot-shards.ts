@@ -1,5 +1,5 @@
 /** The shards in which one snapshot is open. Those that open it together show one moment (decision 133). */
-import { type AccountState, hasFeature } from '../../../account/index.ts';
+import type { AccountState } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Namespace } from '../catalog/collection.ts';
 import type { Services } from '../operation.ts';
@@ -103,8 +103,7 @@ export class SnapshotShards {
   /** Undefined if no other shard takes part. */
   #openTogether(needed: ReadonlyMap<number, Anchor>): Promise<void> | undefined {
     const { engine, sessions } = this.#services;
-    if (engine.account.shards === undefined || !hasFeature(engine.account, 'jointSnapshots'))
-      return undefined;
+    if (engine.account.shards === undefined) return undefined;
     const shards = new Map([...sessions.shards.list(this.#services), ...needed]);
     const isWanted = shards.size > 1 && (this.#options.isExact || shards.size <= TOGETHER_MAX);
     return isWanted ? this.#openHolding(shards) : undefined;

@@ -1,5 +1,5 @@
 /** Reads that see the state at the first of them. */
-import { type AccountState, hasFeature, shardsOf } from '../../../account/index.ts';
+import { type AccountState, shardsOf } from '../../../account/index.ts';
 import type { Items } from '../../../engine/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import type { MongoError } from '../bson/index.ts';
@@ -105,7 +105,7 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
     // Collections that are read in two shards only because of a move may have been written together.
     if (this.#shards.count > 1 && this.#hasMoved()) throw lost();
     // A new collection may lie in a shard that had none when the snapshot was opened.
-    const wasThere = rid in this.#start.containers && hasFeature(this.#start, 'jointSnapshots');
+    const wasThere = rid in this.#start.containers;
     const agrees = (shard: number) => this.#shards.agreesWithFirst(shard);
     if (isExact && wasThere && ![...needed.keys()].every(agrees)) throw lost();
   }

@@ -1,7 +1,18 @@
 import { expect, test } from 'vitest';
-import { BufferedTransaction } from './buffered-transaction.ts';
+import { Transaction } from './transaction.ts';
 
 const tooLarge = expect.objectContaining({ code: 257 });
+
+/** A transaction that reads nothing, and so needs no engine. */
+function begin(memory) {
+  const services = {
+    runtime: { uuid: () => 'id' },
+    catalog: { seenBy: () => undefined },
+    provisionals: { ownerOf: (id) => id, running: new Set() },
+  };
+  const operation = { startedMs: 0, services, nested: () => undefined };
+  return new Transaction(operation, memory, { session: 'session', sequence: 1 });
+}
 
 function write(transaction, mebibytes) {
   for (let count = 0; count < mebibytes; count++) transaction.reserve(1 << 20);
@@ -9,14 +20,14 @@ function write(transaction, mebibytes) {
 }
 
 test('a transaction holds 32 MiB', () => {
-  const full = write(new BufferedTransaction(0, { bytes: 0 }), 32);
+  const full = write(begin({ bytes: 0 }), 32);
   expect(() => write(full, 1)).toThrow(tooLarge);
 });
 
 test('the transactions of a region hold 256 MiB, which aborts and timeouts release', () => {
   const memory = { bytes: 0 };
-  const open = Array.from({ length: 8 }, () => write(new BufferedTransaction(0, memory), 32));
-  const late = new BufferedTransaction(0, memory);
+  const open = Array.from({ length: 8 }, () => write(begin(memory), 32));
+  const late = begin(memory);
   expect(() => write(late, 1)).toThrow(tooLarge);
   late.abort();
   for (const transaction of open) transaction.expire(60_001);

@@ -1,83 +1,114 @@
-/** The life of a transaction in its session: its limits, its abort, and a commit that may be repeated. */
+/**
+ * Optimistic transactions (decision 133). The shard keeps the snapshot and the staged writes, so that its
+ * indexes serve the transaction's queries. This side keeps what was read, for the commit to validate.
+ */
 
-import type { Change } from '../../../engine/index.ts';
-import { samePartitionKey } from '../../../resource/index.ts';
-import { type Doc, MongoError } from '../bson/index.ts';
-import type { Collection, DocumentKey } from '../catalog/collection.ts';
+import { type Change, isOverload, type JointResult, type PartitionScope } from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import { type Doc, doc, fromItemText, MongoError } from '../bson/index.ts';
+import type { Collection, Creation } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
+import { BSON_BYTES_MAX } from '../wire/message.ts';
+import { asDuplicateKey } from '../write/duplicate-key.ts';
+import { encodeResult, RetryableStatement } from '../write/retry.ts';
 import { settleCommit } from './commit-outcome.ts';
-import type { Creations } from './creations.ts';
+import { Creations } from './creations.ts';
+import { Footprint, type ShardReads } from './footprint.ts';
+import { Snapshot } from './snapshot.ts';
+import {
+  type DocumentPlace,
+  noSuchTransaction,
+  requireOneCommit,
+  skewedReads,
+  snapshotLost,
+  writeConflict,
+} from './transaction-errors.ts';
+import { Turns } from './turns.ts';
 
 export const LIFETIME_MS = 60_000;
 const BYTES_MAX = 32 << 20;
 const REGION_BYTES_MAX = 256 << 20;
 
-export interface DocumentPlace {
-  readonly collection: Collection;
-  readonly key: DocumentKey;
-}
-
 /** What a statement makes of a document: the change, and the document after it. */
-export type Modification = (current: Doc | undefined) => readonly [Change, Doc | undefined];
+type Modification = (current: Doc | undefined) => readonly [Change, Doc | undefined];
 
-export function noSuchTransaction(): MongoError {
-  return new MongoError('NoSuchTransaction', 'The transaction has been aborted or was never started.');
-}
-
-export function writeConflict(): MongoError {
-  return new MongoError('WriteConflict', 'Write conflict: please retry the transaction.');
-}
-
-export function isSamePartition(a: DocumentPlace, b: DocumentPlace): boolean {
-  return (
-    a.collection.record.rid === b.collection.record.rid &&
-    samePartitionKey(a.key.partitionKey, b.key.partitionKey)
-  );
-}
-
-/** `condition` tells when the limit applies. */
-export function onePartitionOnly(condition: string): MongoError {
-  return new MongoError(
-    'OperationNotSupportedInTransaction',
-    `${condition}, a transaction can write to one collection only, and to one value of its shard key.`,
-  );
-}
-
-export abstract class Transaction {
-  /** Undefined while older nodes remain: a write then creates its collection at once. */
-  creations: Creations | undefined;
+export class Transaction {
+  readonly creations: Creations;
   readonly #startedMs: number;
   /** Shared by all transactions of the region. */
   readonly #memory: { bytes: number };
   #bytes = 0;
   #isActive = true;
   #commit: Promise<void> | undefined;
+  readonly #snapshot: Snapshot;
+  readonly #footprint = new Footprint();
+  readonly #turns = new Turns();
+  #firstWrite: DocumentPlace | undefined;
+  /** The monotonic time of the last write, at which its shard was open. */
+  #preparedMs = 0;
+  /** Whether other transactions rely on the announcement of this one's writes, which a move loses. */
+  #isAnnounced = false;
 
-  constructor(startedMs: number, memory: { bytes: number }) {
-    this.#startedMs = startedMs;
+  constructor(
+    operation: Operation,
+    memory: { bytes: number },
+    commit: Pick<Creation, 'session' | 'sequence'>,
+  ) {
+    this.#startedMs = operation.startedMs;
     this.#memory = memory;
+    const { services } = operation;
+    const id = services.runtime.uuid();
+    this.creations = new Creations(services, id, commit);
+    this.#snapshot = new Snapshot(this.creations.services, {
+      id,
+      lifetimeMs: LIFETIME_MS,
+      isExact: operation.nested('readConcern')?.value('level') === 'snapshot',
+      lost: snapshotLost,
+    });
   }
 
   /** Makes a statement read as this transaction does. */
-  abstract enter(operation: Operation): Promise<void>;
+  enter(operation: Operation): Promise<void> {
+    return this.#snapshot.enter(operation);
+  }
 
   /** The commit fails if the document has changed by then, or come into being. */
-  abstract noteRead(place: DocumentPlace, row: Buffer | undefined): void;
+  noteRead(place: DocumentPlace, row: Buffer | undefined): void {
+    this.reserve(this.#footprint.noteRead(place, row));
+  }
 
-  abstract modify(operation: Operation, place: DocumentPlace, modification: Modification): Promise<void>;
+  async modify(operation: Operation, place: DocumentPlace, modification: Modification): Promise<void> {
+    const { collection, key } = place;
+    const { engine, catalog, runtime } = operation.services;
+    const { rows, charge } = await this.#snapshot.readMany({ path: collection.path, keys: [key] });
+    operation.charge += charge;
+    const [change, document] = modification(rows[0] && fromItemText(rows[0].toString()));
+    this.noteRead(place, rows[0]);
+    if (change.kind === 'keep') return;
+    this.#firstWrite ??= place;
+    requireOneCommit(operation, this.#firstWrite, place);
+    // The text of a document can be several times its BSON, and a transaction must hold any document.
+    this.reserve(change.kind === 'put' ? Math.min(change.body.length, BSON_BYTES_MAX) : key.id.length);
+    // Change streams take the session and the order of the writes from the commit's retry record.
+    const turns = this.#turns.take(collection.record.rid);
+    const result = encodeResult(doc({ lsid: operation.document('lsid'), turns }), key.partitionKey);
+    const staged = { ...change, result };
+    try {
+      await engine.items.stage({ ...collection.target(key), transaction: this.#snapshot.id }, staged);
+    } catch (error) {
+      throw asDuplicateKey(error, catalog.find(collection.path) ?? collection, document);
+    }
+    this.#footprint.writes.push({ ...place, change: staged });
+    this.#preparedMs = runtime.monotonicMs();
+  }
 
   /** Whether the transaction has written to the collection, or without one to any. */
-  abstract hasWritten(collection?: Collection): boolean;
-
-  /** Checks what `apply` cannot. It runs first, and changes nothing. */
-  protected validate?(operation: Operation): Promise<void> | undefined;
-
-  /** Runs at most once, and not after an abort. */
-  protected abstract apply(operation: Operation): Promise<void>;
-
-  /** Runs once: at the abort, or after the commit. */
-  protected abstract release(): void;
+  hasWritten(collection?: Collection): boolean {
+    return this.#footprint.writes.some(
+      (one) => (collection ?? one.collection).record.rid === one.collection.record.rid,
+    );
+  }
 
   get isActive(): boolean {
     return this.#isActive;
@@ -100,8 +131,8 @@ export abstract class Transaction {
   abort(): void {
     if (!this.#isActive) return;
     this.#deactivate();
-    this.release();
-    this.creations?.end(false);
+    this.#release();
+    this.creations.end(false);
   }
 
   expire(nowMs: number): void {
@@ -125,19 +156,81 @@ export abstract class Transaction {
     this.#deactivate();
     let mayHaveCommitted = false;
     try {
-      const validating = this.validate?.(operation);
+      const validating = this.#validate(operation);
       if (validating !== undefined) await validating;
-      const preparing = this.creations?.prepare(this.hasWritten());
+      const preparing = this.creations.prepare(this.hasWritten());
       if (preparing !== undefined) await preparing;
       mayHaveCommitted = true;
-      await this.apply(operation);
+      await this.#apply(operation);
     } catch (error) {
       mayHaveCommitted &&= !isRefused(error);
       throw error;
     } finally {
-      this.release();
-      this.creations?.end(mayHaveCommitted);
+      this.#release();
+      this.creations.end(mayHaveCommitted);
     }
+  }
+
+  /** Reads of one moment need no validation unless the transaction writes. */
+  #validate(operation: Operation): Promise<void> | undefined {
+    if (!this.hasWritten() && !this.#snapshot.isSkewed) return undefined;
+    const elsewhere = this.#footprint.readsElsewhere();
+    return elsewhere.length === 0 ? undefined : this.#validateIn(operation, elsewhere);
+  }
+
+  /** Announces the writes first: of two transactions that read each other's documents, one then fails. */
+  async #validateIn({ services: { engine } }: Operation, elsewhere: readonly ShardReads[]): Promise<void> {
+    const ask = (request: ShardReads): Promise<unknown> =>
+      engine.items.validateTransaction({ ...request, transaction: this.#snapshot.id });
+    const { writes, shard = 0 } = this.#footprint;
+    const collection = writes[0]?.collection;
+    this.#isAnnounced = collection !== undefined;
+    try {
+      if (collection) await ask({ shard, path: collection.path, reads: [] });
+      await Promise.all(elsewhere.map(ask));
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error;
+      throw collection === undefined ? skewedReads() : writeConflict();
+    }
+  }
+
+  async #apply(operation: Operation): Promise<void> {
+    const [first] = this.#footprint.writes;
+    if (first === undefined) return;
+    const { engine } = operation.services;
+    const target = first.collection.target(first.key, RetryableStatement.of(operation, 0)?.key);
+    const request = { ...target, transaction: this.#snapshot.id, reads: this.#footprint.readSets() };
+    try {
+      const { charge, parts } = await engine.items.commitTransaction(request).catch((error: unknown) => {
+        const isLost = isEngineError(error, 'PreconditionFailed') && !this.#isAnnounced;
+        if (!isLost || !this.#footprint.hasMoved(engine.account)) throw error;
+        return this.#commitAfterMove(operation, target);
+      });
+      operation.charge += charge;
+      for (const { scope, head } of parts) operation.recordWrite(scope, head);
+    } catch (error) {
+      // A collection was dropped or renamed, or an insert has reserved one of the documents.
+      const isConflict =
+        isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch') || isOverload(error);
+      throw isConflict ? writeConflict() : error;
+    }
+  }
+
+  /** `first` is the logical partition of the first write. */
+  #commitAfterMove(
+    { services: { engine, runtime } }: Operation,
+    first: PartitionScope,
+  ): Promise<JointResult> {
+    const { places, body } = this.#footprint.replay();
+    const others = places.slice(1).map(({ collection, key }) => collection.target(key));
+    const requestedAtMs = runtime.monotonicMs();
+    const preparedAgoMs = requestedAtMs - this.#preparedMs;
+    return engine.items.transactMany({ ...first, others, requestedAtMs, preparedAgoMs }, body);
+  }
+
+  #release(): void {
+    this.#snapshot.end();
+    this.#footprint.clear();
   }
 
   #deactivate(): void {

@@ -1,5 +1,4 @@
 /** The limits on the size of a stored document. */
-import { hasFeature } from '../../../account/index.ts';
 import { ITEM_BYTES_MAX } from '../../../resource/index.ts';
 import { bsonSize, type Doc, fail } from '../bson/index.ts';
 import type { Operation } from '../operation.ts';
@@ -26,9 +25,6 @@ export function checkDocumentSize(
       `object to insert too large. size in bytes: ${size}, max size: ${BSON_BYTES_MAX}`,
     );
   }
-  if (itemBytes <= ITEM_BYTES_MAX) return;
-  const { strict, engine } = operation.services;
-  if (strict) fail('BSONObjectTooLarge', 'With --strict, a document takes at most 2 MiB as stored');
-  if (!hasFeature(engine.account, 'largeItems'))
-    fail('BSONObjectTooLarge', 'A document takes at most 2 MiB as stored until every node is upgraded');
+  if (itemBytes > ITEM_BYTES_MAX && operation.services.strict)
+    fail('BSONObjectTooLarge', 'With --strict, a document takes at most 2 MiB as stored');
 }

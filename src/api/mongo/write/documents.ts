@@ -134,7 +134,7 @@ export function putOf(
   return {
     kind: 'put',
     body,
-    edits: hasEdits ? storedEdits(operation, edits) : undefined,
+    edits: hasEdits ? storedEdits(edits) : undefined,
     ttl,
     isUpdate: isUpdate || (edits && !hasEdits),
   };

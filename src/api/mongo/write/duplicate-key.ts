@@ -38,7 +38,6 @@ export function duplicateKey(
 export function asDuplicateKey(error: unknown, collection: Indexed, document?: Doc): unknown {
   const violation = uniqueViolationOf(error);
   if (violation === undefined) return error;
-  // A node of an earlier release does not name the values.
   const values = violation.values ? (fromProperties(violation.values).get('values') as Value[]) : undefined;
   return duplicateKey(collection, document, findIndex(collection.indexes, violation.keyName), values);
 }

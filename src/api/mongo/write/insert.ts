@@ -1,4 +1,3 @@
-import { hasFeature } from '../../../account/index.ts';
 import type { ItemTransaction } from '../../../engine/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
 import { type Doc, doc } from '../bson/index.ts';
@@ -31,10 +30,7 @@ export async function insert(operation: Operation): Promise<Doc> {
   const isSearched = operation.retry !== undefined && statements.some(isUnplaced);
   if (!isOrdered || statements.length === 1 || operation.transaction || isSearched)
     await batch.run(insertOne, () => true);
-  else if (
-    collection.shardKey !== undefined &&
-    hasFeature(operation.services.engine.account, 'reservations')
-  ) {
+  else if (collection.shardKey !== undefined) {
     const prepare = (given: Doc) => nextChunk(operation, collection, [given])[0] as Insertion;
     await new OrderedInsert(operation, collection, batch, prepare).run();
   } else await insertInChunks(operation, collection, batch);

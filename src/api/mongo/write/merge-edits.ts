@@ -1,19 +1,12 @@
 /** The edits that a write carries, by which regions merge concurrent updates and upserts. */
-import { hasFeature } from '../../../account/index.ts';
 import type { PathEdit } from '../../../resource/index.ts';
 import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
-import type { Operation } from '../operation.ts';
 import type { Query } from '../query/query.ts';
 import type { Updater } from '../update/index.ts';
 
-/** The edits as the account can store them. Like operators, a merge creates the documents on their paths. */
-export function storedEdits({ services }: Operation, given: readonly PathEdit[]): readonly PathEdit[] {
-  const { account } = services.engine;
-  const edits = hasFeature(account, 'elementEdits')
-    ? given
-    : given.map((edit) => (edit.kind === 'set' ? { ...edit, within: undefined } : edit));
-  if (!hasFeature(account, 'mergingUpserts')) return edits;
+/** The edits as they are stored. Like operators, a merge creates the documents on their paths. */
+export function storedEdits(edits: readonly PathEdit[]): readonly PathEdit[] {
   return edits.map((edit) =>
     edit.path.length > 1 && edit.kind !== 'remove' ? { ...edit, makesParents: true } : edit,
   );
@@ -27,13 +20,11 @@ export function upsertEdits(
   inserted: Doc,
 ): PathEdit[] | undefined {
   const { account } = operation.services.engine;
-  if (account.regions.length === 1 || !hasFeature(account, 'mergingUpserts') || !updater.creationOf)
-    return undefined;
+  if (account.regions.length === 1 || !updater.creationOf) return undefined;
   const { seed, edits, isIdGenerated, searchedFields } = updater.creationOf(options.filter, inserted);
   const index = indexes.find(
     ({ isUnique, fields }) => isUnique && fields.every((field) => searchedFields?.includes(field)),
   );
   if (isIdGenerated && index === undefined) return undefined;
-  const isDivisible = hasFeature(account, 'divisibleUpserts');
-  return [{ kind: 'seed', path: [], value: seed, uniqueKey: index?.name, isDivisible }, ...edits];
+  return [{ kind: 'seed', path: [], value: seed, uniqueKey: index?.name, isDivisible: true }, ...edits];
 }

@@ -1,5 +1,5 @@
 /** `$out` fills a temporary collection, which then takes the place of the target in one step. */
-import { hasFeature, securityOf, servingRegions } from '../../../account/index.ts';
+import { securityOf, servingRegions } from '../../../account/index.ts';
 import { keyOf, MongoError } from '../bson/index.ts';
 import { type Collection, DEFAULT_SCHEMA, type Namespace, nameOf, UNSHARDED } from '../catalog/collection.ts';
 import { checkNewName } from '../catalog/namespace.ts';
@@ -25,8 +25,7 @@ export async function replaceAll(operation: Operation, namespace: Namespace, inp
   if (target?.shardKey !== undefined) throw new MongoError(28769, 'The target of $out cannot be sharded');
   if (target?.options.get('capped') === true)
     throw new MongoError(17152, `namespace '${nameOf(namespace)}' is capped so it can't be used for $out`);
-  const { account } = engine;
-  if (hasFeature(account, 'mongoCatalog') && !securityOf(account).disableKeyBasedMetadataWriteAccess)
+  if (!securityOf(engine.account).disableKeyBasedMetadataWriteAccess)
     await replaceByRename(operation, namespace, target, input);
   else await replaceInPlace(operation, await catalog.ensure(namespace), input);
 }

@@ -124,22 +124,6 @@ test('the cost of an expression is bounded', async () => {
   await expect(run(`SELECT count(*), ${huge} * ${huge} FROM a`)).rejects.toThrow('limited to 10000 digits');
 });
 
-test('while an older node remains, new kinds of schema are refused and logged batches still commit', async () => {
-  const mixed = await openApiDeployment('cassandra', { regions: ['A'], features: [] });
-  const runMixed = (text) => mixed.regions.until(cqlRows(mixed.endpoint('A'), text));
-  await runMixed(CREATE_KEYSPACE);
-  await runMixed('CREATE TABLE t (k int PRIMARY KEY, n int)');
-  for (const text of [
-    'CREATE TYPE u (v list<vector<float, 2>>)',
-    "CREATE INDEX ON t (n) USING 'sai'",
-    'CREATE TABLE c (k int PRIMARY KEY, n int) WITH COMPACT STORAGE',
-  ])
-    await expect(runMixed(text)).rejects.toThrow('once all nodes are upgraded');
-  await runMixed('BEGIN BATCH UPDATE t SET n = 1 WHERE k IN (1, 2) APPLY BATCH');
-  expect(await runMixed('SELECT sum(n) FROM t')).toEqual([[2]]);
-  await mixed.regions.close();
-});
-
 test('--strict refuses what Azure lacks', async () => {
   const strict = await openApiDeployment('cassandra', { regions: ['A'], settings: { strict: true } });
   const runStrictly = (text) => strict.regions.until(cqlRows(strict.endpoint('A'), text));

@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { Collection } from '../../../../src/api/mongo/catalog/collection.ts';
 import { schemaWithoutTtl } from '../../../../src/api/mongo/index.ts';
 import { idsOf, openMongoRegions, withIds } from '../../../kit/mongo-regions.ts';
@@ -68,22 +68,4 @@ test.each([
   [72, { storageEngine: { other: {} } }],
 ])('code %i refuses the options %j', async (code, options) => {
   await expect(run({ create: 'c', ...options })).rejects.toMatchObject({ code });
-});
-
-test('a cluster with an older node refuses what that node would misread', async () => {
-  await run({ create: 'c' });
-  const { account } = endpoint('A').engine;
-  vi.spyOn(account.features, 'includes').mockImplementation((feature) => feature !== 'mongoCatalog');
-  for (const command of [
-    ...[{ viewOn: 'c' }, { capped: true, size: 1 }, { timeseries }, { clusteredIndex }].map((options) => ({
-      create: 'd',
-      ...options,
-    })),
-    { create: 'a/b' },
-    { renameCollection: 'mongo.c', to: 'mongo.d', $db: 'admin' },
-  ])
-    await expect(run(command)).rejects.toMatchObject({
-      code: 115,
-      message: expect.stringMatching(/upgraded/),
-    });
 });

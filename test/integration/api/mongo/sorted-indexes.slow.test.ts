@@ -29,15 +29,20 @@ async function open(options = {}) {
   const { engine } = endpoint('A');
   const record = () =>
     Object.values(engine.account.containers).find(({ definition }) => definition.model?.api === 'mongo');
-  /** Stores the collection's definition as `change` leaves its body and model. */
-  const redefine = (sorts, change = (model) => model) => {
+  /** Stores the collection's definition as `change` leaves its model and body. */
+  const redefine = (change) => {
     const schema = new Collection(PATH, record());
-    const [body, model] = [containerBodyOf('c', schema, sorts), containerModelOf(schema, { sorts })];
-    return regions.until(
-      engine.resources.replaceContainer(PATH, body, undefined, change(structuredClone(model))),
-    );
+    const [body, model] = [containerBodyOf('c', schema), structuredClone(containerModelOf(schema))];
+    return regions.until(engine.resources.replaceContainer(PATH, body, undefined, change(model, body)));
   };
   return { regions, engine, clientIn, record, redefine, ...(await clientIn('A')) };
+}
+
+/** Earlier releases indexed the paths of each field, also inside arrays, and kept no sorted index. */
+function withoutSortedIndexes({ sortedIndexes: _, ...model }, { indexingPolicy }) {
+  const values = indexingPolicy.includedPaths.filter(({ path }) => /^\/(_id|p|at)\//.test(path));
+  indexingPolicy.includedPaths.push(...values.map(({ path }) => ({ path: path.replace('/?', '/[]/?') })));
+  return model;
 }
 
 const numbered = (count, fields) => Array.from({ length: count }, (_, _id) => ({ _id, ...fields(_id) }));
@@ -214,10 +219,10 @@ test('a collated, partial, multikey unique index converges across write regions'
 test('the indexes of an earlier release are rebuilt online, and answer correctly meanwhile', async () => {
   const { regions, insert, index, ids, examined, redefine, record } = await open();
   await index({ p: -1, at: 1 }, { sparse: true });
-  await redefine(false);
+  await redefine(withoutSortedIndexes);
   await insert(...numbered(3_000, (n) => ({ p: 1, at: -n })), { _id: 'bare' });
   await regions.run(60_000);
-  await redefine(false);
+  await redefine(withoutSortedIndexes);
   const query = { filter: { p: 1 }, sort: { p: -1, at: 1 }, limit: 1 };
   const costs: number[] = [];
   for (let n = 3_000; costs.at(-1) !== 1; n++) {
@@ -237,7 +242,7 @@ test('an index whose collation table is not that of this ICU is not trusted, and
   await index({ v: 1 }, { collation: CASELESS, unique: true });
   await insert(...['a', 'b', 'c'].map((v, _id) => ({ _id, v })));
   const swapped = (letters) => letters.replace(/[ab]/g, (letter) => (letter === 'a' ? 'b' : 'a'));
-  await redefine(true, (model) => {
+  await redefine((model) => {
     const { collation } = model.sortedIndexes[1];
     collation.letters = swapped(collation.letters);
     model.uniqueKeys[0].sorted.collation = collation;
@@ -324,7 +329,7 @@ test('a text index of an earlier release finds the parts of words before and aft
   const { regions, insert, index, ids, examined, redefine } = await open();
   await index({ t: 'text' });
   await insert({ _id: 0, t: 'dell’arte' }, { _id: 1, t: 'dogs' });
-  await redefine(false);
+  await redefine(withoutSortedIndexes);
   const query = { filter: { $text: { $search: 'arte' } } };
   for (let step = 0; step < 40; step++) {
     expect(await ids(query)).toEqual([0]);
@@ -337,7 +342,7 @@ test('a text index of an earlier release scans for other languages, and is compl
   const { regions, engine, insert, index, ids, examined, record } = await open();
   await index({ t: 'text' });
   await insert({ _id: 0, t: 'gatos', language: 'es' }, { _id: 1, t: 'dogs' }, { _id: 2, t: 'birds' });
-  const body = containerBodyOf('c', new Collection(PATH, record()), true);
+  const body = containerBodyOf('c', new Collection(PATH, record()));
   const policy = body.indexingPolicy;
   policy.includedPaths = policy.includedPaths.filter(({ path }) => path !== '/language/?');
   await regions.until(engine.resources.replaceContainer(PATH, body, undefined, record().definition.model));

@@ -1,6 +1,5 @@
 /** As in MongoDB 7.0, a stream gets every acknowledged write before the drop or rename of its collection. */
 import { afterEach, expect, test, vi } from 'vitest';
-import { FEATURES } from '../../../../src/account/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
 
@@ -229,12 +228,4 @@ test('a stream that has missed a whole collection, which is deleted by now, gets
     await expect(b.watch(name, { resumeAfter: token }).then(({ read }) => read())).rejects.toMatchObject(
       LOST,
     );
-});
-
-test('while older nodes remain, a drop deletes at once and a stream gets an error', async () => {
-  const { a } = await open({ features: FEATURES.filter((one) => one !== 'hiddenCollections') });
-  const stream = await a.watch('a');
-  await a.run({ drop: 'a' });
-  await expect(stream.read()).rejects.toMatchObject(LOST);
-  expect(partitionCounts()).toEqual([2, 2, 2]);
 });

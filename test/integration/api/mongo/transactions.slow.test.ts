@@ -153,22 +153,6 @@ describe('writes', () => {
     expect(seen).toContain(60);
   });
 
-  test('older nodes keep a transaction in one logical partition', async () => {
-    const { begin, find, regions } = await open();
-    regions.directory.state.features = regions.directory.state.features.filter(
-      (one) => one !== 'jointCommits',
-    );
-    const transaction = begin();
-    await transaction({ insert: 'a', documents: [{ _id: 1 }] });
-    await transaction(set('a', 1, { $inc: { n: 1 } }));
-    expect(await transaction.find('a')).toEqual([{ _id: 1, n: 1 }]);
-    await transaction.commit();
-    const wide = begin();
-    await wide({ insert: 'a', documents: [{ _id: 2 }] });
-    await expect(wide({ insert: 'b', documents: [{ _id: 2 }] })).rejects.toMatchObject({ code: 263 });
-    expect(await find('a')).toEqual([{ _id: 1, n: 1 }]);
-  });
-
   test('a repeated commit finds its outcome after a restart', async () => {
     const { begin, crash, regions, connect } = await open();
     const transaction = begin();

@@ -1,5 +1,4 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { enableFeatures } from '../../../../src/account/index.ts';
 import { EngineDeployment } from '../../../kit/engine-deployment.ts';
 import { DOCS, KEY_P, sqlClient } from '../../../kit/sql-client.ts';
 
@@ -181,10 +180,3 @@ test.each([
     for (const client of [a, b]) expect(await read(client)).toContain(`"t":${U}0`);
   },
 );
-
-test('unique values stay rounded until no older node remains', async () => {
-  await containerWith({ uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/t'] }] } }, { features: [] });
-  expect([await create(a, 'i', T), await create(a, 'j', U)]).toEqual([201, 409]);
-  await enableFeatures(deployment.directory);
-  expect([await create(a, 'j', U), await create(a, 'k', T)]).toEqual([201, 409]);
-});

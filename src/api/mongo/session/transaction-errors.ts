@@ -1,0 +1,75 @@
+/** The errors of a transaction, and the limit of its writes to one shard. */
+import { isGathering, rangeIdOf } from '../../../account/index.ts';
+import { samePartitionKey } from '../../../resource/index.ts';
+import { MongoError } from '../bson/index.ts';
+import { type Collection, type DocumentKey, nameOf } from '../catalog/collection.ts';
+import type { Operation } from '../operation.ts';
+import { partitionOfKey, shardOfKey } from './placement.ts';
+
+export interface DocumentPlace {
+  readonly collection: Collection;
+  readonly key: DocumentKey;
+}
+
+export function noSuchTransaction(): MongoError {
+  return new MongoError('NoSuchTransaction', 'The transaction has been aborted or was never started.');
+}
+
+export function writeConflict(): MongoError {
+  return new MongoError('WriteConflict', 'Write conflict: please retry the transaction.');
+}
+
+export function snapshotLost(): MongoError {
+  return new MongoError('NoSuchTransaction', 'The snapshot of the transaction is no longer available.');
+}
+
+export function skewedReads(): MongoError {
+  return new MongoError(
+    'WriteConflict',
+    'Documents changed while the transaction read several shards. Retry, or use the read concern snapshot.',
+  );
+}
+
+/** Refuses a write that cannot be committed together with the first. */
+export function requireOneCommit({ services }: Operation, first: DocumentPlace, next: DocumentPlace): void {
+  if (services.strict && !isSamePartition(first, next))
+    throw new MongoError(
+      'OperationNotSupportedInTransaction',
+      'Under --strict, a transaction can write to one collection only, and to one value of its shard key.',
+    );
+  const [a, b] = [first.collection, next.collection];
+  if (shardOfPlace(first) === shardOfPlace(next)) return;
+  const isOneDatabase = a.record.databaseRid === b.record.databaseRid && !a.shardKey && !b.shardKey;
+  if (isOneDatabase && isGathering(services.engine.account, a.record.databaseRid))
+    throw new MongoError('WriteConflict', 'The database is moving to another shard: retry the transaction.');
+  const describe = (one: DocumentPlace) => {
+    const range = rangeOf(one);
+    const part = range === undefined ? '' : `range ${range} of `;
+    return `${part}${nameOf(one.collection.path)} is in shard ${shardOfPlace(one)}`;
+  };
+  const problem = `A transaction writes to one shard, but ${describe(first)} and ${describe(next)}.`;
+  throw new MongoError('OperationNotSupportedInTransaction', `${problem} ${remedy(first, next)}`);
+}
+
+function isSamePartition(a: DocumentPlace, b: DocumentPlace): boolean {
+  return (
+    a.collection.record.rid === b.collection.record.rid &&
+    samePartitionKey(a.key.partitionKey, b.key.partitionKey)
+  );
+}
+
+function shardOfPlace({ collection, key }: DocumentPlace): number {
+  return shardOfKey(collection.record, key.partitionKey);
+}
+
+/** The id of the document's range; undefined if the collection has only one. */
+function rangeOf({ collection: { record }, key }: DocumentPlace): string | undefined {
+  return record.partitions.length === 1 ? undefined : rangeIdOf(partitionOfKey(record, key.partitionKey));
+}
+
+function remedy(staying: DocumentPlace, moved: DocumentPlace): string {
+  const { database, container } = moved.collection.path;
+  const range = rangeOf(moved) === undefined ? '' : ` --range ${rangeOf(moved)}`;
+  const command = `orrery move ${database}/${container}${range} --shard ${shardOfPlace(staying)}`;
+  return `To bring them together, run: ${command}`;
+}
