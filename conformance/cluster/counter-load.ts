@@ -11,16 +11,8 @@ const PAUSE_MS = 300;
 const SHARED = ['s0', 's1', 's2', 's3', 's4', 's5', 's6', 's7'];
 /** Upserts turn to a new document this often. */
 const UPSERT_PERIOD_MS = 2_000;
-const RETRYABLE = ['update', 'upsert by id', 'upsert by index'];
-/**
- * From the upgrade notes in docs/cluster.md. When f91c152 closes all connections, the driver's monitor checks
- * the server at once, on a socket that it has just destroyed, and waits for ever. With these options every
- * check waits for a timer, and the driver has noticed the closed socket by then.
- */
-const MONITORING = 'heartbeatFrequencyMS=500&minHeartbeatFrequencyMS=1000';
 
 interface Target {
-  readonly region: string;
   readonly mongo: MongoClient;
   readonly db: Db;
   readonly container: Container;
@@ -32,23 +24,18 @@ interface Target {
  */
 export class CounterLoad {
   readonly targets: Target[];
-  readonly writes: { field: string; kind: string; timesMax: number; error?: string }[] = [];
-  /**
-   * Set once the account has retry records and merging upserts. Until then, each region upserts documents of
-   * its own, and a driver's retry after a handover may apply a write a second time, as in the older release.
-   */
-  hasFeatures = false;
+  readonly writes: { field: string; kind: string; error?: string }[] = [];
   #serial = 0;
 
   constructor(nodes) {
-    this.targets = nodes.map(({ region, host, ports }) => {
+    this.targets = nodes.map(({ host, ports }) => {
       const auth = { username: 'orrery', password: WELL_KNOWN_KEY };
-      const mongo = new MongoClient(`mongodb://${host}:${ports.mongo}/?${MONITORING}`, {
+      const mongo = new MongoClient(`mongodb://${host}:${ports.mongo}/`, {
         auth,
         directConnection: true,
       });
       const container = clientAt(`http://${host}:${ports.sql}/`).database('d').container('counters');
-      return { region, mongo, db: mongo.db('m'), container };
+      return { mongo, db: mongo.db('m'), container };
     });
   }
 
@@ -83,14 +70,13 @@ export class CounterLoad {
     await Promise.all(steps);
   }
 
-  /** Every node shows each acknowledged increment, and none too often. Returns how many applied twice. */
-  async check(): Promise<number> {
+  /** Every node shows each acknowledged increment, and none twice. */
+  async check(): Promise<void> {
     const [first, ...others] = await Promise.all(this.targets.map((target) => this.#counts(target)));
     for (const other of others) expect(other, 'the regions converge').toEqual(first);
     const lost = this.writes.filter(({ field, error }) => error === undefined && !first.has(field));
-    const doubled = this.writes.filter(({ field, timesMax }) => first.get(field) > timesMax);
+    const doubled = this.writes.filter(({ field }) => first.get(field) > 1);
     expect({ lost, doubled }).toEqual({ lost: [], doubled: [] });
-    return [...first.values()].filter((times) => times > 1).length;
   }
 
   /** The number of writes by kind and outcome. */
@@ -105,11 +91,11 @@ export class CounterLoad {
     await Promise.all(this.targets.map(({ mongo }) => mongo.close()));
   }
 
-  async #step({ region, mongo, db, container }: Target): Promise<void> {
+  async #step({ mongo, db, container }: Target): Promise<void> {
     const serial = this.#serial++;
     const [field, id] = [`w${serial}`, SHARED[serial % SHARED.length]];
     const update = { $inc: { [field]: 1, 'nested.total': 1 } };
-    const name = `${this.hasFeatures ? 'all' : region} ${Math.floor(performance.now() / UPSERT_PERIOD_MS)}`;
+    const name = `all ${Math.floor(performance.now() / UPSERT_PERIOD_MS)}`;
     const [byId, byIndex] = [db.collection('byId'), db.collection('byIndex')];
     const kinds = Object.entries({
       patch: () => container.item(id, id).patch([{ op: 'incr', path: `/${field}`, value: 1 }]),
@@ -122,12 +108,11 @@ export class CounterLoad {
         ),
     });
     const [kind, write] = kinds[serial % kinds.length];
-    const timesMax = !this.hasFeatures && RETRYABLE.includes(kind) ? 2 : 1;
     const error = await write().then(
       () => undefined,
       ({ code, name }) => `${code ?? name}`,
     );
-    this.writes.push({ field, kind, timesMax, error });
+    this.writes.push({ field, kind, error });
   }
 
   async #counts({ db, container }: Target): Promise<Map<string, number>> {

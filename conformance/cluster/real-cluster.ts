@@ -42,12 +42,16 @@ export class RealCluster {
   /** Nodes whose traffic to PostgreSQL is held back, and delivered late. */
   readonly cutFromLog = new Set<string>();
   local;
+  /** The ready line. Its load balancers reach the nodes only with `sharesLoopback`. */
+  ready;
+  readonly #hasSites: boolean;
   readonly #regions: string[];
   readonly #holders: ChildProcess[] = [];
   readonly #relays: Server[] = [];
 
   /** `regions` are the first of `REGIONS`. */
-  constructor(regions = REGIONS) {
+  constructor(regions = REGIONS, { sharesLoopback = false } = {}) {
+    this.#hasSites = HAS_NAMESPACES && !sharesLoopback;
     this.#regions = regions;
   }
 
@@ -65,12 +69,12 @@ export class RealCluster {
       entry: build.entry,
       logger: loggerOf(() => undefined),
       postgresHost: HOST,
-      sites: HAS_NAMESPACES
+      sites: this.#hasSites
         ? await Promise.all(this.#regions.map((_name, index) => this.#site(index)))
         : undefined,
       detour: (node, addresses) => Promise.all(addresses.map((address) => this.#relay(node, address))),
     });
-    await this.local.start();
+    this.ready = await this.local.start();
   }
 
   /** The nodes, with the roles that the coordinator knows of. */

@@ -1,13 +1,14 @@
 #!/bin/sh
 # Runs the cluster suite, inside a network namespace of its own where this user may create one.
 # --short: one dead node and one dead primary.
-# --upgrade FOLDER: only a rolling upgrade from the built checkout in that folder.
+# --upgrade FOLDER: only a rolling upgrade from the built checkout of the previous release in that folder.
+# --full-stop FOLDER: only an upgrade with a full stop, from the built checkout of an older release.
 # conformance: the suites of suites/, on clusters. After --short, a few of them.
 # Other arguments go to vitest.
 set -e
-if [ "$1" = --upgrade ]; then
-  CLUSTER_RELEASE=$(cd "${2:?--upgrade needs the folder of a built checkout}" && pwd)
-  export CLUSTER_RELEASE
+if [ "$1" = --upgrade ] || [ "$1" = --full-stop ]; then
+  CLUSTER_RELEASE=$(cd "${2:?$1 needs the folder of a built checkout}" && pwd)
+  export CLUSTER_RELEASE CLUSTER_UPGRADE="${1#--}"
   shift 2
 fi
 cd "$(dirname "$0")/.."

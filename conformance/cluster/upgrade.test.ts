@@ -1,144 +1,123 @@
-/** `npm run test:cluster -- --upgrade FOLDER`: the procedure of docs/cluster.md, from a build of f91c152. */
-import { readFileSync, rmSync } from 'node:fs';
+/** `npm run test:cluster -- --upgrade FOLDER`: the procedure of docs/cluster.md, from the previous release. */
+import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, onTestFinished, test, vi } from 'vitest';
-import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
-import { ACCOUNT_ID, apiConnections } from '../../src/server/index.ts';
-import { change, clientsOf, createSchema, insert, observe } from '../fixtures/five-apis.ts';
+import { expect, onTestFinished, test } from 'vitest';
+import { CLUSTER_VERSION, CLUSTER_VERSION_MIN } from '../../src/account/index.ts';
+import { change, createSchema, insert, observe } from '../fixtures/five-apis.ts';
 import { sendRetryable } from '../fixtures/pending-writes.ts';
 import { CounterLoad } from './counter-load.ts';
-import { ENTRY, REGIONS, RealCluster, until } from './real-cluster.ts';
+import { FiveApiLoad } from './five-api-load.ts';
+import { REGIONS, type RealCluster, until } from './real-cluster.ts';
 import { SdkLoad } from './sdk-load.ts';
+import {
+  atNode,
+  eventually,
+  expectCleanLogs,
+  logOf,
+  ORDER,
+  programOf,
+  startRelease,
+  startWith,
+  versionAt,
+} from './upgrade-steps.ts';
 
-/** Both mixed regions and regions of different releases occur on the way. */
-const ORDER = ['A-1', 'B-1', 'A-2', 'C-1', 'B-2', 'C-2'];
-/** Longer than a new coordinator waits before it enables features. */
+/** Longer than a new coordinator waits before it raises the cluster version. */
 const DISCOVERY_MS = 8_000;
-const eventually = (work) => vi.waitFor(work, { timeout: 45_000, interval: 1_000 });
+const [FIRST, LAST] = [ORDER[0], ORDER.at(-1)];
 
-/** Restarts a node after `change` has altered its command line or its disk, and waits until shards have settled. */
-async function restart({ local }: RealCluster, name: string, change: (argv: string[]) => void) {
-  const program = local.workspace.programs.get(name);
-  await program.stop();
-  change(program.options.argv);
-  program.start();
-  await local.nodes.checkHealth();
-  await until(() => local.isReady());
+/** Restarts a node, and waits until the shards have settled. */
+async function restart(
+  cluster: RealCluster,
+  name: string,
+  build: 'this' | 'release',
+  { losesDisk = false } = {},
+) {
+  await programOf(cluster, name).stop();
+  if (losesDisk) rmSync(`${cluster.path}/nodes/${name}`, { recursive: true });
+  startWith(cluster, name, build);
+  await cluster.local.nodes.checkHealth();
+  await until(() => cluster.local.isReady());
 }
 
-function useThisBuild(argv: string[]): void {
-  argv[argv.indexOf(process.execPath) + 1] = ENTRY;
+/** Upgrades a node. What it then writes, the next node in the order reads: an older one, until none is left. */
+async function upgrade(cluster: RealCluster, name: string): Promise<void> {
+  const pids = () => ORDER.filter((other) => other !== name).map((other) => programOf(cluster, other).pid);
+  const before = pids();
   // Older nodes then have to read this build's checkpoints too.
-  argv.push('--checkpoint-bytes=16384');
-}
-
-/** Whether patches add long integers exactly. The coordinator enables all features in one step. */
-async function hasFeatures({ container }): Promise<boolean> {
-  const { item } = await container.items.upsert({ id: 'long', value: 2 ** 53 });
-  const addOne = () => item.patch([{ op: 'incr', path: '/value', value: 1 }]);
-  return (await addOne().then(addOne)).resource.value > 2 ** 53;
-}
-
-/** Lends new clients of all five APIs at one node. */
-async function atNode<T>({ local }: RealCluster, name: string, use: (clients) => Promise<T>): Promise<T> {
-  const { host, ports, region } = local.nodes.all.find((node) => node.name === name);
-  const apis = apiConnections({
-    host,
-    ports,
-    region,
-    account: ACCOUNT_ID,
-    key: WELL_KNOWN_KEY,
-    isGlobal: false,
+  programOf(cluster, name).options.argv.push('--checkpoint-bytes=16384');
+  await restart(cluster, name, 'this');
+  const place = ORDER.indexOf(name);
+  const n = 2 * place + 1;
+  const written = await atNode(cluster, name, async (clients) => {
+    for (const one of [n, n + 1]) await insert(clients, one);
+    await change(clients, n);
+    return observe(clients);
   });
-  const clients = clientsOf({ endpoint: `http://${host}:${ports.sql}/`, apis });
-  return use(clients).finally(clients.close);
+  for (const api of ['nosql', 'mongo', 'gremlin', 'table'])
+    expect.soft(written[api].all, api).toHaveLength(place + 2);
+  const next = ORDER[(place + 1) % ORDER.length];
+  await eventually(async () => expect(await atNode(cluster, next, observe)).toEqual(written));
+  for (const path of ['/readyz', '/metrics', '/slas', '/replication', '/storage'])
+    await eventually(async () => expect((await cluster.local.manage('GET', path)).status, path).toBe(200));
+  expect(pids(), 'no other node has ended').toEqual(before);
 }
 
-test('a rolling upgrade under load loses no write, and ends with retries that apply once', {
-  timeout: 600_000,
+/** The release refuses the upgraded disk, and with an empty one the cluster refuses it. */
+async function expectReleaseKeptOut(cluster: RealCluster): Promise<void> {
+  const refusals = () => logOf(cluster, LAST).split("release is too old for the cluster's data").length;
+  for (const losesDisk of [false, true]) {
+    await programOf(cluster, LAST).stop();
+    if (losesDisk) rmSync(`${cluster.path}/nodes/${LAST}`, { recursive: true });
+    const before = refusals();
+    startWith(cluster, LAST, 'release');
+    await until(() => refusals() > before && programOf(cluster, LAST).pid === undefined);
+  }
+}
+
+test('a rolling upgrade under load loses no write, applies none twice, and clients reconnect by themselves', {
+  timeout: 900_000,
 }, async () => {
-  const cluster = new RealCluster();
-  onTestFinished(({ task }) => cluster.close({ keepsFiles: task.result.state === 'fail' }));
-  await cluster.start(['--nodes=2', '--shards=2'], process.env.CLUSTER_RELEASE);
-  const { local } = cluster;
-  const [items, counters] = [new SdkLoad(local.nodes.all, false), new CounterLoad(local.nodes.all)];
-  onTestFinished(() => counters.close());
+  const cluster = await startRelease();
+  const nodes = cluster.local.nodes.all;
+  const [items, counters] = [new SdkLoad(nodes, false), new CounterLoad(nodes)];
+  const apis = new FiveApiLoad(cluster.ready.regions);
+  onTestFinished(() => Promise.all([counters.close(), apis.close()]));
   for (const load of [items, counters]) await eventually(() => load.setUp());
-  const [upgraded] = counters.targets;
-  const last = ORDER.at(-1);
-  await atNode(cluster, last, async (clients) => {
+  await apis.setUp();
+  await atNode(cluster, LAST, async (clients) => {
     await createSchema(clients);
     await insert(clients, 0);
   });
+  const [first] = counters.targets;
+  const replies = await sendRetryable(first, 0);
 
-  async function underLoad(title: string, work: () => Promise<void>): Promise<void> {
-    await items.during(() => counters.during(work));
-    const { acknowledged, statuses } = items.history;
-    const tally = { upserts: acknowledged.length, statuses: [...statuses], ...counters.summary() };
-    process.stdout.write(`${title}: ${JSON.stringify(tally, undefined, 1)}\n`);
-    await eventually(() => items.check());
-    const repeated = await eventually(() => counters.check());
-    process.stdout.write(`${repeated} retries without a retry record have applied a second time\n`);
-  }
-  async function upgrade(name: string): Promise<void> {
-    const pids = () =>
-      ORDER.filter((other) => other !== name).map((other) => local.workspace.programs.get(other).pid);
-    const before = pids();
-    await restart(cluster, name, useThisBuild);
-    for (const region of REGIONS) await items.writeEverywhere([region]);
-    const n = 2 * ORDER.indexOf(name) + 1;
-    const written = await atNode(cluster, name, async (clients) => {
-      for (const one of [n, n + 1]) await insert(clients, one);
-      await change(clients, n);
-      return observe(clients);
-    });
-    for (const api of ['nosql', 'mongo', 'gremlin', 'table'])
-      expect.soft(written[api].all, api).toHaveLength(ORDER.indexOf(name) + 2);
-    // The next node in the order is an older one, until none is left.
-    const next = ORDER[(ORDER.indexOf(name) + 1) % ORDER.length];
-    await eventually(async () => expect(await atNode(cluster, next, observe)).toEqual(written));
-    for (const path of ['/readyz', '/metrics', '/slas', '/replication', '/storage'])
-      await eventually(async () => expect((await local.manage('GET', path)).status, path).toBe(200));
-    expect(pids(), 'no other node has ended').toEqual(before);
-  }
-
-  await underLoad('one older node is left', async () => {
-    await sleep(3_000);
-    for (const name of ORDER.slice(0, -1)) await upgrade(name);
+  async function roll(): Promise<void> {
+    await apis.expectProgress();
+    for (const name of ORDER.slice(0, -1)) {
+      await upgrade(cluster, name);
+      await apis.expectProgress();
+    }
     // The older node reloads all that the newer ones have stored, and a newer one coordinates.
-    await restart(cluster, last, () => rmSync(`${cluster.path}/nodes/${last}`, { recursive: true }));
+    await restart(cluster, LAST, 'release', { losesDisk: true });
     await sleep(DISCOVERY_MS);
-    expect(await hasFeatures(upgraded)).toBe(false);
-  });
+    expect(await versionAt(cluster, FIRST)).toBe(CLUSTER_VERSION_MIN);
 
-  await underLoad('all nodes are upgraded', async () => {
-    await upgrade(last);
-    for (const target of counters.targets) await until(() => hasFeatures(target).catch(() => false));
-    counters.hasFeatures = true;
-    const replies = await sendRetryable(upgraded, 0);
-    await restart(cluster, ORDER[0], () => undefined);
-    await eventually(async () => expect(await sendRetryable(upgraded, 0)).toEqual(replies));
-  });
+    await upgrade(cluster, LAST);
+    for (const name of ORDER) await until(async () => (await versionAt(cluster, name)) === CLUSTER_VERSION);
+    await apis.expectProgress();
+    for (const region of REGIONS) await items.writeEverywhere([region]);
+  }
+  try {
+    await items.during(() => counters.during(() => apis.during(roll)));
+  } finally {
+    const { acknowledged, statuses } = items.history;
+    const tally = { upserts: acknowledged.length, statuses: [...statuses].join(), ...counters.summary() };
+    process.stdout.write(`${JSON.stringify({ ...tally, clients: apis.summary() }, undefined, 1)}\n`);
+  }
+  for (const load of [items, counters, apis]) await eventually(() => load.check());
+  expect(await sendRetryable(first, 0)).toEqual(replies);
+  expectCleanLogs(cluster);
 
-  const lines = ORDER.flatMap((name) => readFileSync(`${cluster.path}/logs/${name}.log`, 'utf8').split('\n'));
-  expect(
-    lines.filter((line) => /"level":"error"|format|damaged|AssertionError|TypeError/.test(line)),
-  ).toEqual([]);
-
-  // The older release refuses the upgraded disk, and with an empty one the cluster refuses it.
-  const program = local.workspace.programs.get(last);
-  const logged = (text: string) =>
-    until(() => readFileSync(`${cluster.path}/logs/${last}.log`, 'utf8').includes(text));
-  await program.stop();
-  const { argv } = program.options;
-  argv[argv.indexOf(ENTRY)] = `${process.env.CLUSTER_RELEASE}/dist/cli/main.js`;
-  program.start();
-  await logged('unknown format 2');
-  await program.stop();
-  rmSync(`${cluster.path}/nodes/${last}`, { recursive: true });
-  program.start();
-  await logged("release is too old for the cluster's data");
-  await local.nodes.checkHealth();
-  expect(local.nodes.all.find(({ name }) => name === last).health).toBe('alive');
+  await expectReleaseKeptOut(cluster);
   await items.writeEverywhere(REGIONS);
 });

@@ -1,7 +1,8 @@
 import { defineConfig } from 'vitest/config';
 
-const { CLUSTER_NAMESPACES, CLUSTER_RELEASE, CLUSTER_SHORT } = process.env;
-const UPGRADE = 'cluster/upgrade.test.ts';
+const { CLUSTER_NAMESPACES, CLUSTER_SHORT, CLUSTER_UPGRADE } = process.env;
+/** These need the build of a release. */
+const UPGRADES = ['cluster/upgrade.test.ts', 'cluster/full-stop.test.ts'];
 const DOCUMENTED = 'cluster/documented.test.ts';
 const LONG = [
   'cluster/growth.test.ts',
@@ -18,10 +19,10 @@ const hasMachines = CLUSTER_NAMESPACES === '1' && process.getuid() === 0;
 // Each file runs a whole cluster, so one runs at a time.
 export default defineConfig({
   test: {
-    include: [CLUSTER_RELEASE ? UPGRADE : 'cluster/*.test.ts'],
-    exclude: CLUSTER_RELEASE
+    include: [`cluster/${CLUSTER_UPGRADE ?? '*'}.test.ts`],
+    exclude: CLUSTER_UPGRADE
       ? []
-      : [UPGRADE, ...(CLUSTER_SHORT === '1' ? LONG : []), ...(hasMachines ? [] : [DOCUMENTED])],
+      : [...UPGRADES, ...(CLUSTER_SHORT === '1' ? LONG : []), ...(hasMachines ? [] : [DOCUMENTED])],
     maxWorkers: 1,
     reporters: 'verbose',
     experimental: { fsModuleCache: true },

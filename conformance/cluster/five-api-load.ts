@@ -1,0 +1,143 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { CosmosClient } from '@azure/cosmos';
+import { TableClient } from '@azure/data-tables';
+import { Client } from 'cassandra-driver';
+import { MongoClient } from 'mongodb';
+import { expect, vi } from 'vitest';
+import { connect, createGraph, KEY, submit } from '../harness/gremlin.mjs';
+
+/** The mean time between two writes of one client. */
+const PAUSE_MS = 400;
+
+/** A client of each API with its default options, for one endpoint of the ready line. */
+function writersOf({ endpoint, apis }) {
+  const cosmos = new CosmosClient({ endpoint, key: KEY });
+  const container = cosmos.database('load').container('items');
+  const mongo = new MongoClient(apis.mongo);
+  const collection = mongo.db('loadm').collection('items');
+  const { contactPoint, localDataCenter, username, password } = apis.cassandra;
+  const credentials = { username, password };
+  const cassandra = new Client({ contactPoints: [contactPoint], localDataCenter, credentials });
+  const graph = connect(apis.gremlin, 'load');
+  const table = TableClient.fromConnectionString(apis.table, 'load', { allowInsecureConnection: true });
+  return {
+    nosql: {
+      async create() {
+        await cosmos.databases.create({ id: 'load' });
+        await container.database.containers.create({ id: 'items', partitionKey: '/id', throughput: 20_000 });
+      },
+      write: (id) => container.items.create({ id }),
+      list: async () => (await container.items.query('SELECT VALUE c.id FROM c').fetchAll()).resources,
+      close: () => cosmos.dispose(),
+    },
+    mongo: {
+      create: () => mongo.db('loadm').createCollection('items'),
+      write: (_id) => collection.insertOne({ _id }),
+      list: () => collection.distinct('_id'),
+      close: () => mongo.close(),
+    },
+    cassandra: {
+      async create() {
+        await cassandra.execute(
+          "CREATE KEYSPACE loadc WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+        );
+        await cassandra.execute('CREATE TABLE loadc.items (id text PRIMARY KEY)');
+      },
+      write: (id) => cassandra.execute('INSERT INTO loadc.items (id) VALUES (?)', [id], { prepare: true }),
+      list: async () => (await cassandra.execute('SELECT id FROM loadc.items')).rows.map(({ id }) => id),
+      close: () => cassandra.shutdown(),
+    },
+    gremlin: {
+      create: () => createGraph(endpoint, 'load', '/pk'),
+      write: (id) => submit(graph, `g.addV('item').property('id', '${id}').property('pk', '${id}')`),
+      list: () => submit(graph, 'g.V().id()'),
+      close: () => graph.isOpen && graph.close(),
+    },
+    table: {
+      create: () => table.createTable(),
+      write: (id) => table.createEntity({ partitionKey: id, rowKey: id }),
+      async list() {
+        const ids = [];
+        for await (const { rowKey } of table.listEntities()) ids.push(rowKey);
+        return ids;
+      },
+      close: () => undefined,
+    },
+  };
+}
+
+/**
+ * Inserts through all five APIs, at the load balancer of each region. A client is created once, and sends its
+ * next write only when the last has ended, so one that hangs or does not reconnect stops making progress.
+ */
+export class FiveApiLoad {
+  readonly #clients;
+  #serial = 0;
+
+  constructor(regions) {
+    this.#clients = regions.flatMap((region) =>
+      Object.entries(writersOf(region)).map(([api, writer]) => ({
+        ...{ name: `${api} in ${region.name}`, api, writer },
+        ...{ acknowledged: [], errors: [], longestGapMs: 0 },
+      })),
+    );
+  }
+
+  async setUp(): Promise<void> {
+    for (const { writer } of this.#clients.slice(0, 5)) await writer.create();
+  }
+
+  async during(work: () => Promise<void>): Promise<void> {
+    let isOver = false;
+    const loops = this.#clients.map(async (client) => {
+      for (let lastMs = performance.now(); !isOver; await sleep(2 * PAUSE_MS * Math.random())) {
+        const id = `w${this.#serial++}`;
+        try {
+          await client.writer.write(id);
+          client.acknowledged.push(id);
+          client.longestGapMs = Math.max(client.longestGapMs, Math.round(performance.now() - lastMs));
+          lastMs = performance.now();
+        } catch (error) {
+          client.errors.push(`${error.code ?? error.statusCode ?? error.message.split('.')[0]}`);
+        }
+      }
+    });
+    await work().finally(() => {
+      isOver = true;
+    });
+    await Promise.all(loops);
+  }
+
+  /** Resolves when every client has had a write acknowledged that it began after this call. */
+  async expectProgress(): Promise<void> {
+    const first = this.#serial;
+    const isStuck = ({ acknowledged }) => !(Number(acknowledged.at(-1)?.slice(1)) >= first);
+    const stuck = () => this.#clients.filter(isStuck).map(({ name, errors }) => [name, errors.at(-1)]);
+    await vi.waitFor(() => expect(stuck()).toEqual([]), { timeout: 90_000, interval: 200 });
+  }
+
+  /** Every client reads all that was acknowledged in its API, in any region. */
+  async check(): Promise<void> {
+    for (const { name, api, writer } of this.#clients) {
+      const stored = new Set(await writer.list());
+      const written = this.#clients.flatMap((one) => (one.api === api ? one.acknowledged : []));
+      expect(
+        written.filter((id) => !stored.has(id)),
+        `lost writes of ${name}`,
+      ).toEqual([]);
+    }
+  }
+
+  /** One line for each client. */
+  summary(): string[] {
+    return this.#clients.map(
+      ({ name, acknowledged, errors, longestGapMs }) =>
+        `${name}: ${acknowledged.length} acknowledged, at most ${longestGapMs} ms apart; ` +
+        `${errors.length} failed ${[...new Set(errors)].join(', ')}`,
+    );
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#clients.map(({ writer }) => writer.close()));
+  }
+}
