@@ -23,6 +23,11 @@ export default defineConfig({
     // By default Vitest leaves one core idle, which is half of a machine with two.
     maxWorkers: '100%',
     reporters: ['default', new TestResults()],
+    coverage: {
+      include: ['src/**/*.ts'],
+      exclude: ['**/*.{test,bench,d}.ts'],
+      reporter: ['text-summary', 'html', 'json-summary'],
+    },
     projects: [
       // Generous: what hangs is found all the same, and a loaded machine fails nothing.
       project('unit', ['src/**/*.test.ts', 'test/{integration,semantics,checkers}/**/*.test.ts'], {

@@ -10,7 +10,7 @@ export async function freePorts() {
   throw new Error('no ten free ports in a row');
 }
 
-function isFree(port) {
+export function isFree(port) {
   return new Promise((resolve) => {
     const probe = createServer();
     probe.once('error', () => resolve(false));

@@ -1,0 +1,67 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  external:
+    name: Outside suites
+    runs-on: ubuntu-24.04
+    # The suites name Debian's packages.
+    container:
+      image: node:20-bookworm
+      options: --init
+    timeout-minutes: 180
+    env:
+      CHECKPOINT_DISABLE: '1'
+    steps:
+      - uses: actions/checkout@v4.2.2
+      - uses: actions/setup-dotnet@v4.3.1
+        with:
+          dotnet-version: 10.0.x
+      - uses: mamba-org/setup-micromamba@v2.0.5
+        with:
+          init-shell: none
+      - name: Install the clients and peer servers
+        run: |
+          apt-get update -qq
+          apt-get install -y -qq --no-install-recommends azure-cli golang-go golang-github-gocql-gocql-dev \
+            python3-azure python3-azure-cosmos python3-cassandra python3-lz4 python3-pymongo python3-venv
+          npm install --global azurite@3.35.0 mongosh@2.12.0
+          python3 -m venv "$RUNNER_TEMP/cqlsh"
+          "$RUNNER_TEMP/cqlsh/bin/pip" install cqlsh==6.2.2
+          micromamba create -y -p "$RUNNER_TEMP/conda" -c conda-forge \
+            mongodb=7.0.34 mongo-tools=100.13.0 kubernetes-helm=4.2.0
+          ln -s "$RUNNER_TEMP"/conda/bin/mongo* "$RUNNER_TEMP/conda/bin/helm" "$RUNNER_TEMP/cqlsh/bin/cqlsh" /usr/local/bin
+      # Public test data is not part of this repository. Without it, the last lines list its suites as not run.
+      - name: Unpack the archive that the repository variable TEST_DATA_URL names
+        if: vars.TEST_DATA_URL != ''
+        env:
+          TEST_DATA_URL: ${{ vars.TEST_DATA_URL }}
+        run: |
+          mkdir "$RUNNER_TEMP/data"
+          curl --fail --location "$TEST_DATA_URL" | tar -xz -C "$RUNNER_TEMP/data"
+      - run: git config --global --add safe.directory '*'
+      - run: npm ci
+      - run: npm run test:external all -- "$RUNNER_TEMP/data"
+
+  coverage:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4.2.2
+      - uses: actions/setup-node@v4.4.0
+        with:
+          node-version: 20
+          cache: npm
+      - run: npm ci
+      - run: npm run test:coverage
+      - uses: actions/upload-artifact@v4.6.2
+        with:
+          name: coverage
+          path: coverage
