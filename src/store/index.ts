@@ -1,7 +1,7 @@
-/** The ordered key-value store for materialized views: its interface and storage engines. */
+/** The ordered key-value store for materialized views: its interface, and the store on disk. */
 export { openingBytes, storeBytes } from './disk-use.ts';
 export { destroyLevelStore, type LevelStoreOptions, openLevelStore } from './level-store.ts';
-export { createMemoryStore, type MemoryStoreOptions, MemoryStoreState } from './memory-store.ts';
+export { clearRange } from './range-clearing.ts';
 export { scanBatches } from './scan-batches.ts';
 export {
   type ScanRange,
@@ -17,4 +17,5 @@ export {
   StoreVersionError,
   type StoreWrite,
 } from './store.ts';
+export { StoreLife } from './store-life.ts';
 export { scrubTables } from './table-verification.ts';

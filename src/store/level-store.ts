@@ -9,7 +9,7 @@
  */
 import { join } from 'node:path';
 import { type ChainedBatch, ClassicLevel } from 'classic-level';
-import { assert, compareBytes } from '../base/index.ts';
+import { assert, compareBytes, SerialQueue } from '../base/index.ts';
 import { createNodeDisk, createNodeRuntime, GradualDeletion, isDiskFull, sleep } from '../runtime/index.ts';
 import { EngineSnapshots } from './engine-snapshots.ts';
 import { asDamage, openingError } from './level-errors.ts';
@@ -33,7 +33,6 @@ import { ReplacedTables, removeLinks } from './table-links.ts';
 import { TableSet } from './table-set.ts';
 import { readLiveTables, type TableFiles, verifyTables } from './table-verification.ts';
 import { lastMark, MARK_VALUE, markKey, RESERVED } from './write-marks.ts';
-import { WriteTurns } from './write-turns.ts';
 
 const MIB = 1024 * 1024;
 /** Size of a table file. Smaller ones make shorter compactions. */
@@ -41,8 +40,8 @@ const TABLE_BYTES = 3 * MIB;
 /** A read decompresses a whole block. Smaller ones compress worse and cost compactions more system calls. */
 const BLOCK_BYTES = 4 << 10;
 /**
- * An open table keeps its index and its filter in memory. LevelDB maps the first 1,000 of a process, whose
- * cached pages then count as resident, and holds a descriptor for each of the others (decision 173).
+ * An open table keeps its index and its filter in memory. Outside Windows, LevelDB maps the first 1,000 of a
+ * process, whose cached pages then count as resident. Each other table holds a descriptor (decision 173).
  */
 const OPEN_FILES = 2000;
 /** Files that are held open in order to be deleted gradually. */
@@ -172,7 +171,8 @@ class LevelStore implements Store {
   readonly #replaced: ReplacedTables;
   readonly #level: Level;
   readonly #life: StoreLife;
-  readonly #turns = new WriteTurns();
+  /** LevelDB writes on the thread pool, so two writes under way could land in either order. */
+  readonly #turns = new SerialQueue();
   /** Number of the last batch; see write-marks.ts. */
   #lastBatch: number;
   /** A write failed for lack of space. Until the store is reopened it takes no write, but can be read. */

@@ -45,7 +45,7 @@ export class StoreShortageError extends Error {
  * `getMany` is not changed until it resolves; buffers that come from the store are never changed.
  */
 export interface Store {
-  /** Undefined for a store in memory. */
+  /** Undefined for the tests' store in memory. */
   readonly files?: StoreFiles;
   /** The cheapest single read. May block on an uncached block, so use it only for point lookups. */
   get(key: Uint8Array): Buffer | undefined;

@@ -11,7 +11,7 @@ import {
   type Runtime,
 } from '../../src/runtime/index.ts';
 import { createInProcessRunner } from '../../src/script/index.ts';
-import { createMemoryStore, MemoryStoreState } from '../../src/store/index.ts';
+import { createMemoryStore, MemoryStoreState } from './memory-store.ts';
 
 export interface EngineDeploymentOptions {
   /** Those of the account, where it lacks some of this release. */

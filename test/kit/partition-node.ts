@@ -7,7 +7,8 @@ import { compileIndexingPolicy, type Indexer } from '../../src/index/index.ts';
 import { type Log, openFileLog } from '../../src/log/index.ts';
 import { type Partition, PartitionHost, type PartitionHostOptions } from '../../src/partition/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../src/runtime/index.ts';
-import { createMemoryStore, MemoryStoreState, type Store } from '../../src/store/index.ts';
+import type { Store } from '../../src/store/index.ts';
+import { createMemoryStore, MemoryStoreState } from './memory-store.ts';
 
 export interface PartitionNodeRequest {
   readonly number: number;

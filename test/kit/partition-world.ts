@@ -7,8 +7,8 @@ import type { EpkRange } from '../../src/resource/index.ts';
 import { createNodeRuntime } from '../../src/runtime/index.ts';
 import type { QuerySource } from '../../src/scan/index.ts';
 import { beginEnvironment, compileQuery, evaluateOverResources, executePage } from '../../src/sql/index.ts';
-import { createMemoryStore, MemoryStoreState } from '../../src/store/index.ts';
 import { randomSource } from './array-source.ts';
+import { createMemoryStore, MemoryStoreState } from './memory-store.ts';
 import { randomItems } from './query-generator.ts';
 
 const runtime = createNodeRuntime();

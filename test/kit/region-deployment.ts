@@ -28,12 +28,12 @@ import {
   type ScriptKind,
   type ScriptRunner,
 } from '../../src/script/index.ts';
-import { createMemoryStore, MemoryStoreState } from '../../src/store/index.ts';
 import { reachedFrom } from '../simulation/environment/reached-directory.ts';
 import { SeededRandom } from '../simulation/environment/seeded-random.ts';
 import { type LinkQuality, SimulatedNetwork } from '../simulation/environment/simulated-network.ts';
 import { type SimulatedMachine, SimulatedRuntime } from '../simulation/environment/simulated-runtime.ts';
 import { Trace } from '../simulation/environment/trace.ts';
+import { createMemoryStore, MemoryStoreState } from './memory-store.ts';
 
 /** Loaded before any simulation, whose time stands still while something real is waited for. */
 const INSTANCE = await loadInstance(SCRIPT_LIMITS.memoryBytes);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createMemoryStore, MemoryStoreState } from '../../store/index.ts';
+import { createMemoryStore, MemoryStoreState } from '../../../test/kit/memory-store.ts';
 import { stateKey } from '../codec/store-key.ts';
 import { StoredKeys } from './stored-keys.ts';
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
+import { MemoryStoreState } from '../../../test/kit/memory-store.ts';
 import { makeFolder, PartitionNode } from '../../../test/kit/partition-node.ts';
 import { VersionVector } from '../../causality/index.ts';
 import { EMPTY_ITEM } from '../../merge/index.ts';
-import { MemoryStoreState } from '../../store/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
 import { itemKey } from '../codec/item-key.ts';
 import { unsettledKey } from '../codec/store-key.ts';

@@ -1,11 +1,12 @@
 // What a host does in the background, and what meets it there: other policies, splits, drops, transactions.
 import { expect, test, vi } from 'vitest';
+import { MemoryStoreState } from '../../../test/kit/memory-store.ts';
 import { EVERYTHING, makeFolder, PartitionNode } from '../../../test/kit/partition-node.ts';
 import { VersionVector } from '../../causality/index.ts';
 import { compileIndexingPolicy } from '../../index/index.ts';
 import { createNodeRuntime, sleep } from '../../runtime/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
-import { MemoryStoreState, type Store } from '../../store/index.ts';
+import type { Store } from '../../store/index.ts';
 import { itemKey } from '../codec/item-key.ts';
 import { conversionPercent } from '../indexing/index-conversion.ts';
 import type { Intent } from '../write/intent.ts';

@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest';
+import { MemoryStoreState } from '../../../test/kit/memory-store.ts';
 import { EVERYTHING, makeFolder, PartitionNode } from '../../../test/kit/partition-node.ts';
 import { allRange, equalRange, pathId, rangeAbove, typeRange } from '../../index/index.ts';
 import { createNodeRuntime, SpareTime } from '../../runtime/index.ts';
-import { MemoryStoreState, type Store } from '../../store/index.ts';
+import type { Store } from '../../store/index.ts';
 import { itemKey } from '../codec/item-key.ts';
 import { blockKey, kindEnd } from '../codec/store-key.ts';
 import { chooseRuns } from './index-compactor.ts';

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { MemoryStoreState } from '../../../test/kit/memory-store.ts';
 import { makeFolder, PartitionNode } from '../../../test/kit/partition-node.ts';
 import { WeightedCache } from '../../base/index.ts';
 import {
@@ -10,7 +11,6 @@ import {
 } from '../../index/index.ts';
 import type { IndexingPolicy } from '../../resource/index.ts';
 import { createNodeRuntime } from '../../runtime/index.ts';
-import { MemoryStoreState } from '../../store/index.ts';
 import { parseBody } from '../cache/dirty-item.ts';
 import { itemKey } from '../codec/item-key.ts';
 import { conversionPercent, needsConversion } from './index-conversion.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { createMemoryStore } from '../../../test/kit/memory-store.ts';
 import { unixMs, VersionVector } from '../../causality/index.ts';
-import { createMemoryStore } from '../../store/index.ts';
 import { RetryTable } from './retry-table.ts';
 
 const MINUTE = (60_000 * 2 ** 20) / (unixMs(2 ** 20) - unixMs(0));

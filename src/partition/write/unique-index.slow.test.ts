@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { createMemoryStore, MemoryStoreState } from '../../../test/kit/memory-store.ts';
 import { runs } from '../../../test/kit/properties.ts';
 import { HybridClock, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -8,7 +9,6 @@ import { createMemoryLog, type MemoryLog } from '../../log/index.ts';
 import { type StoredPut, visiblePut } from '../../merge/index.ts';
 import { uniqueTexts } from '../../resource/index.ts';
 import { createNodeRuntime } from '../../runtime/index.ts';
-import { createMemoryStore, MemoryStoreState } from '../../store/index.ts';
 import { parseBody } from '../cache/dirty-item.ts';
 import { isSuppressed } from '../cache/item-cache.ts';
 import { itemKey } from '../codec/item-key.ts';

@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
-import { createMemoryStore, openLevelStore, type Store, StoreFailedError } from '../../../src/store/index.ts';
+import { openLevelStore, type Store, StoreFailedError } from '../../../src/store/index.ts';
+import { createMemoryStore } from '../../kit/memory-store.ts';
 import { runs } from '../../kit/properties.ts';
 
 const closers: (() => Promise<void>)[] = [];

@@ -4,8 +4,8 @@ import { BackupWriter, planRestore, restoreRegion, signBackupRequest } from '../
 import { createNodeManagement } from '../../../src/cluster/index.ts';
 import { createFileBlobStore, createMemoryLog } from '../../../src/log/index.ts';
 import { openRegion } from '../../../src/region/index.ts';
-import { createMemoryStore } from '../../../src/store/index.ts';
 import { ClusterHistory } from '../../kit/cluster-history.ts';
+import { createMemoryStore } from '../../kit/memory-store.ts';
 import { SimulatedDisk } from '../environment/simulated-disk.ts';
 import { DOCS, KEY, NODES, REGIONS, SimulatedCluster } from './simulated-cluster.ts';
 

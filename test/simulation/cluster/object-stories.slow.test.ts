@@ -11,7 +11,7 @@ import {
 import { createNodeManagement } from '../../../src/cluster/index.ts';
 import { createFileBlobStore, createMemoryLog, packReferenceOf } from '../../../src/log/index.ts';
 import { openRegion } from '../../../src/region/index.ts';
-import { createMemoryStore } from '../../../src/store/index.ts';
+import { createMemoryStore } from '../../kit/memory-store.ts';
 import { SimulatedDisk } from '../environment/simulated-disk.ts';
 import { DOCS, KEY, SimulatedCluster } from './simulated-cluster.ts';
 import { SimulatedObjects } from './simulated-objects.ts';

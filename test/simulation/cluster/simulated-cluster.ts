@@ -16,8 +16,8 @@ import {
 } from '../../../src/cluster/index.ts';
 import { createRoutedEngine } from '../../../src/engine/index.ts';
 import { createMemoryLog, ObjectEngine } from '../../../src/log/index.ts';
-import { createMemoryStore, MemoryStoreState } from '../../../src/store/index.ts';
 import type { ItemClient } from '../../kit/cluster-history.ts';
+import { createMemoryStore, MemoryStoreState } from '../../kit/memory-store.ts';
 import { SeededRandom } from '../environment/seeded-random.ts';
 import { SimulatedDisk } from '../environment/simulated-disk.ts';
 import { PERFECT_LINK, SimulatedNetwork } from '../environment/simulated-network.ts';

@@ -8,7 +8,8 @@ import {
   openFileLog,
   type UnsyncedFate,
 } from '../../../src/log/index.ts';
-import { createMemoryStore, MemoryStoreState, type Store } from '../../../src/store/index.ts';
+import type { Store } from '../../../src/store/index.ts';
+import { createMemoryStore, MemoryStoreState } from '../../kit/memory-store.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 import type { SimulatedMachine } from './simulated-runtime.ts';

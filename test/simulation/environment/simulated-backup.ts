@@ -5,7 +5,7 @@ import { DatabaseError } from '../../../src/errors/index.ts';
 import { type BlobStore, createMemoryLog, type Log, LogDamagedError } from '../../../src/log/index.ts';
 import type { Region, RegionOptions } from '../../../src/region/index.ts';
 import { sleep } from '../../../src/runtime/index.ts';
-import { createMemoryStore } from '../../../src/store/index.ts';
+import { createMemoryStore } from '../../kit/memory-store.ts';
 import type { Media } from './media.ts';
 import type { SimulatedMachine } from './simulated-runtime.ts';
 

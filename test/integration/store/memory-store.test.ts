@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
-import type { Runtime } from '../runtime/index.ts';
-import { createMemoryStore, MemoryStoreState, StoreFailedError } from './index.ts';
+import type { Runtime } from '../../../src/runtime/index.ts';
+import { StoreFailedError } from '../../../src/store/index.ts';
+import { createMemoryStore, MemoryStoreState } from '../../kit/memory-store.ts';
 
 /** Time that moves only when told. */
 function manualRuntime() {
@@ -22,6 +23,8 @@ function manualRuntime() {
     soon: (task) => void after(0, task),
   };
   const advance = async (ms: number) => {
+    // A write takes its turn, and sets its timer, only after the call has returned.
+    await new Promise((resolve) => setImmediate(resolve));
     nowMs += ms;
     for (const { task } of tasks.filter(({ dueMs }) => dueMs <= nowMs)) task();
     tasks = tasks.filter(({ dueMs }) => dueMs > nowMs);

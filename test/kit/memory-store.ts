@@ -1,10 +1,16 @@
-import { assert } from '../base/index.ts';
-import { type Runtime, sleep } from '../runtime/index.ts';
+import { assert, SerialQueue } from '../../src/base/index.ts';
+import { type Runtime, sleep } from '../../src/runtime/index.ts';
+import {
+  clearRange,
+  type ScanRange,
+  type Store,
+  type StoreBatch,
+  type StoreCursor,
+  StoreLife,
+  type StoreSnapshot,
+  type StoreWrite,
+} from '../../src/store/index.ts';
 import { OrderedTree, type TreeRoot, treeGet, treeScan } from './ordered-tree.ts';
-import { clearRange } from './range-clearing.ts';
-import type { ScanRange, Store, StoreBatch, StoreCursor, StoreSnapshot, StoreWrite } from './store.ts';
-import { StoreLife } from './store-life.ts';
-import { WriteTurns } from './write-turns.ts';
 
 /**
  * What is durable of a memory store. It outlives the store that works on it, as a disk outlives a process:
@@ -48,7 +54,7 @@ class MemoryStore implements Store {
   readonly #runtime: Runtime | undefined;
   readonly #writeMsMax: number;
   readonly #life = new StoreLife();
-  readonly #turns = new WriteTurns();
+  readonly #turns = new SerialQueue();
 
   constructor({ state = new MemoryStoreState(), runtime, writeMsMax = 10 }: MemoryStoreOptions) {
     this.#state = state;

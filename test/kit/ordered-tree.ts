@@ -5,7 +5,7 @@
  * nodes of the present edition in place and copies older ones on its way down. So a snapshot is one root
  * pointer, and a node is copied at most once between two snapshots.
  */
-import { compareBytes } from '../base/index.ts';
+import { compareBytes } from '../../src/base/index.ts';
 
 /** Fewer make the tree deep, more make copies dear. */
 const NODE_ENTRIES_MAX = 64;

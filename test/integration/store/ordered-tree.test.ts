@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { seeds } from '../../test/kit/properties.ts';
-import { OrderedTree, type TreeRoot, treeGet, treeScan } from './ordered-tree.ts';
+import { OrderedTree, type TreeRoot, treeGet, treeScan } from '../../kit/ordered-tree.ts';
+import { seeds } from '../../kit/properties.ts';
 
 /** A small linear congruential generator: the same story for the same seed. */
 function numbers(seed: number): (below: number) => number {
