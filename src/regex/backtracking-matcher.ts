@@ -3,6 +3,7 @@
  * have more ways than anybody could try: a search that has taken too many steps is given up with an error.
  */
 import type { Steps } from '../base/index.ts';
+import { widthOf } from './character-class.ts';
 import { refusePattern } from './pcre-pattern.ts';
 import { type BacktrackingPattern, type Instruction, NOWHERE } from './tried-program.ts';
 
@@ -325,8 +326,4 @@ function folded(text: string): string {
 
 function isWithin(place: number, [from, to]: readonly [number, number]): boolean {
   return from <= place && place <= to;
-}
-
-function widthOf(code: number | undefined): number {
-  return code !== undefined && code > 0xffff ? 2 : 1;
 }

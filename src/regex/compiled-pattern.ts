@@ -1,6 +1,7 @@
 import type { Steps } from '../base/index.ts';
 import { refusePattern } from './pcre-pattern.ts';
 import {
+  areAllShort,
   compileRegex,
   groupCountOf,
   isAutomaton,
@@ -45,6 +46,7 @@ export function compilePattern(
   const regex = compileRegex(pattern, modifiers, isTest, LIMITS);
   if (regex === undefined) return undefined;
   const groupCount = groupCountOf(regex);
+  const numbers = Array.from({ length: groupCount + 1 }, (_, group) => group);
   /** Each match may look at the whole rest of the text, so the limit covers all searches in it together. */
   const begin = (text: string, groups: number) => {
     const stepsMax = stepsFor(regex, text);
@@ -64,12 +66,14 @@ export function compilePattern(
       return run(search.test());
     },
     *matches(text) {
+      if (areAllShort(regex, text, groupCount)) {
+        for (const matcher = regex.matcher(text); matcher.find(); )
+          yield { start: matcher.start(), groups: numbers.map((group) => matcher.group(group) ?? undefined) };
+        return;
+      }
       const { search, run } = begin(text, groupCount);
       for (let match = run(search.find(0)); match; match = run(search.find(search.behind(match)))) {
-        yield {
-          start: match[0],
-          groups: Array.from({ length: groupCount + 1 }, (_, group) => search.group(group)),
-        };
+        yield { start: match[0], groups: numbers.map((group) => search.group(group)) };
       }
     },
   };

@@ -2,6 +2,7 @@
 
 export { type CompiledPattern, compilePattern } from './compiled-pattern.ts';
 export {
+  areAllShort,
   checkCost,
   compileRegex,
   effortOf,

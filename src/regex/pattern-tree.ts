@@ -4,6 +4,7 @@
  * other patterns, so that `\w` or `[[:alpha:]]` mean the same in both.
  */
 import type { RE2JS } from 're2js';
+import { cachedClass } from './character-class.ts';
 import { translatePattern } from './pcre-pattern.ts';
 import { re2 } from './re2.ts';
 
@@ -275,16 +276,5 @@ function classOf(source: string, ignoresCase: boolean, hasLineFeeds: boolean): (
     if (error instanceof re2().RE2JSException) throw new InvalidPattern(error.message);
     throw error;
   }
-  const known = new Map<number, boolean>();
-  return (code) => {
-    let found = known.get(code);
-    if (found === undefined) {
-      found = regex.test(String.fromCodePoint(code));
-      if (known.size < CODES_MAX) known.set(code, found);
-    }
-    return found;
-  };
+  return cachedClass((character) => regex.test(character));
 }
-
-/** Characters of which a class remembers whether it has them. */
-const CODES_MAX = 4_096;

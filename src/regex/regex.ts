@@ -2,11 +2,11 @@
 
 import type { RE2JS } from 're2js';
 import { BacktrackingMatcher } from './backtracking-matcher.ts';
+import { NfaSearch } from './nfa-search.ts';
 import { estimatedSize } from './pattern-size.ts';
 import { InvalidPattern, UnknownConstruct } from './pattern-tree.ts';
 import { refusePattern, translatePattern } from './pcre-pattern.ts';
 import { re2 } from './re2.ts';
-import { RegexSearch } from './regex-search.ts';
 import { type BacktrackingPattern, compileBacktracking } from './tried-program.ts';
 
 export interface PatternLimits {
@@ -124,14 +124,22 @@ export function isShort(regex: Regex, text: string, group = 0): regex is RE2JS {
   return isAutomaton(regex) && effortOf(regex, text, group) <= UNINTERRUPTED_EFFORT_MAX;
 }
 
+/** Instructions times characters times matches; the library takes some milliseconds for them at the worst. */
+const RESCANS_MAX = 262_144;
+
+/** Whether the library can find all matches at one go. Each search may read the whole rest of the text. */
+export function areAllShort(regex: Regex, text: string, group: number): regex is RE2JS {
+  return isShort(regex, text, group) && regex.programSize() * text.length ** 2 <= RESCANS_MAX;
+}
+
 export function searchFor(
   regex: Regex,
   text: string,
   group = 0,
   stepsMax?: number,
-): RegexSearch | BacktrackingMatcher {
+): NfaSearch | BacktrackingMatcher {
   return isAutomaton(regex)
-    ? new RegexSearch(regex, text, group)
+    ? new NfaSearch(regex, text, group)
     : new BacktrackingMatcher(regex, text, stepsMax);
 }
 

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
+import { finish } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
+import { EFFORT_AT_ONCE } from '../eval/long-work.ts';
 import { findFunction } from './function-table.ts';
 
 function call(name: string, ...operands: Value[]): Value {
@@ -35,4 +37,19 @@ test('a search that would be long all the same is refused', () => {
   expect(() => call('REGEXMATCH', 'a'.repeat(100_000), pattern)).toThrow(/too large for a text that long/);
   expect(() => call('REGEXMATCH', 'a', '(a{400}){3}')).toThrow(/it is too large|it repeats too much/);
   expect(() => call('REGEXMATCH', 'a', '.{999}'.repeat(500))).toThrow('it repeats too much');
+});
+
+test('all matches are sought in pieces if each of them reads the rest of the text', () => {
+  const found = findFunction('REGEXEXTRACTALL');
+  if (found?.volatility !== 'immutable' || found.long === undefined)
+    throw new TypeError('it has a long form');
+  const { effort, steps } = found.long();
+  const text = 'a'.repeat(600);
+  expect(effort(text, 'a.*b|a')).toBeGreaterThan(EFFORT_AT_ONCE);
+  expect([...steps(text, 'a.*b|a')].length).toBeGreaterThan(100);
+  expect(finish(steps(text, 'a.*b|a'))).toEqual([...text]);
+
+  expect(effort(text, 'aa?')).toBeLessThan(EFFORT_AT_ONCE);
+  expect(steps(text, 'aa?').next()).toEqual({ done: true, value: Array(300).fill('aa') });
+  expect(finish(steps(`b${text.slice(1)}`, 'aa?'))).toEqual([...Array(299).fill('aa'), 'a']);
 });

@@ -1,5 +1,6 @@
 import { detached, type Steps } from '../../base/index.ts';
 import {
+  areAllShort,
   checkCost,
   compileRegex,
   effortOf,
@@ -20,8 +21,25 @@ import {
   lastPrepared,
 } from './built-in-function.ts';
 
-/** What a call searches for; undefined when an operand is not what it has to be. */
-type Call = { readonly regex: Regex; readonly text: string; readonly group: number } | undefined;
+/** What a call searches for. */
+interface Call {
+  readonly regex: Regex;
+  readonly text: string;
+  readonly group: number;
+}
+
+/** A search that was begun to learn whether it is brief. */
+interface Trial extends Call {
+  readonly ended: { readonly value: Value } | undefined;
+}
+
+function endWithin(steps: Steps<Value>, pieces: number): Trial['ended'] {
+  for (let piece = 0; piece < pieces; piece++) {
+    const step = steps.next();
+    if (step.done === true) return step;
+  }
+  return undefined;
+}
 
 /**
  * (text, pattern[, modifiers[, group]]): undefined for anything but texts, for patterns that are none, and
@@ -31,20 +49,20 @@ function ofRegex(
   signature: string,
   about: string,
   search: (regex: Regex, text: string, group: number) => Steps<Value>,
-  isTest = false,
+  finds: 'whether' | 'first' | 'all',
 ): BuiltInFunction {
   return bound(signature, about, () => {
     /** Of the compiling that was done for the present call. */
     let compiling = 0;
     const preparer = (modifiers: string) =>
       lastPrepared((pattern: string) => {
-        const regex = compileRegex(pattern, modifiers, isTest);
+        const regex = compileRegex(pattern, modifiers, finds === 'whether');
         compiling = effortOfCompiling(pattern, regex);
         return regex;
       });
     let modifiersOfLast = '';
     let prepare = preparer('');
-    const callOf = ([text, pattern, modifiers = '', group = 0]: readonly Value[]): Call => {
+    const callOf = ([text, pattern, modifiers = '', group = 0]: readonly Value[]): Call | undefined => {
       if (typeof text !== 'string' || typeof pattern !== 'string' || typeof modifiers !== 'string')
         return undefined;
       if (modifiers !== modifiersOfLast) {
@@ -58,21 +76,34 @@ function ofRegex(
       return { regex, text, group };
     };
     // One that is given and undefined is not the same as one that is left out.
-    const checked = (operands: readonly Value[]): Call =>
+    const checked = (operands: readonly Value[]): Call | undefined =>
       operands.includes(undefined) ? undefined : callOf(operands);
+    /** The last search that `effort` had to try. Its call, and each replay of the row, find it here. */
+    let trial: Trial | undefined;
+    const trialOf = ({ regex, text, group }: Call) =>
+      trial?.regex === regex && trial.group === group && trial.text === text ? trial : undefined;
     function* steps(...operands: Value[]): Steps<Value> {
       const call = checked(operands);
-      return call && (yield* search(call.regex, call.text, call.group));
+      if (call === undefined) return undefined;
+      const ended = trialOf(call)?.ended;
+      return ended === undefined ? yield* search(call.regex, call.text, call.group) : ended.value;
     }
     function effort(...operands: Value[]): number {
       compiling = 0;
       const call = checked(operands);
       if (call === undefined) return compiling;
       const { regex, text, group } = call;
-      if (isAutomaton(regex)) return compiling + effortOf(regex, text, group);
-      // Nobody knows beforehand how many ways there are: most searches end within the first piece.
-      const isBrief = search(regex, text, group).next().done === true;
-      return compiling + (isBrief ? EFFORT_OF_PIECE : 2 * EFFORT_AT_ONCE);
+      const known = isAutomaton(regex) ? effortOf(regex, text, group) : EFFORT_OF_PIECE;
+      const mayRescan = finds === 'all' && isShort(regex, text, group) && !areAllShort(regex, text, group);
+      if (isAutomaton(regex) && !mayRescan) return compiling + known;
+      // Nobody knows beforehand how much a search backtracks or rescans: most end within the first pieces.
+      trial = trialOf(call) ?? {
+        regex,
+        text,
+        group,
+        ended: endWithin(search(regex, text, group), mayRescan ? PIECES_OF_ALL_MATCHES : 1),
+      };
+      return compiling + (trial.ended === undefined ? 2 * EFFORT_AT_ONCE : known);
     }
     return { effort, steps, isAlwaysCounted: true };
   });
@@ -80,6 +111,9 @@ function ofRegex(
 
 /** Of a search that tries one way after the other and ends soon. */
 const EFFORT_OF_PIECE = EFFORT_AT_ONCE / 16;
+
+/** Enough for one pass over any short text, with up to a thousand matches. */
+const PIECES_OF_ALL_MATCHES = 40;
 
 /** Of compiling, for a character of the pattern or an instruction: about a microsecond when measured. */
 const EFFORT_OF_COMPILED_PART = 24;
@@ -104,9 +138,7 @@ function* extract(regex: Regex, text: string, group: number): Steps<Value> {
     return matcher.find() ? partOf(text, matcher.group(group)) : undefined;
   }
   const search = searchFor(regex, text, group);
-  // Whether there is a match is known much sooner than where.
-  const isThere = !isAutomaton(regex) || (yield* search.test());
-  const match = isThere ? yield* search.find(0) : undefined;
+  const match = yield* search.find(0);
   return match && partOf(text, search.group(group));
 }
 
@@ -120,13 +152,12 @@ function* extractAll(regex: Regex, text: string, group: number): Steps<Value> {
   const found: string[] = [];
   const keep = (part: string | null | undefined) =>
     typeof part === 'string' && found.push(detached(part, text));
-  if (isShort(regex, text, group)) {
+  if (areAllShort(regex, text, group)) {
     const matcher = regex.matcher(text);
     while (found.length < ARRAY_LENGTH_MAX && matcher.find()) keep(matcher.group(group));
     return found;
   }
   const search = searchFor(regex, text, group);
-  if (isAutomaton(regex) && !(yield* search.test())) return found;
   let matches = 0;
   for (let from = 0; found.length < ARRAY_LENGTH_MAX; ) {
     const match = yield* search.find(from);
@@ -149,17 +180,19 @@ export const REGEX_FUNCTIONS: FunctionFamily = {
       'REGEXEXTRACT(text, pattern[, modifiers[, group]])',
       'the first match, or its capture group, counted from 1; `undefined` without one',
       extract,
+      'first',
     ),
     ofRegex(
       'REGEXEXTRACTALL(text, pattern[, modifiers[, group]])',
       'an array of all matches, or of their capture group',
       extractAll,
+      'all',
     ),
     ofRegex(
       'REGEXMATCH(text, pattern[, modifiers])',
       'true when the pattern is found in the text',
       test,
-      true,
+      'whether',
     ),
   ],
 };

@@ -1,0 +1,295 @@
+/**
+ * A pattern as a nondeterministic automaton that reads one character at a time (Thompson's construction, with
+ * Pike's threads). It prefers the same matches as RE2, so the length of a text does not change an answer.
+ */
+import type { RE2JS } from 're2js';
+import { cachedClass } from './character-class.ts';
+import { re2 } from './re2.ts';
+import { type Anchor, parseRe2, type Re2Node, type Repetition } from './re2-syntax.ts';
+
+/** Stands for the character before the start of a text, and for that behind its end. */
+export const NO_CHARACTER = -1;
+const LINE_FEED = 10;
+
+/** The library's work for a character class, in steps: to compile the class, and to test a character. */
+const STEPS_OF_COMPILING = 2_048;
+const STEPS_OF_TESTING = 16;
+/** Copying so many places of groups is one step. */
+const PLACES_PER_STEP = 8;
+/** Each literal costs a pass over the text. */
+const LITERALS_MAX = 4;
+
+/** One shape for all operations keeps the loop of `advance` monomorphic. */
+class Instruction {
+  /** The number of the last `advance` that has reached this instruction. */
+  visit = 0;
+  /** For `fork`, the way that is tried second. For a lookbehind's check, the end of that lookbehind. */
+  other: Instruction = this;
+  next: Instruction = this;
+  /** For `character`, whether it matches a code point. For `anchor`, whether it holds between two. */
+  test: (code: number, before: number) => boolean = isNever;
+  /** For `save`, the index in a thread's `places`. */
+  slot = 0;
+  readonly id: number;
+  readonly op: 'character' | 'anchor' | 'fork' | 'save' | 'behind' | 'notBehind' | 'end' | 'match';
+
+  constructor(id: number, op: Instruction['op']) {
+    this.id = id;
+    this.op = op;
+  }
+}
+
+export interface Thread {
+  readonly at: Instruction;
+  /** Where the match began; -1 for a thread that runs a lookbehind. */
+  readonly start: number;
+  /** Start and end of the groups from 1 on, as far as they are wanted; -1 for one that took no part. */
+  readonly places: readonly number[];
+}
+
+export class Nfa {
+  /** Work that no search has yielded for yet. A step is about one instruction that a thread passes. */
+  steps = 0;
+  /** The thread that reached the end of the pattern in the last `advance`, if any. */
+  matched: Thread | undefined;
+  /** The threads at the start of a text. Lookbehinds run through all of it, ahead of other threads. */
+  readonly initial: readonly Thread[];
+  /** A match can begin only at the start of a text. */
+  readonly isAnchored: boolean;
+  /** Some texts that every match contains. */
+  readonly literals: readonly string[];
+  /** The pattern is nothing but its one literal. */
+  readonly isLiteral: boolean;
+  readonly #start: Instruction;
+  readonly #lookbehindEnds: Instruction[] = [];
+  readonly #classes = new Map<string, (code: number) => boolean>();
+  readonly #forks: Instruction[] = [];
+  readonly #placesAtForks: (readonly number[])[] = [];
+  readonly #left: Thread[] = [];
+  #leftCount = 0;
+  #size = 0;
+  #visit = 0;
+
+  constructor(regex: RE2JS) {
+    const { root, lookbehinds } = parseRe2(regex);
+    const anything: Re2Node = { kind: 'character', source: '(?s:.)' };
+    this.initial = lookbehinds.map((part) => {
+      const end = this.#add('end');
+      this.#lookbehindEnds.push(end);
+      return { at: this.#loop(anything, false, this.#compile(part, end)).fork, start: -1, places: [] };
+    });
+    this.#start = this.#compile(root, this.#add('match'));
+    this.isAnchored = isAnchored(root);
+    this.literals = literalsOf(root)
+      .sort((a, b) => b.length - a.length)
+      .slice(0, LITERALS_MAX);
+    this.isLiteral = this.literals.length === 1 && sequenceOf(root).every((part) => literalOf(part) !== '');
+  }
+
+  /**
+   * The threads that are left behind the character `code` at `place`, best first. `before` is the code unit
+   * in front of it. With `unset`, the places of a new thread, a match may also begin here.
+   */
+  advance(
+    threads: readonly Thread[],
+    place: number,
+    before: number,
+    code: number,
+    unset: readonly number[] | undefined,
+  ): Thread[] {
+    this.#leftCount = 0;
+    this.#visit++;
+    this.matched = undefined;
+    let hasMatch = false;
+    for (let index = 0; index < threads.length && !hasMatch; index++) {
+      const { at, start, places } = threads[index] as Thread;
+      hasMatch = this.#follow(at, start, places, place, before, code);
+    }
+    if (unset !== undefined && !hasMatch) this.#follow(this.#start, place, unset, place, before, code);
+    return this.#leftCount === 1 ? [this.#left[0] as Thread] : this.#left.slice(0, this.#leftCount);
+  }
+
+  /** Follows a thread through its forks. Returns true at a match, which ends all worse threads. */
+  #follow(
+    first: Instruction,
+    start: number,
+    firstPlaces: readonly number[],
+    place: number,
+    before: number,
+    code: number,
+  ): boolean {
+    const visit = this.#visit;
+    let places = firstPlaces;
+    for (let at = first, open = 0; ; ) {
+      let goesOn = false;
+      if (at.visit !== visit) {
+        at.visit = visit;
+        this.steps++;
+        switch (at.op) {
+          case 'character':
+            if (code !== NO_CHARACTER && at.test(code, before))
+              this.#left[this.#leftCount++] = { at: at.next, start, places };
+            break;
+          case 'fork':
+            this.#forks[open] = at.other;
+            this.#placesAtForks[open++] = places;
+            goesOn = true;
+            break;
+          case 'anchor':
+            goesOn = at.test(code, before);
+            break;
+          case 'save':
+            if (at.slot < places.length) {
+              places = places.with(at.slot, place);
+              this.steps += Math.floor(places.length / PLACES_PER_STEP);
+            }
+            goesOn = true;
+            break;
+          case 'behind':
+          case 'notBehind':
+            goesOn = (at.other.visit === visit) === (at.op === 'behind');
+            break;
+          case 'end':
+            break;
+          case 'match':
+            this.matched = { at, start, places };
+            return true;
+        }
+      }
+      if (goesOn) at = at.next;
+      else if (open === 0) return false;
+      else {
+        at = this.#forks[--open] as Instruction;
+        places = this.#placesAtForks[open] as readonly number[];
+      }
+    }
+  }
+
+  #add(op: Instruction['op'], fields?: Partial<Instruction>): Instruction {
+    return Object.assign(new Instruction(this.#size++, op), fields);
+  }
+
+  /** The first instruction of `node`, whose last ones lead to `next`. */
+  #compile(node: Re2Node, next: Instruction): Instruction {
+    switch (node.kind) {
+      case 'character': {
+        const only = node.literal?.codePointAt(0);
+        const test = only === undefined ? this.#classOf(node.source) : (code: number) => code === only;
+        return this.#add('character', { test, next });
+      }
+      case 'anchor':
+        return this.#add('anchor', { test: ANCHORS[node.anchor], next });
+      case 'sequence':
+        return node.parts.reduceRight((rest, part) => this.#compile(part, rest), next);
+      case 'choice':
+        return node.parts
+          .map((part) => this.#compile(part, next))
+          .reduceRight((other, option) => this.#add('fork', { next: option, other }));
+      case 'group': {
+        const slot = 2 * (node.number - 1);
+        const end = this.#add('save', { slot: slot + 1, next });
+        return this.#add('save', { slot, next: this.#compile(node.part, end) });
+      }
+      case 'lookbehind': {
+        const other = this.#lookbehindEnds[node.index] as Instruction;
+        return this.#add(node.isNot ? 'notBehind' : 'behind', { other, next });
+      }
+      case 'repetition':
+        return this.#repetition(node, next);
+    }
+  }
+
+  #repetition({ part, min, max, isLazy }: Repetition, next: Instruction): Instruction {
+    const optional = (body: Instruction) => this.#add('fork', branches(body, next, isLazy));
+    let first = next;
+    let copies = min;
+    if (max === Number.POSITIVE_INFINITY) {
+      const { fork, body } = this.#loop(part, isLazy, next);
+      // An empty iteration would die at the fork that it came from, so such a loop gets a second fork.
+      first = min > 0 ? body : mayBeEmpty(part) ? optional(body) : fork;
+      copies--;
+    } else for (let count = min; count < max; count++) first = optional(this.#compile(part, first));
+    for (; copies > 0; copies--) first = this.#compile(part, first);
+    return first;
+  }
+
+  #loop(part: Re2Node, isLazy: boolean, next: Instruction): { fork: Instruction; body: Instruction } {
+    const fork = this.#add('fork');
+    const body = this.#compile(part, fork);
+    return { fork: Object.assign(fork, branches(body, next, isLazy)), body };
+  }
+
+  /** The library decides which characters a class has. It compiles the class when a thread first needs it. */
+  #classOf(source: string): (code: number) => boolean {
+    let regex: RE2JS | undefined;
+    const test =
+      this.#classes.get(source) ??
+      cachedClass((character) => {
+        this.steps += regex === undefined ? STEPS_OF_COMPILING : STEPS_OF_TESTING;
+        regex ??= re2().RE2JS.compile(source);
+        return regex.testExact(character);
+      });
+    this.#classes.set(source, test);
+    return test;
+  }
+}
+
+function branches(body: Instruction, exit: Instruction, isLazy: boolean): Partial<Instruction> {
+  return isLazy ? { next: exit, other: body } : { next: body, other: exit };
+}
+
+function isNever(): boolean {
+  return false;
+}
+
+function isWord(code: number): boolean {
+  const lower = code | 0x20;
+  return (lower >= 0x61 && lower <= 0x7a) || (code >= 0x30 && code <= 0x39) || code === 0x5f;
+}
+
+const ANCHORS: Readonly<Record<Anchor, Instruction['test']>> = {
+  '\\A': (_, before) => before === NO_CHARACTER,
+  '\\z': (code) => code === NO_CHARACTER,
+  '^': (_, before) => before === NO_CHARACTER || before === LINE_FEED,
+  $: (code) => code === NO_CHARACTER || code === LINE_FEED,
+  '\\b': (code, before) => isWord(code) !== isWord(before),
+  '\\B': (code, before) => isWord(code) === isWord(before),
+};
+
+/** One character for all those that anchors cannot tell from `code`. */
+export function representativeOf(code: number): number {
+  if (code === NO_CHARACTER || code === LINE_FEED) return code;
+  return isWord(code) ? 0x61 : 0x20;
+}
+
+function mayBeEmpty(node: Re2Node): boolean {
+  if (node.kind === 'sequence') return node.parts.every(mayBeEmpty);
+  if (node.kind === 'choice') return node.parts.some(mayBeEmpty);
+  if (node.kind === 'repetition' && node.min === 0) return true;
+  return 'part' in node ? mayBeEmpty(node.part) : node.kind !== 'character';
+}
+
+function isAnchored(node: Re2Node): boolean {
+  if (node.kind === 'sequence') return node.parts.some(isAnchored);
+  if (node.kind === 'choice') return node.parts.every(isAnchored);
+  return node.kind === 'group' ? isAnchored(node.part) : node.kind === 'anchor' && node.anchor === '\\A';
+}
+
+function sequenceOf(node: Re2Node): readonly Re2Node[] {
+  return node.kind === 'sequence' ? node.parts : [node];
+}
+
+function literalOf(node: Re2Node): string {
+  return node.kind === 'character' ? (node.literal ?? '') : '';
+}
+
+function literalsOf(node: Re2Node): string[] {
+  const literals = [''];
+  for (const part of sequenceOf(node)) {
+    const literal = literalOf(part);
+    const isRequired = part.kind === 'group' || (part.kind === 'repetition' && part.min > 0);
+    if (literal !== '') literals[literals.length - 1] += literal;
+    else literals.push(...(isRequired ? literalsOf(part.part) : []), '');
+  }
+  return literals.filter((literal) => literal !== '');
+}

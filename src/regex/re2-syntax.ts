@@ -1,0 +1,164 @@
+/**
+ * Reads the structure of a pattern in RE2's syntax. The library has accepted the pattern, so nothing is
+ * checked here, and whatever stands for one character stays text for the library to interpret.
+ */
+import type { RE2JS } from 're2js';
+import { assert } from '../base/index.ts';
+import { re2 } from './re2.ts';
+
+/** The start and end of the text and of a line, a word boundary, and its opposite. */
+export type Anchor = '\\A' | '\\z' | '^' | '$' | '\\b' | '\\B';
+
+export type Re2Node =
+  /** `source` is a pattern with its own flags. `literal` is set if it matches that character only. */
+  | { readonly kind: 'character'; readonly source: string; readonly literal?: string }
+  | { readonly kind: 'anchor'; readonly anchor: Anchor }
+  | { readonly kind: 'sequence' | 'choice'; readonly parts: readonly Re2Node[] }
+  | { readonly kind: 'group'; readonly part: Re2Node; readonly number: number }
+  | { readonly kind: 'lookbehind'; readonly index: number; readonly isNot: boolean }
+  | Repetition;
+
+export interface Repetition {
+  readonly kind: 'repetition';
+  readonly part: Re2Node;
+  readonly min: number;
+  readonly max: number;
+  readonly isLazy: boolean;
+}
+
+export interface Re2Tree {
+  readonly root: Re2Node;
+  /** The contents of the lookbehinds, inner ones before those that contain them. */
+  readonly lookbehinds: readonly Re2Node[];
+}
+
+const ESCAPE = String.raw`\\(?:[xpP]\{[^}]*\}|x..|[0-7]{1,3}|[pP]?.)`;
+const MEMBER = String.raw`(?:${ESCAPE}|[^\]\\])`;
+const NAMED_CLASS = String.raw`\[:\^?[a-z]+:\]|\\[dDsSwW]|\\[pP](?:\{[^}]*\}|.)`;
+const BRACKETS = String.raw`\[\^?(?:\](?:-${MEMBER})?)?(?:${NAMED_CLASS}|${MEMBER}(?:-${MEMBER})?)*\]`;
+const NUMBER = String.raw`0|[1-9]\d*`;
+const TOKEN = new RegExp(
+  [
+    String.raw`\\Q(?<quoted>.*?)(?:\\E|$)`,
+    String.raw`(?<open>\()(?:\?(?:P?<\w+>|<(?<look>[=!])|(?<flags>[imsU-]*)(?<flagsEnd>[:)])))?`,
+    String.raw`(?<count>[*+?]|\{(?<min>${NUMBER})(?:,(?<max>${NUMBER}|))?\})(?<lazy>\?)?`,
+    String.raw`(?<anchor>\\[AzbB]|[\^$])`,
+    String.raw`\\(?<escaped>[^\dA-Za-z])`,
+    String.raw`(?<set>\.|${ESCAPE}|${BRACKETS})`,
+    '.',
+  ].join('|'),
+  'gsu',
+);
+
+type Token = Readonly<Record<string, string | undefined>>;
+
+/** A parenthesis that is not closed yet, or the whole pattern. */
+interface Frame {
+  readonly options: Re2Node[][];
+  readonly wrap: (part: Re2Node) => Re2Node;
+  /** The flags that are on, of `imsU`. */
+  flags: string;
+}
+
+export function parseRe2(regex: RE2JS): Re2Tree {
+  const { CASE_INSENSITIVE: i, MULTILINE: m, DOTALL: s } = re2().RE2JS;
+  const given = Object.entries({ i, m, s }).filter(([, bit]) => (regex.flags() & bit) !== 0);
+  const lookbehinds: Re2Node[] = [];
+  const outer: Frame[] = [];
+  let frame: Frame = { options: [[]], wrap: (part) => part, flags: given.map(([flag]) => flag).join('') };
+  let groupCount = 0;
+  const wrapperOf = ({ flags, look }: Token): Frame['wrap'] => {
+    if (flags !== undefined) return (part) => part;
+    if (look !== undefined)
+      return (part) => ({ kind: 'lookbehind', index: lookbehinds.push(part) - 1, isNot: look === '!' });
+    const number = ++groupCount;
+    return (part) => ({ kind: 'group', part, number });
+  };
+  for (const { 0: text, groups: token = {} } of regex.pattern().matchAll(TOKEN)) {
+    if (token.flagsEnd === ')') frame.flags = changed(frame.flags, token.flags);
+    else if (token.open !== undefined) {
+      outer.push(frame);
+      frame = { options: [[]], wrap: wrapperOf(token), flags: changed(frame.flags, token.flags) };
+    } else if (text === ')') {
+      const closed = frame.wrap(choiceOf(frame.options));
+      frame = outer.pop() as Frame;
+      frame.options.at(-1)?.push(closed);
+    } else if (text === '|') frame.options.push([]);
+    else append(frame.options.at(-1) as Re2Node[], text, token, frame.flags);
+  }
+  assert(outer.length === 0 && groupCount === regex.groupCount(), 'the library reads the same groups');
+  return { root: choiceOf(frame.options), lookbehinds };
+}
+
+function changed(flags: string, change = ''): string {
+  const [on = '', off = ''] = change.split('-');
+  return [...'imsU'].filter((flag) => (flags + on).includes(flag) && !off.includes(flag)).join('');
+}
+
+function append(parts: Re2Node[], text: string, token: Token, flags: string): void {
+  const { count, min, max = min, anchor } = token;
+  const character = (source: string): Re2Node => ({
+    kind: 'character',
+    source: `(?${flags.replace(/[mU]/g, '')}:${source})`,
+  });
+  if (count !== undefined) {
+    parts.push({
+      kind: 'repetition',
+      part: parts.pop() as Re2Node,
+      min: Number(min ?? count === '+'),
+      max: count === '?' ? 1 : Number(max || Number.POSITIVE_INFINITY),
+      isLazy: (token.lazy !== undefined) !== flags.includes('U'),
+    });
+  } else if (anchor !== undefined) {
+    const ofText = flags.includes('m') ? undefined : { '^': '\\A', $: '\\z' }[anchor];
+    parts.push({ kind: 'anchor', anchor: (ofText ?? anchor) as Anchor });
+  } else if (token.set !== undefined) parts.push(character(text));
+  else {
+    for (const literal of token.quoted ?? token.escaped ?? text) {
+      const source = `\\x{${literal.codePointAt(0)?.toString(16)}}`;
+      const mayFold = flags.includes('i') && !/[ -@]/.test(literal);
+      parts.push(mayFold ? character(source) : { kind: 'character', source, literal });
+    }
+  }
+}
+
+function partsOf(kind: 'sequence' | 'choice', nodes: readonly Re2Node[]): Re2Node[] {
+  return nodes.flatMap((node) => (node.kind === kind ? node.parts : node));
+}
+
+function joined(kind: 'sequence' | 'choice', nodes: readonly Re2Node[]): Re2Node {
+  const parts = partsOf(kind, nodes);
+  return parts.length === 1 ? (parts[0] as Re2Node) : { kind, parts };
+}
+
+/**
+ * Adjacent options share their first characters, and adjacent single characters become one class.
+ * A list of a thousand similar names then needs a few threads, not a thousand.
+ */
+function choiceOf(options: readonly (readonly Re2Node[])[]): Re2Node {
+  const runs: Re2Node[][][] = [];
+  for (const option of options.map((parts) => partsOf('sequence', parts))) {
+    const run = runs.at(-1);
+    if (run !== undefined && isSameCharacter(run[0]?.[0], option[0])) run.push(option);
+    else runs.push([option]);
+  }
+  const parts: Re2Node[] = [];
+  for (const part of runs.map(factored)) {
+    const last = parts.at(-1);
+    if (last?.kind !== 'character' || part.kind !== 'character') parts.push(part);
+    else parts[parts.length - 1] = { kind: 'character', source: `${last.source}|${part.source}` };
+  }
+  return joined('choice', parts);
+}
+
+function factored(run: readonly (readonly Re2Node[])[]): Re2Node {
+  const [first = []] = run;
+  if (run.length === 1) return joined('sequence', first);
+  let shared = 1;
+  while (run.every((option) => isSameCharacter(option[shared], first[shared]))) shared++;
+  return joined('sequence', [...first.slice(0, shared), choiceOf(run.map((option) => option.slice(shared)))]);
+}
+
+function isSameCharacter(one: Re2Node | undefined, other: Re2Node | undefined): boolean {
+  return one?.kind === 'character' && other?.kind === 'character' && one.source === other.source;
+}
