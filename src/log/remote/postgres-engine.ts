@@ -73,10 +73,10 @@ export class PostgresEngine implements LogEngine {
     const values = [this.#id, partition, fromLsn, rows, bytesMax];
     const batches: Batch[] = [];
     let bytes = 0;
-    type Fields = [first: Buffer, last: Buffer, data: Buffer];
-    for (const [first, last, data] of await this.#primary.query<Fields>('bulk', sql.READ, values)) {
+    type Row = { firstLsn: Lsn; lastLsn: Lsn; base64: string };
+    for (const { firstLsn, lastLsn, base64 } of await this.#primary.query<Row>('bulk', sql.READ, values)) {
       if (bytes > bytesMax) break;
-      const row = { partition, firstLsn: first.readDoubleBE(), lastLsn: last.readDoubleBE(), data };
+      const row = { partition, firstLsn, lastLsn, data: Buffer.from(base64, 'base64') };
       const seqs = seqsOf(row);
       const batch = seqs === undefined ? row : await this.#joined(row, seqs);
       batches.push(batch);

@@ -1,7 +1,6 @@
 import pg from 'pg';
 import { assert } from '../../base/index.ts';
 import { LogEngineError } from './log-engine.ts';
-import { runCopy } from './postgres-copy.ts';
 import { explain, refusesTransport, type Transport, transportsOf } from './postgres-transport.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
@@ -30,8 +29,6 @@ export type Lane = keyof typeof LANES;
 export interface Statement {
   readonly name?: string;
   readonly text: string;
-  /** See `copyOut`. */
-  readonly isCopy?: boolean;
 }
 
 /**
@@ -125,7 +122,7 @@ class Member {
     };
     client.on('notice', onNotice);
     try {
-      const rows = statement.isCopy ? await runCopy(client, query) : (await client.query(query)).rows;
+      const { rows } = await client.query(query);
       if (unreplicated !== undefined) throw unreplicated;
       client.off('notice', onNotice).release();
       return rows;

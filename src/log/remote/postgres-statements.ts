@@ -1,5 +1,4 @@
 /** The tables and statements of the log in PostgreSQL. `$1` is the stream. */
-import { copyOut } from './postgres-copy.ts';
 import { SETTINGS } from './postgres-durability.ts';
 
 export const HAS_SCHEMA = { text: `SELECT to_regclass('orrery_stream') IS NOT NULL AS found, ${SETTINGS}` };
@@ -74,11 +73,16 @@ export const SWAP = {
     SELECT ${SETTINGS} FROM swapped`,
 };
 
-export const READ = copyOut(`
-  SELECT first_lsn::float8, last_lsn::float8, data FROM (
-    SELECT *, sum(length(data)) OVER (ORDER BY last_lsn ROWS UNBOUNDED PRECEDING) - length(data) AS before
-    FROM orrery_batch WHERE stream = $1 AND part = $2 AND last_lsn >= $3 ORDER BY last_lsn LIMIT $4
-  ) b WHERE before <= $5::float8 ORDER BY last_lsn`);
+/** The driver reads only text, and base64 is a third shorter than the hexadecimal form of a `bytea`. */
+export const READ = {
+  name: 'read',
+  text: `
+    SELECT first_lsn::float8 AS "firstLsn", last_lsn::float8 AS "lastLsn", encode(data, 'base64') AS base64
+    FROM (
+      SELECT *, sum(length(data)) OVER (ORDER BY last_lsn ROWS UNBOUNDED PRECEDING) - length(data) AS before
+      FROM orrery_batch WHERE stream = $1 AND part = $2 AND last_lsn >= $3 ORDER BY last_lsn LIMIT $4
+    ) b WHERE before <= $5::float8 ORDER BY last_lsn`,
+};
 
 /** See postgres-slices.ts. */
 export const READ_SLICES = {
