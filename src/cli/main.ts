@@ -1,12 +1,15 @@
 #!/usr/bin/env node
 import { createRequire } from 'node:module';
-import { helpFor } from '../config/index.ts';
+import { helpFor, useUtc } from '../config/index.ts';
 import { messageOf, type Terminal } from './terminal.ts';
 
 const terminal: Terminal = {
   out: (line) => process.stdout.write(`${line}\n`),
   err: (line) => process.stderr.write(`${line}\n`),
 };
+
+// Stored procedures take their time zone from the process, and must give the same results on every host.
+useUtc();
 
 // A closed terminal or pipe must not end a server.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);

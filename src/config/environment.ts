@@ -4,3 +4,8 @@ import type { Environment } from './flags.ts';
 export function environment(): Environment {
   return process.env;
 }
+
+/** Makes UTC the local time of this process, its threads and its children. */
+export function useUtc(): void {
+  process.env.TZ = 'UTC';
+}

@@ -18,7 +18,7 @@ export {
   SHARDS_OPTIONS,
 } from './control-options.ts';
 export { COPY_OPTIONS, DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS, QUERY_OPTIONS } from './data-options.ts';
-export { environment } from './environment.ts';
+export { environment, useUtc } from './environment.ts';
 export { type Environment, type Reading, readFlags, type Source } from './flags.ts';
 export { helpFor } from './help.ts';
 export { endpointUrl, managementUrl } from './management-url.ts';

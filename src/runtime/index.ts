@@ -57,8 +57,6 @@ export {
 export {
   compileWasm,
   createWasmMemory,
-  instantiateInUtc,
-  type WasmImports,
   type WasmMemory,
   type WasmModule,
 } from './process/wasm.ts';

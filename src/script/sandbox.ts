@@ -17,14 +17,7 @@ import {
   Scope,
 } from 'quickjs-emscripten-core';
 import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
-import {
-  compileWasm,
-  createWasmMemory,
-  instantiateInUtc,
-  type Runtime,
-  type WasmImports,
-  type WasmModule,
-} from '../runtime/index.ts';
+import { compileWasm, createWasmMemory, type Runtime, type WasmModule } from '../runtime/index.ts';
 import { GUEST_PRELUDE } from './guest-prelude.ts';
 import { SPATIAL_CHARACTERS_MAX, spatialSteps } from './guest-spatial.ts';
 
@@ -73,10 +66,7 @@ let compiled: Promise<WasmModule> | undefined;
 export async function loadInstance(memoryBytes: number): Promise<ScriptInstance> {
   compiled ??= compileWasm(WASM);
   const memory = createWasmMemory(INITIAL_PAGES, Math.floor(memoryBytes / PAGE_BYTES));
-  const module = await compiled;
-  const instantiateWasm = (imports: WasmImports, done: (instance: object) => void) =>
-    done(instantiateInUtc(module, imports, memory));
-  const parts = { emscriptenModule: { instantiateWasm } as never, wasmMemory: memory as never };
+  const parts = { wasmModule: (await compiled) as never, wasmMemory: memory as never };
   const engine = await newQuickJSWASMModuleFromVariant(newVariant(VARIANT, parts));
   // It grows in steps, and one that does not fit is refused: full is somewhat less than the maximum.
   return { engine, isFull: () => memory.buffer.byteLength > memoryBytes * 0.85 };
