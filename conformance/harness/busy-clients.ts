@@ -44,12 +44,10 @@ function connect(server) {
  * can throw when they overlap, whatever the server does. This does what docs/cassandra.md asks of applications.
  * `cassandra/reconnection.slow.test.ts` checks the overlap that a server can prevent.
  */
-function surviveReconnectionRace({ controlConnection }) {
-  const refresh = controlConnection._refresh.bind(controlConnection);
-  controlConnection._refresh = (hosts) =>
-    refresh(hosts).catch((error) => {
-      if (!error.message.startsWith('Cannot read properties of null')) throw error;
-    });
+function surviveReconnectionRace(error) {
+  const isOfDriver = /Cannot read properties of null.*control-connection\.js/s.test(error?.stack);
+  // Vitest leaves rejections to a test's own listener, and reports what that listener throws.
+  if (!isOfDriver) throw error;
 }
 
 export async function startBusyClients(server) {
@@ -61,7 +59,10 @@ export async function startBusyClients(server) {
   await cql('CREATE TABLE ks.busy (id text PRIMARY KEY, n int)');
   await table.createTable();
   await users.insertOne({});
-  for (const { cassandra } of all) surviveReconnectionRace(cassandra);
+  // The listener stays, because a reconnection may outlast its client.
+  process
+    .off('unhandledRejection', surviveReconnectionRace)
+    .on('unhandledRejection', surviveReconnectionRace);
   let phase = 0;
   let isOver = false;
   /** By client: the last phase in which it began a round trip that succeeded, and its last error. */
