@@ -71,6 +71,8 @@ test('the first program of each API and the page on scripts run', async () => {
   const inLanguage = (page, wanted) => blocksOf(page).filter(({ language }) => language === wanted);
   for (const [page, expected] of [
     ['README.md', "customer: 'ada'"],
+    ['docs/mongo.md', "customer: 'Ada'"],
+    ['docs/cassandra.md', 'total: 9.5'],
     ['docs/gremlin.md', 'ada'],
     ['docs/table.md', "rowKey: 'mars'"],
   ])
@@ -80,12 +82,4 @@ test('the first program of each API and the page on scripts run', async () => {
       .map(({ code }) => code)
       .join(''),
   );
-  // These two create `shop.orders` as well.
-  for (const [page, expected] of [
-    ['docs/mongo.md', "customer: 'Ada'"],
-    ['docs/cassandra.md', 'total: 9.5'],
-  ]) {
-    await reader.start(['--regions', 'West US'], page.slice(5, -3));
-    expect(await run(inLanguage(page, 'js').slice(0, 1)), page).toContain(expected);
-  }
 });
