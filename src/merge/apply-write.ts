@@ -226,11 +226,7 @@ export function isUnmarked({ keeps, contestsDeletes, isUnindexed, isUpdate }: Pu
   return keeps !== true && contestsDeletes !== true && isUnindexed !== true && isUpdate !== true;
 }
 
-/**
- * The marks alone; those that a write does not have are left out.
- * Assign them to a new put rather than spreading both: on Node.js 20 each such copy gets a hidden class of
- * its own, and every write of an account with one write region has a mark.
- */
+/** The marks alone; those that a write does not have are left out. */
 export function marksOf({ keeps, contestsDeletes, isUnindexed, isUpdate }: PutMarks): PutMarks {
   return {
     ...(keeps === true ? { keeps } : {}),

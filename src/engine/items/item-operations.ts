@@ -47,7 +47,6 @@ import type {
   ItemWrite,
   Preconditions,
   RequestContext,
-  ResultHead,
 } from '../engine.ts';
 import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
 import { overloaded } from '../requests/overload.ts';
@@ -178,7 +177,7 @@ export class ItemOperations {
     const basedOn = restsOn(place, item);
     const head = headOf(state, place.handle, place.record, place.partition, charge, basedOn);
     const body = isUnchanged ? undefined : asBuffer(visible.body);
-    return answerOf(head, isUnchanged ? 304 : 200, etag, body);
+    return { ...head, status: isUnchanged ? 304 : 200, etag, body };
   }
 
   // --- writes ------------------------------------------------------------------------------------------
@@ -278,7 +277,7 @@ export class ItemOperations {
       const { put } = outcome;
       const charge = writeCharge(status, oldBytes, put?.body.length ?? 0);
       const head = headOf(this.#options.directory.state, handle, record, partition, charge);
-      return answerOf(head, status, put && etagOf(put), put && asBuffer(put.body));
+      return { ...head, status, etag: put && etagOf(put), body: put && asBuffer(put.body) };
     } catch (error) {
       // It was split, and nothing was written.
       if (isGone(error)) return this.#commit(await this.#follow(place), decide);
@@ -427,29 +426,6 @@ async function withinTimeout(runtime: Runtime, waiting: Promise<void>, timeoutMs
   const isThere = await Promise.race([waiting.then(() => true), tooLate]);
   cancel();
   if (!isThere) throw overloaded('backpressure', 1000);
-}
-
-/** Written out, since spreading the head into a new object showed in profiles of point reads. */
-export function answerOf(
-  head: ResultHead,
-  status: ItemResult['status'],
-  etag: string | undefined,
-  body: Buffer | undefined,
-): ItemResult {
-  const { containerRid, containerPath, rangeId, sessionToken, lsn, basedOn, charge, usage } = head;
-  return {
-    containerRid,
-    containerPath,
-    rangeId,
-    sessionToken,
-    lsn,
-    basedOn,
-    charge,
-    usage,
-    status,
-    etag,
-    body,
-  };
 }
 
 /** Only `modify` and `transact` may write rows: any other write would lack the cells' timestamps. */

@@ -128,8 +128,7 @@ export class ModelReads {
     }
     for (const [partition, lsn] of newestRead) await partition.settled(lsn);
     const head = this.#headOf(handle, parts, scanCharge(targets.length, bytes, 0));
-    // Fields after a spread would miss V8's inline caches.
-    return { rows, keyIndexes, continuation: undefined, metrics: undefined, ...head };
+    return { ...head, rows, keyIndexes, continuation: undefined, metrics: undefined };
   }
 
   async readRetry(request: RetryRequest): Promise<RetryResult> {

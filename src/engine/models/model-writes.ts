@@ -7,7 +7,7 @@ import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { ItemResult } from '../engine.ts';
-import { answerOf, type ItemOperations } from '../items/item-operations.ts';
+import type { ItemOperations } from '../items/item-operations.ts';
 import type {
   Change,
   Item,
@@ -44,7 +44,7 @@ export async function modifyBy(
     item = transaction.write(target.id, change);
   });
   if (head.earlier !== undefined) return { ...head, status: 304, etag: undefined, body: undefined };
-  return answerOf(head, status, item?.etag, item?.body);
+  return { ...head, status, etag: item?.etag, body: item?.body };
 }
 
 /** See `ModelOperations.transact`. */

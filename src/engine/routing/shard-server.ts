@@ -58,10 +58,7 @@ export class ShardServer {
     const before = directory.state;
     this.#running++;
     try {
-      // Adding a field after a spread misses V8's inline caches, here and in the engine.
-      const request = { requestedAtMs, ...call.request };
-      request.requestedAtMs = requestedAtMs;
-      const result = await operation(request, ...call.rest);
+      const result = await operation({ ...call.request, requestedAtMs }, ...call.rest);
       return { result, revision: directory.state.revision };
     } catch (error) {
       if (error instanceof DatabaseError && this.#hasMetMove(error, before)) {
