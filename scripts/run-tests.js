@@ -8,7 +8,8 @@ import { summaryOf } from './test-summary.js';
 
 const VITEST = 'npx vitest run';
 const BUILD = { name: 'build', title: 'types and build', script: 'build' };
-const LINT = { name: 'lint', title: 'lint', script: 'lint' };
+const LINT = { name: 'lint', title: 'lint, beside the tests', script: 'lint' };
+const SEEDS = { name: 'seeds', title: 'simulator seeds, beside the tests', script: 'test:sim-seeds' };
 const SUITES = [
   { name: 'unit', title: 'unit and integration tests', script: 'test:unit', vitest: VITEST },
   { name: 'e2e', title: 'end-to-end tests', script: 'test:e2e', vitest: VITEST },
@@ -20,12 +21,11 @@ const SUITES = [
   },
   { name: 'stories', title: 'simulated stories', script: 'test:sim-stories', vitest: VITEST },
 ];
-const seeds = (script) => ({ name: 'seeds', title: 'simulator seeds', script });
 
-/** The stages `beside` read no real clock, so they run at a low priority while tests of real processes wait. */
+/** The stage `beside` reads no real clock, so it runs at a low priority while tests of real processes wait. */
 const TIERS = {
-  quick: { budgetSeconds: 240, beside: [LINT, seeds('sim -- --seeds 6 --scale brief --jobs 1')] },
-  slow: { budgetSeconds: 1200, beside: [seeds('test:sim-seeds')] },
+  quick: { budgetSeconds: 240, beside: LINT },
+  slow: { budgetSeconds: 1200, beside: SEEDS },
 };
 
 const [tier, ...extra] = process.argv.slice(2);
@@ -41,13 +41,13 @@ mkdirSync(folder, { recursive: true });
 /** @type {import('./test-summary.js').StageResult[]} */
 const results = [];
 
-/** Runs an npm script with its arguments, and resolves with whether it passed. */
+/** Runs an npm script, and resolves with whether it passed. */
 async function run({ name, title, script, vitest }, priority = getPriority()) {
   const startMs = performance.now();
   const [logPath, resultsPath] = [`${folder}/${name}.log`, `${process.cwd()}/${folder}/${name}.jsonl`];
   writeFileSync(resultsPath, '');
   const log = openSync(logPath, 'w');
-  const child = spawn(process.execPath, [process.env.npm_execpath, 'run', '--silent', ...script.split(' ')], {
+  const child = spawn(process.execPath, [process.env.npm_execpath, 'run', '--silent', script], {
     stdio: ['ignore', log, log],
     env: { ...process.env, TEST_TIER: tier, TEST_RESULTS: resultsPath, NO_COLOR: '1' },
   });
@@ -63,8 +63,8 @@ async function run({ name, title, script, vitest }, priority = getPriority()) {
   return isPassed;
 }
 
-async function runEach(stages, priority) {
-  for (const stage of stages) await run(stage, priority);
+async function runSuites() {
+  for (const stage of SUITES) await run(stage);
 }
 
 const { budgetSeconds, beside } = TIERS[tier];
@@ -72,8 +72,7 @@ console.log(
   `The ${tier} tier should take under ${budgetSeconds / 60} minutes. Its full output goes to ${folder}.`,
 );
 if (tier === 'quick') console.log('It leaves out the slow tier: npm run test:slow');
-if (await run(BUILD))
-  await Promise.all([runEach(SUITES), runEach(beside, constants.priority.PRIORITY_BELOW_NORMAL)]);
+if (await run(BUILD)) await Promise.all([runSuites(), run(beside, constants.priority.PRIORITY_BELOW_NORMAL)]);
 
 console.log(summaryOf(results, { seconds: performance.now() / 1000, budgetSeconds }).join('\n'));
 if (results.some(({ isPassed }) => !isPassed)) process.exitCode = 1;

@@ -1,7 +1,7 @@
 import { appendFileSync } from 'node:fs';
 import { relative } from 'node:path';
 
-const LINES_OF_A_MESSAGE = 6;
+const LINES_OF_A_MESSAGE = 14;
 const FRAMES = 3;
 
 /**
@@ -15,10 +15,14 @@ const FRAMES = 3;
  * @property {Failure[]} failures
  */
 
-/** @param {string} title @param {{ message: string, stack?: string }} error @returns {Failure} */
-function failureOf(title, { message = '', stack = '' }) {
-  const frames = stack.split('\n').filter((line) => /^\s+at (?!.*node_modules.@vitest)/.test(line));
-  const lines = [...message.split('\n').slice(0, LINES_OF_A_MESSAGE), ...frames.slice(0, FRAMES)];
+/** @param {string} title @param {{ message: string, diff?: string, stack?: string }} error @returns {Failure} */
+function failureOf(title, { message = '', diff = '', stack = '' }) {
+  const frames = stack.split('\n').filter((line) => /^\s+at (?!.*node_modules.@vitest).*:\d+/.test(line));
+  const differences = diff.split('\n').filter((line) => /^[+-] /.test(line));
+  const lines = [
+    ...[...message.split('\n'), ...differences].slice(0, LINES_OF_A_MESSAGE),
+    ...frames.slice(0, FRAMES),
+  ];
   return { title, lines: lines.map((line) => line.trim().slice(0, 300)) };
 }
 
