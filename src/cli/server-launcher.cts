@@ -28,7 +28,10 @@ function supervise(flags: readonly string[]): void {
   const child = spawnServer(flags, process.env, 'inherit', process.execArgv);
   const stop = () => (child.stdin?.writableEnded ? child.kill('SIGKILL') : child.stdin?.end());
   process.on('SIGINT', stop).on('SIGTERM', stop);
-  child.once('exit', (code) => process.exit(code ?? 1));
+  child.once('exit', (code, signal) => {
+    if (signal !== null) process.stderr.write(`orrery: the server was ended by ${signal}\n`);
+    process.exit(code ?? 1);
+  });
 }
 
 module.exports = { spawnServer, supervise };
