@@ -21,6 +21,9 @@ const {
 });
 const archive = requireData(folder, 'mongo', 'oracle.tgz');
 
+/** A whole run against Orrery fails below this share. It is low because many records differ from MongoDB. */
+const PASS_RATE_MIN = 0.74;
+
 const WRAPPER =
   /^\$(number\w+|oid|date|timestamp|binary|uuid|regularExpression|symbol|code|dbPointer|m..Key|undefined)$/;
 const load = (name) =>
@@ -182,4 +185,6 @@ printShare('all', cases);
 if (baseline) printShare('cases that the baseline gets right', counted);
 console.log(`${unreadable} steps left out: the driver cannot represent them`);
 if (options.report) writeFileSync(options.report, JSON.stringify(cases));
-process.exit(0);
+const isGated = !options.mongod && options.only === '';
+const right = cases.filter((one) => one.isRight).length;
+process.exit(isGated && !(right / cases.length >= PASS_RATE_MIN) ? 1 : 0);
