@@ -1,7 +1,6 @@
 /** Account metadata: its state, the commands that change it, and the directory that serializes them. */
 
 export { accountDocument, type RegionEndpoint } from './account-document.ts';
-export type { AccountLookups } from './account-view.ts';
 export {
   CLUSTER_VERSION,
   CLUSTER_VERSION_MIN,
@@ -25,7 +24,7 @@ export {
   STALENESS_MAX,
   STALENESS_MIN,
 } from './consistency-policy.ts';
-export type { AccountChange, Edits } from './directory/account-change.ts';
+export type { AccountChange } from './directory/account-change.ts';
 export type { Directory } from './directory/directory.ts';
 export {
   type AccountHistory,
@@ -34,8 +33,8 @@ export {
   stateAfter,
 } from './directory/directory-log.ts';
 export { DirectoryReplica, logAccount, loggedAccount } from './directory/directory-replica.ts';
-export { type EmbeddedDirectoryOptions, openEmbeddedDirectory } from './directory/embedded-directory.ts';
-export { type ConnectOptions, connectDirectory, serveDirectory } from './directory/remote-directory.ts';
+export { openEmbeddedDirectory } from './directory/embedded-directory.ts';
+export { connectDirectory, serveDirectory } from './directory/remote-directory.ts';
 export {
   DROPPED_DATABASE,
   DROPPED_KEEP_MS,
@@ -119,13 +118,12 @@ export type {
   PartitionRecord,
   Positions,
   PurgedName,
-  RegionPhase,
   RegionRecord,
   ScriptRecord,
   SplitRecord,
   Topology,
 } from './state.ts';
-export { type Hub, hubOf } from './topology/hub.ts';
+export { hubOf } from './topology/hub.ts';
 export { holdAllCommits } from './topology/quorum.ts';
 export { coordinatesOf, greatCircleLatency, isKnownRegion, REGION_NAMES } from './topology/region-map.ts';
 export { displayedRegionName, foldedRegionName, regionNameProblem } from './topology/region-name.ts';

@@ -324,9 +324,6 @@ export interface AccountState {
   readonly access?: Readonly<Record<string, AccessRecord>>;
 }
 
-/** Offer text on the wire, echoed through `replaceOffer`. */
-export type OfferBody = JsonObject;
-
 /** Where a region began to write after a planned failover. */
 export interface WriterTerm {
   readonly origin: Origin;

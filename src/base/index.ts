@@ -44,7 +44,7 @@ export {
   rounded,
   stringifyWithLongs,
 } from './long-integers.ts';
-export { fmix32, type Hash128, hashText, murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
+export { fmix32, hashText, murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
 export { NAME_HASH_SEED, NameStack, nextNameHash } from './name-stack.ts';
 export type { ObjectLocation } from './object-location.ts';
 export { sameSecret } from './same-secret.ts';

@@ -2,12 +2,11 @@
 export { type ClockSkew, joinSkews, type OnClockAhead, SKEW_MS_MIN } from './clock-skews.ts';
 export { HybridClock, type HybridTime, hybridTime, unixMs } from './hybrid-clock.ts';
 export { formatMergedToken, withoutLanes } from './merged-token.ts';
-export { type ClockReading, type ClockStatus, PeerClocks, READING_MS_MAX } from './peer-clocks.ts';
+export { type ClockReading, PeerClocks, READING_MS_MAX } from './peer-clocks.ts';
 export {
   formatSessionToken,
   joinSessionTokens,
   parseSessionTokens,
-  type SessionToken,
   tokenVersion,
   withoutEarlierGenerations,
 } from './session-token.ts';

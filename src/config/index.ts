@@ -19,10 +19,10 @@ export {
 } from './control-options.ts';
 export { COPY_OPTIONS, DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS, QUERY_OPTIONS } from './data-options.ts';
 export { environment, useUtc } from './environment.ts';
-export { type Environment, type Reading, readFlags, type Source } from './flags.ts';
+export { type Environment, readFlags } from './flags.ts';
 export { helpFor } from './help.ts';
 export { endpointUrl, managementUrl } from './management-url.ts';
 export { isObjectUrl, readObjectLocation } from './object-location.ts';
-export { flagOf, type Option, type OptionTable, type Values } from './option.ts';
+export { flagOf, type OptionTable, type Values } from './option.ts';
 export { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, WELL_KNOWN_KEY } from './options.ts';
-export { type Latency, readOptions, type StartOptions, type StartOptionsResult } from './start-options.ts';
+export { readOptions, type StartOptions } from './start-options.ts';

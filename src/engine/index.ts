@@ -14,10 +14,8 @@ export type { Peer } from './conflicts/conflict-barrier.ts';
 export {
   createForwarder,
   type Forwarder,
-  type ForwarderOptions,
   serveForwarding,
 } from './consistency/forwarding.ts';
-export type { CommitWait, LevelGate } from './consistency/level-gate.ts';
 export { checkIntendedContainer } from './consistency/request-gate.ts';
 export { createEngine, type EngineParts } from './create-engine.ts';
 export type {
@@ -46,11 +44,8 @@ export type {
   Resources,
   ResultHead,
   ScriptExecution,
-  ScriptResult,
-  Scripts,
   TriggerNames,
 } from './engine.ts';
-export type { EngineOptions } from './engine-options.ts';
 export { ResponseBudget } from './items/response-budget.ts';
 export type {
   Change,
@@ -58,13 +53,9 @@ export type {
   IdRange,
   Item,
   ItemTransaction,
-  ModelOperations,
   ModifyTarget,
   PartitionScope,
-  PathOrder,
   PutChange,
-  ReadManyRequest,
-  ReadManyResult,
   Retried,
   RetryRequest,
   RetryResult,
@@ -88,4 +79,4 @@ export { ShardServer } from './routing/shard-server.ts';
 export type { ShareReading, ShareRequest } from './throughput/share-protocol.ts';
 export { SharedBudgets } from './throughput/shared-budgets.ts';
 export type { ContainerConsumption, RegionUsage } from './throughput/usage.ts';
-export type { JointResult, JointScope, LogicalPartition, ReadSet } from './transaction-operations.ts';
+export type { JointResult, JointScope, ReadSet } from './transaction-operations.ts';

@@ -38,11 +38,10 @@ export {
 export { type PostingRange, RunCursor } from './postings/run-cursor.ts';
 export { RunMerger } from './postings/run-merger.ts';
 export { numberIn } from './postings/signed-numbers.ts';
-export { type CollationKeys, collationKeys } from './sorted/collation-keys.ts';
+export { collationKeys } from './sorted/collation-keys.ts';
 export {
   ALL_KEYS,
   complementOf,
-  holdsKey,
   intersectionOf,
   isPoint,
   type KeyIntervals,

@@ -10,7 +10,7 @@ export {
   verifyBlocks,
 } from './blob-blocks.ts';
 export { type BlobStore, createFileBlobStore } from './blob-store.ts';
-export { type FileLog, type FileLogOptions, hasFileLog, openFileLog } from './file-log.ts';
+export { type FileLog, hasFileLog, openFileLog } from './file-log.ts';
 export {
   ENTRY_BYTES_MAX,
   FencedError,

@@ -6,7 +6,6 @@ export { etagOf, type StoredPut } from '../merge/index.ts';
 export type { HeldItem } from './cache/item-cache.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
 export { extendChangeIndex, indexedLsn, latestTimeIn } from './changes/change-index.ts';
-export type { ChangesRequest } from './changes/change-scan.ts';
 export { writesBefore } from './changes/time-search.ts';
 export { readRetained } from './changes/write-search.ts';
 export {
@@ -20,7 +19,6 @@ export { writeCheckpoint } from './checkpoint/write-checkpoint.ts';
 export {
   type Change,
   decodeEntry,
-  type Entry,
   type EntryHead,
   encodeEntry,
   peekDot,
@@ -53,8 +51,8 @@ export {
   openConflicts,
 } from './read/open-conflicts.ts';
 export type { SourceView } from './read/partition-source.ts';
-export type { OpenedListener, PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
-export type { Intent, PutIntent, Stamp, WriteOutcome } from './write/intent.ts';
+export type { PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
+export type { Intent, PutIntent, Stamp } from './write/intent.ts';
 export { JointCommit } from './write/joint-commit.ts';
 export type { EarlierOutcome } from './write/retry-table.ts';
 export { Transaction, type TransactionOutcome, type TransactionOverlay } from './write/transaction.ts';

@@ -131,7 +131,6 @@ export {
   parseRid,
   permissionRid,
   RID_NUMBER_MAX,
-  type Rid,
   selfLink,
   userRid,
 } from './rid.ts';
@@ -162,7 +161,6 @@ export {
   throughputRate,
 } from './throughput.ts';
 export type {
-  ConflictResolutionPolicy,
   ContainerDefinition,
   EffectivePartitionKey,
   EpkRange,

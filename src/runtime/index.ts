@@ -3,7 +3,7 @@ export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustabl
 export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
 export { CLAIM_AWAITED, SpareTime } from './clock/spare-time.ts';
 export { BlockingFile, type FileStatus, watchFile } from './disk/blocking-file.ts';
-export type { Disk, DiskFile, Readers } from './disk/disk.ts';
+export type { Disk, DiskFile } from './disk/disk.ts';
 export { folderBytes } from './disk/folder-size.ts';
 export { isDiskFull, retryWhenFull } from './disk/full-disk.ts';
 export { GradualDeletion } from './disk/gradual-deletion.ts';
@@ -44,20 +44,17 @@ export {
   giveFolder,
   type Program,
   type ProgramOptions,
-  type SystemUser,
   startProgram,
 } from './process/programs.ts';
 export {
   listenToStarter,
   type StartThread,
   type Thread,
-  type ThreadListeners,
   threadStarter,
 } from './process/thread.ts';
 export {
   compileWasm,
   createWasmMemory,
-  type WasmMemory,
   type WasmModule,
 } from './process/wasm.ts';
 export { type Cancel, type Runtime, sleep } from './runtime.ts';
@@ -65,6 +62,4 @@ export { createClusterCertificate } from './tls/cluster-certificates.ts';
 export {
   type CertificateWithKey,
   createDevelopmentCertificates,
-  type DevelopmentCertificateOptions,
-  type DevelopmentCertificates,
 } from './tls/node-tls-certificates.ts';

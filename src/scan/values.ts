@@ -43,11 +43,6 @@ export function deepEqual(a: Json, b: Json): boolean {
   return names.every((name) => Object.hasOwn(b, name) && deepEqual(a[name] as Json, b[name] as Json));
 }
 
-/** `=` of the language: undefined when a side is, else deep equality. */
-export function equalValues(a: Value, b: Value): boolean | undefined {
-  return a === undefined || b === undefined ? undefined : deepEqual(a, b);
-}
-
 const ALIKE_PIECE = 1_024;
 
 /**

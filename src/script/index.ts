@@ -1,7 +1,7 @@
 /** The sandbox for user scripts, which can access only JavaScript built-ins and the host's calls. */
 export { createInProcessRunner } from './in-process-runner.ts';
-export { loadInstance, type ScriptInstance } from './sandbox.ts';
-export { createScriptPool, type ScriptPoolOptions } from './script-pool.ts';
+export { loadInstance } from './sandbox.ts';
+export { createScriptPool } from './script-pool.ts';
 export {
   type HostRequest,
   type HostResult,
@@ -9,7 +9,6 @@ export {
   SCRIPT_LIMITS,
   type ScriptHost,
   type ScriptKind,
-  type ScriptLimits,
   type ScriptOutcome,
   type ScriptRun,
   type ScriptRunner,

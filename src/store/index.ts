@@ -1,6 +1,6 @@
 /** The ordered key-value store for materialized views: its interface, and the store on disk. */
 export { openingBytes, storeBytes } from './disk-use.ts';
-export { destroyLevelStore, type LevelStoreOptions, openLevelStore } from './level-store.ts';
+export { destroyLevelStore, openLevelStore } from './level-store.ts';
 export { clearRange } from './range-clearing.ts';
 export { scanBatches } from './scan-batches.ts';
 export {
@@ -12,7 +12,6 @@ export {
   StoreFailedError,
   type StoreFiles,
   StoreLockedError,
-  StoreShortageError,
   type StoreSnapshot,
   StoreVersionError,
   type StoreWrite,

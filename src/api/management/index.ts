@@ -2,7 +2,6 @@
 
 export {
   BACKUP_SIGNER_HEADER,
-  type BackupEndpoint,
   dateOfBackupSignature,
   signBackupRequest,
 } from './backup-route.ts';
@@ -18,7 +17,6 @@ export type {
   LogGroupStatus,
   PartitionStatus,
   PeerMetrics,
-  RegionChanges,
   RegionMetrics,
   RegionStatus,
 } from './deployment.ts';

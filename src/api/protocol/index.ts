@@ -25,7 +25,6 @@ export {
   type ConnectionApi,
   type HttpApi,
   type NodeOutcome,
-  type RegionAddress,
   type Statement,
   StatementError,
   type StatementResult,

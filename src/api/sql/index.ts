@@ -5,4 +5,4 @@ export type { ClientOrigin } from './http/exchange.ts';
 export { createHttpRefusal, createRefusal } from './http/refusal.ts';
 export { sqlRequestKind } from './http/request-kind.ts';
 export { refuseReboundPage } from './http/web-pages.ts';
-export { createSqlApi, type SqlApi, type SqlApiOptions } from './sql-api.ts';
+export { createSqlApi, type SqlApi } from './sql-api.ts';

@@ -1,11 +1,11 @@
 /** BSON values: their order, their encodings and their form as items. */
 export { Collation, expandCollation, parseCollation } from './collation.ts';
 export { compareStrings, compareValues, isIdentical, keyOf, rankOf } from './compare.ts';
-export { compareNumbers, Decimal128, type Rounding } from './decimal128.ts';
+export { Decimal128, type Rounding } from './decimal128.ts';
 export { DEPTH_MAX, type DecodeBudget, decodeCommand, decodeDocument } from './decode.ts';
 export { receiveDocument } from './document-transcoder.ts';
 export { bsonSize, encodeDocument, heapSize } from './encode.ts';
-export { ISO_MS_MAX, parseExtendedJson, show, toExtendedJson, toTypedText } from './extended-json.ts';
+export { parseExtendedJson, show, toExtendedJson, toTypedText } from './extended-json.ts';
 export {
   ANNOTATION,
   annotationOf,
@@ -16,7 +16,6 @@ export {
   itemIdOf,
   itemPath,
   jsonOf,
-  STORED_DEPTH_MAX,
   toItem,
   toItemBytes,
   toItemText,
@@ -51,7 +50,6 @@ export {
   Regex,
   ScopedCode,
   Timestamp,
-  TYPE_CODES,
   type TypeName,
   toNumber,
   typeName,
