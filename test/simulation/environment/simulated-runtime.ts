@@ -21,12 +21,6 @@ const MOMENT_EVENTS_MAX = 1_000_000;
 const EVENTS_PER_TURN = 64;
 
 /**
- * What Node.js does between two callbacks: all promise jobs, then the search for unhandled rejections. The
- * public way there, a tick that a promise job asks for, takes a twentieth of a seed's time.
- */
-const { _tickCallback: runPromiseJobs } = process as unknown as { _tickCallback: () => void };
-
-/**
  * Time for a whole deployment in one process. Nothing happens between two events except promise jobs, and
  * these run to their end before the next event, and no product code under simulation waits for anything real.
  * So one seed always gives one story.
@@ -105,22 +99,23 @@ export class SimulatedRuntime {
    */
   run(options: { untilMs: number; isDone?: () => boolean }): Promise<void> {
     return new Promise((resolve, reject) => {
-      const turn = (): void => {
+      let [queued, isOver] = [0, false];
+      const step = (): void => {
+        if (isOver) return;
         try {
-          for (let left = EVENTS_PER_TURN; left > 0; left--) {
-            if (options.isDone?.() === true || !this.#step(options.untilMs)) {
-              resolve();
-              return;
-            }
-            runPromiseJobs();
-          }
+          isOver = options.isDone?.() === true || !this.#step(options.untilMs);
+          if (isOver) resolve();
+          else if (--queued === 0) queueTurn();
         } catch (error) {
+          isOver = true;
           reject(error);
-          return;
         }
-        setImmediate(turn);
       };
-      setImmediate(turn);
+      // Between two immediates, Node.js runs all promise jobs and reports unhandled rejections.
+      const queueTurn = (): void => {
+        for (; queued < EVENTS_PER_TURN; queued++) setImmediate(step);
+      };
+      queueTurn();
     });
   }
 
