@@ -1,4 +1,3 @@
-import type { JsonObject } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import type { Fence } from '../merge/index.ts';
