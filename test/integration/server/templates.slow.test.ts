@@ -55,7 +55,7 @@ test.each([
 ])('the %s template deploys, and a second run changes nothing', async (api, count) => {
   const { ask, read, deploy } = await start();
   const file = readFileSync(
-    new URL(`../../../conformance/az/templates/${api}.json`, import.meta.url),
+    new URL(`../../../conformance/external/az/templates/${api}.json`, import.meta.url),
     'utf8',
   );
   // As the Azure CLI sends it.
