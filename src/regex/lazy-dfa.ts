@@ -14,10 +14,13 @@ export interface DfaState {
 }
 
 export const ASCII_SIZE = 128;
-/** Memory in words of 8 bytes: of all states together, an empty state, a thread, and an entry of a map. */
-const WORDS_MAX = 1 << 20;
+/**
+ * Memory in words of 8 bytes: of all states together, an empty state, a thread, and an entry of a map.
+ * The longest counted repeat, as in `\w{1,1000}@`, must fit: it has 1,000 states of up to 1,000 threads.
+ */
+const WORDS_MAX = 1 << 21;
 const WORDS_OF_STATE = ASCII_SIZE + 40;
-const WORDS_OF_THREAD = 8;
+const WORDS_OF_THREAD = 2;
 const WORDS_OF_ENTRY = 5;
 /** What finding or making a state costs for each thread, and besides. */
 const STEPS_OF_THREAD = 4;
@@ -30,6 +33,8 @@ export class LazyDfa {
   overflows = 0;
   readonly nfa: Nfa;
   readonly #states = new Map<string | number, DfaState>();
+  /** By instruction. States share these, so a thread costs a state only a reference and a part of its key. */
+  readonly #threads = new Map<number, Thread>();
   #words = 0;
 
   constructor(nfa: Nfa) {
@@ -44,12 +49,19 @@ export class LazyDfa {
     let state = this.#states.get(key);
     if (state === undefined) {
       const isIdle = threads.every(({ start }) => start < 0);
-      state = { threads, before, isIdle, ascii: new Array(ASCII_SIZE), others: new Map() };
+      const shared = threads.map((thread) => this.#share(thread));
+      state = { threads: shared, before, isIdle, ascii: new Array(ASCII_SIZE), others: new Map() };
       this.#states.set(key, state);
       this.#words += WORDS_OF_STATE + WORDS_OF_THREAD * threads.length;
       this.nfa.steps += STEPS_OF_STATE;
     }
     return state;
+  }
+
+  #share(thread: Thread): Thread {
+    const shared = this.#threads.get(thread.at.id) ?? thread;
+    this.#threads.set(thread.at.id, shared);
+    return shared;
   }
 
   /** Computes a transition that `state` does not have yet. */

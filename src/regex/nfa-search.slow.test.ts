@@ -165,6 +165,14 @@ describe('work', () => {
     expect([...found]).toEqual([{ start: 1_100_000, groups: ['user-12345'] }]);
   });
 
+  test('the longest counted repeat stays in the DFA', () => {
+    const search = new NfaSearch(compile('\\w{1,1000}@'), `${'0123456789abcdef'.repeat(20_000)} @`);
+    const { pieces, value } = piecesOf(search.test());
+    expect(value).toBe(false);
+    // The NFA would take 2,000 steps for each character, or 150,000 pieces.
+    expect(pieces).toBeLessThan(2_000);
+  });
+
   test('a large pattern pays for all threads of each character', () => {
     const search = new NfaSearch(compile(`${'(?:a?){1000}'.repeat(10)}[cd]`), `${'a'.repeat(100)}c`);
     const { pieces, value } = piecesOf(search.find(0));
