@@ -26,6 +26,7 @@ const SHORT_PAUSE_MS_MAX = 1000;
 export class StoreRecovery {
   readonly #options: StoreRecoveryOptions;
   #failedAtMs = Number.NEGATIVE_INFINITY;
+  #isRebuildDue = false;
 
   constructor(options: StoreRecoveryOptions) {
     this.#options = options;
@@ -37,7 +38,10 @@ export class StoreRecovery {
     if (reason instanceof StoreFailedError && isDiskFull(reason)) return 'await room';
     if (reason instanceof SeedsReadyError) return 'reopen';
     if (reason instanceof ViewsForgetfulError || reason instanceof StoreDamagedError) {
-      logger.error(`region ${region}: ${reason.message}; rebuilding the store from the log`);
+      // Every request and job that was using the store reports the same damage.
+      if (!this.#isRebuildDue)
+        logger.error(`region ${region}: ${reason.message}; rebuilding the store from the log`);
+      this.#isRebuildDue = true;
       return 'rebuild';
     }
     logger.error(`region ${region} failed: ${stackOf(reason)}`);
@@ -48,6 +52,7 @@ export class StoreRecovery {
   async open<T>(remedy: StoreRemedy, use: (store: Store) => Promise<T>): Promise<T> {
     const { logger, region, path, openStore } = this.#options;
     if (this.#mustRebuild(remedy)) await destroyLevelStore(path);
+    this.#isRebuildDue = false;
     try {
       return await use(await openStore());
     } catch (error) {
