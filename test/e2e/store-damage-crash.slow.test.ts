@@ -10,7 +10,6 @@ import { LAUNCH, manage, type Ready, ServerProcess } from './kit/server-process.
 import { SqlClient } from './kit/sql-client.ts';
 
 const KEPT = '/dbs/d/colls/kept/docs';
-const DROPPED = '/dbs/d/colls/dropped';
 const IDS = Array.from({ length: 40 }, (_, n) => `item${n}`);
 const REBUILT = /the store cannot be opened \(table \d+\.ldb is damaged: .*\); rebuilding it from the log/g;
 const LATE_DAMAGE = { NODE_OPTIONS: `--import=${new URL('kit/late-damage.mjs', import.meta.url)}` };
@@ -44,14 +43,13 @@ async function initCluster(): Promise<string[]> {
   return ['node', '--log=file', `--advertise=${address}`, `--cluster=${own.data}/cluster/A.json`];
 }
 
-/** Each shard gets enough of `dropped` for its deletion to start a compaction. */
+/** Tables need several blocks, so that an undamaged one follows the damaged one. */
 async function fill({ client }: Running): Promise<void> {
   await expect.poll(async () => (await client.ask('GET', '/dbs')).status).toBe(200);
-  for (const container of ['kept', 'dropped']) await client.makeContainer('d', container, 20_000);
+  await client.makeContainer('d', 'kept', 20_000);
   for (const id of IDS) {
-    const filler = randomBytes(300_000).toString('base64');
-    expect((await client.create(KEPT, id, { balance: id.length })).status).toBe(201);
-    expect((await client.create(`${DROPPED}/docs`, id, { filler })).status).toBe(201);
+    const filler = randomBytes(8_000).toString('base64');
+    expect((await client.create(KEPT, id, { balance: id.length, filler })).status).toBe(201);
   }
 }
 
@@ -68,23 +66,15 @@ function lastStore(): string {
   return join(own.data, stores.sort((a, b) => a.length - b.length).at(-1));
 }
 
-/** By the names of late-damage.mjs: the signal that the harm raises, and requests that make LevelDB meet it. */
-const HARMS = {
-  truncate: {
-    signal: 'SIGBUS',
-    async provoke(client: SqlClient) {
-      for (const { value } of await Promise.allSettled(IDS.map((id) => client.read(KEPT, id)))) {
-        if (value?.status === 200) expect(value.json.balance).toBe(value.json.id.length);
-        else
-          expect([undefined, 408, 503], 'a lost connection or a retriable status').toContain(value?.status);
-      }
-    },
-  },
-  misorder: {
-    signal: 'SIGABRT',
-    provoke: async (client: SqlClient) => expect((await client.ask('DELETE', DROPPED)).status).toBe(204),
-  },
-};
+/** The harms of late-damage.mjs, and the signal that each raises. */
+const SIGNALS = { truncate: 'SIGBUS', misorder: 'SIGABRT' };
+
+async function readWhileHarmed({ client }: Running): Promise<void> {
+  for (const { value } of await Promise.allSettled(IDS.map((id) => client.read(KEPT, id)))) {
+    if (value?.status === 200) expect(value.json.balance).toBe(value.json.id.length);
+    else expect([undefined, 408, 503], 'a lost connection or a retriable status').toContain(value?.status);
+  }
+}
 
 async function startAgain({ server }: Running, signal: string, args: string[]): Promise<Running> {
   await expect.poll(() => Promise.race([server.exited, 'running'])).toEqual({ code: null, signal });
@@ -108,7 +98,7 @@ describe.runIf(process.platform === 'linux').each([
   ['a worker', () => ['start', '--regions=A', '--workers=2'], awaitWorker],
   ["a cluster's node", initCluster, startAgain],
 ])('%s', (_, prepare, recover) => {
-  test.each(Object.keys(HARMS))('that the harm "%s" has ended rebuilds its store once', async (harm) => {
+  test.each(Object.keys(SIGNALS))('that the harm "%s" has ended rebuilds its store once', async (harm) => {
     const args = await prepare();
     const first = await start(args);
     await fill(first);
@@ -122,8 +112,8 @@ describe.runIf(process.platform === 'linux').each([
       .poll(async () => (await doomed.client.ask('POST', '/dbs', { body: { id: 'e' } })).status)
       .toBe(201);
     writeFileSync(`${lastStore()}.${harm}`, '');
-    await HARMS[harm].provoke(doomed.client);
-    const recovered = await recover(doomed, HARMS[harm].signal, args);
+    await readWhileHarmed(doomed);
+    const recovered = await recover(doomed, SIGNALS[harm], args);
     await expectItems(recovered);
     expect((await recovered.client.create(KEPT, 'later')).status).toBe(201);
     expect((await recovered.server.stop()).code).toBe(0);

@@ -12,22 +12,31 @@ function raiseFirstKey(table) {
   writeFileSync(table, content, { flag: 'r+' });
 }
 
-/** Before each call of LevelDB's `method`, harms the tables if a test has asked for it and `isDue` holds. */
-function before(method, name, harm, isDue = () => true) {
-  const original = ClassicLevel.prototype[method];
-  ClassicLevel.prototype[method] = function (...args) {
-    const request = `${this.location}.${name}`;
-    if (existsSync(request) && isDue(...args)) {
-      rmSync(request);
-      for (const file of readdirSync(this.location))
-        if (file.endsWith('.ldb')) harm(join(this.location, file));
-    }
-    return original.apply(this, args);
-  };
+function harmTables({ location }, harm) {
+  for (const file of readdirSync(location)) if (file.endsWith('.ldb')) harm(join(location, file));
 }
 
-// A mapped page that is gone raises SIGBUS, as an unreadable sector does.
-before('getSync', 'truncate', (table) => truncateSync(table, 0));
+const HARMS = {
+  // A mapped page that is gone raises SIGBUS, as an unreadable sector does.
+  truncate: (level) => harmTables(level, (table) => truncateSync(table, 0)),
+  // A compaction aborts on a key that sorts before its predecessor. LevelDB may start one after any lookup.
+  async misorder(level) {
+    const [from, to, options] = [Buffer.of(0), Buffer.of(1), { keyEncoding: 'buffer' }];
+    // No record has these keys. Their tombstones make the compaction rewrite every table.
+    for (const key of [from, to]) await level.del(key, options);
+    harmTables(level, raiseFirstKey);
+    await level.compactRange(from, to, options);
+  },
+};
 
-// A compaction aborts on a key that sorts before its predecessor.
-before('compactRange', 'misorder', raiseFirstKey, (from, to) => Buffer.compare(from, to) < 0);
+// A spy on the public method that the store calls right after it has verified a lookup's blocks.
+const { getSync } = ClassicLevel.prototype;
+ClassicLevel.prototype.getSync = function (...args) {
+  for (const [name, harm] of Object.entries(HARMS)) {
+    const request = `${this.location}.${name}`;
+    if (!existsSync(request)) continue;
+    rmSync(request);
+    void harm(this);
+  }
+  return getSync.apply(this, args);
+};
