@@ -123,9 +123,9 @@ export class DataDirectoryError extends Error {
 
 /**
  * 2: resources may have a model, and logs may be trimmed. 3: partitions may move.
- * 4: log entries may hold retry records and merging upserts.
+ * 4: log entries may hold retry records and merging upserts. 5: the account has cluster version 2.
  */
-const FORMAT = 4;
+const FORMAT = 5;
 
 /** A folder that exists while a restore fills the directory. */
 const RESTORING = 'unfinished-orrery-restore';
