@@ -69,7 +69,7 @@ async function runSuites() {
 
 const { budgetSeconds, beside } = TIERS[tier];
 console.log(
-  `The ${tier} tier should take under ${budgetSeconds / 60} minutes. Its full output goes to ${folder}.`,
+  `The ${tier} tier has a budget of ${budgetSeconds / 60} minutes. Its full output goes to ${folder}.`,
 );
 if (tier === 'quick') console.log('It leaves out the slow tier: npm run test:slow');
 if (await run(BUILD)) await Promise.all([runSuites(), run(beside, constants.priority.PRIORITY_BELOW_NORMAL)]);
