@@ -50,6 +50,19 @@ jobs:
       - run: npm ci
       - run: npm run test:external all -- "$RUNNER_TEMP/data"
 
+  seeds:
+    name: Full simulator seeds
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v4.2.2
+      - uses: actions/setup-node@v4.4.0
+        with:
+          node-version: 24
+          cache: npm
+      - run: npm ci
+      - run: npm run sim -- --seeds 500 --from 10000000
+
   coverage:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
