@@ -148,7 +148,7 @@ describe('a region', () => {
     expect(await statusOf('One')).toBe(401);
   });
 
-  test('that is killed answers requests under way with 503, and takes part in nothing more', async () => {
+  test('that is killed answers a write under way with 408 and a read with 503, and takes part in nothing more', async () => {
     const container = { id: 'c', partitionKey: { paths: ['/pk'], kind: 'Hash', version: 2 } };
     expect(await ask('One', 'POST', '/dbs', { body: { id: 'd' } })).toBe(201);
     expect(await ask('One', 'POST', '/dbs/d/colls', { body: container })).toBe(201);
@@ -162,7 +162,7 @@ describe('a region', () => {
     const reading = ask('One', 'GET', '/dbs/d/colls/c/docs/i', { headers });
     expect(await isWaiting(writing)).toBe(true);
     await deployment.kill('One');
-    expect(await Promise.all([writing, reading])).toEqual([503, 503]);
+    expect(await Promise.all([writing, reading])).toEqual([408, 503]);
     // What the dead region's objects still do when their wait is over must reach nobody.
     await new Promise((resolve) => setTimeout(resolve, 1_200));
     expect(fatal).toEqual([]);

@@ -39,7 +39,7 @@ import { UniqueKeyChanges } from './unique/key-changes.ts';
 import { AppliedPosition } from './write/applied-position.ts';
 import { cascadedDeletesOf, endSuppressedBy } from './write/cascaded-deletes.ts';
 import type { Delivery } from './write/delivery.ts';
-import { DurableLog } from './write/durable-log.ts';
+import { DurableLog, interruptedAppend } from './write/durable-log.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import { KeyWatches } from './write/key-watches.ts';
 import { draftedChanges, type EntryStamp, expiryChanges, intendedOperation } from './write/put-operation.ts';
@@ -359,7 +359,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
         return outcome;
       },
       (error: unknown) => {
-        if (this.#ended !== undefined) throw this.#ended;
+        if (this.#ended !== undefined) throw interruptedAppend(this.#ended);
         // Memory is now ahead of a log that will not follow: only opening anew can mend that.
         this.#options.onBroken(error);
         throw error;

@@ -49,13 +49,20 @@ export interface RegionApisOptions
 /** The Table API's response when no region can take the request. */
 export const UNAVAILABLE = odataError(503, 'ServerBusy', 'The region is not serving requests.');
 
+/** Its response to a write that the region had begun when it stopped. */
+const INTERRUPTED = odataError(
+  500,
+  'OperationTimedOut',
+  'The region stopped; whether the write took effect is unknown.',
+);
+
 const TTL_CHECK_MS = 5000;
 
 export class RegionApis {
   readonly #options: RegionApisOptions;
   readonly #apis = new Map<ApiName, Api | Promise<void>>();
   readonly #connections = new Set<GatedConnection>();
-  readonly #requests = new Slots<(response: HttpResponse) => void>();
+  readonly #requests = new Slots<() => void>();
   readonly #nodeCalls = new Slots<(outcome: NodeOutcome) => void>();
   #keys: { readonly source: AccountKeys; readonly list: readonly ApiKey[] } | undefined;
   #isClosed = false;
@@ -85,7 +92,8 @@ export class RegionApis {
 
   handle(name: ApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
     const counted = (response: HttpResponse): HttpResponse => {
-      if (response === UNAVAILABLE) this.#options.unserved?.count(tableRequestKind(request));
+      if (response === UNAVAILABLE || response === INTERRUPTED)
+        this.#options.unserved?.count(tableRequestKind(request));
       return response;
     };
     const response = this.#handle(name, request);
@@ -97,7 +105,12 @@ export class RegionApis {
       return odataError(403, 'AuthorizationFailure', firewallMessage(request.peer));
     const api = this.#enter(name);
     if (api === undefined) return UNAVAILABLE;
-    if (api instanceof Promise) return this.#untilClosed(api.then(() => this.#handle(name, request)));
+    const failure = request.method === 'GET' ? UNAVAILABLE : INTERRUPTED;
+    if (api instanceof Promise)
+      return this.#untilClosed(
+        api.then(() => this.#handle(name, request)),
+        failure,
+      );
     assert('handle' in api, 'only an API over HTTP gets requests');
     try {
       if (this.#options.isKeyPublic) refuseReboundPage(request);
@@ -105,7 +118,7 @@ export class RegionApis {
       return odataError(403, 'AuthorizationFailure', (error as DatabaseError).message);
     }
     const response = api.handle(request);
-    return response instanceof Promise ? this.#untilClosed(response) : response;
+    return response instanceof Promise ? this.#untilClosed(response, failure) : response;
   }
 
   readonly runStatement = async (name: string, statement: Statement): Promise<StatementResult> => {
@@ -171,21 +184,21 @@ export class RegionApis {
     this.#cancelTtlCheck?.();
     for (const connection of this.#connections) void connection.onShutdown();
     for (const connection of this.#connections) connection.close();
-    for (const respond of this.#requests.drain()) respond(UNAVAILABLE);
+    for (const giveUp of this.#requests.drain()) giveUp();
     for (const end of this.#nodeCalls.drain()) end('unknown');
     for (const api of this.#apis.values()) if (!(api instanceof Promise)) api.close();
     this.#apis.clear();
   }
 
-  #untilClosed(pending: Promise<HttpResponse>): Promise<HttpResponse> {
+  #untilClosed(pending: Promise<HttpResponse>, failure: HttpResponse): Promise<HttpResponse> {
     return new Promise((resolve) => {
-      const slot = this.#requests.add(resolve);
+      const slot = this.#requests.add(() => resolve(failure));
       const respond = (response: HttpResponse) => {
         this.#requests.remove(slot);
         resolve(response);
       };
       pending.then(respond, (error: unknown) => {
-        respond(UNAVAILABLE);
+        respond(failure);
         this.#options.onFault(error);
       });
     });

@@ -1,5 +1,13 @@
 import { type AccountState, type Directory, isGone, regionGone } from '../account/index.ts';
-import { createRefusal, type SqlApi, sqlRequestKind } from '../api/sql/index.ts';
+import {
+  createHttpRefusal,
+  createInterruptedRefusal,
+  createRefusal,
+  createRegionDownRefusal,
+  type Refusal,
+  type SqlApi,
+  sqlRequestKind,
+} from '../api/sql/index.ts';
 import { Slots } from '../base/index.ts';
 import type { UnservedRequests } from '../engine/index.ts';
 import type { HttpHandler, HttpRefusal, HttpRequest, HttpResponse, Runtime } from '../runtime/index.ts';
@@ -14,7 +22,7 @@ interface RegionGateOptions {
 /** The NoSQL API of one opening of the region. */
 interface Target {
   readonly api: SqlApi;
-  /** For each request in flight, the function that answers it with 503. */
+  /** For each request in flight, the function that answers it if the region is killed. */
   readonly waiting: Slots<() => void>;
   hasStoreFailed: boolean;
 }
@@ -25,6 +33,9 @@ export class RegionGate {
   isAdmitted = false;
   readonly #options: RegionGateOptions;
   readonly #turnAway: HttpHandler;
+  readonly #refuseMalformed: (status: HttpRefusal) => HttpResponse;
+  readonly #down: Refusal;
+  readonly #interrupted: Refusal;
   #target: Target | undefined;
   #paused: { readonly ended: Promise<void>; readonly end: () => void } | undefined;
   #seen: { readonly state: AccountState; readonly isGone: boolean } | undefined;
@@ -32,6 +43,9 @@ export class RegionGate {
   constructor(options: RegionGateOptions) {
     this.#options = options;
     this.#turnAway = createRefusal(options.runtime, regionGone(options.region));
+    this.#refuseMalformed = createHttpRefusal(options.runtime);
+    this.#down = createRegionDownRefusal(options.runtime, `The region '${options.region}' is not running.`);
+    this.#interrupted = createInterruptedRefusal(options.runtime, this.#down);
   }
 
   open(api: SqlApi): void {
@@ -43,7 +57,7 @@ export class RegionGate {
     this.#target = undefined;
   }
 
-  /** Also answers the requests in flight, and the paused ones, with 503. */
+  /** Also answers the requests in flight and the paused ones. A write in flight gets 408, the others 503. */
   abandon(): void {
     const waiting = this.#target?.waiting;
     this.close();
@@ -88,7 +102,7 @@ export class RegionGate {
   };
 
   readonly refuse = (status: HttpRefusal): HttpResponse =>
-    this.#target?.api.refuse(status) ?? this.#unavailable();
+    this.#target?.api.refuse(status) ?? this.#refuseMalformed(status);
 
   #retryable(request: HttpRequest, target: Target, response: HttpResponse): HttpResponse {
     return response.status === 500 && target.hasStoreFailed ? this.#fail(request) : response;
@@ -110,7 +124,7 @@ export class RegionGate {
       let isAbandoned = false;
       const slot = waiting.add(() => {
         isAbandoned = true;
-        resolve(this.#fail(request));
+        resolve(this.#fail(request, this.#interrupted));
       });
       void answer.then((response) => {
         if (isAbandoned) return;
@@ -127,14 +141,8 @@ export class RegionGate {
     return this.#seen.isGone;
   }
 
-  #fail(request: HttpRequest): HttpResponse {
+  #fail(request: HttpRequest, refusal = this.#down): HttpResponse {
     this.#options.unserved.count(sqlRequestKind(request));
-    return this.#unavailable();
-  }
-
-  #unavailable(): HttpResponse {
-    const message = `The region '${this.#options.region}' is not running.`;
-    const body = JSON.stringify({ code: 'ServiceUnavailable', message });
-    return { status: 503, headers: ['content-type', 'application/json'], body };
+    return refusal(request);
   }
 }

@@ -2,7 +2,13 @@
 export { directMode } from './direct/direct-connection.ts';
 export type { AccountKeys } from './http/authentication.ts';
 export type { ClientOrigin } from './http/exchange.ts';
-export { createHttpRefusal, createRefusal } from './http/refusal.ts';
-export { sqlRequestKind } from './http/request-kind.ts';
+export {
+  createHttpRefusal,
+  createInterruptedRefusal,
+  createRefusal,
+  createRegionDownRefusal,
+  type Refusal,
+} from './http/refusal.ts';
+export { isReadOnly, sqlRequestKind } from './http/request-kind.ts';
 export { refuseReboundPage } from './http/web-pages.ts';
 export { createSqlApi, type SqlApi } from './sql-api.ts';

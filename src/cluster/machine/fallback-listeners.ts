@@ -1,8 +1,7 @@
 import { type Directory, findRegion, isGone, regionGone } from '../../account/index.ts';
-import { createRefusal, sqlRequestKind } from '../../api/sql/index.ts';
+import { createRefusal, createRegionDownRefusal, sqlRequestKind } from '../../api/sql/index.ts';
 import { type ApiListeners, type ApiListenOptions, listenApis } from '../../deployment/index.ts';
 import { UnservedRequests } from '../../engine/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
 import type { HttpHandler, HttpListener, Runtime } from '../../runtime/index.ts';
 
 export interface FallbackListenersOptions {
@@ -73,8 +72,7 @@ export class FallbackListeners {
   #refusalOf(region: string): HttpHandler {
     const { runtime, directory } = this.#options;
     const gone = createRefusal(runtime, regionGone(region));
-    const message = `The region '${region}' is not running.`;
-    const down = createRefusal(runtime, new DatabaseError('ServiceUnavailable', message));
+    const down = createRegionDownRefusal(runtime, `The region '${region}' is not running.`);
     return (request) => {
       // The region may be taken offline, or out of the account, while it is down.
       if (isGone(directory.state, region)) return gone(request);

@@ -1,6 +1,6 @@
 import { type AccountState, regionGone } from '../../account/index.ts';
 import { type ApiName, odataError, tableRequestKind } from '../../api/protocol/index.ts';
-import { createRefusal, sqlRequestKind } from '../../api/sql/index.ts';
+import { createRefusal, createRegionDownRefusal, isReadOnly, sqlRequestKind } from '../../api/sql/index.ts';
 import type { ApiPorts, ApiTarget } from '../../deployment/index.ts';
 import type { UnservedRequests } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -63,10 +63,7 @@ export class ClientRouter {
     const { runtime, region, isGone } = options;
     this.#options = options;
     const gone = createRefusal(runtime, regionGone(region));
-    const down = createRefusal(
-      runtime,
-      new DatabaseError('ServiceUnavailable', `No node serves the region '${region}' now.`),
-    );
+    const down = createRegionDownRefusal(runtime, `No node serves the region '${region}' now.`);
     this.#unavailable = { sql: (request) => (isGone() ? gone : down)(request), table: () => UNAVAILABLE };
     this.#timedOut = {
       sql: createRefusal(runtime, new DatabaseError('RequestTimeout', INTERRUPTED)),
@@ -196,7 +193,7 @@ export class ClientRouter {
 
   /** Clients repeat a request after 503, so a write that may have been applied must not get one. */
   #interrupted(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
-    const isRead = request.method === 'GET' || (api === 'sql' && sqlRequestKind(request) === 'read');
+    const isRead = request.method === 'GET' || (api === 'sql' && isReadOnly(request));
     return (isRead ? this.#unavailable : this.#timedOut)[api](request);
   }
 }

@@ -1,9 +1,20 @@
 import type { Dot, Origin, VersionVector } from '../../causality/index.ts';
-import type { DatabaseError } from '../../errors/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { Positions } from '../changes/positions.ts';
 import type { Position } from '../codec/record.ts';
 import { Waiters, type Waiting } from './waiters.ts';
+
+/**
+ * The error of a write whose append was under way when its partition ended for `reason`. The entry may be
+ * durable, so the write must not get an error after which callers repeat it.
+ */
+export function interruptedAppend(reason: DatabaseError): DatabaseError {
+  if (reason.code === 'OwnerNotFound') return reason;
+  return new DatabaseError('RequestTimeout', `${reason.message} Whether the write took effect is unknown.`, {
+    cause: reason,
+  });
+}
 
 /** How far a partition's log is durable, what is in flight behind that, and who waits for it. */
 export class DurableLog {

@@ -1,4 +1,10 @@
-import { createHttpRefusal, createRefusal, sqlRequestKind } from '../../api/sql/index.ts';
+import {
+  createHttpRefusal,
+  createInterruptedRefusal,
+  createRefusal,
+  createRegionDownRefusal,
+  sqlRequestKind,
+} from '../../api/sql/index.ts';
 import type { UnservedRequests } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type HttpHandler, HttpProxy, type HttpRequest, type Runtime } from '../../runtime/index.ts';
@@ -30,14 +36,8 @@ export function createGlobalEndpoint(options: GlobalEndpointOptions): GlobalEndp
   const { runtime, regionPort } = options;
   const host = LOOPBACK_OF_WILDCARD[options.host] ?? options.host;
   const proxy = new HttpProxy();
-  const unavailable = createRefusal(runtime, new DatabaseError('ServiceUnavailable', 'No region answers.'));
-  const interrupted = createRefusal(
-    runtime,
-    new DatabaseError(
-      'RequestTimeout',
-      'The region stopped answering; whether a write took effect is unknown.',
-    ),
-  );
+  const unavailable = createRegionDownRefusal(runtime, 'No region answers.');
+  const interrupted = createInterruptedRefusal(runtime, unavailable);
   // Only a frame of direct mode can hold such a value.
   const unforwardable = createRefusal(
     runtime,
@@ -54,10 +54,7 @@ export function createGlobalEndpoint(options: GlobalEndpointOptions): GlobalEndp
     if (port === undefined) return fail(unavailable);
     return proxy.forward(request, { host, port }).catch((error: { readonly code?: string }) => {
       if (error.code === 'ERR_INVALID_CHAR') return unforwardable(request);
-      // Clients repeat a request after 503, so a write that may have been applied must not get one.
-      const hadNoEffect =
-        request.method === 'GET' || sqlRequestKind(request) === 'read' || error.code === 'ECONNREFUSED';
-      return fail(hadNoEffect ? unavailable : interrupted);
+      return fail(error.code === 'ECONNREFUSED' ? unavailable : interrupted);
     });
   };
   return {

@@ -1,14 +1,31 @@
 import { DatabaseError } from '../../../errors/index.ts';
-import type { HttpHandler, HttpRefusal, HttpRequest, HttpResponse, Runtime } from '../../../runtime/index.ts';
+import type { HttpRefusal, HttpRequest, HttpResponse, Runtime } from '../../../runtime/index.ts';
 import { ActivityIds } from './activity-ids.ts';
 import { failureResponse, refusalResponse } from './failure.ts';
-import { isQuery, isQueryPlan } from './query-request.ts';
+import { isReadOnly } from './request-kind.ts';
+
+export type Refusal = (request: HttpRequest) => HttpResponse;
 
 /** Answers every request with `error`: for endpoints behind which there is no region. */
-export function createRefusal(runtime: Runtime, error: DatabaseError): HttpHandler {
+export function createRefusal(runtime: Runtime, error: DatabaseError): Refusal {
   const activityIds = new ActivityIds(runtime);
   return (request) =>
     failureResponse({ activityId: activityIds.next(), target: request.target }, redirecting(request, error));
+}
+
+/** Answers the requests that a region has not touched, because it is down. Clients repeat them elsewhere. */
+export function createRegionDownRefusal(runtime: Runtime, message: string): Refusal {
+  return createRefusal(runtime, new DatabaseError('RegionDown', message));
+}
+
+/**
+ * Answers the requests that a region had begun when it went down. Clients repeat a request after 503, so a
+ * write, which may have taken effect, gets 408.
+ */
+export function createInterruptedRefusal(runtime: Runtime, regionDown: Refusal): Refusal {
+  const message = 'The region stopped answering; whether a write took effect is unknown.';
+  const unknownOutcome = createRefusal(runtime, new DatabaseError('RequestTimeout', message));
+  return (request) => (isReadOnly(request) ? regionDown : unknownOutcome)(request);
 }
 
 /**
@@ -17,8 +34,7 @@ export function createRefusal(runtime: Runtime, error: DatabaseError): HttpHandl
  */
 export function redirecting(request: HttpRequest, error: unknown): unknown {
   if (!(error instanceof DatabaseError) || error.code !== 'RegionGone') return error;
-  const isRead = ['GET', 'HEAD'].includes(request.method) || isQuery(request) || isQueryPlan(request);
-  return isRead ? error : new DatabaseError('WriteForbidden', error.message);
+  return isReadOnly(request) ? error : new DatabaseError('WriteForbidden', error.message);
 }
 
 /** Answers malformed and oversized requests in the protocol's form, for a listener outside a region. */
