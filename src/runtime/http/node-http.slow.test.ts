@@ -582,3 +582,15 @@ test('without the fast path, closing does not wait for a silent TLS client', asy
   await Promise.all([listener.close(), once(client, 'close')]);
   expect(client.destroyed).toBe(true);
 });
+
+test.each([
+  [['h2'], false],
+  [['h2', 'http/1.1'], 'http/1.1'],
+])('a TLS client that offers %j negotiates %s, and is served HTTP/1.1', async (ALPNProtocols, chosen) => {
+  const { port } = await listen();
+  const socket = tlsConnect({ port, host: 'localhost', ca: authority.cert, ALPNProtocols });
+  await once(socket, 'secureConnect');
+  expect(socket.alpnProtocol).toBe(chosen);
+  socket.write('GET / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n');
+  expect((await socket.toArray()).join('')).toMatch(/^HTTP\/1.1 200/);
+});

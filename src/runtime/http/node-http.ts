@@ -23,6 +23,8 @@ import { SecondConnections } from './second-connections.ts';
  */
 
 const TLS_HANDSHAKE = 0x16;
+/** How a ClientHello lists HTTP/1.1 among its application protocols (ALPN). */
+const ALPN_HTTP1 = Buffer.from('\x08http/1.1');
 const HEADER_BYTES_MAX = 128 * 1024;
 const FIRST_BYTE_MS = 60_000;
 /** How long `close` waits for clients that do not read their answers. */
@@ -44,7 +46,8 @@ const accepted = new WeakSet<object>();
 class NodeHttpListener {
   readonly #options: HttpListenOptions;
   readonly #server: Server;
-  #tls: TlsServer | undefined;
+  /** By whether they negotiate HTTP/1.1. */
+  readonly #tls = new Map<boolean, TlsServer>();
   readonly #plain: PlainConnections;
   readonly #second: SecondConnections;
   readonly #accept: (socket: Socket) => void;
@@ -94,14 +97,20 @@ class NodeHttpListener {
       behindProxies(options.proxies, (socket) => this.#greet(socket)),
     );
     if (options.tls === undefined || accepted.has(options.tls)) return;
-    this.#tlsServer();
+    this.#tlsServer(true);
     accepted.add(options.tls);
   }
 
-  #tlsServer(): TlsServer {
-    if (this.#tls !== undefined) return this.#tls;
+  /**
+   * A server with ALPN aborts the handshake of a client that offers only `h2`. Without ALPN the handshake
+   * succeeds, and that client falls back to HTTP/1.1.
+   */
+  #tlsServer(negotiates: boolean): TlsServer {
+    const known = this.#tls.get(negotiates);
+    if (known !== undefined) return known;
     const options = this.#options;
-    this.#tls = createTlsServer({ ...options.tls, ALPNProtocols: ['http/1.1'] }, (socket) => {
+    const alpn = negotiates ? { ALPNProtocols: ['http/1.1'] } : {};
+    const server = createTlsServer({ ...options.tls, ...alpn }, (socket) => {
       inheritClient(socket, this.#greeting.get(peerOf(socket)));
       this.#greeting.delete(peerOf(socket));
       this.#watchForAbandonment(socket);
@@ -109,8 +118,9 @@ class NodeHttpListener {
       if (options.fastPath === false || options.secondProtocol !== undefined) this.#greet(socket);
       else this.#accept(socket);
     });
-    this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
-    return this.#tls;
+    server.on('tlsClientError', (_error, socket) => socket.destroy());
+    this.#tls.set(negotiates, server);
+    return server;
   }
 
   listen(): Promise<HttpListener> {
@@ -187,7 +197,7 @@ class NodeHttpListener {
       socket.pause();
       socket.unshift(chunk);
       if (chunk[0] === TLS_HANDSHAKE && this.#options.tls !== undefined && !('encrypted' in socket)) {
-        this.#tlsServer().emit('connection', socket);
+        this.#tlsServer(chunk.includes(ALPN_HTTP1)).emit('connection', socket);
       } else {
         forget();
         socket.off('close', forget);
