@@ -1,4 +1,5 @@
 // Frames that Microsoft.Azure.Cosmos 3.64.0 sent, replayed over TLS against a whole server.
+import { isUtf8 } from 'node:buffer';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { get } from 'node:http';
@@ -7,7 +8,14 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { accountResourceId } from '../../src/api/protocol/index.ts';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { REMOTE, scratchFolders, serve } from '../integration/server/managed-server.ts';
-import { ADDRESS_REQUESTS, connectDirect, RECORDED_AT_MS, STEPS, withTokens } from '../kit/direct-client.ts';
+import {
+  ADDRESS_REQUESTS,
+  connectDirect,
+  RECORDED_AT_MS,
+  STEPS,
+  tokensOf,
+  withTokens,
+} from '../kit/direct-client.ts';
 
 // Script threads run only from a build. This mock needs modules of its own, which unit tests do not get.
 vi.mock('../../src/script/index.ts', async (importOriginal) => {
@@ -88,6 +96,43 @@ test('items, batches, scripts, queries, the change feed, bulk and metadata', asy
   ]);
   const metrics = String((await ask('GET /metrics', { token: WELL_KNOWN_KEY })).body);
   expect(metrics).toContain('orrery_requests_total{region="A",operation="patch",outcome="ok"} 1');
+});
+
+/** A reply as one line: the status, then each token's id, type and value in their order, then the body. */
+function replyText({ status, head, body }) {
+  // An etag, a continuation, the stored size, a rid and timings differ from run to run.
+  const varying = [0x03, 0x04, 0x0f, 0x18, 0x28, 0x51];
+  const tokens = [...tokensOf(head)].map(
+    ({ id, value, bytes }) => `${id}/${bytes[2]}=${varying.includes(id) ? '*' : value}`,
+  );
+  const text = body
+    .toString()
+    .replace(/"(_rid|_self|_etag|_token|message)":"(\\.|[^"])*"|"(_ts)":\d+/g, '"$1$3":*');
+  return `${status} ${tokens.join(' ')} ${isUtf8(body) && !body.includes(0) ? text : '(binary)'}`.trim();
+}
+
+// The .NET client passed its suite with these replies. Change one only if that client's source accepts it.
+test('the replies to the .NET client keep their recorded form', async () => {
+  const { line, post, manage } = await start();
+  await post(`${CONTAINER}/sprocs`, { id: 's', body: 'function (x) { __.response.setBody(x + 1); }' });
+  const trigger = { id: 't', triggerType: 'Pre', triggerOperation: 'All', body: 'function () {}' };
+  await post(`${CONTAINER}/triggers`, trigger);
+  const lines = [];
+  const record = async (name, frames) => {
+    const replies = await line.play(frames);
+    lines.push(...replies.map((reply) => `${name}: ${replyText(reply)}`));
+    return replies;
+  };
+  const [{ etag }] = await record('items', [CREATE]);
+  const conditional = STEPS.items.slice(2, 5).map((frame) => withTokens(frame, { 8: etag }));
+  await record('items', [READ, ...conditional, ...STEPS.items.slice(5)]);
+  for (const name of ['batch', 'scripts', 'query']) await record(name, STEPS[name]);
+  await record('changes', [STEPS.changes[0], withTokens(STEPS.changes[1], { 8: '*' })]);
+  for (const name of ['escapes', 'bulk', 'metadata']) await record(name, STEPS[name]);
+  await record('unsigned', [withTokens(READ, { 23: 'other' })]);
+  await manage('POST /split', { container: 'd/c' });
+  await record('split', [CREATE, STEPS.query[0]]);
+  await expect(`${lines.join('\n')}\n`).toMatchFileSnapshot('../fixtures/direct-replies.txt');
 });
 
 test('addresses follow the Host header, and name a secondary where clients read quorums', async () => {

@@ -37,7 +37,7 @@ const NAMES = {
 };
 
 /** The tokens of a head: id, value, and the bytes of the whole token. */
-function* tokensOf(head: Buffer) {
+export function* tokensOf(head: Buffer) {
   for (let at = 24; at < head.length; ) {
     const type = head[at + 2];
     const lengthBytes = type >= 7 && type <= 12 ? [1, 2, 4][(type - 7) % 3] : 0;
@@ -89,7 +89,7 @@ export function responsesIn(bytes: Buffer) {
       body = bytes.subarray(at + 4, at + 4 + bytes.readUInt32LE(at));
       at += 4 + body.length;
     }
-    responses.push({ ...tokens, status: head.readUInt32LE(4), activityId: head.subarray(8, 24), body });
+    responses.push({ ...tokens, status: head.readUInt32LE(4), activityId: head.subarray(8, 24), head, body });
   }
   return responses;
 }
