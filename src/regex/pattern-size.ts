@@ -61,3 +61,36 @@ function endOfEscape(source: string, at: number): number {
   const close = hasBraces ? source.indexOf('}', at) : -1;
   return close < 0 ? at + 2 : close + 1;
 }
+
+/** To ignore case, the library visits each character of a range, as far as characters have a case. */
+const CASED = { first: 0x41, last: 0x1e943 };
+/** It copies and sorts the table of a Unicode class, which takes as long as so many such characters. */
+const WORK_OF_TABLE = 2_500;
+const MEMBER = String.raw`\\x(?:\{[^}]*\}|..)|\\[0-7]{1,3}|\\?.`;
+const RANGE = new RegExp(`(${MEMBER})(?:-(${MEMBER}))?`, 'gsu');
+
+/** The work of compiling a pattern's character classes, in characters that the library visits. */
+export function workOfClasses(pattern: string, modifiers: string): number {
+  let work = WORK_OF_TABLE * (pattern.match(/\\[pP]/g)?.length ?? 0);
+  if (!modifiers.includes('i') && !/\(\?[a-zA-Z^-]*i/.test(pattern)) return work;
+  for (let at = 0; at < pattern.length; ) {
+    const end = endOfAtom(pattern, at);
+    const ranges = pattern.charAt(at) === '[' ? pattern.slice(at + 1, end - 1).matchAll(RANGE) : [];
+    for (const [, low = '', high] of ranges) if (high !== undefined) work += workOfRange(low, high);
+    at = end;
+  }
+  return work;
+}
+
+function workOfRange(low: string, high: string): number {
+  const [first, last] = [codeOf(low), codeOf(high)];
+  // The library skips a range that has all such characters.
+  if (first <= CASED.first && last >= CASED.last) return 0;
+  return Math.max(0, Math.min(last, CASED.last) - Math.max(first, CASED.first));
+}
+
+function codeOf(member: string): number {
+  if (member.startsWith('\\x')) return Number.parseInt(member.replace(/^..\{?/, ''), 16) || 0;
+  if (/^\\[0-7]/.test(member)) return Number.parseInt(member.slice(1), 8);
+  return member.replace(/^\\/, '').codePointAt(0) ?? 0;
+}

@@ -3,7 +3,7 @@
 import type { RE2JS } from 're2js';
 import { BacktrackingMatcher } from './backtracking-matcher.ts';
 import { NfaSearch } from './nfa-search.ts';
-import { estimatedSize } from './pattern-size.ts';
+import { estimatedSize, workOfClasses } from './pattern-size.ts';
 import { InvalidPattern, UnknownConstruct } from './pattern-tree.ts';
 import { refusePattern, translatePattern } from './pcre-pattern.ts';
 import { re2 } from './re2.ts';
@@ -24,6 +24,8 @@ const SIZE_MARGIN = 4;
  * A query has to end some time.
  */
 const STEPS_MAX = 20_000_000;
+/** Compiling does not yield, and this much takes about 0.4 s. See `workOfClasses`. */
+const CLASS_WORK_MAX = 2_000_000;
 
 /** The names of RE2's flags. The translation of the pattern applies `x`. */
 const MODIFIERS: Readonly<Record<string, 'MULTILINE' | 'DOTALL' | 'CASE_INSENSITIVE' | undefined>> = {
@@ -53,6 +55,8 @@ export function compileRegex(
     const name = MODIFIERS[modifier];
     if (name !== undefined) flags |= re2().RE2JS[name];
   }
+  if (workOfClasses(pattern, modifiers) > CLASS_WORK_MAX)
+    throw refusePattern(pattern, 'it has too many large character classes');
   const translated = translatePattern(pattern, {
     isExtended: modifiers.includes('x'),
     isMultiline: modifiers.includes('m'),
