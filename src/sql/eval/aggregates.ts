@@ -1,6 +1,7 @@
-import { isLong, type Json, SpreadMap } from '../../base/index.ts';
+import { type Json, SpreadMap } from '../../base/index.ts';
 import { canonicalText, compareForOrder, isPrimitive, type Value } from '../../scan/index.ts';
 import { type MemoryCount, sizeOf } from '../execution/query-memory.ts';
+import { ExactSum } from './exact-sum.ts';
 
 export interface Accumulator {
   /** `identity`: a text that only equal values have; for what is a set. */
@@ -55,31 +56,34 @@ class CountIf extends Count {
 
 /** One value that is no number spoils the whole sum: the language has no sum of numbers and strings. */
 class Sum implements Accumulator {
-  #sum = 0;
+  readonly #sum = new ExactSum();
   #count = 0;
 
   add(value: Value): void {
     if (value === undefined) return;
-    this.#sum += typeof value === 'number' ? value : isLong(value) ? Number(value) : Number.NaN;
+    this.#sum.add(value);
     this.#count++;
   }
 
+  /** A node of cluster version 1 reads the double, and ignores the digits of an exact sum. */
   partial(): Value[] {
-    return [this.#sum, this.#count];
+    const { double, integer } = this.#sum;
+    return integer === undefined ? [double, this.#count] : [double, this.#count, String(integer)];
   }
 
-  merge([sum, count]: readonly Value[]): void {
-    this.#sum += Number(sum);
+  merge([double, count, digits]: readonly Value[]): void {
+    if (typeof digits === 'string') this.#sum.addInteger(BigInt(digits));
+    else this.#sum.add(Number(double));
     this.#count += Number(count);
   }
 
   result(): Value {
-    return Number.isFinite(this.#sum) ? this.#sum : undefined;
+    return this.#sum.value;
   }
 
   average(): Value {
-    const sum = this.result();
-    return typeof sum === 'number' && this.#count > 0 ? sum / this.#count : undefined;
+    const { double } = this.#sum;
+    return Number.isFinite(double) && this.#count > 0 ? double / this.#count : undefined;
   }
 }
 

@@ -8,6 +8,7 @@ import {
   type Steps,
 } from '../../base/index.ts';
 import { compareForOrder, deepEqual, isPrimitive, type Value } from '../../scan/index.ts';
+import { ExactSum } from '../eval/exact-sum.ts';
 import { namesOf } from '../eval/long-objects.ts';
 import { PIECE, sortedNumbers } from '../eval/long-sort.ts';
 import { effortOf, equalSteps, identitySteps } from '../eval/long-values.ts';
@@ -156,17 +157,17 @@ function ofNumbers(name: string, about: string, evaluate: (numbers: readonly num
   });
 }
 
-function* sum(numbers: readonly number[]): Steps<number> {
-  let total = 0;
+function* sum(numbers: readonly Json[]): Steps<ExactSum> {
+  const total = new ExactSum();
   for (let i = 0; i < numbers.length; i++) {
-    total += numbers[i] as number;
+    total.add(numbers[i]);
     if (i % PIECE === PIECE - 1) yield;
   }
   return total;
 }
 
 function* average(numbers: readonly number[]): Steps<Value> {
-  return numbers.length === 0 ? undefined : finite((yield* sum(numbers)) / numbers.length);
+  return numbers.length === 0 ? undefined : finite((yield* sum(numbers)).double / numbers.length);
 }
 
 function* median(numbers: readonly number[]): Steps<Value> {
@@ -329,8 +330,11 @@ export const ARRAY_FUNCTIONS: FunctionFamily = {
       ),
       (array) => lengthOf(array) / COPIED_LIKE_ELEMENT,
     ),
-    ofNumbers('ARRAY_SUM', 'sum of numbers; 0 of an empty array', function* (numbers) {
-      return finite(yield* sum(numbers));
+    stepwise('ARRAY_SUM(array)', 'sum of numbers; 0 of an empty array', {
+      effort: lengthOf,
+      *steps(array) {
+        return Array.isArray(array) ? (yield* sum(array)).value : undefined;
+      },
     }),
     stepwise(
       'OBJECTTOARRAY(object[, key[, value]])',

@@ -124,8 +124,8 @@ test('MAX and an equality read only the items that share the double', async () =
 });
 
 test.each([
-  ['[c.t + 0, ABS(c.t), ARRAY_SUM([c.t])]', `[${TICKS},${TICKS},${TICKS}]`],
-  ['[SUM(c.t), AVG(c.t)]', `[${TICKS},${TICKS}]`],
+  ['[c.t + 0, ABS(c.t), ARRAY_SUM([c.t])]', `[${TICKS},${TICKS},${TICKS + 11n}]`],
+  ['[SUM(c.t), AVG(c.t)]', `[${TICKS + 11n},${TICKS}]`],
   ['DateTimeToTicks("2024-01-02T03:04:05.0000001Z")', '17041646450000001'],
   ['TicksToDateTime(17041646450000001)', '"2024-01-02T03:04:05.0000001Z"'],
   ['[LEFT("ab", 9223372036854775807), c.ts[9223372036854775807]]', '["ab"]'],
