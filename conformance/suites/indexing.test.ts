@@ -38,15 +38,15 @@ describe.each(SDKS)('with the client $version', ({ sdk }) => {
     expect(await refusal(unknown)).toMatchObject({ code: 400 });
   });
 
-  test('without automatic indexing only included items are found', async () => {
+  test('a new container ignores automatic: false', async () => {
     const indexingPolicy = { automatic: false, indexingMode: 'consistent' };
     const container = await makeContainer(await makeDatabase(client), { more: { indexingPolicy } });
     await container.items.create({ id: 'plain', pk: 'p', n: 1 });
     await container.items.create({ id: 'chosen', pk: 'p', n: 1 }, { indexingDirective: 'Include' });
-    expect(await ids(container, 'SELECT VALUE c.id FROM c WHERE c.n = 1')).toEqual(['chosen']);
+    expect(await ids(container, 'SELECT VALUE c.id FROM c WHERE c.n = 1')).toEqual(['plain', 'chosen']);
     const count = container.items.query<number>('SELECT VALUE COUNT(1) FROM c');
-    expect((await count.fetchAll()).resources).toEqual([1]);
-    expect((await container.item('plain', 'p').read()).resource).toMatchObject({ n: 1 });
+    expect((await count.fetchAll()).resources).toEqual([2]);
+    expect((await container.read()).resource?.indexingPolicy?.automatic).toBe(true);
   });
 
   test.each([

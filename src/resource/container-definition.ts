@@ -71,6 +71,8 @@ export function normalizeContainer(body: JsonObject, options: NormalizeOptions =
       geospatialType: geospatialConfig.type,
       vectorDimensions: vectorDimensions(others),
       fullTextPaths: fullTextPaths(others),
+      isManual:
+        previous?.indexingPolicy.automatic === false && previous.indexingPolicy.indexingMode !== 'none',
     }),
     conflictResolutionPolicy:
       conflictBody === undefined && previous !== undefined

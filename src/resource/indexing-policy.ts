@@ -14,6 +14,8 @@ export interface IndexingContext {
    */
   readonly vectorDimensions: ReadonlyMap<string, number>;
   readonly fullTextPaths: ReadonlySet<string>;
+  /** The policy replaces one under which only chosen items are indexed. It may keep that. */
+  readonly isManual?: boolean;
 }
 
 const PATHS_MAX = 1500;
@@ -44,7 +46,8 @@ export function parseIndexingPolicy(body: JsonObject = {}, context: IndexingCont
   checkSpecialCount(body);
   return {
     indexingMode,
-    automatic,
+    // Azure ignores `false`, which the Go and Rust clients send when the application sets nothing.
+    automatic: automatic || context.isManual !== true,
     ...parsePaths(body),
     ...optional('compositeIndexes', parseComposites(body)),
     ...optional('spatialIndexes', parseSpatials(body, context.geospatialType)),
