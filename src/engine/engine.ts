@@ -187,12 +187,24 @@ export interface QueryRequest extends FeedScope {
   readonly metrics?: TraceDetail;
   /** If the named range was split or merged, its successors serve the query as if they were that range. */
   readonly followsSplits?: boolean;
+  /** The same for a client that sends the right token and bounds to each range, so they need no check. */
+  readonly keepsFormerRange?: boolean;
   /** The client cannot follow a query plan: the server sorts, groups and ranks over up to 64 ranges. */
   readonly mergesRanges?: boolean;
   /** Rejects a cross-partition query, unless it names one range or filters by one partition key. */
   readonly staysInOneKey?: boolean;
   /** A query that has no row in time returns an empty page and continues, instead of timing out. */
   readonly maySuspend?: boolean;
+}
+
+export interface KeyDeletion extends FeedScope {
+  /** A deletion that cannot end in time returns `isUnfinished`, instead of timing out. */
+  readonly maySuspend?: boolean;
+}
+
+export interface KeyDeletionResult extends ResultHead {
+  /** The same request deletes more. */
+  readonly isUnfinished?: boolean;
 }
 
 /** The start position of a change feed read. */
@@ -261,7 +273,7 @@ export interface Items extends ModelOperations, TransactionOperations {
   changes(request: ChangeRequest): Promise<ChangeResult>;
   /** Free of charge. */
   logMarks(request: LogMarksRequest): Promise<LogMarks>;
-  deletePartitionKey(scope: FeedScope): Promise<ResultHead>;
+  deletePartitionKey(request: KeyDeletion): Promise<KeyDeletionResult>;
   /** Also resolves when an operation fails, which aborts the whole batch: check `isCommitted`. */
   batch(request: BatchRequest): Promise<BatchResult>;
   /** Serves another shard, which meters the client's request. */

@@ -1,5 +1,5 @@
 import { type Directory, initialAccountState, openEmbeddedDirectory } from '../../src/account/index.ts';
-import type { JsonObject } from '../../src/base/index.ts';
+import type { JsonObject, Settings } from '../../src/base/index.ts';
 import { HybridClock } from '../../src/causality/index.ts';
 import { createEngine, createForwarder, type EngineParts, serveForwarding } from '../../src/engine/index.ts';
 import { createMemoryLog, type Log } from '../../src/log/index.ts';
@@ -14,6 +14,7 @@ import { createInProcessRunner } from '../../src/script/index.ts';
 import { createMemoryStore, MemoryStoreState } from './memory-store.ts';
 
 export interface EngineDeploymentOptions {
+  readonly settings?: Settings;
   /** Those of the account, where it lacks some of this release. */
   /** Two unless given. */
   readonly regions?: readonly string[];
@@ -58,6 +59,7 @@ export class EngineDeployment {
           network,
           sessionTimeoutMs: options.sessionTimeoutMs ?? 50,
           syncMs: options.syncMs ?? 0,
+          settings: options.settings,
           beforeAnswer: options.beforeAnswer ?? (() => undefined),
         }),
     );
@@ -108,6 +110,7 @@ export class EngineDeployment {
 }
 
 interface RegionParts {
+  readonly settings: Settings | undefined;
   readonly name: string;
   readonly origin: number;
   readonly runtime: Runtime;
@@ -146,6 +149,7 @@ export class EngineRegion {
     });
     const runner = createInProcessRunner(runtime);
     this.parts = createEngine({
+      settings: given.settings,
       runtime,
       region: name,
       origin,

@@ -506,7 +506,7 @@ describe('feeds and queries', () => {
     const target = '/dbs/d/colls/c/operations/partitionkeydelete';
     const signed = ['colls', 'dbs/d/colls/c'] as const;
     expect(await ask('POST', target, { headers: PK, signed })).toMatchObject({ status: 200, text: '' });
-    expect(items.scopes).toEqual([{ path: scope.path, partitionKey: ['p'] }]);
+    expect(items.scopes).toEqual([{ path: scope.path, partitionKey: ['p'], maySuspend: true }]);
     expect((await ask('POST', target, { signed })).status).toBe(400);
   });
 });

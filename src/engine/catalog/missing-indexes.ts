@@ -26,7 +26,7 @@ export function missingIndexes(
       const paths = pathsOf(query).map((steps) => steps.map((step) => step ?? ARRAY_ELEMENT));
       return { paths: unindexedPaths(paths, indexer), composites: [] };
     }
-    const compiled = computed === undefined ? compileQuery(query.query) : computed.compile(query.query);
+    const compiled = (computed?.compile ?? compileQuery)(query.query, query.parameters);
     // No index depends on chance.
     const environment = beginEnvironment({ nowMs: () => runtime.nowMs(), random: () => 0 }, handle);
     return missingIndexesOf(compiled, { parameters: query.parameters, environment, indexer });

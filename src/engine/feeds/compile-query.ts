@@ -13,10 +13,10 @@ export async function compiledFor(
   { computed }: ContainerHandle,
   turn: () => Promise<void>,
 ): Promise<CompiledQuery> {
-  const preparing = computed === undefined ? prepareQuery(query, turn) : computed.prepare(query, turn);
+  const preparing = (computed?.prepare ?? prepareQuery)(query, turn, parameters);
   if (preparing !== undefined) await preparing;
   // At once: a long text is not kept for long.
-  const compiled = computed === undefined ? compileQuery(query) : computed.compile(query);
+  const compiled = (computed?.compile ?? compileQuery)(query, parameters);
   const looking = prepareParameters(parameters, turn);
   if (looking !== undefined) await looking;
   return compiled;

@@ -7,6 +7,13 @@ import { type ContainerHandle, partitionsOverlapping } from '../catalog/containe
 import type { FeedScope, QueryRequest } from '../engine.ts';
 import { EVERYTHING, type FeedStep, type FeedToken, intersectRanges } from './feed-token.ts';
 
+type Following = Pick<QueryRequest, 'followsSplits' | 'keepsFormerRange'>;
+
+/** Whether the request may name a range that was split or merged since. */
+export function servesFormerRanges({ followsSplits, keepsFormerRange }: Following): boolean {
+  return followsSplits === true || keepsFormerRange === true;
+}
+
 /** The partitions a request touches, and the part of the key space it is confined to. */
 export interface RequestScope {
   /** By its partition key; undefined without one. */
@@ -26,7 +33,7 @@ export interface RequestScope {
  */
 export function scopeOf(
   handle: ContainerHandle,
-  scope: FeedScope & Pick<QueryRequest, 'followsSplits'>,
+  scope: FeedScope & Following,
   confine = keyRangeOf(handle, scope),
 ): RequestScope {
   const { rangeId, epkRange: asked = EVERYTHING } = scope;
@@ -81,9 +88,11 @@ function keyRangeOf(handle: ContainerHandle, scope: FeedScope): EpkRange | undef
 function partitionsOf(
   { record }: ContainerHandle,
   rangeId: string,
-  { followsSplits = false }: Pick<QueryRequest, 'followsSplits'>,
+  request: Following,
 ): readonly PartitionRecord[] {
-  const heirs = followsSplits ? record.partitions.filter((one) => formerRangesOf(one).includes(rangeId)) : [];
+  const heirs = servesFormerRanges(request)
+    ? record.partitions.filter((one) => formerRangesOf(one).includes(rangeId))
+    : [];
   return heirs.length > 0 ? heirs : rangeById(record, rangeId).partitions;
 }
 

@@ -34,6 +34,10 @@ export interface FeedIdentity {
   readonly queryText: string;
   /** To which the request is confined: the place that a wider one has reached may be behind rows of it. */
   readonly partitionKey: PartitionKey | undefined;
+  /** The effective keys of `partitionKey`, or without one the request's bounds. */
+  readonly keys?: EpkRange | undefined;
+  /** From cluster version 2 on, a new token is bound to a partition key by its effective key. */
+  readonly isBoundToKeys?: boolean;
 }
 
 /** Text for a header, bound to the container, the partition key and the text of the query. */
@@ -48,13 +52,56 @@ export function encodeFeedToken(
     writer.bytes(inner === undefined ? NOTHING : Buffer.from(inner, 'base64url'));
   }
   if (runName !== undefined) writer.string(runName);
-  return seal.seal(purposeOf(identity), writer.take());
+  const { partitionKey, keys, isBoundToKeys } = identity;
+  const scope = partitionKey && (isBoundToKeys && keys ? keys.min : JSON.stringify(partitionKey));
+  return seal.seal(purposeOf(identity, scope), writer.take());
 }
 
-/** @throws DatabaseError `BadRequest` when the token was made for something else, or not made here at all. */
+/**
+ * A request may name one key by its value or by its bounds, and takes the tokens of either form.
+ * @throws DatabaseError `BadRequest` when the token was made for something else, or not made here at all.
+ */
 export function decodeFeedToken(seal: TokenSeal, identity: FeedIdentity, token: string): FeedToken {
-  const body = token.length > TOKEN_LENGTH_MAX ? undefined : seal.open(purposeOf(identity), token);
-  if (body?.[0] !== FORMAT) throw new DatabaseError('BadRequest', 'Invalid Continuation Token');
+  const open = (scope: string | undefined) => openToken(seal, purposeOf(identity, scope), token);
+  const { partitionKey, keys } = identity;
+  const found =
+    open(JSON.stringify(partitionKey)) ??
+    (keys &&
+      (partitionKey === undefined
+        ? clippedTo(open(keys.min), keys)
+        : (open(keys.min) ?? endingFeed(open(undefined), keys))));
+  if (found === undefined) throw new DatabaseError('BadRequest', 'Invalid Continuation Token');
+  return found;
+}
+
+/** A token of a partition key names whole partitions, which a request with bounds must not read. */
+function clippedTo(token: FeedToken | undefined, keys: EpkRange): FeedToken | undefined {
+  if (token === undefined || !isOfOneKey(keys, keys.min)) return undefined;
+  const segments = token.segments.flatMap(({ range, inner }) => {
+    const common = intersectRanges(range, keys);
+    return common === undefined ? [] : { range: common, inner };
+  });
+  return segments.length === 0 ? undefined : { ...token, segments };
+}
+
+/** A token of a request whose bounds lay within `keys`. Nothing is left to read above those. */
+function endingFeed(token: FeedToken | undefined, keys: EpkRange): FeedToken | undefined {
+  if (token?.segments.every(({ range }) => isOfOneKey(range, keys.min)) !== true) return undefined;
+  const segments = token.segments.map(({ range, inner }) => ({
+    range: range.max < keys.max ? range : { min: range.min, max: EVERYTHING.max },
+    inner,
+  }));
+  return { ...token, segments };
+}
+
+/** Whether both bounds begin with the effective key of one partition key or prefix. */
+function isOfOneKey({ min, max }: EpkRange, key: string): boolean {
+  return key !== '' && min.startsWith(key) && max.startsWith(key);
+}
+
+function openToken(seal: TokenSeal, purpose: string, token: string): FeedToken | undefined {
+  const body = token.length > TOKEN_LENGTH_MAX ? undefined : seal.open(purpose, token);
+  if (body?.[0] !== FORMAT) return undefined;
   const reader = new ByteReader(body.subarray(1));
   const startedMs = reader.uint();
   const segments: FeedSegment[] = [];
@@ -68,8 +115,8 @@ export function decodeFeedToken(seal: TokenSeal, identity: FeedIdentity, token: 
 
 const NOTHING = new Uint8Array(0);
 
-function purposeOf({ container, queryText, partitionKey }: FeedIdentity): string {
-  return `feed ${container} ${JSON.stringify(partitionKey)} ${queryText}`;
+function purposeOf({ container, queryText }: FeedIdentity, scope: string | undefined): string {
+  return `feed ${container} ${scope} ${queryText}`;
 }
 
 /** What two ranges have in common; undefined when that is nothing. Keys are compared as plain text. */

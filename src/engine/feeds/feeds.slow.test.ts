@@ -252,11 +252,12 @@ describe('a query', () => {
     await querying(a, 'SELECT * FROM c', { rangeId: '0', staysInOneKey: true })();
   });
 
-  test('that ranks is answered within one key, and left to the client elsewhere', async () => {
-    await fill(a, 10);
+  test('that ranks is answered within one key or range, and left to the client elsewhere', async () => {
+    const rangeId = (await fill(a, 10)).get('i7');
     const query = 'SELECT c.id FROM c ORDER BY RANK FullTextScore(c.id, "i7")';
     expect(idsOf(await querying(a, query, { partitionKey: ['i7'] })())).toEqual(['i7']);
-    for (const scope of [{}, { rangeId: '0' }])
+    expect(idsOf(await querying(a, query, { rangeId })())[0]).toBe('i7');
+    for (const scope of [{}, { rangeId, resumesEachChild: true }])
       expect(await refusal(querying(a, query, scope)())).toEqual([
         'CrossPartitionQueryNotServable',
         400,
@@ -405,7 +406,12 @@ describe('items that stay out of the index', () => {
     await deployment.close();
     deployment = await EngineDeployment.open();
     [a, b] = [deployment.region(0), deployment.region(1)];
-    await deployment.makeContainer({ indexingPolicy: { automatic: false } });
+    await deployment.makeContainer();
+    // As an earlier release stored it. A replacement keeps that.
+    const { rid, definition: made } = deployment.directory.findContainer('d', 'c');
+    const definition = { ...made, indexingPolicy: { ...made.indexingPolicy, automatic: false } };
+    await deployment.directory.execute({ kind: 'replaceContainer', rid, definition, timeMs: 0 });
+    await a.engine.resources.replaceContainer(PATH, a.engine.resources.readContainer(PATH));
     const scope = { path: PATH, partitionKey: ['p'] };
     await a.items.create({ ...scope, body: body('in'), indexing: 'Include' });
     await a.items.create({ ...scope, body: body('out') });

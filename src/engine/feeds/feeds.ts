@@ -1,5 +1,5 @@
 /** Lists and queries: pages over one range after the other, each read from one snapshot of its partition. */
-import { isInShard, type PartitionRecord } from '../../account/index.ts';
+import { clusterVersionOf, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert, type Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
@@ -38,6 +38,7 @@ import {
   namesPlannedRange,
   type RequestScope,
   scopeOf,
+  servesFormerRanges,
   shareOf,
 } from './feed-scope.ts';
 import { ownRecords, type Part } from './feed-sources.ts';
@@ -102,7 +103,7 @@ export class Feeds {
   }
 
   query(request: QueryRequest): Promise<FeedResult> {
-    const { rangeId, epkRange: _, ...everywhere } = request;
+    const { rangeId, epkRange: _, staysInOneKey: __, ...everywhere } = request;
     const isEverywhere =
       rangeId !== undefined &&
       isPlannedAsOne(request.spec) &&
@@ -114,7 +115,7 @@ export class Feeds {
   /** Whoever names a range has to know when it is gone. */
   #begin(request: QueryRequest, call: ForwardedCall): Promise<FeedResult> {
     const begin = () => this.#run(request, call);
-    return request.rangeId === undefined || request.followsSplits === true ? throughSplits(begin) : begin();
+    return request.rangeId === undefined || servesFormerRanges(request) ? throughSplits(begin) : begin();
   }
 
   async #run(request: QueryRequest, call: ForwardedCall): Promise<FeedResult> {
@@ -195,17 +196,24 @@ export class Feeds {
 
   /** What the request has left to read. @throws DatabaseError if a client's plan has to divide that. */
   async #stepsOf(handle: ContainerHandle, request: QueryRequest, compiled: CompiledQuery, pace: Pace) {
-    const { seal } = this.#options;
+    const { directory, seal } = this.#options;
     const scope = scopeOf(handle, request);
+    const isStrict = this.#isStrictlyAcross(handle, request);
     if (request.rangeId !== undefined && isPlannedAsOne(request.spec)) checkSolePart(scope);
     const { confine, asked, records, all, ...found } =
-      (scope.records.length === 1 && !this.#needsKeyFilter(handle, request)) || scope.isWhole
+      (scope.records.length === 1 && !isStrict) || scope.isWhole
         ? scope
         : await this.#narrowed(handle, request, compiled, scope, pace);
     const { partitionKey } = request;
-    const identity = { container: handle.record.rid, queryText: compiled.placeText, partitionKey };
+    const identity = {
+      container: handle.record.rid,
+      queryText: compiled.placeText,
+      partitionKey,
+      keys: partitionKey === undefined ? request.epkRange : confine,
+      isBoundToKeys: clusterVersionOf(directory.state) >= 2,
+    };
     // Clients send tokens of their own along: those that merge ranges then go by the plan, not by the fault.
-    const isClients = request.continuation?.startsWith('{') === true && records.length > 1;
+    const isClients = request.continuation?.startsWith('{') === true && (records.length > 1 || isStrict);
     if (isClients && !isServableAcrossPartitions(compiled))
       throw await this.#notServable(handle, request.spec, pace);
     const token = request.continuation ? decodeFeedToken(seal, identity, request.continuation) : undefined;
@@ -217,22 +225,19 @@ export class Feeds {
       isWhole && token === undefined && records.length <= RANGES_MAX
         ? stepOver(records, asked)
         : stepsAfter(records, token && resumedPart(token, request, compiled, { records, all }), all, asked);
-    // Ranks rest on all rows: those of a range mean nothing, while nobody but us knows those of a key.
-    const isPart = steps.length > 1 || (compiled.tree.isRanked && partitionKey === undefined && !isMerged);
-    if (isPart && !isServableAcrossPartitions(compiled))
+    const isUnconfined = isStrict && confine === undefined && request.epkRange === undefined;
+    const isPlanned = compiled.tree.isRanked ? !isRankedHere(request) : isUnconfined && compiled.readsItems;
+    if ((steps.length > 1 || (isPlanned && !isWhole)) && !isServableAcrossPartitions(compiled))
       throw await this.#notServable(handle, request.spec, pace);
     // A token of another key range, which the client took for this one.
     if (steps.length === 0) throw new DatabaseError('BadRequest', 'Invalid Continuation Token');
     return { identity, token, steps, confine };
   }
 
-  /** The hosted service refuses an undeclared cross-partition query even over one range. */
-  #needsKeyFilter(
-    { record }: ContainerHandle,
-    { staysInOneKey, partitionKey, rangeId }: QueryRequest,
-  ): boolean {
+  /** Under `--strict`, as in Azure, a query without a key or range crosses partitions even over one range. */
+  #isStrictlyAcross({ record }: ContainerHandle, { partitionKey, rangeId }: QueryRequest): boolean {
     if (!this.#options.settings?.strict || record.definition.partitionKey.systemKey) return false;
-    return staysInOneKey === true && partitionKey === undefined && rangeId === undefined;
+    return partitionKey === undefined && rangeId === undefined;
   }
 
   /**
@@ -299,6 +304,14 @@ export class Feeds {
     if (outcome === false) throw items.sessionNotAvailable({ handle, record, partition });
     return outcome === true ? undefined : (outcome as FeedResult);
   }
+}
+
+/**
+ * The server ranks within the keys that a request names, because the Python client would run a plan over the
+ * whole container. The .NET and Java clients keep their scope.
+ */
+function isRankedHere({ partitionKey, rangeId, resumesEachChild }: QueryRequest): boolean {
+  return partitionKey !== undefined || (rangeId !== undefined && resumesEachChild !== true);
 }
 
 function addPart(page: Page, part: RangePage): void {

@@ -7,7 +7,7 @@ import { type ContainerHandle, partitionFor } from '../catalog/container-handle.
 import type { Containers } from '../catalog/containers.ts';
 import { rangeGone, throughSplits } from '../catalog/region-partitions.ts';
 import { checkConsistency, checkIntendedContainer, headOf } from '../consistency/request-gate.ts';
-import type { FeedScope, ResultHead } from '../engine.ts';
+import type { KeyDeletion, KeyDeletionResult } from '../engine.ts';
 import { createCharge } from '../requests/charge.ts';
 import { tooLate } from '../requests/deadlines.ts';
 import type { ItemOperations } from './item-operations.ts';
@@ -30,18 +30,24 @@ type TimeLeft = () => number;
 const CHUNK = 100;
 /** How often a delete is tried for which the staleness bound has no room. */
 const ROOM_RETRY_MS = 20;
+/** The share of its time that a deletion which may be suspended leaves for its last chunk and its answer. */
+const RESERVE_SHARE = 0.3;
 
 /**
  * Deletes every item of one logical partition that this region has, once it has reached the token. It ends
  * with the operation's time; what it deleted stays so, and asking again deletes more.
  */
-export function deletePartitionKey(options: DeletionOptions, scope: FeedScope): Promise<ResultHead> {
+export function deletePartitionKey(options: DeletionOptions, scope: KeyDeletion): Promise<KeyDeletionResult> {
   const { runtime, operationTimeoutMs } = options;
   const endMs = (scope.requestedAtMs ?? runtime.monotonicMs()) + operationTimeoutMs;
   return throughSplits(() => deleteAll(options, scope, () => endMs - runtime.monotonicMs()));
 }
 
-async function deleteAll(options: DeletionOptions, scope: FeedScope, leftMs: TimeLeft): Promise<ResultHead> {
+async function deleteAll(
+  options: DeletionOptions,
+  scope: KeyDeletion,
+  leftMs: TimeLeft,
+): Promise<KeyDeletionResult> {
   const { directory, containers, region, items } = options;
   const handle = containers.owner(scope.path);
   checkConsistency(directory.state, scope.consistency);
@@ -57,20 +63,24 @@ async function deleteAll(options: DeletionOptions, scope: FeedScope, leftMs: Tim
   const { record, partition } = place;
   const write = (step: () => Promise<void>) => withinBound(options, leftMs, step);
   let charge = 0;
+  const head = () => headOf(directory.state, handle, record, partition, Math.max(1, charge));
+  const isDue = () =>
+    scope.maySuspend === true && charge > 0 && leftMs() < RESERVE_SHARE * options.operationTimeoutMs;
   for (let isAll = false; !isAll; ) {
     if (leftMs() <= 0) throw tooLate(options.operationTimeoutMs);
     // Were all of the time spent on finding items, a very large key would never get smaller.
-    const reserveMs = leftMs() / 2;
+    const reserveMs = leftMs() * 0.8;
     const found = await keysOf(options, { handle, partition, key }, () => leftMs() < reserveMs);
     requireUnsplit(partition);
     for (const keys of chunks(found.keys)) {
+      if (isDue()) return { ...head(), isUnfinished: true };
       await Promise.all(keys.map((one) => write(() => items.deleteByKey(place.handle, record, one))));
       await write(() => takeAwayExpired(directory, partition, keys));
       charge += keys.length * createCharge(0);
     }
     isAll = found.isAll;
   }
-  return headOf(directory.state, handle, record, partition, Math.max(1, charge));
+  return head();
 }
 
 /** Waits for room under the staleness bound. At last the 429 stands, which clients retry, unlike a 408. */

@@ -335,7 +335,7 @@ export class ScriptTransaction {
     const { handle, partition, epkRange } = this.#scope;
     this.#checkOwnLink(request.link);
     const spec = request.op === 'list' ? { text: 'SELECT * FROM c', parameters: [] } : specOf(request.query);
-    const compiled = handle.computed?.compile(spec.text) ?? compileQuery(spec.text);
+    const compiled = (handle.computed?.compile ?? compileQuery)(spec.text, spec.parameters);
     const { pageSize, continuation: token } = request.options;
     const purpose = `script ${handle.record.rid} ${epkRange.min} ${compiled.placeText}`;
     const place = typeof token === 'string' && token !== '' ? seal.open(purpose, token) : NO_PLACE;

@@ -10,6 +10,7 @@ import { conditionSteps, findCondition } from '../planner/condition-finder.ts';
 import { itemPathNames, namesWithin, type PathNames } from '../planner/element-condition.ts';
 import { LastAccess } from '../planner/last-access.ts';
 import type { QuerySpec } from '../query-spec.ts';
+import { cacheKeyOf, nameParametersOf } from '../syntax/name-parameters.ts';
 import { parseInTurns, parseQuery, TEXT_AT_ONCE } from '../syntax/parser.ts';
 import { printQuery } from '../syntax/printer.ts';
 import {
@@ -42,7 +43,7 @@ import { compileRanking, isScore, type Ranking } from './ranking.ts';
 import { flattenForOrder } from './subquery-flattening.ts';
 import type { TouchedPaths } from './touched-paths.ts';
 
-/** A query made ready to run against any container with any parameters; immutable, shared by executions. */
+/** A query made ready to run against any container; immutable, shared by executions. */
 export interface CompiledQuery {
   readonly text: string;
   /** What continuations are bound to. */
@@ -92,14 +93,17 @@ export interface CompiledQuery {
 const cache = new CompiledTexts<CompiledQuery>();
 
 /**
- * Parses and compiles, or finds what was compiled before.
+ * Parses and compiles, or finds what was compiled before. Of `parameters`, those that name properties become
+ * part of the result, which must then run with the same values of them.
  * @throws DatabaseError `BadRequest` for text that is no query, or one that cannot be executed.
  */
-export function compileQuery(text: string): CompiledQuery {
-  const known = cache.get(text);
+export function compileQuery(text: string, parameters: QuerySpec['parameters'] = []): CompiledQuery {
+  const names = nameParametersOf(text, parameters);
+  const key = cacheKeyOf(text, names);
+  const known = cache.get(key);
   if (known !== undefined) return known;
-  const compiled = compileTree(text, parseQuery(text));
-  cache.set(text, compiled);
+  const compiled = compileTree(text, parseQuery(text, names));
+  cache.set(key, compiled);
   return compiled;
 }
 
@@ -107,10 +111,16 @@ export function compileQuery(text: string): CompiledQuery {
  * Makes sure that `compileQuery` finds a long text compiled, and lets others run meanwhile; undefined when
  * there is nothing to wait for. Rejects as `compileQuery` throws.
  */
-export function prepareQuery(text: string, turn: () => Promise<void>): Promise<void> | undefined {
-  if (cache.get(text) !== undefined) return undefined;
-  return parseInTurns(text, turn)?.then(async (tree) => {
-    cache.set(text, await finishInTurns(compileSteps(text, tree), turn));
+export function prepareQuery(
+  text: string,
+  turn: () => Promise<void>,
+  parameters: QuerySpec['parameters'] = [],
+): Promise<void> | undefined {
+  const names = nameParametersOf(text, parameters);
+  const key = cacheKeyOf(text, names);
+  if (cache.get(key) !== undefined) return undefined;
+  return parseInTurns(text, turn, names)?.then(async (tree) => {
+    cache.set(key, await finishInTurns(compileSteps(text, tree), turn));
   });
 }
 

@@ -6,7 +6,10 @@
 import { finish, finishInTurns, type Steps, WeightedCache } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { isAggregateName } from '../eval/aggregates.ts';
+import { impliedName } from '../eval/projection.ts';
 import { findFunction } from '../functions/function-table.ts';
+import type { QuerySpec } from '../query-spec.ts';
+import { cacheKeyOf, nameParametersOf } from '../syntax/name-parameters.ts';
 import { type ItemFilter, parseInTurns, parseQuery } from '../syntax/parser.ts';
 import {
   type Collection,
@@ -30,9 +33,13 @@ export interface ComputedProperty {
 /** The computed properties of one container. */
 export interface ComputedProperties {
   /** Compiles a query over items that have them. @throws DatabaseError `BadRequest` as `compileQuery`. */
-  compile(text: string): CompiledQuery;
+  compile(text: string, parameters?: QuerySpec['parameters']): CompiledQuery;
   /** As `prepareQuery`. */
-  prepare(text: string, turn: () => Promise<void>): Promise<void> | undefined;
+  prepare(
+    text: string,
+    turn: () => Promise<void>,
+    parameters?: QuerySpec['parameters'],
+  ): Promise<void> | undefined;
   /** The condition of a partial update, over items that have them, and the characters that it grew by. */
   inFilter(filter: ItemFilter): ItemFilter & { readonly insertedLength: number };
 }
@@ -53,21 +60,27 @@ const INSERTED_LENGTH_MAX = 1_048_576;
 export function compileComputedProperties(properties: readonly ComputedProperty[]): ComputedProperties {
   const definitions = new Map(properties.map((property) => [property.name, define(property)]));
   const cache = new WeightedCache<string, CompiledQuery>(CACHE_WEIGHT_MAX);
-  const compileParsed = function* (text: string, tree: Query): Steps<CompiledQuery> {
+  const compileParsed = function* (key: string, text: string, tree: Query): Steps<CompiledQuery> {
     const rewriter = new Rewriter(definitions);
     const rewritten = rewriter.query(tree);
     yield;
     const compiled = yield* compileSteps(text, rewritten);
     // Who has compiled a long one piece by piece counts on finding it.
-    cache.set(text, compiled, Math.min(CACHE_WEIGHT_MAX, text.length + rewriter.insertedLength + 200));
+    cache.set(key, compiled, Math.min(CACHE_WEIGHT_MAX, key.length + rewriter.insertedLength + 200));
     return compiled;
   };
   return {
-    compile: (text) => cache.get(text) ?? finish(compileParsed(text, parseQuery(text))),
-    prepare(text, turn) {
-      if (cache.get(text) !== undefined) return undefined;
-      return parseInTurns(text, turn)?.then(async (tree) => {
-        await finishInTurns(compileParsed(text, tree), turn);
+    compile(text, parameters = []) {
+      const names = nameParametersOf(text, parameters);
+      const key = cacheKeyOf(text, names);
+      return cache.get(key) ?? finish(compileParsed(key, text, parseQuery(text, names)));
+    },
+    prepare(text, turn, parameters = []) {
+      const names = nameParametersOf(text, parameters);
+      const key = cacheKeyOf(text, names);
+      if (cache.get(key) !== undefined) return undefined;
+      return parseInTurns(text, turn, names)?.then(async (tree) => {
+        await finishInTurns(compileParsed(key, text, tree), turn);
       });
     },
     inFilter(filter) {
@@ -149,7 +162,7 @@ class Rewriter {
     if (selection.kind === 'value')
       return { ...selection, expression: this.#expression(selection.expression, names) };
     const items = selection.items.map((item) => {
-      const name = this.#nameOf(item.expression, names);
+      const name = this.#nameOf(item.expression, names) && impliedName(item.expression);
       const expression = this.#expression(item.expression, names);
       return { ...item, expression, alias: item.alias ?? name };
     });

@@ -47,7 +47,7 @@ export function planForClient(
   target: PlanTarget,
   features?: ReadonlySet<string>,
 ): JsonObject {
-  return finish(planSteps(compileQuery(spec.query), spec, target, features));
+  return finish(planSteps(compileQuery(spec.query, spec.parameters), spec, target, features));
 }
 
 /**
@@ -60,7 +60,7 @@ export function planTextInTurns(
   features: ReadonlySet<string> | undefined,
   turn: () => Promise<void>,
 ): string | Promise<string> {
-  const steps = planTextSteps(planSteps(compileQuery(spec.query), spec, target, features));
+  const steps = planTextSteps(planSteps(compileQuery(spec.query, spec.parameters), spec, target, features));
   const first = steps.next();
   return first.done === true ? first.value : turn().then(() => finishInTurns(steps, turn));
 }
@@ -70,7 +70,15 @@ const RANGES_AT_ONCE = 512;
 
 function* planTextSteps(making: Steps<ClientPlan>): Steps<string> {
   const plan = yield* making;
-  return plan.queryRanges.length > RANGES_AT_ONCE ? yield* jsonSteps(plan) : JSON.stringify(plan);
+  const text = plan.queryRanges.length > RANGES_AT_ONCE ? yield* jsonSteps(plan) : JSON.stringify(plan);
+  return plan.hybridSearchQueryInfo === undefined ? text : withDecimalWeights(text);
+}
+
+/** The Java client fails on a weight that it parses as an integer. Quotes within strings are escaped. */
+function withDecimalWeights(planText: string): string {
+  return planText.replace(/(?<="componentWeights":\[)[^\]]+/, (list) =>
+    list.replace(/(?<=^|,)\d+(?=,|$)/g, '$&.0'),
+  );
 }
 
 /**
@@ -102,7 +110,7 @@ function* planSteps(
   if (isServableAsOne(compiled) && !isMerged) return planAsOne(compiled, spec.query);
   if (features !== undefined) checkFeatures(compiled.tree, features, counted !== undefined);
   if (compiled.tree.isRanked) {
-    const hybridSearchQueryInfo = hybridPlan({ compiled, parameters: spec.parameters, frame });
+    const hybridSearchQueryInfo = hybridPlan({ ...target, compiled, parameters: spec.parameters, frame });
     return { partitionedQueryExecutionInfoVersion: 2, hybridSearchQueryInfo, queryRanges };
   }
   const query: PlannedQuery = {
@@ -169,6 +177,8 @@ export interface PlanTarget {
   readonly search: SearchPolicies;
   /** Whether the client merges sorted rows before it groups them, and returns groups in that order. */
   readonly keepsGroupOrder?: boolean;
+  /** See `Planned` in hybrid-plan.ts. */
+  readonly fillsOnlyWithStatistics?: boolean;
 }
 
 /** Whether ranges can be read one after the other and their rows put side by side: nothing spans them. */

@@ -17,6 +17,7 @@ import {
 } from '../binder/compiled-query.ts';
 import { pathOf } from '../binder/document-path.ts';
 import type { QuerySpec } from '../query-spec.ts';
+import { nameParametersOf } from '../syntax/name-parameters.ts';
 import { parseQuery } from '../syntax/parser.ts';
 import { printExpression, quote } from '../syntax/printer.ts';
 import type { CallNode, Expression } from '../syntax/syntax.ts';
@@ -56,6 +57,8 @@ interface Planned {
   readonly parameters: QuerySpec['parameters'];
   /** Made for `compiled`. */
   readonly frame: Frame;
+  /** The client fills in no placeholder, not even the filter's, unless the plan requires statistics. */
+  readonly fillsOnlyWithStatistics?: boolean;
 }
 
 /** One score. */
@@ -110,12 +113,13 @@ export function hybridPlan(planned: Planned): HybridPlan {
   const statistics = components.flatMap((component) => component.statistics ?? []);
   const wanted = window.skip + window.take;
   const count = Math.min(ROWS_MAX, Math.max(ROWS_MIN, 2 * wanted));
+  const filter = statistics.length === 0 && planned.fillsOnlyWithStatistics ? 'true' : FILTER_PLACEHOLDER;
   const queries = components.map((component) => {
-    const query = componentQuery(compiled, components, component, count);
+    const query = componentQuery(compiled, components, component, { count, filter });
     countText(query.rewrittenQuery.length);
     return query;
   });
-  for (const { rewrittenQuery } of queries) checkText(rewrittenQuery);
+  for (const { rewrittenQuery } of queries) checkText(rewrittenQuery, planned.parameters);
   return {
     globalStatisticsQuery:
       `SELECT COUNT(1) AS documentCount, [${statistics.join(', ')}] AS fullTextStatistics` +
@@ -262,7 +266,7 @@ function vectorComponent(
   const text = printExpression({ ...call, name: '_VectorScore' });
   const aloneText = `SELECT *${fromText(compiled)} ORDER BY ${text}`;
   countText(aloneText.length);
-  const alone = compileQuery(aloneText);
+  const alone = compileQuery(aloneText, parameters);
   const isNearestHighest =
     alone.ranking?.isDescending(frameFor(alone, parameters, frame.environment)) ?? true;
   const isDescending = isNearestHighest !== isReversed;
@@ -280,12 +284,12 @@ function componentQuery(
   compiled: CompiledQuery,
   components: readonly Component[],
   { text, textOrFar, isDescending, order }: Component,
-  count: number,
+  { count, filter }: { readonly count: number; readonly filter: string },
 ): ComponentQuery {
   const alias = rowAlias(compiled);
   const { payload, definedness } = payloadText(compiled, alias);
   const { where } = compiled.tree;
-  const conditions = [where && `(${printExpression(where)})`, definedness, `(${FILTER_PLACEHOLDER})`];
+  const conditions = [where && `(${printExpression(where)})`, definedness, `(${filter})`];
   const scores = components.map(({ textOrFar }) => textOrFar).join(', ');
   // Items without a score are rows too, and the JavaScript client cannot compare undefined with a number.
   return {
@@ -313,12 +317,12 @@ function componentQuery(
 /**
  * @throws DatabaseError `BadRequest` when the text, once the client has completed it, cannot be executed.
  */
-function checkText(text: string): void {
+function checkText(text: string, parameters: QuerySpec['parameters']): void {
   const complete = text
     .replaceAll(FILTER_PLACEHOLDER, 'true')
     .replaceAll(/\{documentdb-formattablehybridsearchquery-hitcountsarray-\d+\}/g, '[]')
     .replaceAll(/\{documentdb-formattablehybridsearchquery-[a-z]+(-\d+)?\}/g, '0');
-  compileTree(complete, parseQuery(complete));
+  compileTree(complete, parseQuery(complete, nameParametersOf(complete, parameters)));
 }
 
 /** The text of a score's query as a client completes it by the row of the query for statistics. */

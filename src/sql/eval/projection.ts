@@ -141,6 +141,8 @@ export function outputNames(items: readonly SelectItem[]): string[] {
   });
 }
 
-function impliedName(expression: Expression): string | undefined {
-  return expression.kind === 'member' || expression.kind === 'name' ? expression.name : undefined;
+/** `c[@name]` gives its column no name. */
+export function impliedName(expression: Expression): string | undefined {
+  if (expression.kind === 'member') return expression.parameter === undefined ? expression.name : undefined;
+  return expression.kind === 'name' ? expression.name : undefined;
 }

@@ -18,9 +18,8 @@ import { PageRows } from './page-rows.ts';
 import { ENTRY_BYTES, QueryMemory } from './query-memory.ts';
 
 /**
- * ORDER BY RANK in one request, for what lies in one place: a partition key. The plan that clients follow for
- * many ranges is followed here for one. Clients that were asked for one key follow plans over all keys, so
- * nobody else could give these rows.
+ * ORDER BY RANK in one request, within a partition key or a range. The server follows the plan that clients
+ * follow over many ranges. A client would apply that plan to all keys, so it could not give these rows.
  */
 
 /** Rows of a score that are fetched at once. */
@@ -56,7 +55,11 @@ export async function executeFused(
     let continuation: string | undefined;
     do {
       const more = continuation === undefined ? {} : { continuation };
-      const page = await execute(compileQuery(text), { ...common, ...more, itemCountMax: CHUNK_ROWS });
+      const page = await execute(compileQuery(text, parameters), {
+        ...common,
+        ...more,
+        itemCountMax: CHUNK_ROWS,
+      });
       for (const row of page.rows) {
         memory.take(ENTRY_BYTES + 2 * row.length);
         rows.push(parseExact(row.toString()));

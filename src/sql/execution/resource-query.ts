@@ -28,7 +28,7 @@ export function* resourceSteps(
   resources: readonly JsonObject[],
   environment: QueryEnvironment,
 ): Steps<string[]> {
-  const compiled = compileQuery(spec.query);
+  const compiled = compileQuery(spec.query, spec.parameters);
   if (compiled.block.inner !== undefined) throw unsupported('a query in FROM that groups or is DISTINCT');
   if (compiled.tree.isRanked) throw unsupported('ORDER BY RANK over anything but items');
   const frame = frameFor(compiled, spec.parameters, environment);

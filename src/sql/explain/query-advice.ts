@@ -1,5 +1,6 @@
 import { compileQuery } from '../binder/compiled-query.ts';
 import { isFalse } from '../binder/literal.ts';
+import type { QuerySpec } from '../query-spec.ts';
 import { type CallNode, forEachNode, forEachPart } from '../syntax/syntax.ts';
 
 /** Functions that there is advice about wherever they stand; clients have the words for each number. */
@@ -26,8 +27,8 @@ const RULES_OF_CONDITIONS = new Map([
  * The published rules that a query could do better by, each once: those of its WHERE first.
  * @throws DatabaseError `BadRequest` for a text that is no query.
  */
-export function queryAdvice(text: string): string[] {
-  const { tree } = compileQuery(text);
+export function queryAdvice(text: string, parameters: QuerySpec['parameters'] = []): string[] {
+  const { tree } = compileQuery(text, parameters);
   const found = new Set<string | undefined>();
   const note = ({ name, operands }: CallNode, isCondition: boolean) => {
     const named = name.toUpperCase();

@@ -1,4 +1,5 @@
 import { assert, finish, type Steps } from '../../base/index.ts';
+import type { NameParameters } from './name-parameters.ts';
 import {
   type BinaryOperator,
   type Expression,
@@ -92,6 +93,7 @@ export class ExpressionParser {
   readonly #tokens: TokenStream;
   readonly #parseQuery: () => Query;
   readonly #runs: ReadonlyMap<number, ValueRun>;
+  readonly #names: NameParameters;
   #nesting = 0;
   #parts = 0;
   /** Height of the tree parsed last. */
@@ -100,9 +102,15 @@ export class ExpressionParser {
   #tallest = 0;
 
   /** `runs`: values that were read before, by their places. */
-  constructor(tokens: TokenStream, parseQuery: () => Query, runs: ReadonlyMap<number, ValueRun> = new Map()) {
+  constructor(
+    tokens: TokenStream,
+    parseQuery: () => Query,
+    names: NameParameters,
+    runs: ReadonlyMap<number, ValueRun> = new Map(),
+  ) {
     this.#tokens = tokens;
     this.#parseQuery = parseQuery;
+    this.#names = names;
     this.#runs = runs;
   }
 
@@ -332,16 +340,23 @@ export class ExpressionParser {
         const index = this.parse();
         this.#height = Math.max(height, this.#height);
         tokens.expectSymbol(']');
-        const isName = index.kind === 'constant' && typeof index.value === 'string';
-        object = isName
-          ? { kind: 'member', object, name: String(index.value) }
-          : { kind: 'element', object, index, span: { start, end: tokens.peek(-1).end } };
+        object = this.#subscript(object, index, start);
       } else {
         return object;
       }
       this.#height++;
       if (this.#height > HEIGHT_MAX) throw this.#tooDeep();
     }
+  }
+
+  #subscript(object: Expression, index: Expression, start: number): Expression {
+    if (index.kind === 'constant' && typeof index.value === 'string')
+      return { kind: 'member', object, name: index.value };
+    if (index.kind === 'parameter') {
+      const name = this.#names.get(index.name);
+      if (name !== undefined) return { kind: 'member', object, name, parameter: index.name };
+    }
+    return { kind: 'element', object, index, span: { start, end: this.#tokens.peek(-1).end } };
   }
 
   #parsePrimary(): Expression {

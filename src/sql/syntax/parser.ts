@@ -2,6 +2,7 @@ import { finish, finishInTurns, type Steps } from '../../base/index.ts';
 import { missingFrom, queryFaults, subqueryFaults } from './clause-faults.ts';
 import { ExpressionParser, PARTS_PER_STEP } from './expression-parser.ts';
 import { Lexer, type Token } from './lexer.ts';
+import { type NameParameters, NO_NAMES } from './name-parameters.ts';
 import {
   COUNT_MAX,
   type Collection,
@@ -33,8 +34,8 @@ const JOINS_MAX = 10;
  * The tree of a whole query. @throws DatabaseError `BadRequest` with the documented body (SC1001, SC2060
  * …).
  */
-export function parseQuery(text: string): Query {
-  return finish(new QueryParser(text).wholeSteps());
+export function parseQuery(text: string, names = NO_NAMES): Query {
+  return finish(new QueryParser(text, names).wholeSteps());
 }
 
 /** Texts up to this length are read at one go, in UTF-16 units: some milliseconds. */
@@ -45,16 +46,20 @@ const TOKENS_PER_TURN = 512;
  * As `parseQuery`; of a long text, others have their turn in between and once more at the end. Undefined for
  * a short one, with which nobody needs to wait.
  */
-export function parseInTurns(text: string, turn: () => Promise<void>): Promise<Query> | undefined {
-  return text.length <= TEXT_AT_ONCE ? undefined : parseLong(text, turn);
+export function parseInTurns(
+  text: string,
+  turn: () => Promise<void>,
+  names = NO_NAMES,
+): Promise<Query> | undefined {
+  return text.length <= TEXT_AT_ONCE ? undefined : parseLong(text, turn, names);
 }
 
-async function parseLong(text: string, turn: () => Promise<void>): Promise<Query> {
+async function parseLong(text: string, turn: () => Promise<void>, names: NameParameters): Promise<Query> {
   const lexer = new Lexer(text);
   while (!lexer.read(TOKENS_PER_TURN)) await turn();
   await turn();
   const runs = await finishInTurns(readValueRuns(text, lexer.tokens), turn);
-  const query = await finishInTurns(new QueryParser(text, lexer.tokens, runs).wholeSteps(), turn);
+  const query = await finishInTurns(new QueryParser(text, names, lexer.tokens, runs).wholeSteps(), turn);
   await turn();
   return query;
 }
@@ -67,7 +72,7 @@ export interface ItemFilter {
 
 /** @throws DatabaseError `BadRequest` */
 export function parseCondition(text: string): ItemFilter {
-  return new QueryParser(text).parseCondition();
+  return new QueryParser(text, NO_NAMES).parseCondition();
 }
 
 class QueryParser {
@@ -79,10 +84,15 @@ class QueryParser {
 
   readonly #whole: Location;
 
-  constructor(text: string, tokens?: readonly Token[], runs?: ReadonlyMap<number, ValueRun>) {
+  constructor(
+    text: string,
+    names: NameParameters,
+    tokens?: readonly Token[],
+    runs?: ReadonlyMap<number, ValueRun>,
+  ) {
     this.#whole = { start: 0, end: text.length };
     this.#tokens = new TokenStream(text, tokens);
-    this.#expressions = new ExpressionParser(this.#tokens, () => this.#parseQuery(), runs);
+    this.#expressions = new ExpressionParser(this.#tokens, () => this.#parseQuery(), names, runs);
   }
 
   *wholeSteps(): Steps<Query> {

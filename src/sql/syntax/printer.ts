@@ -113,7 +113,9 @@ function print(expression: Expression, strengthMin: number): string {
     case 'name':
       return expression.name;
     case 'member':
-      return printObject(expression.object) + printMember(expression.name);
+      return expression.parameter === undefined
+        ? printObject(expression.object) + printMember(expression.name)
+        : `${printObject(expression.object)}[${expression.parameter}]`;
     case 'element':
       return `${printObject(expression.object)}[${print(expression.index, 0)}]`;
     case 'unary':

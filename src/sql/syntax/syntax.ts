@@ -63,9 +63,11 @@ export interface MemberNode {
   readonly kind: 'member';
   readonly object: Expression;
   readonly name: string;
+  /** In `object[@parameter]`, the parameter whose value is `name`. */
+  readonly parameter?: string;
 }
 
-/** `object[index]` with anything but a string literal inside: that is a member. */
+/** `object[index]`, unless the index is a known string: that is a member. */
 export interface ElementNode {
   readonly kind: 'element';
   readonly object: Expression;

@@ -1,4 +1,4 @@
-import type { FeedScope, ItemTarget, ItemWrite, TriggerNames } from '../../../engine/index.ts';
+import type { ItemTarget, ItemWrite, TriggerNames } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
@@ -16,7 +16,7 @@ import {
   type Mutable,
   partitionKeyOf,
 } from '../http/request-headers.ts';
-import { dataHeaders, feedResponse, itemResponse } from '../http/response.ts';
+import { feedResponse, itemResponse } from '../http/response.ts';
 import { handleBatch, isBatch } from './batch-handler.ts';
 import { handleChangeFeed } from './change-feed-handler.ts';
 import { handleItemQuery, handleQueryPlan } from './query-handlers.ts';
@@ -59,22 +59,6 @@ export function handleItem(exchange: Exchange): Reply {
     default:
       throw methodNotAllowed(request);
   }
-}
-
-/** `…/operations/partitionkeydelete`. */
-export function handleKeyDelete(exchange: Exchange): Reply {
-  const { request, route, service } = exchange;
-  if (request.method !== 'POST') throw methodNotAllowed(request);
-  const scope: FeedScope = feedScope(request, route);
-  if (scope.partitionKey === undefined) {
-    throw new DatabaseError(
-      'BadRequest',
-      "The header 'x-ms-documentdb-partitionkey' is required to delete a partition key.",
-    );
-  }
-  return service.engine.items
-    .deletePartitionKey(scope)
-    .then((head) => ({ status: 200, headers: dataHeaders(exchange, head), body: undefined }));
 }
 
 /** The item that a request addresses, with the request's options. */

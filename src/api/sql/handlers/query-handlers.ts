@@ -1,7 +1,7 @@
 import type { QueryMetrics, QueryRequest } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { searchPolicies } from '../../../resource/index.ts';
-import { CooperativeScheduler, type HttpRequest, type HttpResponse } from '../../../runtime/index.ts';
+import { CooperativeScheduler, type HttpResponse } from '../../../runtime/index.ts';
 import {
   parseFeatures,
   planTextInTurns,
@@ -9,6 +9,7 @@ import {
   type QuerySpec,
   queryAdvice,
 } from '../../../sql/index.ts';
+import { isFrom } from '../http/client-kind.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { explanationText } from '../http/explanation-text.ts';
 import { headerJson } from '../http/header-text.ts';
@@ -28,12 +29,16 @@ export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse>
   const { runtime } = service;
   const spec = (await longQuerySpecOf(request, runtime)) ?? querySpecOf(request);
   const turn = new CooperativeScheduler(runtime).begin();
-  await prepareQuery(spec.query, turn);
+  await prepareQuery(spec.query, turn, spec.parameters);
   const { definition } = container;
-  const keepsGroupOrder = headerOf(request, 'user-agent')?.includes('cosmos-netstandard-sdk/') === true;
   const body = await planTextInTurns(
     spec,
-    { partitionKey: definition.partitionKey, search: searchPolicies(definition), keepsGroupOrder },
+    {
+      partitionKey: definition.partitionKey,
+      search: searchPolicies(definition),
+      keepsGroupOrder: isFrom(request, 'dotnet'),
+      fillsOnlyWithStatistics: isFrom(request, 'python'),
+    },
     features === undefined ? undefined : parseFeatures(features),
     turn,
   );
@@ -57,7 +62,10 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   const { request, route } = exchange;
   const query: Mutable<QueryRequest> = { ...feedScope(request, route), spec, maySuspend: true };
   exchange.query = spec;
-  if (asksForEver(request)) query.followsSplits = true;
+  // Told that a range is gone (410/1002), the JavaScript client asks for it for ever, and the Python client
+  // repeats or loses rows. So they are not told.
+  if (isFrom(request, 'javascript')) query.followsSplits = true;
+  else if (isFrom(request, 'python')) query.keepsFormerRange = true;
   if (isSet(request, 'x-orrery-merge-ranges')) query.mergesRanges = true;
   const wantsMetrics = isSet(request, 'x-ms-documentdb-populatequerymetrics');
   const wantsIndexes = isSet(request, 'x-ms-cosmos-populateindexmetrics-v2');
@@ -70,10 +78,13 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   else if (wantsIndexes || wantsFirstForm) query.metrics = 'indexes';
   else if (wantsMetrics) query.metrics = 'times';
   if (!isSet(request, 'x-ms-documentdb-query-enablecrosspartition')) query.staysInOneKey = true;
-  return queryPage(exchange, query).then((answer) => {
+  return queryPage(exchange, query).then((page) => {
+    // At an unknown range id, the Python client reads the ranges again and may restart the query.
+    const { rangeId, keepsFormerRange } = query;
+    const answer = keepsFormerRange && rangeId !== undefined ? { ...page, rangeId } : page;
     const { metrics } = answer;
     const headers: string[] = [];
-    if (wantsAdvice) headers.push('x-ms-cosmos-query-advice', adviceText(spec.query));
+    if (wantsAdvice) headers.push('x-ms-cosmos-query-advice', adviceText(spec));
     if (metrics === undefined) return feedResponse(exchange, answer, headers);
     if (wantsMetrics) headers.push('x-ms-documentdb-query-metrics', metricsText(metrics));
     if (wantsIndexes || wantsFirstForm) {
@@ -142,8 +153,10 @@ function firstUtilizationText({ explanation }: QueryMetrics): string {
 }
 
 /** Numbers of published rules, which clients put into words. */
-function adviceText(query: string): string {
-  return encodeURIComponent(JSON.stringify(queryAdvice(query).map((rule) => ({ Id: rule, Params: [] }))));
+function adviceText({ query, parameters }: QuerySpec): string {
+  return encodeURIComponent(
+    JSON.stringify(queryAdvice(query, parameters).map((rule) => ({ Id: rule, Params: [] }))),
+  );
 }
 
 /**
@@ -170,12 +183,4 @@ function metricsText(metrics: QueryMetrics): string {
 
 function formatNumber(name: string, value: number): string {
   return name.endsWith('Count') || name.endsWith('Size') ? String(value) : value.toFixed(2);
-}
-
-/**
- * The official JavaScript client takes note that a range of its query is gone (410/1002), and then asks for
- * it again and again: so it is not told. All others ask for the new ranges.
- */
-function asksForEver(request: HttpRequest): boolean {
-  return headerOf(request, 'user-agent')?.includes('azure-cosmos-js/') === true;
 }

@@ -16,6 +16,7 @@ import {
   type Throughput,
 } from '../../../resource/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
+import { isFrom } from './client-kind.ts';
 import { REPLICA_HEADER } from './replica-path.ts';
 import type { Route } from './route.ts';
 
@@ -125,13 +126,15 @@ export function itemCountMaxOf(request: HttpRequest): number | undefined {
   if (text === undefined) return undefined;
   const count = Number(text);
   if (Number.isSafeInteger(count) && (count > 0 || count === -1)) return count;
+  // The Java client asks for as many rows as `TOP 0` wants, and discards any that come.
+  if (count === 0 && isFrom(request, 'java')) return 1;
   throw invalidHeader('x-ms-max-item-count', text);
 }
 
 /** The .NET and Java clients expect a response to come from one range, and parse only one session token. */
 export function readsOneRange(request: HttpRequest): boolean {
   if (request.headers[REPLICA_HEADER] !== undefined) return true;
-  return /cosmos-netstandard-sdk\/|azsdk-java-cosmos\//.test(headerOf(request, 'user-agent') ?? '');
+  return isFrom(request, 'dotnet') || isFrom(request, 'java');
 }
 
 export function feedScope(request: HttpRequest, route: Route): FeedScope {

@@ -1,0 +1,34 @@
+import { DatabaseError } from '../../../errors/index.ts';
+import type { HttpResponse } from '../../../runtime/index.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { methodNotAllowed } from '../http/method.ts';
+import { REPLICA_HEADER } from '../http/replica-path.ts';
+import { feedScope } from '../http/request-headers.ts';
+import { dataHeaders } from '../http/response.ts';
+
+/** Clients give up on an HTTP request after 60 s. In direct mode they wait for one operation only. */
+const HELD_MS_MAX = 45_000;
+
+/**
+ * `…/operations/partitionkeydelete`. A large key takes several operations. When the client would wait no
+ * longer, it gets 429, which makes it send the request again.
+ */
+export async function handleKeyDelete(exchange: Exchange): Promise<HttpResponse> {
+  const { request, route, service, startedMs } = exchange;
+  if (request.method !== 'POST') throw methodNotAllowed(request);
+  const scope = { ...feedScope(request, route), maySuspend: true };
+  if (scope.partitionKey === undefined) {
+    const message = "The header 'x-ms-documentdb-partitionkey' is required to delete a partition key.";
+    throw new DatabaseError('BadRequest', message);
+  }
+  const endMs = startedMs + (request.headers[REPLICA_HEADER] === undefined ? HELD_MS_MAX : 0);
+  let charge = 0;
+  do {
+    const result = await service.engine.items.deletePartitionKey(scope);
+    charge += result.charge;
+    if (result.isUnfinished !== true)
+      return { status: 200, headers: dataHeaders(exchange, { ...result, charge }), body: undefined };
+  } while (service.runtime.monotonicMs() < endMs);
+  const message = 'The partition key still has items. Repeat the request to delete the rest.';
+  throw new DatabaseError('TooManyRequests', message, { retryAfterMs: 1 });
+}

@@ -1,0 +1,14 @@
+import type { HttpRequest } from '../../../runtime/index.ts';
+
+const USER_AGENTS = {
+  dotnet: 'cosmos-netstandard-sdk/',
+  java: 'azsdk-java-cosmos/',
+  javascript: 'azure-cosmos-js/',
+  // The asynchronous client appends `-async`.
+  python: 'azsdk-python-cosmos',
+} as const;
+
+/** Whether the request comes from that official client, by its user agent. */
+export function isFrom({ headers }: HttpRequest, client: keyof typeof USER_AGENTS): boolean {
+  return headers['user-agent']?.includes(USER_AGENTS[client]) === true;
+}
