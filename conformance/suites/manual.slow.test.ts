@@ -83,3 +83,14 @@ test('the first program of each API and the page on scripts run', async () => {
       .join(''),
   );
 });
+
+test('the first program in JavaScript prints what the page says', async () => {
+  const reader = await openReader();
+  const page = readFileSync(pathOf('../../docs/clients.md'), 'utf8');
+  const [, code, printed] = /## A first program in JavaScript.*?```js\n(.*?)```.*?It prints `(.*?)`/s.exec(
+    page,
+  );
+  await reader.start([]);
+  await reader.save('shop.mjs', code);
+  expect(await reader.run('node shop.mjs')).toBe(`${printed}\n`);
+});

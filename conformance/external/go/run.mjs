@@ -1,0 +1,32 @@
+// The Go client. go.mod pins it, and Go downloads it at the first run.
+import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import {
+  cacheFolder,
+  firstProgram,
+  runScenarios,
+  runStep,
+  suiteArguments,
+} from '../../harness/client-suite.mjs';
+import { notRun } from '../../harness/requirements.mjs';
+
+const module = fileURLToPath(new URL('.', import.meta.url));
+const options = suiteArguments();
+const folder = cacheFolder('go');
+
+// From 1.21 on, Go downloads the toolchain that go.mod asks for.
+const minor = /go1\.(\d+)/.exec(spawnSync('go', ['version']).stdout ?? '')?.[1] ?? 0;
+if (minor < 21) notRun('Go 1.21 or later is not on PATH: https://go.dev/dl');
+runStep(module, 'go', 'mod', 'download');
+if (options.install) process.exit();
+
+const { source, printed } = firstProgram('go', 'os.Getenv("COSMOS_ENDPOINT")');
+writeFileSync(join(folder, 'first.go'), source.replace('import (', 'import (\n"os"'));
+runStep(module, 'go', 'build', '-o', join(folder, 'first'), join(folder, 'first.go'));
+runStep(module, 'go', 'build', '-o', join(folder, 'scenarios'), '.');
+await runScenarios(options, {
+  commands: { go: [join(folder, 'scenarios')] },
+  first: { command: [join(folder, 'first')], printed },
+});

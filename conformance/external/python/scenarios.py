@@ -1,0 +1,175 @@
+"""`scenarios.py sync|async SCENARIO`; see harness/client-suite.mjs. Both clients run the same coroutines."""
+import asyncio
+import os
+import sys
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+
+from azure.core import MatchConditions
+from azure.cosmos import CosmosClient, PartitionKey, aio, exceptions
+
+IS_ASYNC = sys.argv[1] == "async"
+CALLERS = 32
+# The first merge joins ranges that never were one.
+RANGE_CHANGES = ["merge", "split", "split", "merge"]
+
+
+async def call(method, *arguments, **options):
+    if IS_ASYNC:
+        return await method(*arguments, **options)
+    return await asyncio.to_thread(method, *arguments, **options)
+
+
+async def listed(rows):
+    return [row async for row in rows] if IS_ASYNC else await asyncio.to_thread(list, rows)
+
+
+async def next_page(pages):
+    return await listed(await anext(pages) if IS_ASYNC else next(pages))
+
+
+def check(actual, expected):
+    assert actual == expected, f"{actual!r} instead of {expected!r}"
+
+
+def ask(request):
+    print("!", request, flush=True)
+    input()
+
+
+async def new_container(client, key=PartitionKey("/pk"), **policies):
+    """It has two ranges, and throughput that one can serve."""
+    database = await call(client.create_database, str(uuid.uuid4()))
+    container = await call(database.create_container, "c", key, offer_throughput=12000, **policies)
+    await call(container.replace_throughput, 400)
+    return container, f"{database.id}/c"
+
+
+async def write(container, numbers):
+    for n in numbers:
+        await call(container.upsert_item, {"id": f"{n:03}", "pk": f"p{n}", "n": n})
+
+
+def query(container, text, **options):
+    if not IS_ASYNC and not options.keys() & {"partition_key", "feed_range"}:
+        options["enable_cross_partition_query"] = True
+    return container.query_items(text, **options)
+
+
+async def concurrency(client):
+    container, _ = await new_container(client)
+    await call(container.create_item, {"id": "total", "pk": "total", "n": 0})
+
+    async def caller(key):
+        for n in range(3):
+            item = await call(container.create_item, {"id": str(n), "pk": key, "n": n})
+            check(await call(container.read_item, str(n), key), item)
+            unchanged = {"etag": item["_etag"], "match_condition": MatchConditions.IfNotModified}
+            await call(container.replace_item, item, {**item, "owner": key}, **unchanged)
+            try:
+                await call(container.delete_item, item, key, **unchanged)
+                raise AssertionError("a stale etag was accepted")
+            except exceptions.CosmosAccessConditionFailedError:
+                await call(container.patch_item, "total", "total", [{"op": "incr", "path": "/n", "value": 1}])
+        check(await listed(query(container, "SELECT VALUE c.owner FROM c", partition_key=key)), [key] * 3)
+
+    await asyncio.gather(*(caller(f"p{n}") for n in range(CALLERS)))
+    check((await call(container.read_item, "total", "total"))["n"], 3 * CALLERS)
+    check(await listed(query(container, "SELECT VALUE COUNT(c.owner) FROM c")), [3 * CALLERS])
+
+
+async def search(client):
+    vector = {"dataType": "float32", "dimensions": 2, "distanceFunction": "euclidean"}
+    container, _ = await new_container(
+        client,
+        PartitionKey(["/tenant", "/id"], kind="MultiHash"),
+        vector_embedding_policy={"vectorEmbeddings": [{"path": path, **vector} for path in ["/v", "/w"]]},
+    )
+    for tenant, v in {"a": [100, 0], "b": [3, 1], "c": [9, 9]}.items():
+        await call(container.create_item, {"id": "i", "tenant": tenant, "t": "dog", "v": v, "w": v})
+
+    async def tenants(top, order, **options):
+        text = f"SELECT TOP {top} c.tenant FROM c ORDER BY {order}"
+        rows = await listed(query(container, text, parameters=[{"name": "@f", "value": "v"}], **options))
+        return "".join(row["tenant"] for row in rows)
+
+    check(await tenants(3, "VectorDistance(c[@f], [3,0])"), "bca")
+    check(await tenants(3, "RANK RRF(VectorDistance(c[@f], [3,0]), VectorDistance(c.w, [3,0]))"), "bca")
+    check(await tenants(5, "RANK FullTextScore(c.t, 'dog')", partition_key=["a"]), "a")
+
+
+async def paging(client):
+    container, path = await new_container(client)
+    await write(container, range(30))
+    everything = {"Range": {"min": "", "max": "FF", "isMinInclusive": True, "isMaxInclusive": False}}
+    for change in RANGE_CHANGES:
+        await listed(container.read_feed_ranges(force_refresh=True))
+        readers = [
+            query(container, "SELECT c.n FROM c", max_item_count=5).by_page(),
+            query(container, "SELECT c.n FROM c", max_item_count=5, feed_range=everything).by_page(),
+            query(container, "SELECT c.n FROM c ORDER BY c.id", max_item_count=5).by_page(),
+        ]
+        found = [await next_page(pages) for pages in readers]
+        ask(f"{change} {path}")
+        # The first reader's next page tells the client of the change. A client that learns of a split
+        # restarts a query whose feed range was one range, so after a split that reader comes last.
+        for rows, pages in list(zip(found, readers))[:: -1 if change == "split" else 1]:
+            for page in await listed(pages):
+                rows += await listed(page)
+            check(sorted(row["n"] for row in rows), list(range(30)))
+        check([row["n"] for row in found[-1]], list(range(30)))
+
+
+async def changes(client):
+    container, path = await new_container(client)
+
+    async def read(**start):
+        pages = container.query_items_change_feed(max_item_count=3, **start).by_page()
+        numbers = [item["n"] for page in await listed(pages) for item in await listed(page)]
+        return sorted(numbers), container.client_connection.last_response_headers["etag"]
+
+    await write(container, range(10))
+    numbers, token = await read(start_time="Beginning")
+    check(numbers, list(range(10)))
+    for first, change in zip(range(10, 99, 20), RANGE_CHANGES):
+        await write(container, range(first, first + 10))
+        ask(f"{change} {path}")
+        await write(container, range(first + 10, first + 20))
+        numbers, token = await read(continuation=token)
+        check(numbers, list(range(first, first + 20)))
+
+
+async def survive(client, *steps):
+    """After each step, writes succeed, and reads find all earlier ones."""
+    container, _ = await new_container(client)
+    for count, requests in enumerate([[], *steps], 1):
+        for request in requests:
+            ask(request)
+        await write(container, range(5 * count - 5, 5 * count))
+        check((await call(container.read_item, "000", "p0"))["n"], 0)
+        check(await listed(query(container, "SELECT VALUE c.n FROM c ORDER BY c.id")), list(range(5 * count)))
+
+
+async def outage(client):
+    await survive(client, ["quiesce", "kill West US"], ["start West US", "quiesce"])
+
+
+async def failover(client):
+    forced = ["quiesce", "kill North Europe", "offline North Europe"]
+    back = ["start North Europe", "online North Europe", "quiesce"]
+    await survive(client, ["failover North Europe"], forced, back)
+
+
+async def main(scenario):
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(CALLERS))
+    account = os.environ["COSMOS_ENDPOINT"], os.environ["COSMOS_KEY"]
+    # Without this option the client writes to the first region only.
+    options = {"multiple_write_locations": True} if scenario is outage else {}
+    if IS_ASYNC:
+        async with aio.CosmosClient(*account, **options) as client:
+            await scenario(client)
+    else:
+        await scenario(CosmosClient(*account, **options))
+
+
+asyncio.run(main(globals()[sys.argv[2]]))

@@ -1,0 +1,146 @@
+// Runs the scenarios of an official NoSQL client against servers of several shapes.
+//
+// The client's program takes a scenario's name as its argument, and the server from COSMOS_ENDPOINT and
+// COSMOS_KEY. It asks for a change of the server by a line such as `! kill West US`, and waits for a line in reply.
+import assert from 'node:assert/strict';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, readFileSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { start } from '../../dist/cli/library.js';
+import { quit } from './requirements.mjs';
+
+const SCENARIO_MS_MAX = 180_000;
+const MULTI_WRITE = ['concurrency', 'search', 'paging', 'changes', 'outage'];
+/** `--short` takes the first. `failover` needs a single write region. */
+const DEPLOYMENTS = {
+  default: { options: {}, scenarios: ['first', ...MULTI_WRITE] },
+  single: { options: { write: 'single' }, scenarios: ['failover'] },
+  workers: { options: { workers: 2 }, scenarios: MULTI_WRITE, isSecure: true },
+  'single-workers': { options: { write: 'single', workers: 2 }, scenarios: ['failover'], isSecure: true },
+};
+const ROUTES = {
+  split: '/split',
+  merge: '/merge',
+  kill: '/faults/kill',
+  start: '/faults/start',
+  quiesce: '/faults/quiesce',
+  failover: '/regions/failover',
+  offline: '/regions/offline',
+  online: '/regions/online',
+};
+
+/** Further words select scenarios. `--install` only downloads, for a later run without a network. */
+export function suiteArguments() {
+  const options = { short: { type: 'boolean' }, install: { type: 'boolean' }, on: { type: 'string' } };
+  const { values, positionals } = parseArgs({ options, allowPositionals: true });
+  const { on = values.short ? 'default' : undefined } = values;
+  if (on !== undefined && !Object.hasOwn(DEPLOYMENTS, on))
+    quit(`--on takes one of ${Object.keys(DEPLOYMENTS).join(', ')}`);
+  const isEverything = positionals.length === 0;
+  return { ...values, on, isEverything, isSelected: (name) => isEverything || positionals.includes(name) };
+}
+
+/** A folder for what the suite installs and builds. */
+export function cacheFolder(name) {
+  const folder = fileURLToPath(new URL(`../../node_modules/.cache/${name}-suite`, import.meta.url));
+  mkdirSync(folder, { recursive: true });
+  return folder;
+}
+
+/** Ends the suite if the command fails. */
+export function runStep(cwd, program, ...argv) {
+  if (spawnSync(program, argv, { cwd, stdio: 'inherit' }).status !== 0) quit(`${program} ${argv[0]} failed`);
+}
+
+/** The first program in docs/clients.md, with the expression `endpoint` in place of the default address. */
+export function firstProgram(language, endpoint) {
+  const page = readFileSync(new URL('../../docs/clients.md', import.meta.url), 'utf8');
+  const [, code, printed] = new RegExp(`\`\`\`${language}\n(.*?)\`\`\`.*?It prints \`(.*?)\``, 's').exec(
+    page,
+  );
+  const source = code.replace(/["']http:\/\/127\.0\.0\.1:8081["']/, endpoint);
+  assert.notEqual(source, code, 'the first program names the default endpoint');
+  return { source, printed };
+}
+
+/**
+ * `commands` maps a label to a command line, which gets the scenario's name appended. `first` has the
+ * `command` of the first program, and the line that is `printed`. Sets the exit code.
+ */
+export async function runScenarios({ on, isSelected }, { commands, first, env }) {
+  const outcomes = [];
+  const report = async (title, run) => {
+    const startMs = performance.now();
+    const failure = await run().catch((error) => error.message);
+    outcomes.push(failure);
+    const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
+    console.log(failure ? `FAILED ${title}: ${failure}` : `passed ${title} (${seconds} s)`);
+  };
+  for (const [name, { options, scenarios, isSecure }] of Object.entries(DEPLOYMENTS)) {
+    const selected = scenarios.filter(isSelected);
+    if ((on !== undefined && on !== name) || selected.length === 0) continue;
+    const server = await start(options);
+    const variables = { ...env, ...serverVariables(server, isSecure) };
+    for (const scenario of selected) {
+      if (scenario === 'first') await report('first program', () => runFirst(first, server, variables));
+      else {
+        for (const [label, command] of Object.entries(commands))
+          await report(`${label} ${scenario} on ${name}`, () =>
+            run([...command, scenario], server, variables, console.log),
+          );
+      }
+    }
+    await server.stop();
+  }
+  if (outcomes.length === 0) quit('No scenario was selected');
+  if (outcomes.some(Boolean)) process.exitCode = 1;
+}
+
+function serverVariables({ endpoint, key, certificate }, isSecure) {
+  if (!isSecure) return { COSMOS_ENDPOINT: endpoint, COSMOS_KEY: key };
+  const trust = { SSL_CERT_FILE: certificate, REQUESTS_CA_BUNDLE: certificate };
+  return { COSMOS_ENDPOINT: endpoint.replace('http:', 'https:'), COSMOS_KEY: key, ...trust };
+}
+
+/** Twice, because a reader may run it again. */
+async function runFirst({ command, printed }, server, variables) {
+  const lines = [];
+  for (const _ of [1, 2]) await run(command, server, variables, (line) => lines.push(line));
+  assert.deepEqual(lines, [printed, printed]);
+}
+
+async function run([program, ...argv], server, variables, onLine) {
+  const env = { ...process.env, ...variables };
+  const child = spawn(program, argv, { env, stdio: ['pipe', 'pipe', 'inherit'], timeout: SCENARIO_MS_MAX });
+  const exited = once(child, 'exit');
+  try {
+    for await (const line of createInterface(child.stdout)) {
+      if (!line.startsWith('! ')) onLine(line);
+      else {
+        await changeServer(server, line.slice(2));
+        child.stdin.write('\n');
+      }
+    }
+    const [code, signal] = await exited;
+    if (code !== 0) throw new Error(`the program ended with ${signal ?? code}`);
+  } finally {
+    child.kill();
+  }
+}
+
+async function changeServer({ management }, request) {
+  const [, action, subject] = /^(\w+) ?(.*)$/.exec(request);
+  const body = subject === '' ? {} : { [subject.includes('/') ? 'container' : 'region']: subject };
+  const headers = { 'content-type': 'application/json' };
+  const response = await fetch(new URL(ROUTES[action], management), {
+    method: 'POST',
+    headers,
+    body: JSON.stringify(body),
+  });
+  const text = await response.text();
+  if (!response.ok || text.includes('"isDone":false'))
+    throw new Error(`${request}: ${response.status} ${text}`);
+}
