@@ -61,8 +61,8 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
     });
 
     test('keeps to one partition key', async () => {
-      const other = container.items.batch([create('other')], 'q');
-      await expect(other).rejects.toThrow('different partition key value');
+      const { code, result } = await container.items.batch([create('other')], 'q');
+      expect([code, result?.[0]?.statusCode]).toEqual([207, 400]);
     });
 
     test('reaches the other regions whole', async () => {

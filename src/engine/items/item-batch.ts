@@ -110,7 +110,7 @@ const PATCHED_AT_ONCE_BYTES = ENTRY_BYTES_MAX;
 const ATTEMPTS_MAX = 10;
 
 /**
- * @throws DatabaseError for what is wrong with the request as a whole: a wrong partition key, a
+ * @throws DatabaseError for what is wrong with the request as a whole: a missing partition key, a
  * region that takes no writes, a session token that cannot be reached.
  */
 export function runBatch(options: BatchOptions, request: BatchRequest): Promise<BatchResult> {
@@ -139,7 +139,6 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
   const epk = effectivePartitionKey(definition, partitionKey);
   const record = partitionFor(handle, epk);
   const prepared = request.operations.map((operation) => prepare({ handle, partitionKey, items }, operation));
-  checkRequestKey(prepared);
   const { partition } = await items.openForTransaction(handle, record, epk, request);
   const requireOpen = () => containers.requireOpen(handle, record, partition);
   const turn = items.yieldingWrites.begin(request.requestedAtMs);
@@ -229,16 +228,6 @@ function prepare(scope: Scope, operation: BatchOperation): Prepared {
     if (error instanceof DatabaseError) return { kind: 'faulty', error };
     throw error;
   }
-}
-
-/** An item of another key fails its own operation. If no operation fits, the request's key is at fault. */
-function checkRequestKey(prepared: readonly Prepared[]): void {
-  const isMismatch = (one: Prepared) => one.kind === 'faulty' && one.error.code === 'PartitionKeyMismatch';
-  if (prepared.length === 0 || !prepared.every(isMismatch)) return;
-  throw new DatabaseError(
-    'BadRequest',
-    'One or more operations within the batch request have a different partition key value than the request.',
-  );
 }
 
 function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOperation): Prepared {
