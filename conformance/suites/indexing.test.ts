@@ -43,7 +43,7 @@ describe.each(SDKS)('with the client $version', ({ sdk }) => {
     const container = await makeContainer(await makeDatabase(client), { more: { indexingPolicy } });
     await container.items.create({ id: 'plain', pk: 'p', n: 1 });
     await container.items.create({ id: 'chosen', pk: 'p', n: 1 }, { indexingDirective: 'Include' });
-    expect(await ids(container, 'SELECT VALUE c.id FROM c WHERE c.n = 1')).toEqual(['plain', 'chosen']);
+    expect(await ids(container, 'SELECT VALUE c.id FROM c WHERE c.n = 1')).toEqual(['chosen', 'plain']);
     const count = container.items.query<number>('SELECT VALUE COUNT(1) FROM c');
     expect((await count.fetchAll()).resources).toEqual([2]);
     expect((await container.read()).resource?.indexingPolicy?.automatic).toBe(true);

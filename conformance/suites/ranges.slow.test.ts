@@ -119,6 +119,32 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     expect(outcomes).toEqual(new Set(['answered', 'refused']));
   });
 
+  test.each(['', 'ORDER BY c.g'])(
+    'get the rest from a token of query control after a merge, or are refused %s',
+    async (order) => {
+      const made = await makeContainer(await makeDatabase(client), { throughput: 18_000 });
+      await fill(made, 27);
+      const read = async (container: Container, continuationToken?: string) => {
+        const options = { enableQueryControl: true, maxItemCount: 4, continuationToken };
+        const iterator = container.items.query<string>(`SELECT VALUE c.id FROM c ${order}`, options);
+        const pages = [];
+        while (iterator.hasMoreResults()) pages.push(await iterator.fetchNext());
+        return pages;
+      };
+      const rowsOf = (pages) => sorted(pages.flatMap(({ resources }) => resources ?? []));
+      const tokens = (await read(made)).flatMap(({ continuationToken }) => continuationToken ?? []);
+      const before = await Promise.all(tokens.map((token) => read(made, token).then(rowsOf)));
+      await provide(client, made, 400);
+      await change('merge', server.management, made);
+      const newcomer = connect(sdk, { endpoint: server.endpoint });
+      const container = newcomer.database(made.database.id).container(made.id);
+      for (const [place, continuationToken] of tokens.entries()) {
+        const outcome = await read(container, continuationToken).then(rowsOf, ({ code }) => code);
+        expect([400, before[place]], continuationToken).toContainEqual(outcome);
+      }
+    },
+  );
+
   test('find the same in ranges that were made one as in those that they were', async () => {
     const made = await makeContainer(await makeDatabase(client), { throughput: 18_000 });
     await fill(made, 120);

@@ -195,7 +195,12 @@ func failover() {
 // The container has two ranges, and throughput that one can serve. Its policy goes out with `automatic: false`.
 func main() {
 	key := must(azcosmos.NewKeyCredential(os.Getenv("COSMOS_KEY")))
-	client := must(azcosmos.NewClientWithKey(os.Getenv("COSMOS_ENDPOINT"), key, nil))
+	var options azcosmos.ClientOptions
+	// After a 503 the client tries another region only if it prefers some.
+	if os.Args[1] == "outage" || os.Args[1] == "failover" {
+		options.PreferredRegions = []string{"West US", "North Europe"}
+	}
+	client := must(azcosmos.NewClientWithKey(os.Getenv("COSMOS_ENDPOINT"), key, &options))
 	id := fmt.Sprint(time.Now().UnixNano())
 	must(client.CreateDatabase(ctx, azcosmos.DatabaseProperties{ID: id}, nil))
 	throughput := azcosmos.NewManualThroughputProperties(12000)

@@ -17,6 +17,8 @@ import { longQuerySpecOf, querySpecOf } from '../http/query-request.ts';
 import { containerPath, feedScope, headerOf, isSet, type Mutable } from '../http/request-headers.ts';
 import { commonHeaders, feedResponse } from '../http/response.ts';
 import { queryPage } from './empty-pages.ts';
+import { pythonPage } from './python-pages.ts';
+import { checkQueryControlToken } from './query-control-tokens.ts';
 
 /** Plans are free. */
 const PLAN_CHARGE = 0;
@@ -25,6 +27,8 @@ const PLAN_CHARGE = 0;
 export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse> {
   const { request, route, service } = exchange;
   const container = service.engine.resources.containerOf(containerPath(route));
+  if (isFrom(request, 'javascript'))
+    checkQueryControlToken(headerOf(request, 'x-ms-continuation'), container);
   const features = headerOf(request, 'x-ms-cosmos-supported-query-features');
   const { runtime } = service;
   const spec = (await longQuerySpecOf(request, runtime)) ?? querySpecOf(request);
@@ -62,10 +66,8 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   const { request, route } = exchange;
   const query: Mutable<QueryRequest> = { ...feedScope(request, route), spec, maySuspend: true };
   exchange.query = spec;
-  // Told that a range is gone (410/1002), the JavaScript client asks for it for ever, and the Python client
-  // repeats or loses rows. So they are not told.
+  // Told that a range is gone (410/1002), the JavaScript client asks for it for ever. So it is not told.
   if (isFrom(request, 'javascript')) query.followsSplits = true;
-  else if (isFrom(request, 'python')) query.keepsFormerRange = true;
   if (isSet(request, 'x-orrery-merge-ranges')) query.mergesRanges = true;
   const wantsMetrics = isSet(request, 'x-ms-documentdb-populatequerymetrics');
   const wantsIndexes = isSet(request, 'x-ms-cosmos-populateindexmetrics-v2');
@@ -78,10 +80,8 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   else if (wantsIndexes || wantsFirstForm) query.metrics = 'indexes';
   else if (wantsMetrics) query.metrics = 'times';
   if (!isSet(request, 'x-ms-documentdb-query-enablecrosspartition')) query.staysInOneKey = true;
-  return queryPage(exchange, query).then((page) => {
-    // At an unknown range id, the Python client reads the ranges again and may restart the query.
-    const { rangeId, keepsFormerRange } = query;
-    const answer = keepsFormerRange && rangeId !== undefined ? { ...page, rangeId } : page;
+  const readPage = isFrom(request, 'python') ? pythonPage : queryPage;
+  return readPage(exchange, query).then((answer) => {
     const { metrics } = answer;
     const headers: string[] = [];
     if (wantsAdvice) headers.push('x-ms-cosmos-query-advice', adviceText(spec));

@@ -117,6 +117,22 @@ describe('the Python client', () => {
     expect(rest.headers[RANGE]).toBe('0');
   });
 
+  test('gets an empty last page of a former range that another follows in a merged one', async () => {
+    await open({}, 12_000);
+    await fill(30);
+    const bounds = rangesOf(container()).map(({ range }) => ({
+      'x-ms-start-epk': range.min,
+      'x-ms-end-epk': range.max,
+    }));
+    await merge();
+    const sizesOf = async (one) =>
+      (await client.pages('SELECT * FROM c', 99, { ...PYTHON, [RANGE]: '2', ...one })).map(
+        ({ length }) => length,
+      );
+    const [[first, end], last] = await Promise.all(bounds.map(sizesOf));
+    expect([end, last]).toEqual([0, [30 - first]]);
+  });
+
   test('gets a ranking within a key prefix from the server', async () => {
     await open({ ...SEARCH, partitionKey: { paths: ['/pk', '/id'], kind: 'MultiHash', version: 2 } });
     for (const pk of ['a', 'b'])
@@ -240,4 +256,12 @@ test('under --strict a query over one range needs a plan or a key, as over sever
   expect(await statusOf('SELECT * FROM c ORDER BY c.id', KEY_P)).toBe('rows');
   expect(await statusOf('SELECT * FROM c ORDER BY c.id', { [RANGE]: '0' })).toBe('rows');
   expect(await statusOf('SELECT * FROM c ORDER BY c.id', { 'x-orrery-merge-ranges': 'true' })).toBe('rows');
+});
+
+test('an atomic batch whose only item has another key fails in that operation', async () => {
+  await open();
+  const operations = [{ operationType: 'Create', resourceBody: { id: 'i', pk: 'q' } }];
+  const atomic = { 'x-ms-cosmos-is-batch-request': 'True', 'x-ms-cosmos-batch-atomic': 'True' };
+  const { status, json } = await client.send(`POST ${DOCS}`, operations, { ...KEY_P, ...atomic });
+  expect([status, json[0].statusCode]).toEqual([207, 400]);
 });

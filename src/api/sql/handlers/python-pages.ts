@@ -1,0 +1,30 @@
+/** Keeps the Python client from repeating or losing rows when ranges split or merge during its query. */
+import { rangeIdOf } from '../../../account/index.ts';
+import type { FeedResult, QueryRequest } from '../../../engine/index.ts';
+import type { Exchange } from '../http/exchange.ts';
+
+/** The continuation of an empty last page. */
+const END = 'end';
+const NO_ROWS = { query: 'SELECT * FROM c WHERE false', parameters: [] };
+
+/**
+ * The client mishandles 410/1002, so a former range is still served. The answer names that range, because an
+ * unknown id makes the client read the ranges again.
+ *
+ * Once the client knows of a merge, it ends the query at the last rows of the last former range but one.
+ * After an empty page it goes on to the next range instead, so each such range ends with one.
+ */
+export async function pythonPage({ service }: Exchange, query: QueryRequest): Promise<FeedResult> {
+  const { items, resources } = service.engine;
+  const { continuation, ...first } = query;
+  const { rangeId, epkRange } = query;
+  const asked = continuation === END ? { ...first, spec: NO_ROWS } : query;
+  const page = await items.query({ ...asked, keepsFormerRange: true });
+  if (rangeId === undefined) return page;
+  const endsInside = () =>
+    resources
+      .containerOf(query.path)
+      .partitions.some((one) => one.range.min === epkRange?.max && rangeIdOf(one) === rangeId);
+  const needsEnd = page.continuation === undefined && page.rows.length > 0 && endsInside();
+  return { ...page, rangeId, continuation: needsEnd ? END : page.continuation };
+}
