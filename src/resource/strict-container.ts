@@ -11,7 +11,8 @@ export function checkContainerStrictly(body: JsonObject): void {
   for (const path of listAt(objectAt(body, 'partitionKey') ?? {}, 'paths') ?? []) {
     if (typeof path === 'string' && !KEY_PATH.test(path)) throw invalidKeyPath(path);
   }
-  for (const { language } of objectsAt(objectAt(body, 'fullTextPolicy') ?? {}, 'fullTextPaths') ?? []) {
+  const textPolicy = objectAt(body, 'fullTextPolicy') ?? {};
+  for (const { language = textPolicy.defaultLanguage } of objectsAt(textPolicy, 'fullTextPaths') ?? []) {
     if (!language)
       throw refuse("The Full Text Policy contains invalid syntax: each path needs a 'language'.");
   }

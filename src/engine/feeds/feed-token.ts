@@ -94,9 +94,11 @@ function endingFeed(token: FeedToken | undefined, keys: EpkRange): FeedToken | u
   return { ...token, segments };
 }
 
-/** Whether both bounds begin with the effective key of one partition key or prefix. */
+/** Whether the bounds hold only the effective key of one partition key or prefix. */
 function isOfOneKey({ min, max }: EpkRange, key: string): boolean {
-  return key !== '' && min.startsWith(key) && max.startsWith(key);
+  if (key === '' || !min.startsWith(key)) return false;
+  // The Python client ends the range at the next key of the same length.
+  return max.startsWith(key) || (max.length === key.length && BigInt(`0x${max}`) === BigInt(`0x${key}`) + 1n);
 }
 
 function openToken(seal: TokenSeal, purpose: string, token: string): FeedToken | undefined {

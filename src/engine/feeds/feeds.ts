@@ -225,7 +225,9 @@ export class Feeds {
       isWhole && token === undefined && records.length <= RANGES_MAX
         ? stepOver(records, asked)
         : stepsAfter(records, token && resumedPart(token, request, compiled, { records, all }), all, asked);
-    const isUnconfined = isStrict && confine === undefined && request.epkRange === undefined;
+    // Azure leaves aggregates to the client even when the filter names one key.
+    const isOneKey = confine !== undefined && (request.staysInOneKey === true || !compiled.isGathering);
+    const isUnconfined = isStrict && !isOneKey && request.epkRange === undefined;
     const isPlanned = compiled.tree.isRanked ? !isRankedHere(request) : isUnconfined && compiled.readsItems;
     if ((steps.length > 1 || (isPlanned && !isWhole)) && !isServableAcrossPartitions(compiled))
       throw await this.#notServable(handle, request.spec, pace);

@@ -643,7 +643,7 @@ describe('orders by score', () => {
     ['RRF(FullTextScore(c.t, "a"), c.score)', 'SC2221'],
     ['FullTextScore(c.t)', 'texts to be looked for'],
     ['FullTextScore(c.t, 1)', 'one or more texts'],
-    ['FullTextScore(c.t, "a") DESC', 'neither ASC nor DESC'],
+    ['FullTextScore(c.t, "a") DESC', '(ASC or DESC)'],
     ['FullTextScore(c.t, "a"), c.id', 'one function'],
     ['c.score', 'SC2221'],
   ])('RANK %s is refused', (rank, why) => {

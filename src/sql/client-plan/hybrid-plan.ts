@@ -157,7 +157,11 @@ function rankedScores(planned: Planned): { calls: CallNode[]; weights: number[] 
   if (item === undefined || location === undefined) throw unsupported('ORDER BY RANK by nothing');
   if (second !== undefined)
     throw misuse('ORDER BY RANK takes one function; RRF combines several.', second.location);
-  if (item.isExplicit) throw misuse('ORDER BY RANK takes neither ASC nor DESC.', item.location);
+  if (item.isExplicit)
+    throw misuse(
+      'Specifying a sort order (ASC or DESC) in the ORDER BY RANK clause is not allowed.',
+      item.location,
+    );
   const { expression } = item;
   if (!isNamed(expression, 'RRF')) return { calls: [scoreCall(expression, location)], weights: [] };
   const last = expression.operands[expression.operands.length - 1];

@@ -41,7 +41,8 @@ const withParameters = (query, values) => ({
 });
 
 function boundsOf(key) {
-  const { min, max } = partitionKeyRange(container().definition.partitionKey, key);
+  const { min } = partitionKeyRange(container().definition.partitionKey, key);
+  const max = (BigInt(`0x${min}`) + 1n).toString(16).padStart(min.length, '0');
   return { [RANGE]: '0', 'x-ms-start-epk': min, 'x-ms-end-epk': max };
 }
 
@@ -251,6 +252,7 @@ test('under --strict a query over one range needs a plan or a key, as over sever
     (await client.query(query, headers)).headers['x-ms-substatus'] ?? 'rows';
   expect(await statusOf('SELECT * FROM c ORDER BY c.id')).toBe('1004');
   expect(await statusOf('SELECT VALUE COUNT(1) FROM c')).toBe('1004');
+  expect(await statusOf('SELECT COUNT(1) FROM c WHERE c.pk = "1"')).toBe('1004');
   expect(await statusOf('SELECT * FROM c')).toBe('rows');
   expect(await statusOf('SELECT * FROM c WHERE c.pk = "1" ORDER BY c.id')).toBe('rows');
   expect(await statusOf('SELECT * FROM c ORDER BY c.id', KEY_P)).toBe('rows');
@@ -264,4 +266,18 @@ test('an atomic batch whose only item has another key fails in that operation', 
   const atomic = { 'x-ms-cosmos-is-batch-request': 'True', 'x-ms-cosmos-batch-atomic': 'True' };
   const { status, json } = await client.send(`POST ${DOCS}`, operations, { ...KEY_P, ...atomic });
   expect([status, json[0].statusCode]).toEqual([207, 400]);
+});
+
+test('under --strict a full-text path may take the default language', async () => {
+  await open();
+  const strict = sqlClient(deployment, { settings: { strict: true } });
+  const create = (id, language) => {
+    const fullTextPolicy = { defaultLanguage: 'en-US', fullTextPaths: [{ path: '/t', language }] };
+    return strict.send(
+      'POST /dbs/d/colls',
+      { id, partitionKey: { paths: ['/pk'] }, fullTextPolicy },
+      { host: 'localhost' },
+    );
+  };
+  expect([(await create('default')).status, (await create('empty', '')).status]).toEqual([201, 400]);
 });
