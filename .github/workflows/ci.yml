@@ -50,6 +50,10 @@ jobs:
       - uses: actions/setup-dotnet@v4.3.1
         with:
           dotnet-version: 10.0.x
+      - uses: actions/setup-go@v5.4.0
+        with:
+          go-version-file: conformance/external/go/go.mod
+          cache-dependency-path: conformance/external/go/go.sum
       - run: git config --global --add safe.directory '*'
       - run: bash .ci/run
 

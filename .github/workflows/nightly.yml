@@ -24,6 +24,11 @@ jobs:
       - uses: actions/setup-dotnet@v4.3.1
         with:
           dotnet-version: 10.0.x
+      - uses: actions/setup-go@v5.4.0
+        with:
+          go-version-file: conformance/external/go/go.mod
+          cache-dependency-path: conformance/external/go/go.sum
+      - uses: dtolnay/rust-toolchain@1.95.0
       - uses: mamba-org/setup-micromamba@v2.0.5
         with:
           init-shell: none
