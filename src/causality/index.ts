@@ -1,5 +1,6 @@
 /** Causality tracking: version vectors, hybrid logical clocks and session tokens. */
 export { type ClockSkew, joinSkews, type OnClockAhead, SKEW_MS_MIN } from './clock-skews.ts';
+export { coveringToken } from './covering-token.ts';
 export { HybridClock, type HybridTime, hybridTime, unixMs } from './hybrid-clock.ts';
 export { formatMergedToken, withoutLanes } from './merged-token.ts';
 export { type ClockReading, PeerClocks, READING_MS_MAX } from './peer-clocks.ts';

@@ -27,7 +27,7 @@ export class SecondConnections {
     const { secondProtocol, handler, bodyBytesMax } = this.#options;
     assert(secondProtocol !== undefined, 'only a protocol recognizes a connection');
     const framing: Framing = {
-      write: (data) => socket.write(data),
+      write: (data, onSent) => socket.write(data, onSent),
       pause: () => socket.pause(),
       resume: () => socket.resume(),
       end: () => socket.destroySoon(),

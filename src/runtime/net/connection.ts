@@ -13,9 +13,10 @@ export interface Connection {
   /**
    * Sends data; a WebSocket sends a string as a text message. Does nothing on a closed connection.
    * Returns false if the client reads too slowly: input then pauses by itself, and a producer of many
-   * responses should await `drained`.
+   * responses should await `drained`. A byte stream of an HTTP listener calls `onSent` once the operating
+   * system has the data.
    */
-  write(data: Uint8Array | string): boolean;
+  write(data: Uint8Array | string, onSent?: () => void): boolean;
   /** Resolves when the output buffer has room, or the connection has closed. */
   drained(): Promise<void>;
   /** Backpressure: stops reading until `resume`. Data that was already read may still be delivered. */

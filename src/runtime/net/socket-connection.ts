@@ -4,7 +4,7 @@ import { clientAddress } from './proxy-protocol.ts';
 
 /** How data crosses the socket: as bytes, or as WebSocket messages. */
 export interface Framing {
-  write(data: Uint8Array | string): void;
+  write(data: Uint8Array | string, onSent?: () => void): void;
   pause(): void;
   resume(): void;
   end(): void;
@@ -47,9 +47,9 @@ export class SocketConnection implements Connection {
     if (!this.#isClosed) this.#handler.onData(data, isText);
   }
 
-  write(data: Uint8Array | string): boolean {
+  write(data: Uint8Array | string, onSent?: () => void): boolean {
     if (this.#isClosed || !this.#socket.writable) return true;
-    this.#framing.write(data);
+    this.#framing.write(data, onSent);
     if (!this.#socket.writableNeedDrain) return true;
     this.#framing.pause();
     return false;

@@ -27,7 +27,7 @@ function open(handler = () => OK, first = GREETING) {
   const connection = {
     host: 'localhost',
     port: 1,
-    write: (data) => state.output.push(data) && state.hasRoom,
+    write: (data, onSent) => Object.assign(state, { onSent }).output.push(data) && state.hasRoom,
     drained: () => new Promise((resolve) => Object.assign(state, { drain: resolve })),
     pause: () => Object.assign(state, { isPaused: true }),
     resume: () => Object.assign(state, { isPaused: false }),
@@ -212,4 +212,53 @@ test('a header that no token can hold fails its request only', () => {
   const line = open(() => answers.shift());
   line.send(READ, READ);
   expect(line.responses().map(({ status }) => status)).toEqual([413, 200]);
+});
+
+function openAsJava(handler) {
+  const line = open(handler, withTokens(GREETING, { 2: 'azsdk-java-cosmos/4.81.0 Linux JRE/17' }));
+  const finishWrites = () => {
+    for (let count = 0; count < line.output.length; count++) line.onSent();
+  };
+  return Object.assign(line, { finishWrites });
+}
+
+test('the Java client gets one response in a write, and the next only when that has left', () => {
+  const line = openAsJava(undefined);
+  line.send(READ, READ, READ, length(23));
+  expect([line.output.length, line.isClosed]).toEqual([1, false]);
+  line.finishWrites();
+  const [greeting, ...writes] = line.output;
+  expect(writes.map((write) => responsesIn(Buffer.concat([greeting, write])).length)).toEqual([1, 1, 1]);
+  expect(line.isClosed).toBe(true);
+});
+
+test('a Java client that does not read its responses is not served further', async () => {
+  const line = openAsJava(() => ({ ...OK, body: Buffer.alloc(100_000, 1) }));
+  line.send(READ, READ);
+  expect([line.requests.length, line.isPaused]).toEqual([1, true]);
+  line.finishWrites();
+  await line.settle();
+  expect(line.requests).toHaveLength(2);
+});
+
+test.each([
+  ['a folded token', '3:1#34#1=34', '3:3001#40#1=0#20001=40', '3001#40#1=34#20001=40', 40],
+  ['a range that was split again', '4:3001#90#1=0#20001=40', '4:4001#40#20001=40', '4001#40#20001=40', 90],
+])(
+  'after %s, no number of a response lies below that of its request',
+  (_name, asked, given, java, global) => {
+    const handler = () => ({ ...OK, headers: ['x-ms-session-token', given] });
+    const [ofJava, ofDotnet] = [openAsJava(handler), open(handler)];
+    for (const line of [ofJava, ofDotnet]) line.send(withTokens(READ, { 5: asked }));
+    ofJava.finishWrites();
+    expect(ofJava.responses()[0].session).toBe(java);
+    expect(ofDotnet.responses()[0].session).toBe(`${asked[0]}:${java.replace('#40#', `#${global}#`)}`);
+  },
+);
+
+test('a repeated session token has no range id for the Java client', () => {
+  const line = openAsJava(() => ({ status: 429, headers: [] }));
+  line.send(withTokens(READ, { 5: '3:1#5#1=5' }));
+  line.finishWrites();
+  expect(line.responses()[0]).toMatchObject({ session: '1#5#1=5', range: '3' });
 });

@@ -10,6 +10,7 @@ import type {
   SecondProtocol,
 } from '../../../runtime/index.ts';
 import { ActivityIds } from '../http/activity-ids.ts';
+import { isFrom } from '../http/client-kind.ts';
 import { failureResponse } from '../http/failure.ts';
 import {
   ByteQueue,
@@ -21,6 +22,7 @@ import {
 } from './frames.ts';
 import { type ClientFacts, type DirectRequest, readGreeting, readRequest } from './requests.ts';
 import { type Asked, ResponseWriter } from './responses.ts';
+import { type Output, SerialOutput } from './serial-output.ts';
 
 /** What the connections of a listener share. */
 interface Shared {
@@ -85,6 +87,7 @@ class DirectConnection implements ConnectionHandler {
   readonly #sink: RequestSink;
   readonly #input = new ByteQueue();
   readonly #writer = new ResponseWriter();
+  #output: Output;
   #client: ClientFacts | undefined;
   /** A request whose body has not arrived yet. */
   #pending: { readonly head: Buffer; readonly request: DirectRequest } | undefined;
@@ -105,10 +108,12 @@ class DirectConnection implements ConnectionHandler {
   constructor(shared: Shared, connection: Connection, sink: RequestSink) {
     this.#shared = shared;
     this.#connection = connection;
+    this.#output = connection;
     this.#sink = sink;
   }
 
   onData(data: Buffer): void {
+    if (this.#isClosed) return;
     this.#input.push(data);
     this.#planTurn();
   }
@@ -129,7 +134,7 @@ class DirectConnection implements ConnectionHandler {
   }
 
   #close(): void {
-    this.#connection.close();
+    this.#output.close();
     this.onClose();
   }
 
@@ -151,7 +156,7 @@ class DirectConnection implements ConnectionHandler {
     }
   }
 
-  /** The second half: one write carries all that is answered by now. */
+  /** The second half: sends all that is answered by now. */
   sendOutput(): void {
     this.#isTurnPlanned = false;
     if (this.#isClosed) return;
@@ -200,15 +205,25 @@ class DirectConnection implements ConnectionHandler {
     const head = input.take(length);
     this.#frames++;
     if (this.#client === undefined) {
-      const { host, port } = this.#connection;
-      this.#client = { host: `${host}:${port}`, userAgent: readGreeting(head) };
-      this.#writer.greet(head);
+      this.#greet(head);
       return true;
     }
     const request = readRequest(head, this.#client);
     if (request.hasBody) this.#pending = { head, request };
     else this.#serve(head, request, NO_BODY);
     return true;
+  }
+
+  #greet(head: Buffer): void {
+    const { host, port } = this.#connection;
+    const userAgent = readGreeting(head);
+    this.#client = { host: `${host}:${port}`, userAgent };
+    if (isFrom({ headers: { 'user-agent': userAgent } }, 'java')) {
+      // Its decoder overwrites a response with whatever follows it in the same TLS record.
+      this.#output = new SerialOutput(this.#connection);
+      this.#writer.isForJava = true;
+    }
+    this.#writer.greet(head);
   }
 
   #readBody(head: Buffer, request: DirectRequest, length: number): boolean {
@@ -270,10 +285,10 @@ class DirectConnection implements ConnectionHandler {
   #flush(): void {
     this.#gatheredBytes = 0;
     let hasRoom = true;
-    for (const piece of this.#writer.take()) hasRoom = this.#connection.write(piece);
+    for (const piece of this.#writer.take()) hasRoom = this.#output.write(piece);
     if (hasRoom || this.#isOutputFull) return;
     this.#isOutputFull = true;
-    void this.#connection.drained().then(() => {
+    void this.#output.drained().then(() => {
       this.#isOutputFull = false;
       this.#planTurn();
     });

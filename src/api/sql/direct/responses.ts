@@ -1,4 +1,5 @@
 /** Translates the handlers' HTTP responses into frames. */
+import { coveringToken } from '../../../causality/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { ACTIVITY_ID_AT, LENGTH_BYTES, PREFIX_BYTES, TYPE } from './frames.ts';
 
@@ -30,6 +31,8 @@ const ATTACHED_BYTES_MAX = 16 << 10;
 
 /** Gathers the frames of one connection, so that one write to the socket sends many. */
 export class ResponseWriter {
+  /** The Java client needs each frame in a piece of its own, and a session token without its range id. */
+  isForJava = false;
   #slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
   #view = viewOf(this.#slab);
   /** The bytes from `#start` to `#at` have not been taken yet. */
@@ -73,6 +76,7 @@ export class ResponseWriter {
     this.#headers(asked, response);
     this.#view.setUint32(begin, this.#at - begin, true);
     if (body !== undefined && bodyBytes > 0) this.#body(body, isAttached);
+    if (this.isForJava) this.#cut();
     response.onSent?.();
     return true;
   }
@@ -105,9 +109,12 @@ export class ResponseWriter {
     // lagging replica. So an empty partition and metadata count as at 1, and a failure that reached no
     // partition repeats the token of its request.
     for (const id of LSN_TOKENS) this.#int64(id, Math.max(1, lsn));
-    if (sessionToken !== undefined) this.#string(SESSION_TOKEN, firstToken(sessionToken));
-    else if (asked.sessionToken !== undefined && !(status === 404 && substatus === SESSION_NOT_AVAILABLE))
-      this.#repeat(firstToken(asked.sessionToken));
+    const isLagging = status === 404 && substatus === SESSION_NOT_AVAILABLE;
+    const floor = isLagging ? undefined : asked.sessionToken && firstToken(asked.sessionToken);
+    if (sessionToken !== undefined) {
+      const token = firstToken(sessionToken);
+      this.#sessionToken(floor ? coveringToken(token, floor, this.isForJava) : token);
+    } else if (floor) this.#repeat(floor);
     this.#uint32(REPLICA_SET_SIZE, 1);
     this.#uint32(WRITE_QUORUM, 1);
   }
@@ -117,7 +124,12 @@ export class ResponseWriter {
     const range = /^(\d{1,10}):-?\d+(#-?\d+(#\d+=-?\d+)*)?$/.exec(sessionToken)?.[1];
     if (range === undefined) return;
     this.#string(RANGE_ID, range);
-    this.#string(SESSION_TOKEN, sessionToken);
+    this.#sessionToken(sessionToken);
+  }
+
+  /** The Java client puts the response's range id and a colon before the token. */
+  #sessionToken(token: string): void {
+    this.#string(SESSION_TOKEN, this.isForJava ? token.slice(token.indexOf(':') + 1) : token);
   }
 
   #value(id: number, type: number, value: string): void {
