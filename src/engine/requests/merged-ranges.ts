@@ -1,6 +1,7 @@
 import {
   type ContainerRecord,
   type Directory,
+  formerRangesOf,
   type ListedRange,
   mergeOf,
   type PartitionRecord,
@@ -56,8 +57,35 @@ export class MergedRanges {
     if (request.sessionToken === undefined) return request;
     const container = this.#options.directory.findContainer(request.path.database, request.path.container);
     const generation = container === undefined ? 0 : generationOf(container);
-    const sessionToken = withoutLanes(withoutEarlierGenerations(request.sessionToken, generation));
+    const current = withoutLanes(withoutEarlierGenerations(request.sessionToken, generation));
+    const sessionToken = container?.merges === undefined ? current : this.#withLostWrites(container, current);
     return sessionToken === request.sessionToken ? request : { ...request, sessionToken };
+  }
+
+  /**
+   * A client folds the tokens of merged ranges into one, with the highest number of each origin. Every region
+   * has such a write in one of the partitions, unless it was lost. Then all partitions of the range are asked
+   * for it, and so refuse the token.
+   */
+  #withLostWrites(container: ContainerRecord, header: string): string {
+    const merged = container.partitions.filter(({ listing }) => listing !== undefined);
+    const tokens = tokensIn(header);
+    const folded = merged.filter((record) => tokens.has(rangeIdOf(record)));
+    if (folded.length === 0) return header;
+    const held = new VersionVector();
+    for (const record of merged) {
+      const partition = servingPartition(this.#options.host, record);
+      // The partition that had the write may be in another shard.
+      if (partition === undefined && folded.some((one) => sharedRange(one, record))) return header;
+      held.join(partition?.vector ?? held);
+      held.join(demandOn(record, tokens) ?? held);
+    }
+    const demands = folded.flatMap((record) => {
+      const named = demandOn({ ...record, id: rangeIdOf(record), parents: [] }, tokens);
+      const lost = [...(named?.entries() ?? [])].filter(([origin, n]) => n > held.get(origin));
+      return lost.map(([origin, n]) => `${record.id}:0#0#${origin}=${n}`);
+    });
+    return [header, ...demands].join(',');
   }
 
   /**
@@ -137,6 +165,12 @@ export class MergedRanges {
 /** The partition with this id, or those that have taken its place. */
 function heirsOf({ partitions }: ContainerRecord, partitionId: string): PartitionRecord[] {
   return partitions.filter(({ id, parents }) => id === partitionId || parents.includes(partitionId));
+}
+
+/** Whether two partitions are or were parts of one range. */
+function sharedRange(one: PartitionRecord, other: PartitionRecord): boolean {
+  const ids = [rangeIdOf(other), ...formerRangesOf(other)];
+  return [rangeIdOf(one), ...formerRangesOf(one)].some((id) => ids.includes(id));
 }
 
 function tokensIn(header: string): Tokens {
