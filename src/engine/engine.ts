@@ -84,6 +84,8 @@ export interface ItemResult extends ResultHead {
   readonly etag: string | undefined;
   /** The item as JSON text; undefined for 204 and 304. */
   readonly body: Buffer | undefined;
+  /** Of a point read: the LSN of the item's last write. */
+  readonly itemLsn?: number;
 }
 
 export interface FeedResult extends ResultHead {
@@ -225,6 +227,13 @@ export interface ChangeRequest extends FeedScope {
    * be a time, and `path` that of a dropped container.
    */
   readonly withDetails?: boolean;
+  /** In mode `latest`: each row is `{"current":…,"metadata":…}`, as in mode `all`. */
+  readonly isWrapped?: boolean;
+  /**
+   * `number`: the client parses the etag as a 64-bit integer (decision 112). `checked`: the client does not
+   * name the container's rid, so an LSN must tell the container from a later one of the same name.
+   */
+  readonly etagForm?: 'number' | 'checked' | undefined;
   /** Long polling: how long to wait for a change if there is none. Ends before the request's deadline. */
   readonly waitMs?: number;
   /** Set by a shard that reads one partition for its own page. With no room, it asks for the etag alone. */

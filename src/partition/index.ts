@@ -7,7 +7,7 @@ export type { HeldItem } from './cache/item-cache.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
 export { extendChangeIndex, indexedLsn, latestTimeIn } from './changes/change-index.ts';
 export { writesBefore } from './changes/time-search.ts';
-export { readRetained } from './changes/write-search.ts';
+export { lsnOf, readRetained } from './changes/write-search.ts';
 export {
   CheckpointCatalog,
   parseCheckpointName,

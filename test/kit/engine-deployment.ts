@@ -1,6 +1,6 @@
 import { type Directory, initialAccountState, openEmbeddedDirectory } from '../../src/account/index.ts';
 import type { JsonObject, Settings } from '../../src/base/index.ts';
-import { HybridClock } from '../../src/causality/index.ts';
+import { HybridClock, VersionVector } from '../../src/causality/index.ts';
 import { createEngine, createForwarder, type EngineParts, serveForwarding } from '../../src/engine/index.ts';
 import { createMemoryLog, type Log } from '../../src/log/index.ts';
 import { PartitionHost } from '../../src/partition/index.ts';
@@ -163,6 +163,7 @@ export class EngineRegion {
         leftOf: (_, writes) => writes,
         leftOnline: (_, writes) => writes,
         isEverywhere: () => false,
+        knownOf: () => new VersionVector(),
         committed: () => undefined,
         committedHere: () => undefined,
       },

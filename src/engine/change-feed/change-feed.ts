@@ -4,16 +4,10 @@
  */
 import { type Directory, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert, murmur3x86Hash32 } from '../../base/index.ts';
-import { hybridTime, type Origin, unixMs, VersionVector } from '../../causality/index.ts';
+import { hybridTime, type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
-import {
-  type PartitionHost,
-  type PartitionReader,
-  peekEntry,
-  readRetained,
-  writesBefore,
-} from '../../partition/index.ts';
+import { type PartitionHost, type PartitionReader, writesBefore } from '../../partition/index.ts';
 import { type EpkRange, historyMinutes } from '../../resource/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
@@ -43,16 +37,12 @@ import {
   seenOf,
   union,
   type WriteSurvival,
+  withMergedParts,
 } from './change-position.ts';
-import { versionRow, withLsn } from './change-rows.ts';
-import {
-  type ChangeIdentity,
-  type ChangeToken,
-  decodeChangeToken,
-  encodeChangeToken,
-  encodeWideToken,
-} from './change-token.ts';
-import { formatLsnEtag, hasLsn, parseLsnEtag, positionsAtLsn } from './lsn-etag.ts';
+import { latestRow, versionRow } from './change-rows.ts';
+import { type ChangeToken, decodeChangeToken } from './change-token.ts';
+import { type DecodedEtag, EtagForms } from './etag-forms.ts';
+import { hasLsn, parseLsnEtag } from './lsn-etag.ts';
 import { type RemoteChangesOptions, readRemoteChanges } from './remote-changes.ts';
 import { NARROW_RANGES_MAX, WideFeed } from './wide-feed.ts';
 
@@ -99,6 +89,8 @@ interface Page extends Pace {
   readonly bytesMax: number;
   readonly rows: (Buffer | string)[];
   bytes: number;
+  /** Added to `_lsn`: a numeric ETag also counts the writes of the range's other partitions. */
+  lsnOffset: number;
   /** Whether the reader has come to the end of what was read. */
   isAll: boolean;
   /** Whether it waited already for a region that is behind. */
@@ -109,12 +101,14 @@ interface Page extends Pace {
 
 export class ChangeFeed {
   readonly #options: ChangeFeedOptions;
+  readonly #etags: EtagForms;
   readonly #turns: CooperativeScheduler;
   /** Names this process: as long as it lives, an LSN of its log means the same. */
   readonly #life: number;
 
   constructor(options: ChangeFeedOptions) {
     this.#options = options;
+    this.#etags = new EtagForms(options);
     this.#turns = new CooperativeScheduler(options.runtime);
     this.#life = murmur3x86Hash32(Buffer.from(options.runtime.uuid()));
   }
@@ -126,7 +120,7 @@ export class ChangeFeed {
   }
 
   async #read(request: ChangeRequest): Promise<ChangeResult> {
-    const { directory, containers, runtime, seal } = this.#options;
+    const { directory, containers } = this.#options;
     const handle = containers.owner(request.path, request.withDetails);
     checkConsistency(directory.state, request.consistency);
     checkIntendedContainer(handle, request);
@@ -140,11 +134,13 @@ export class ChangeFeed {
         'BadRequest',
         `The changes of more than ${RANGES_MAX} ranges are read by range.`,
       );
-    const identity = { container: handle.record.rid, mode: request.mode };
-    const steps = await this.#steps(handle, records, request, identity);
+    const token = await this.#decode(handle, records, request);
+    const steps = await this.#steps(handle, records, request, token);
     const page = this.#begin(request, intersectRanges(confine, asked) ?? NO_KEYS);
     const read: (Step | RemoteStep)[] = [];
     for (const step of steps) {
+      if (request.etagForm === 'number')
+        page.lsnOffset = seenCount([...read, ...steps.slice(read.length + 1)]);
       const outcome = await ('partition' in step
         ? this.#readLocal(step, page)
         : this.#readRemote(step, page));
@@ -155,11 +151,13 @@ export class ChangeFeed {
     const left = steps.slice(read.length);
     // Who comes again begins where this answer left off: no range waits for another to be read to its end.
     const places = [...left, ...read].map(({ place }) => place);
-    const feed = { account: directory.state, mode: request.mode };
-    const etag =
-      (request.roomBytes === undefined ? formatLsnEtag([...left, ...read], feed) : undefined) ??
-      (rangeIds ? encodeWideToken : encodeChangeToken)(seal, identity, { madeMs: runtime.nowMs(), places });
-    const isModified = page.rows.length > 0 || left.length > 0 || !page.isAll;
+    const isCaughtUp = left.length === 0 && page.isAll;
+    const etag = this.#etags.format(handle, request, [...left, ...read], {
+      isCaughtUp,
+      isFromNow: request.start.kind === 'now',
+      securedMax: token?.securedMax ?? Number.POSITIVE_INFINITY,
+    });
+    const isModified = page.rows.length > 0 || !isCaughtUp;
     const { rows } = page;
     const head = this.#headOf(read, changesCharge(rows.length, page.bytes));
     const result = { ...head, rows, continuation: undefined, metrics: undefined, etag, isModified };
@@ -222,10 +220,28 @@ export class ChangeFeed {
       bytesMax: request.roomBytes ?? PAGE_BYTES_MAX,
       rows: [],
       bytes: 0,
+      lsnOffset: 0,
       isAll: true,
       hasWaited: false,
       hasWaitedInVain: false,
     };
+  }
+
+  async #decode(
+    handle: ContainerHandle,
+    records: readonly PartitionRecord[],
+    request: ChangeRequest,
+  ): Promise<DecodedEtag | undefined> {
+    const { start, mode } = request;
+    if (start.kind !== 'etag') return undefined;
+    const { containers, directory } = this.#options;
+    const own = ownRecords(directory.state, handle, records);
+    const partitions = await Promise.all(own.map((record) => containers.partition(handle, record)));
+    return this.#etags.decode({ handle, records, mode }, request, start.etag).catch((error: unknown) => {
+      for (const [index, partition] of partitions.entries())
+        containers.requireOpen(handle, own[index] as PartitionRecord, partition);
+      throw this.#damageIn(error);
+    });
   }
 
   /** The ranges in the order in which they are to be read. */
@@ -233,18 +249,14 @@ export class ChangeFeed {
     handle: ContainerHandle,
     records: readonly PartitionRecord[],
     request: ChangeRequest,
-    identity: ChangeIdentity,
+    token: ChangeToken | undefined,
   ): Promise<(Step | RemoteStep)[]> {
     const { containers, directory, gate, runtime } = this.#options;
     const { path, start, withDetails } = request;
-    const token =
-      start.kind === 'etag'
-        ? await this.#decode(handle, records, identity, start.etag, request.isWide)
-        : undefined;
     const startMs = withDetails && start.kind === 'time' ? start.ms : token?.madeMs;
-    if (identity.mode === 'all') checkRetention(handle, start, startMs, runtime.nowMs());
-    const known = token?.places ?? [];
-    await this.#hearOf(path, known);
+    if (request.mode === 'all') checkRetention(handle, start, startMs, runtime.nowMs());
+    await this.#hearOf(path, token?.places ?? []);
+    const known = withMergedParts(token?.places ?? [], records);
     const steps: ((Step | RemoteStep) & { readonly turn: number })[] = [];
     const own = new Set(ownRecords(directory.state, handle, records));
     const turnOf = placeFinder(known);
@@ -267,36 +279,6 @@ export class ChangeFeed {
       steps.push({ handle, record, partition, place, turn });
     }
     return steps.sort((a, b) => a.turn - b.turn);
-  }
-
-  /** Reads an ETag of either form. An LSN is as old as the first change that follows it. */
-  async #decode(
-    handle: ContainerHandle,
-    records: readonly PartitionRecord[],
-    identity: ChangeIdentity,
-    etag: string,
-    isWide = false,
-  ): Promise<ChangeToken> {
-    const { containers, directory, origin, runtime, seal } = this.#options;
-    const lsn = parseLsnEtag(etag);
-    if (lsn === undefined) return decodeChangeToken(seal, identity, etag, isWide);
-    const account = directory.state;
-    const places = positionsAtLsn(lsn, records, { account, mode: identity.mode });
-    let madeMs = runtime.nowMs();
-    for (const record of ownRecords(account, handle, records)) {
-      const partition = await containers.partition(handle, record);
-      const isUnwritten = places.some(({ demand }) => demand.get(origin) > partition.vector.get(origin));
-      // During a failover, the next write region may already have given out the LSN.
-      if (records.length === 1 && isUnwritten && account.handover === null) {
-        throw new DatabaseError('BadRequest', `Invalid Continuation Token: the range has no LSN ${lsn}.`);
-      }
-      if (identity.mode === 'latest' || lsn >= partition.durableLsn) continue;
-      const [next] = await readRetained(partition, lsn + 1, 1).catch((error) =>
-        this.#fail({ handle, record, partition }, error),
-      );
-      if (next !== undefined) madeMs = Math.min(madeMs, unixMs(peekEntry(next).time));
-    }
-    return { madeMs, places };
   }
 
   /**
@@ -390,7 +372,11 @@ export class ChangeFeed {
     };
     if (page.request.mode === 'latest') {
       const { items, ...scanned } = await host.readNewest(partition, request);
-      return { ...scanned, rows: items.map(({ put, lsn }) => withLsn(put.body, lsn)) };
+      const { isWrapped } = page.request;
+      return {
+        ...scanned,
+        rows: items.map(({ put, lsn }) => latestRow(put, page.lsnOffset + lsn, isWrapped)),
+      };
     }
     const { versions, ...scanned } = await host.readVersions(partition, request);
     return {
@@ -429,6 +415,10 @@ export class ChangeFeed {
     const sessionToken = heads.map((head) => head.sessionToken).join(',');
     return { ...last, charge, chargedElsewhere: Math.min(paid, charge), sessionToken };
   }
+}
+
+function seenCount(steps: readonly Pick<Step, 'place'>[]): number {
+  return steps.reduce((count, { place }) => count + place.seen.total(), 0);
 }
 
 /** Whether `seen` is known to be the first entries of a log that holds `all`. */

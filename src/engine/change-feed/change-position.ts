@@ -1,5 +1,5 @@
-import type { PartitionRecord, Positions } from '../../account/index.ts';
-import type { HybridTime, VersionVector } from '../../causality/index.ts';
+import { type PartitionRecord, type Positions, rangeIdOf } from '../../account/index.ts';
+import { type HybridTime, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Lsn } from '../../log/index.ts';
 
@@ -97,6 +97,21 @@ export function placeFinder(places: readonly ChangePosition[]): (record: Partiti
     if (turn !== undefined) return turn;
     throw new DatabaseError('BadRequest', 'Invalid Continuation Token: the etag is of another range.');
   };
+}
+
+/**
+ * Adds a position at the beginning for each partition that was merged into a range which the ETag covers in
+ * part. The Go client resumes a whole merged range with the ETag of one former range.
+ */
+export function withMergedParts(
+  places: readonly ChangePosition[],
+  records: readonly PartitionRecord[],
+): readonly ChangePosition[] {
+  const ids = new Set(places.map(({ rangeId }) => rangeId));
+  const hasPlace = ({ id, parents }: PartitionRecord) => ids.has(id) || parents.some((one) => ids.has(one));
+  const begun = new Set(records.filter(hasPlace).map(rangeIdOf));
+  const added = records.filter((record) => !hasPlace(record) && begun.has(rangeIdOf(record)));
+  return [...places, ...added.map(({ id }) => positionAfter(new VersionVector(), { rangeId: id }))];
 }
 
 /** See `ChangeResult.seen`. */

@@ -1,15 +1,22 @@
 import { assert, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
-import { unixMs } from '../../causality/index.ts';
+import { type HybridTime, unixMs } from '../../causality/index.ts';
 import { type ItemVersion, idIn } from '../../partition/index.ts';
 import { valueAt } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 
 const END = '}'.charCodeAt(0);
 
-/** An item's text with `_lsn` behind its other system properties. */
-export function withLsn(body: Uint8Array, lsn: number): Buffer {
+/** An item with `_lsn` behind its other system properties. `isWrapped`: see `ChangeRequest.isWrapped`. */
+export function latestRow(
+  { body, time }: { readonly body: Uint8Array; readonly time: HybridTime },
+  lsn: number,
+  isWrapped = false,
+): Buffer {
   assert(body.at(-1) === END, 'the text of an item ends with the item');
-  return Buffer.concat([body.subarray(0, -1), Buffer.from(`,"_lsn":${lsn}}`)]);
+  const item = [body.subarray(0, -1), Buffer.from(`,"_lsn":${lsn}}`)];
+  if (!isWrapped) return Buffer.concat(item);
+  const metadata = `,"metadata":{"lsn":${lsn},"crts":${Math.floor(unixMs(time) / 1000)}}}`;
+  return Buffer.concat([Buffer.from('{"current":'), ...item, Buffer.from(metadata)]);
 }
 
 /** A version as the mode of all versions and deletes tells it: `{"current":…,"metadata":…}`. */

@@ -3,7 +3,13 @@
  * first five writes of the account's successive write regions (see `writesUpTo`), so it means the same in
  * every region. Any other position takes the long form of change-token.ts.
  */
-import { type AccountState, lastWriterOf, type PartitionRecord, writesUpTo } from '../../account/index.ts';
+import {
+  type AccountState,
+  lastWriterOf,
+  type PartitionRecord,
+  rangeIdOf,
+  writesUpTo,
+} from '../../account/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type ChangePosition, positionAfter } from './change-position.ts';
@@ -15,10 +21,27 @@ export interface FeedKind {
   readonly mode: ChangeMode;
 }
 
+/** Leading zeros tell apart this many containers that had one name. */
+const GENERATIONS = 251;
+
 /** The LSN in an ETag of the short form; undefined for any other ETag. */
 export function parseLsnEtag(etag: string): number | undefined {
-  const digits = /^("?)(\d{1,15})\1$/.exec(etag)?.[2];
+  const digits = /^("?)0*(\d{1,15})\1$/.exec(etag)?.[2];
   return digits === undefined ? undefined : Number(digits);
+}
+
+/** @throws DatabaseError `BadRequest` if the ETag's leading zeros are those of another container. */
+export function checkSameContainer(etag: string, generation: number): void {
+  const zeros = /^"?(0+)[1-9]/.exec(etag)?.[1];
+  if (zeros === undefined || zeros === zerosOf(generation)) return;
+  throw new DatabaseError(
+    'BadRequest',
+    'Invalid Continuation Token: the etag is of another container, or of a deleted one with this name.',
+  );
+}
+
+function zerosOf(generation: number): string {
+  return '0'.repeat(1 + (generation % GENERATIONS));
 }
 
 /** Whether an LSN stands for exactly these writes. */
@@ -26,10 +49,14 @@ export function hasLsn(writes: VersionVector, record: PartitionRecord, account: 
   return writes.equals(writesUpTo(account, record, writes.total()));
 }
 
-/** The short form; undefined if a reader that resumed from it could miss a change. */
+/**
+ * The short form; undefined if a reader that resumed from it could miss a change. With the container's
+ * `generation`, a later container of the same name refuses the ETag.
+ */
 export function formatLsnEtag(
   steps: readonly { readonly record: PartitionRecord; readonly place: ChangePosition }[],
   { account, mode }: FeedKind,
+  generation?: number,
 ): string | undefined {
   const [step] = steps;
   if (step === undefined || steps.length > 1 || isWriterLost(account)) return undefined;
@@ -38,7 +65,8 @@ export function formatLsnEtag(
   const isSafe = hasOneWriter(account)
     ? footings.every(({ restsOn }) => hasLsn(restsOn, step.record, account))
     : mode === 'latest' && footings.every(({ restsOn }) => seen.coversAll(restsOn));
-  return isSafe ? `"${seen.total()}"` : undefined;
+  const zeros = generation === undefined || seen.total() === 0 ? '' : zerosOf(generation);
+  return isSafe ? `"${zeros}${seen.total()}"` : undefined;
 }
 
 /**
@@ -50,15 +78,23 @@ export function positionsAtLsn(
   records: readonly PartitionRecord[],
   feed: FeedKind,
 ): ChangePosition[] {
-  if (lsn > 0 && new Set(records.map(({ id, parents }) => parents[0] ?? id)).size > 1) {
-    throw new DatabaseError(
-      'BadRequest',
-      'Invalid Continuation Token: an LSN applies to one partition key range.',
-    );
-  }
-  // After a split and a merge, the LSN may be that of either half.
-  const isAmbiguous = records.length > 1 && records.some(({ listing }) => listing !== undefined);
-  return records.map((record) => positionAtLsn(isAmbiguous ? 0 : lsn, record, feed));
+  checkOneRange(lsn, records);
+  return records.map((record) => positionAtLsn(isAmbiguous(records) ? 0 : lsn, record, feed));
+}
+
+/** @throws DatabaseError `BadRequest` unless the partitions are one range, or come from one. */
+export function checkOneRange(lsn: number, records: readonly PartitionRecord[]): void {
+  const families = new Set(records.map(({ id, parents }) => parents[0] ?? id));
+  if (lsn === 0 || families.size <= 1 || new Set(records.map(rangeIdOf)).size === 1) return;
+  throw new DatabaseError(
+    'BadRequest',
+    'Invalid Continuation Token: an LSN applies to one partition key range.',
+  );
+}
+
+/** After a merge, an LSN may be that of any of the partitions, so the reader starts from the beginning. */
+export function isAmbiguous(records: readonly PartitionRecord[]): boolean {
+  return records.length > 1 && records.some(({ listing }) => listing !== undefined);
 }
 
 /**
@@ -75,11 +111,11 @@ function positionAtLsn(lsn: number, record: PartitionRecord, { account, mode }: 
   return { ...place, footings: [{ from: beginning, restsOn: place.seen }] };
 }
 
-function hasOneWriter({ multipleWriteRegions, regions }: AccountState): boolean {
+export function hasOneWriter({ multipleWriteRegions, regions }: AccountState): boolean {
   return !multipleWriteRegions || regions.length === 1;
 }
 
-function isWriterLost(account: AccountState): boolean {
+export function isWriterLost(account: AccountState): boolean {
   return !account.regions.some(
     ({ origin, phase }) => origin === lastWriterOf(account) && phase !== 'offline',
   );

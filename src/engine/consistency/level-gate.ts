@@ -1,4 +1,4 @@
-import type { VersionVector } from '../../causality/index.ts';
+import type { Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 
 /** What a region does for the account's consistency level beyond keeping its own data. */
@@ -18,6 +18,8 @@ export interface LevelGate {
   leftOnline(partition: PartitionNumber, writes: VersionVector): VersionVector;
   /** Every region is known to have all of `demand` durably. */
   isEverywhere(partition: PartitionNumber, demand: VersionVector): boolean;
+  /** The writes that another region is known to have had: some first entries of its log. */
+  knownOf(partition: PartitionNumber, origin: Origin): VersionVector;
   /**
    * Resolves when everything that is durable here up to `lsn` (unless given: all of it) is globally
    * committed; undefined when it is, or need not be.

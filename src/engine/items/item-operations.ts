@@ -5,7 +5,7 @@
 
 import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
-import type { VersionVector } from '../../causality/index.ts';
+import type { Dot, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   epkOf,
@@ -177,7 +177,8 @@ export class ItemOperations {
     const basedOn = restsOn(place, item);
     const head = headOf(state, place.handle, place.record, place.partition, charge, basedOn);
     const body = isUnchanged ? undefined : asBuffer(visible.body);
-    return { ...head, status: isUnchanged ? 304 : 200, etag, body };
+    const itemLsn = item?.lsn || storedLsn(place, visible.dot);
+    return { ...head, status: isUnchanged ? 304 : 200, etag, body, itemLsn };
   }
 
   // --- writes ------------------------------------------------------------------------------------------
@@ -411,6 +412,11 @@ export class ItemOperations {
     if (waiting !== undefined) await withinTimeout(runtime, waiting, backpressureTimeoutMs);
     return place;
   }
+}
+
+/** The store keeps no LSNs. This is exact where one region writes, and otherwise an upper bound. */
+function storedLsn({ partition }: ItemLocation, dot: Dot): number {
+  return partition.positions.stretchOf(dot, { lsn: partition.durableLsn, vector: partition.vector }).last;
 }
 
 /** What came from the store was there when the store was fed last. */

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { RegionDeployment } from '../../../test/kit/region-deployment.ts';
+import { PATH, RegionDeployment } from '../../../test/kit/region-deployment.ts';
 import { type ContainerRecord, rangesOf } from '../../account/index.ts';
 
 let deployment: RegionDeployment;
@@ -65,4 +65,47 @@ test('a region that is alone merges at once, and more throughput takes the range
   await deployment.run(5_000);
   expect(rangeIds()).toHaveLength(3);
   expect(container().partitions).toHaveLength(3);
+});
+
+test('a folded token that names a lost write is refused', async () => {
+  await open();
+  deployment.isolate('C');
+  const { sessionToken } = await deployment.until(deployment.write('C', 'x', 'lost'));
+  deployment.crash('C');
+  deployment.heal();
+  await deployment.until(deployment.replaceDisk('C'));
+  await begin('beginMerge', '1');
+  await deployment.run(5_000);
+  const read = deployment.read('B', 'x', { sessionToken: sessionToken.replace(/^\d+/, '3') });
+  expect(await deployment.refusal(read)).toBe('ReadSessionNotAvailable');
+});
+
+test.each([
+  ['an LSN', 'A'],
+  ['a long ETag', 'B'],
+])('%s of one former range resumes the whole merged range, and loses nothing', async (_form, writer) => {
+  deployment = await RegionDeployment.open({ multipleWriteRegions: true });
+  const items = deployment.items(writer);
+  const path = { database: PATH.database, container: 'wide' };
+  const definition = { ...container().definition, id: path.container };
+  const { databaseRid } = container();
+  const throughput = { kind: 'manual', throughput: 12_000 } as const;
+  const { directory } = deployment;
+  const execute = (command) => deployment.until(directory.execute({ ...command, timeMs: 0 }));
+  const { rid } = await execute({ kind: 'createContainer', databaseRid, definition, throughput });
+  await deployment.run(1_000);
+  const write = (id) =>
+    deployment.until(
+      items.upsert({ path, partitionKey: [id], body: Buffer.from(`{"id":"${id}","pk":"${id}"}`) }),
+    );
+  const read = (rangeId, start) => deployment.until(items.changes({ path, mode: 'latest', rangeId, start }));
+  for (const id of 'abcdefgh') await write(id);
+  const { etag, rows: before } = await read('0', { kind: 'beginning' });
+  const offer = Object.keys(directory.state.offers).at(-1);
+  await execute({ kind: 'replaceOffer', rid: offer, throughput: { ...throughput, throughput: 1_000 } });
+  await execute({ kind: 'beginMerge', containerRid: rid, rangeId: '0' });
+  await deployment.run(5_000);
+  for (const id of 'ijkl') await write(id);
+  const { rows } = await read('2', { kind: 'etag', etag });
+  expect(new Set([...before, ...rows].map((row) => JSON.parse(`${row}`).id)).size).toBe(12);
 });

@@ -215,6 +215,11 @@ export class Levels {
     return [table.get(partition)?.vector, ...told];
   }
 
+  /** The writes that another region is known to have had on its disk. */
+  knownOf(partition: PartitionNumber, origin: Origin): VersionVector {
+    return this.reports.known(partition, origin);
+  }
+
   /** Whether every region is known to have all of `demand` on its disk. */
   isEverywhere(partition: PartitionNumber, demand: VersionVector): boolean {
     const rows = this.reports.rows(partition);

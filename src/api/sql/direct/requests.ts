@@ -87,6 +87,7 @@ export const HONOURED_TOKENS: Readonly<Record<number, Rule>> = {
   130: choice('prefer', 'return=representation', 'return=minimal'),
   157: text('x-ms-cosmos-intended-collection-rid'),
   169: flag('x-ms-cosmos-populateindexmetrics'),
+  178: text('x-ms-cosmos-changefeed-wire-format-version'),
   191: choice('x-ms-cosmos-priority-level', '', 'High', 'Low'),
   194: flag('x-ms-cosmos-populateindexmetrics-v2'),
   218: flag('x-ms-cosmos-populatequeryadvice'),

@@ -14,7 +14,7 @@ export const HARMLESS_TOKENS = namesById(`
   87:IsClientEncrypted 96:RetriableWriteRequestId 97:IsRetriedWriteRequest
   98:RetriableWriteRequestStartTimestamp 9f:PopulateUniqueIndexReIndexProgress a2:SDKSupportedCapabilities
   aa:PopulateAnalyticalMigrationProgress ac:ShouldReturnCurrentServerDateTime b0:CorrelatedActivityId
-  b2:ChangeFeedWireFormatVersion b3:PopulateBYOKEncryptionProgress b5:IncludePhysicalPartitionThroughputInfo
+  b3:PopulateBYOKEncryptionProgress b5:IncludePhysicalPartitionThroughputInfo
   b8:PopulateOldestActiveSchemaId c4:SupportedSerializationFormats c8:OptimisticDirectExecute
   c9:PopulateMinGLSNForDocumentOperations ca:PopulateHighestTentativeWriteLLSN cb:PopulateCapacityType
   cc:TraceParent cd:TraceState ce:GlobalDatabaseAccountName d5:PopulateCurrentPartitionThroughputInfo

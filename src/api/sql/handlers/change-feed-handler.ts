@@ -1,5 +1,6 @@
 import type { ChangeRequest, ChangeStart } from '../../../engine/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
+import { isFrom } from '../http/client-kind.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { feedScope, headerOf, invalidHeader } from '../http/request-headers.ts';
 import { dataHeaders, feedResponse } from '../http/response.ts';
@@ -10,13 +11,22 @@ const MODES: ReadonlyMap<string, ChangeRequest['mode']> = new Map([
   ['full-fidelity feed', 'all'],
 ]);
 
+/** These keep a reader's position when its container is deleted and created again. */
+const CHECKED_CLIENTS = ['javascript', 'python', 'go', 'rust'] as const;
+
 /** `GET …/docs` with the header `A-IM`: what has changed, instead of what is there. */
 export async function handleChangeFeed(exchange: Exchange): Promise<Awaited<Reply>> {
   const { request, route, service } = exchange;
   const kind = headerOf(request, 'a-im') ?? '';
   const mode = MODES.get(kind.toLowerCase());
   if (mode === undefined) throw invalidHeader('a-im', kind);
-  const changes: ChangeRequest = { ...feedScope(request, route), mode, start: startOf(request) };
+  const changes: ChangeRequest = {
+    ...feedScope(request, route),
+    mode,
+    start: startOf(request),
+    isWrapped: isWrapped(request),
+    etagForm: etagFormOf(request),
+  };
   const answer = await service.engine.items.changes(changes);
   const etag = ['etag', answer.etag];
   if (answer.isModified) return feedResponse(exchange, answer, etag);
@@ -25,6 +35,15 @@ export async function handleChangeFeed(exchange: Exchange): Promise<Awaited<Repl
     headers: [...dataHeaders(exchange, answer), ...etag, 'x-ms-item-count', '0'],
     body: undefined,
   };
+}
+
+function isWrapped(request: HttpRequest): boolean {
+  return headerOf(request, 'x-ms-cosmos-changefeed-wire-format-version') === '2021-09-15';
+}
+
+function etagFormOf(request: HttpRequest): ChangeRequest['etagForm'] {
+  if (isFrom(request, 'java')) return 'number';
+  return CHECKED_CLIENTS.some((client) => isFrom(request, client)) ? 'checked' : undefined;
 }
 
 /** Clients go on sending the time at which they began: the etag knows better. */

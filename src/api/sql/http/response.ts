@@ -86,6 +86,7 @@ function sessionTokenFor({ request }: Exchange, { sessionToken, rangeId }: Resul
 export function itemResponse(exchange: Exchange, answer: ItemResult, isMinimal = false): HttpResponse {
   const headers = dataHeaders(exchange, answer);
   if (answer.etag !== undefined) headers.push('etag', answer.etag);
+  if (answer.itemLsn !== undefined) headers.push('x-ms-item-lsn', String(answer.itemLsn));
   return { status: answer.status, headers, body: isMinimal ? undefined : answer.body };
 }
 

@@ -1,0 +1,139 @@
+/** Chooses the form of a change feed ETag for a client, and reads every form. */
+import { type AccountState, clusterVersionOf, type PartitionRecord } from '../../account/index.ts';
+import { unixMs } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { type PartitionReader, peekEntry, readRetained } from '../../partition/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+import { generationOf } from '../consistency/request-gate.ts';
+import type { ChangeRequest } from '../engine.ts';
+import { ownRecords } from '../feeds/feed-sources.ts';
+import type { TokenSeal } from '../requests/token-seal.ts';
+import type { ChangePosition } from './change-position.ts';
+import { type ChangeToken, decodeChangeToken, encodeChangeToken, encodeWideToken } from './change-token.ts';
+import {
+  checkOneRange,
+  checkSameContainer,
+  formatLsnEtag,
+  hasLsn,
+  hasOneWriter,
+  isWriterLost,
+  parseLsnEtag,
+  positionsAtLsn,
+} from './lsn-etag.ts';
+import { isSum, parseNumericEtag } from './numeric-etag.ts';
+import {
+  type NumericFeed,
+  NumericPositions,
+  type NumericPositionsOptions,
+  type PageEnd,
+  type ReadPartition,
+} from './numeric-positions.ts';
+
+export interface EtagFormsOptions extends NumericPositionsOptions {
+  readonly runtime: Pick<Runtime, 'uuid' | 'nowMs'>;
+  readonly seal: TokenSeal;
+}
+
+export type DecodedEtag = ChangeToken & { readonly securedMax?: number };
+
+/** A partition in another shard has no `partition`. */
+type Reached = Omit<ReadPartition, 'partition'> & { readonly partition?: PartitionReader };
+
+export class EtagForms {
+  readonly #options: EtagFormsOptions;
+  readonly #numeric: NumericPositions;
+
+  constructor(options: EtagFormsOptions) {
+    this.#options = options;
+    this.#numeric = new NumericPositions(options);
+  }
+
+  /** `steps`: in the order in which the next page is to read them. */
+  format(handle: ContainerHandle, request: ChangeRequest, steps: readonly Reached[], end: PageEnd): string {
+    const { runtime, seal } = this.#options;
+    const short = request.roomBytes === undefined ? this.#short(handle, request, steps, end) : undefined;
+    if (short !== undefined) return short;
+    const token = { madeMs: runtime.nowMs(), places: steps.map(({ place }) => place) };
+    const encode = request.rangeIds ? encodeWideToken : encodeChangeToken;
+    return encode(seal, { container: handle.record.rid, mode: request.mode }, token);
+  }
+
+  #short(handle: ContainerHandle, request: ChangeRequest, steps: readonly Reached[], end: PageEnd) {
+    const { mode } = request;
+    const account = this.#options.directory.state;
+    const form = formOf(account, request);
+    const generation = form === 'checked' ? generationOf(handle.record) : undefined;
+    const lsn = formatLsnEtag(steps, { account, mode }, generation);
+    if (form !== 'number') return lsn;
+    const local = steps.filter((step): step is ReadPartition => step.partition !== undefined);
+    if (local.length < steps.length) return lsn;
+    const isPlain = local.every(
+      ({ record, partition }) => record.listing === undefined && countsAlike(account, record, partition),
+    );
+    if (lsn !== undefined && isPlain) return lsn;
+    return this.#numeric.format({ handle, mode, records: local.map(({ record }) => record) }, local, end);
+  }
+
+  /** @throws DatabaseError `BadRequest` for an ETag that is not from this feed. */
+  async decode(feed: NumericFeed, request: ChangeRequest, etag: string): Promise<DecodedEtag> {
+    const { directory, seal } = this.#options;
+    const { handle, records, mode } = feed;
+    const own = ownRecords(directory.state, handle, records);
+    const numeric = parseNumericEtag(etag);
+    if (numeric !== undefined) {
+      if (own.length < records.length) throw invalid('an LSN applies to one partition key range');
+      if (!isSum(numeric)) checkOneRange(numeric.count, records);
+      return { ...(await this.#numeric.resume(feed, numeric)), madeMs: await this.#age(feed, numeric.count) };
+    }
+    const lsn = parseLsnEtag(etag);
+    if (lsn === undefined)
+      return decodeChangeToken(seal, { container: handle.record.rid, mode }, etag, request.isWide);
+    checkSameContainer(etag, generationOf(handle.record));
+    return { places: await this.#atLsn(feed, request, lsn), madeMs: await this.#age(feed, lsn) };
+  }
+
+  async #atLsn(feed: NumericFeed, request: ChangeRequest, lsn: number): Promise<ChangePosition[]> {
+    const { containers, directory, origin } = this.#options;
+    const { handle, records, mode } = feed;
+    const account = directory.state;
+    const places = positionsAtLsn(lsn, records, { account, mode });
+    const [record, ...others] = records;
+    if (record === undefined || others.length > 0 || ownRecords(account, handle, records).length === 0)
+      return places;
+    const partition = await containers.partition(handle, record);
+    const mayBeRegional = !(hasOneWriter(account) && isWriterLost(account));
+    if (formOf(account, request) === 'number' && mayBeRegional && !countsAlike(account, record, partition))
+      return this.#numeric.atBareLsn(feed, lsn);
+    const isUnwritten = places.some(({ demand }) => demand.get(origin) > partition.vector.get(origin));
+    // During a failover, the next write region may already have given out the LSN.
+    if (isUnwritten && account.handover === null) throw invalid(`the range has no LSN ${lsn}`);
+    return places;
+  }
+
+  /** A number is as old as the first change that follows it. */
+  async #age({ handle, records, mode }: NumericFeed, lsn: number): Promise<number> {
+    const { containers, directory, runtime } = this.#options;
+    let madeMs = runtime.nowMs();
+    for (const record of mode === 'all' ? ownRecords(directory.state, handle, records) : []) {
+      const partition = await containers.partition(handle, record);
+      const [next] = lsn < partition.durableLsn ? await readRetained(partition, lsn + 1, 1) : [];
+      if (next !== undefined) madeMs = Math.min(madeMs, unixMs(peekEntry(next).time));
+    }
+    return madeMs;
+  }
+}
+
+/** A node of cluster version 1 cannot read these forms. */
+function formOf(account: AccountState, { etagForm }: ChangeRequest): ChangeRequest['etagForm'] {
+  return clusterVersionOf(account) >= 2 ? etagForm : undefined;
+}
+
+/** Whether all regions have the partition's writes in one order, so that a plain LSN is exact in each. */
+function countsAlike(account: AccountState, record: PartitionRecord, { vector }: PartitionReader): boolean {
+  return hasOneWriter(account) && hasLsn(vector, record, account);
+}
+
+function invalid(reason: string): DatabaseError {
+  return new DatabaseError('BadRequest', `Invalid Continuation Token: ${reason}.`);
+}

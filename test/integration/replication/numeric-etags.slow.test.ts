@@ -1,0 +1,196 @@
+// The change feed as the Java client reads it: one range at a time, with ETags that it parses as numbers.
+import { afterEach, expect, test } from 'vitest';
+import { raiseClusterVersion, rangesOf } from '../../../src/account/index.ts';
+import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
+import { SeededRandom } from '../../simulation/environment/seeded-random.ts';
+
+let deployment: RegionDeployment;
+afterEach(async () => {
+  await deployment.close();
+  expect(deployment.failures).toEqual([]);
+});
+
+async function open(options = {}) {
+  const container = { changeFeedPolicy: { retentionDuration: 60 } };
+  deployment = await RegionDeployment.open({ multipleWriteRegions: true, container, ...options });
+  await deployment.until(raiseClusterVersion(deployment.directory));
+}
+
+const container = () => Object.values(deployment.directory.state.containers)[0];
+const numberOf = (etag) => BigInt(etag.slice(1, -1).replace('+', ''));
+const sessionLsnOf = ({ sessionToken }) => BigInt(sessionToken.split(',')[0].split('#')[1]);
+
+async function change(kind, rangeId) {
+  const count = rangesOf(container()).length;
+  await deployment.until(deployment.directory.execute({ kind, containerRid: container().rid, rangeId }));
+  do await deployment.run(3_000);
+  while (rangesOf(container()).length === count);
+}
+
+function write(region, id, value = 0) {
+  const body = Buffer.from(JSON.stringify({ id, pk: id, value }));
+  return deployment.until(deployment.items(region).upsert({ path: PATH, partitionKey: [id], body }));
+}
+
+async function writeAll(regions, name, count) {
+  for (let n = 0; n < count; n++) await write(regions[n % regions.length], `${name}${n}`);
+  await deployment.run(3_000);
+}
+
+async function page(region, start, more = {}) {
+  const from = /^"/.test(start) ? { kind: 'etag', etag: start } : { kind: start };
+  const request = { path: PATH, mode: 'latest', start: from, etagForm: 'number', ...more };
+  const result = await deployment.until(deployment.items(region).changes(request));
+  return { ...result, items: result.rows.map((row) => JSON.parse(`${row}`)) };
+}
+
+async function drain(region, start, more = {}) {
+  const items = [];
+  for (let etag = start; ; ) {
+    const result = await page(region, etag, more);
+    items.push(...result.items);
+    etag = result.etag;
+    if (!result.isModified) return { items, etag };
+  }
+}
+
+/** As `getCurrentState` computes it, with Java's cast to a 32-bit integer. */
+async function lagOf(region, etag, more = {}) {
+  const difference = numberOf((await page(region, 'now', more)).etag) - numberOf(etag);
+  return difference > 2n ** 31n ? 2 ** 31 - 1 : Number(BigInt.asIntN(32, difference));
+}
+
+/** As `setCompleteAfterAllCurrentChangesRetrieved` reads. */
+async function readCurrent(region, more = {}) {
+  const pages = [await page(region, 'beginning', { itemCountMax: 3, ...more })];
+  while (numberOf(pages.at(-1).etag) < sessionLsnOf(pages[0])) {
+    expect(pages.length).toBeLessThan(50);
+    pages.push(await page(region, pages.at(-1).etag, { itemCountMax: 3, ...more }));
+  }
+  return pages.flatMap(({ items }) => items);
+}
+
+test.each(['latest', 'all'])('in mode %s, two ETags differ by the writes between them', async (mode) => {
+  await open();
+  const { etag: first } = await page('B', 'now', { mode });
+  await writeAll(['A', 'B', 'C'], 'old', 20);
+  const { etag, items } = await drain('B', first, { mode, itemCountMax: 3 });
+  expect(items).toHaveLength(20);
+  await writeAll(['A', 'C'], 'new', 10);
+  expect(await lagOf('B', etag, { mode })).toBe(10);
+  expect((await drain('B', etag, { mode })).items).toHaveLength(10);
+});
+
+test('a number is exact in its region after a restart, and repeats little in another', async () => {
+  await open();
+  await writeAll(['B'], 'quiet', 30);
+  await writeAll(['A'], 'busy', 30);
+  const { etag } = await drain('B', 'beginning');
+  expect((await drain('C', etag)).items).toEqual([]);
+  await writeAll(['A'], 'new', 10);
+  expect((await drain('C', etag)).items).toHaveLength(10);
+  deployment.crash('B');
+  await deployment.start('B');
+  expect((await drain('B', etag)).items).toHaveLength(10);
+  expect(await readCurrent('B')).toHaveLength(70);
+});
+
+test('a merged range has a lag and an end, as a whole and in its former parts', async () => {
+  await open();
+  await change('beginSplit', '0');
+  await writeAll(['A', 'B'], 'old', 20);
+  const halves = rangesOf(container()).map(({ range }) => ({ epkRange: range }));
+  const leases = [];
+  for (const half of halves) leases.push((await drain('A', 'beginning', half)).etag);
+  await change('beginMerge', '1');
+  const whole = { rangeId: '3' };
+  const { etag } = await drain('A', 'beginning', { ...whole, itemCountMax: 3 });
+  await writeAll(['A', 'B'], 'new', 10);
+  expect(await lagOf('A', etag, whole)).toBe(10);
+  expect((await lagOf('A', leases[0], halves[0])) + (await lagOf('A', leases[1], halves[1]))).toBe(10);
+  const next = await page('A', etag, { ...whole, itemCountMax: 1 });
+  expect(sessionLsnOf(next) - BigInt(next.items[0]._lsn) + 1n).toBe(10n);
+  expect((await drain('A', etag, whole)).items).toHaveLength(10);
+  expect(await readCurrent('A', whole)).toHaveLength(30);
+  expect([...(await readCurrent('A', halves[0])), ...(await readCurrent('A', halves[1]))]).toHaveLength(30);
+});
+
+test('after a forced failover the ETag is still a number', async () => {
+  await open({ multipleWriteRegions: false });
+  await writeAll(['A'], 'old', 5);
+  expect((await drain('A', 'beginning')).etag).toBe('"5"');
+  await deployment.until(deployment.changes.takeOffline('A'));
+  await writeAll(['B'], 'new', 5);
+  expect(await readCurrent('B')).toHaveLength(10);
+});
+
+test('a version that was left out for a lost write is delivered by another region', async () => {
+  await open();
+  await write('A', 'x', 1);
+  await writeAll(['A'], 'other', 5);
+  deployment.isolate('A');
+  await write('A', 'x', 2);
+  const { etag } = await drain('A', 'beginning', { itemCountMax: 2 });
+  expect((await drain('B', etag)).items).toContainEqual(expect.objectContaining({ id: 'x', value: 1 }));
+});
+
+test('a plain LSN, as Spark makes one from an ETag, skips nothing in any region', async () => {
+  await open();
+  await writeAll(['A', 'B'], 'old', 10);
+  const bare = ({ etag }) => `"${numberOf(etag)}"`;
+  const before = bare(await page('A', 'now'));
+  expect((await drain('A', before)).items).toEqual([]);
+  deployment.isolate('A');
+  await writeAll(['A'], 'a', 3);
+  await writeAll(['B'], 'b', 3);
+  const { items } = await drain('B', bare(await page('A', 'now')));
+  expect(items.map(({ id }) => id)).toEqual(['b0', 'b1', 'b2']);
+});
+
+test.each([1, 2, 3, 4, 5, 6])('seed %i: a reader that changes regions misses nothing', async (seed) => {
+  await open({ seed });
+  const random = new SeededRandom(seed);
+  const below = (count) => Math.floor(random.next() * count);
+  const anyRegion = () => deployment.names[below(3)];
+  const received = new Set();
+  let readers = [{ epkRange: container().partitions[0].range, etag: 'beginning' }];
+  const receive = (reader, { items, etag }) => {
+    for (const { id, value } of items) received.add(`${id}=${value}`);
+    reader.etag = etag;
+  };
+  const divide = (reader) =>
+    rangesOf(container())
+      .map(({ range }) => range)
+      .filter(({ min, max }) => min < reader.epkRange.max && max > reader.epkRange.min)
+      .map((range) => ({ ...reader, epkRange: range }));
+  let region = 'A';
+  for (let step = 1; step <= 400; step++) {
+    if (step % 100 === 0 && step < 400) {
+      deployment.heal();
+      await change(step === 200 ? 'beginMerge' : 'beginSplit', rangesOf(container())[0].id);
+      // After the merge, odd seeds read the range as a whole.
+      if (step !== 200)
+        readers = rangesOf(container()).length > readers.length ? readers.flatMap(divide) : readers;
+      else if (seed % 2 === 1) readers = [{ epkRange: rangesOf(container())[0].range, etag: 'beginning' }];
+    }
+    const choice = below(40);
+    if (choice < 24) await write(anyRegion(), below(3) === 0 ? `hot${below(5)}` : `once${step}`, step);
+    else if (choice < 35) {
+      const reader = readers[below(readers.length)];
+      receive(
+        reader,
+        await page(region, reader.etag, { epkRange: reader.epkRange, itemCountMax: 1 + below(12) }),
+      );
+      expect(reader.etag).toMatch(/^"[+-]0*\d{1,19}"$/);
+    } else if (choice < 37) region = anyRegion();
+    else if (choice === 37) deployment.isolate(anyRegion());
+    else deployment.heal();
+    await deployment.run(below(60));
+  }
+  deployment.heal();
+  await deployment.run(10_000);
+  for (const reader of readers)
+    receive(reader, await drain(region, reader.etag, { epkRange: reader.epkRange }));
+  const { items } = await drain('A', 'beginning', { etagForm: undefined });
+  expect(items.map(({ id, value }) => `${id}=${value}`).filter((one) => !received.has(one))).toEqual([]);
+});
