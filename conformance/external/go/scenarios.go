@@ -6,9 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,6 +26,8 @@ var (
 	container *azcosmos.ContainerClient
 	path      string
 	keyOf     = azcosmos.NewPartitionKeyString
+	// The client leaves session tokens to the application. This has the latest of each range.
+	session = map[string]string{}
 	// The first merge joins ranges that never were one.
 	rangeChanges = []string{"merge", "split", "split", "merge"}
 )
@@ -67,7 +71,9 @@ func span(from, to int) (numbers []int) {
 func write(numbers []int) {
 	for _, n := range numbers {
 		key := fmt.Sprint("p", n)
-		must(container.UpsertItem(ctx, keyOf(key), must(json.Marshal(item{fmt.Sprint(n), key, n})), nil))
+		written := must(container.UpsertItem(ctx, keyOf(key), must(json.Marshal(item{fmt.Sprint(n), key, n})), nil))
+		rangeID, _, _ := strings.Cut(*written.SessionToken, ":")
+		session[rangeID] = *written.SessionToken
 	}
 }
 
@@ -88,7 +94,8 @@ func drain(pager *runtime.Pager[azcosmos.QueryItemsResponse], numbers ...int) []
 }
 
 func queryAll(continuation *string) *runtime.Pager[azcosmos.QueryItemsResponse] {
-	options := azcosmos.QueryOptions{PageSizeHint: 5, ContinuationToken: continuation}
+	token := strings.Join(slices.Collect(maps.Values(session)), ",")
+	options := azcosmos.QueryOptions{PageSizeHint: 5, ContinuationToken: continuation, SessionToken: &token}
 	return container.NewQueryItemsPager("SELECT * FROM c", azcosmos.NewPartitionKey(), &options)
 }
 

@@ -9,7 +9,7 @@ use azure_data_cosmos::options::{
 use azure_data_cosmos::{AccountReference, CosmosClient, FeedScope, RoutingStrategy};
 use futures::{future::try_join_all, TryStreamExt};
 use serde_json::{json, Value};
-use std::{env, ops::Range, time::UNIX_EPOCH};
+use std::{env, ops::Range, time::Duration, time::UNIX_EPOCH};
 
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
@@ -19,6 +19,10 @@ const RANGE_CHANGES: [&str; 4] = ["merge", "split", "split", "merge"];
 const SORTED: &str = "SELECT * FROM c ORDER BY c.n";
 
 fn ask(request: &str) {
+    // The client reads the account at most every 5 s, and retries a write for only as long.
+    if request.starts_with("offline") {
+        std::thread::sleep(Duration::from_secs(5));
+    }
     println!("! {request}");
     std::io::stdin().read_line(&mut String::new()).unwrap();
 }
