@@ -3,10 +3,14 @@ import asyncio
 import os
 import sys
 import uuid
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 
 from azure.core import MatchConditions
 from azure.cosmos import CosmosClient, PartitionKey, aio, exceptions
+
+# The synchronous client skips the check of a certificate on loopback, and urllib3 warns at each request.
+warnings.filterwarnings("ignore", "Unverified HTTPS request")
 
 IS_ASYNC = sys.argv[1] == "async"
 CALLERS = 32
