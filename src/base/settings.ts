@@ -16,6 +16,8 @@ export interface Settings {
   readonly cacheBytes?: number | undefined;
   /** False serves all HTTP through `node:http`. */
   readonly httpFastPath?: boolean | undefined;
+  /** Listeners refuse plain connections, so the addresses that the server announces ask for TLS. */
+  readonly requireTls?: boolean | undefined;
   /** Origins of the web pages that may be clients; `*` allows every origin. */
   readonly cors: readonly string[];
   /** The issuer of bearer tokens; the development issuer unless given. */

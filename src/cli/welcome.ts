@@ -12,7 +12,7 @@ export function welcomeLines(server: RunningServer, options: StartOptions): stri
     Cassandra:
       cassandra &&
       `${cassandra.contactPoint}, data center "${cassandra.localDataCenter}", ` +
-        `user ${cassandra.username}, the account key as password`,
+        `user ${cassandra.username}, the account key as password${cassandra.tls ? ', over TLS' : ''}`,
     Gremlin: gremlin && `${gremlin}, user /dbs/DATABASE/colls/GRAPH, the account key as password`,
     Table: table,
     Regions: server.regions.map(({ name, endpoint }) => `${name} :${new URL(endpoint).port}`).join(', '),

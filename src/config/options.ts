@@ -225,13 +225,19 @@ export const OPTIONS = {
     type: 'text',
     placeholder: 'FILE',
     default: undefined,
-    help: 'A PEM certificate of your own; needs --tls-key.',
+    help: 'A PEM certificate of your own, reloaded when it changes; needs --tls-key.',
   },
   tlsKey: {
     type: 'text',
     placeholder: 'FILE',
     default: undefined,
     help: 'The PEM key of --tls-cert.',
+  },
+  requireTls: {
+    type: 'switch',
+    default: undefined,
+    see: 'access.md#tls',
+    help: 'Refuse connections without TLS, except for health probes; off unless given.',
   },
   singleEndpoint: {
     type: 'switch',

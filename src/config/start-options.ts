@@ -106,6 +106,7 @@ export function readOptions(
     strict: values.strict,
     rateLimit: values.rateLimit,
     httpFastPath: values.httpFastPath,
+    requireTls: values.requireTls,
     probeSeconds: values.probeSeconds,
     slowMs: values.slowMs,
     ...readTokenSettings(values, values.key === WELL_KNOWN_KEY, problems),

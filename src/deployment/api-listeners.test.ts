@@ -33,7 +33,7 @@ function echoRegion() {
 
 async function listen(target, wanted = {}) {
   const listeners = await listenApis(
-    { host, reserved: [], ports: [{ api: 'mongo', port: 0, ...wanted }] },
+    { host, tls: {}, reserved: [], ports: [{ api: 'mongo', port: 0, ...wanted }] },
     target,
   );
   onTestFinished(listeners.close);

@@ -5,24 +5,26 @@ import type { ApiPort } from '../config/index.ts';
 import type { UnservedKind } from '../engine/index.ts';
 import { UNAVAILABLE } from '../region/index.ts';
 import {
+  type CertificateWithKey,
   type HttpRefusal,
   type HttpRequest,
   type HttpResponse,
+  type ListenerTls,
   listenConnections,
-  listenHttp,
   listenTcpProxy,
   type TcpListener,
   type TcpProxy,
 } from '../runtime/index.ts';
 import { ApiConnections, type ApiTarget } from './api-connections.ts';
-import { BODY_BYTES_MAX } from './limits.ts';
+import { listenHttpApi } from './http-listener.ts';
 
 export type ApiPorts = Readonly<Partial<Record<ApiName, number>>>;
 
 /** Plain data: a child node receives it in a call. */
 export interface ApiListenOptions {
   readonly host: string;
-  readonly tls: { readonly key: string; readonly cert: string };
+  /** `files` are those of `--tls-cert` and `--tls-key`, which each process watches. */
+  readonly tls: ListenerTls & { readonly files?: CertificateWithKey | undefined };
   /** Those of `--cors`. */
   readonly origins?: readonly string[];
   /** Those of `--proxy-protocol`. */
@@ -72,13 +74,12 @@ export async function listenApis(
         resets: needsResets(api),
         accept: (client) => connections.accept(api, client),
       });
-    return listenHttp({
+    return listenHttpApi('table', {
       host,
       port,
       tls,
       proxies,
       fastPath: options.fastPath,
-      bodyBytesMax: BODY_BYTES_MAX,
       handler: (request) => target()?.handle(api, request) ?? unavailable(request),
       refuse,
     });

@@ -111,6 +111,8 @@ export class GatedConnection implements ConnectionHandler {
       peer,
       write: (data) => connection.write(data),
       drained: () => this.#drained(),
+      signIn: () => connection.signIn?.(),
+      keepAlive: () => connection.keepAlive?.(),
       close: () => {
         this.#isClosed = true;
         connection.close();

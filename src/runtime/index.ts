@@ -21,7 +21,7 @@ export type {
   RequestSink,
   SecondProtocol,
 } from './http/http.ts';
-export { HttpProxy, unproxied } from './http/http-proxy.ts';
+export { HttpProxy, isProxied, unproxied } from './http/http-proxy.ts';
 export { JsonClient } from './http/json-client.ts';
 export { listenHttp } from './http/node-http.ts';
 export { type PostWebhook, postWebhook } from './http/webhook.ts';
@@ -59,6 +59,7 @@ export {
 } from './process/wasm.ts';
 export { type Cancel, type Runtime, sleep } from './runtime.ts';
 export { createClusterCertificate } from './tls/cluster-certificates.ts';
+export { checkCertificate, type ListenerTls } from './tls/listener-tls.ts';
 export {
   type CertificateWithKey,
   createDevelopmentCertificates,

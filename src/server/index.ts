@@ -1,7 +1,8 @@
 /** The composition root of `orrery start`: listeners, sign-in and tenants around a deployment. */
 
 export { REGION_PORT_STEP } from './listeners/api-endpoints.ts';
-export { loadOwnCertificate, readText } from './listeners/certificates.ts';
+export { watchCertificate } from './listeners/certificate-watch.ts';
+export { loadOwnCertificate, readText, watchServerCertificate } from './listeners/certificates.ts';
 export { type ApiConnections, apiConnections } from './listeners/connection-strings.ts';
 export { withProbes } from './listeners/emulator-front.ts';
 export type { RunningServer } from './running-server.ts';

@@ -17,7 +17,7 @@ import { accountResourceId } from '../api/protocol/index.ts';
 import { directMode } from '../api/sql/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
-import { BODY_BYTES_MAX, endpointsFor, LocalDeployment, latencyOf, urlHost } from '../deployment/index.ts';
+import { endpointsFor, LocalDeployment, latencyOf, listenHttpApi, urlHost } from '../deployment/index.ts';
 import type { Log } from '../log/index.ts';
 import {
   AccountAccess,
@@ -33,12 +33,11 @@ import {
   type HttpHandler,
   type HttpListener,
   type HttpListenOptions,
-  listenHttp,
   type Runtime,
 } from '../runtime/index.ts';
 import { AccountLifetime } from './account-lifetime.ts';
 import { ApiEndpoints } from './listeners/api-endpoints.ts';
-import { loadTls, type ServerCertificate } from './listeners/certificates.ts';
+import { loadTls, type ServerCertificate, watchServerCertificate } from './listeners/certificates.ts';
 import { withEmulatorFront } from './listeners/emulator-front.ts';
 import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
@@ -136,7 +135,7 @@ class Server {
   readonly #listeners: HttpListener[] = [];
   readonly #space: AccountSpace;
   #directory: Directory | undefined;
-  #trusted = '';
+  #trusted = (): string => '';
   #globalPort: number | undefined;
   #managementPort: number | undefined;
   #isReady = false;
@@ -163,6 +162,8 @@ class Server {
     const certificates = tenant?.certificates ?? (await loadTls(this.#options, storage));
     const { certificate: tls, trusted } = certificates;
     this.#trusted = trusted;
+    const stopWatching = tenant ? undefined : watchServerCertificate(tls, { runtime, disk, logger });
+    this.#lifetime.onClose(async () => stopWatching?.());
     const apis = new ApiEndpoints(this.#options, directory, tls);
     const regions = () =>
       this.#ports().map(({ name, port: own }) => ({
@@ -182,7 +183,7 @@ class Server {
     });
     this.#globalPort = globalPort;
     if (seed !== undefined) {
-      await seed(this.#url(globalPort), access.keys().primary);
+      await this.#withPlainEndpoint(globalPort, tls, handleGlobal, (url) => seed(url, access.keys().primary));
       await awaitConvergence({ runtime, deployment });
     }
     this.#space.waitsForRoom = true;
@@ -204,6 +205,19 @@ class Server {
     this.#lifetime.watch(deployment);
     this.#isReady = tenant !== undefined;
     return { plane, store, access, deployment, certificates, endpoints };
+  }
+
+  /** The server need not trust its own certificate: under `--require-tls`, `use` gets a port on loopback. */
+  async #withPlainEndpoint(
+    globalPort: number,
+    tls: ServerCertificate,
+    handler: HttpHandler,
+    use: (endpoint: string) => Promise<void>,
+  ): Promise<void> {
+    if (tls.isRequired !== true) return use(this.#url(globalPort));
+    const host = '127.0.0.1';
+    const listener = await listenHttpApi('sql', { host, port: 0, handler, tls, allowsPlain: true });
+    await use(`http://${host}:${listener.port}/`).finally(() => listener.close());
   }
 
   /** Starts the default account, its tenants and the management listener. */
@@ -310,7 +324,8 @@ class Server {
       portOf: (region) => this.#portOf(region),
       apisOf: (region) => apis.listenOptionsOf(region),
       onListening: (region, apiPorts, globalApiPorts) => apis.setPorts(region, apiPorts, globalApiPorts),
-      listenAt: (own, handle) => listenHttp({ host, port: own, handler: handle, tls, ...this.#httpOptions }),
+      listenAt: (own, handle) =>
+        listenHttpApi('sql', { host, port: own, handler: handle, tls, ...this.#httpOptions }),
     });
     const endpoint = createGlobalEndpoint({
       runtime,
@@ -333,7 +348,7 @@ class Server {
     await apis.proxyGlobal(access.admits, deployment);
     const { refuse } = endpoint;
     const handler = this.#front(withFirewall(endpoint.handle, access, runtime));
-    global = await listenHttp({ host, port, handler, refuse, tls, ...this.#httpOptions });
+    global = await listenHttpApi('sql', { host, port, handler, refuse, tls, ...this.#httpOptions });
     return {
       deployment,
       globalPort: global.port,
@@ -404,9 +419,9 @@ class Server {
     return directory;
   }
 
-  get #httpOptions(): Pick<HttpListenOptions, 'bodyBytesMax' | 'fastPath' | 'secondProtocol'> {
+  get #httpOptions(): Pick<HttpListenOptions, 'fastPath' | 'secondProtocol'> {
     const secondProtocol = directMode(this.#around.runtime, this.#around.terminal.logger);
-    return { bodyBytesMax: BODY_BYTES_MAX, fastPath: this.#options.settings.httpFastPath, secondProtocol };
+    return { fastPath: this.#options.settings.httpFastPath, secondProtocol };
   }
 
   async #listen(
@@ -419,11 +434,12 @@ class Server {
     // The management port, which has no refusals of its own, serves only HTTP.
     const rest = refuse === undefined ? { secondProtocol: undefined } : { refuse };
     const options = { host, port, handler, tls, ...this.#httpOptions, ...rest };
-    const listener = await listenHttp(options).catch((error: unknown) => {
+    const api = refuse === undefined ? 'management' : 'sql';
+    const listener = await listenHttpApi(api, options).catch((error: unknown) => {
       const { tenant, terminal } = this.#around;
       if (tenant === undefined) throw error;
       terminal.logger.warn(`the account ${tenant.name} cannot have port ${port}, and takes a free one`);
-      return listenHttp({ ...options, port: 0 });
+      return listenHttpApi(api, { ...options, port: 0 });
     });
     this.#listeners.push(listener);
     return listener;
@@ -435,7 +451,8 @@ class Server {
   }
 
   #url(port: number): string {
-    return `http://${urlHost(this.#options.host)}:${port}/`;
+    const { host, settings } = this.#options;
+    return `${settings.requireTls ? 'https' : 'http'}://${urlHost(host)}:${port}/`;
   }
 
   async #close(): Promise<void> {

@@ -3,6 +3,9 @@ import type { AcceptConnection, ConnectionHandler } from '../../src/runtime/inde
 /** The client's end of a connection to an API, without a socket. */
 export class MemoryConnection {
   isClosed = false;
+  /** What the API has told the listener. */
+  isSignedIn = false;
+  keepAlives = 0;
   readonly #handler: ConnectionHandler;
   readonly #received: Buffer[] = [];
   readonly #readers: ((data: Buffer | undefined) => void)[] = [];
@@ -23,6 +26,10 @@ export class MemoryConnection {
       pause: () => undefined,
       resume: () => undefined,
       close: () => this.close(),
+      signIn: () => {
+        this.isSignedIn = true;
+      },
+      keepAlive: () => void this.keepAlives++,
     });
   }
 

@@ -22,6 +22,11 @@ test('a rollout waits for a warm node, and only a dead one is restarted', () => 
   assert.match(render(), /livenessProbe:\s+httpGet: \{ path: \/alive,/);
 });
 
+test('nodes require TLS unless the values say otherwise', () => {
+  assert.match(render(), /- --require-tls\n/);
+  assert.doesNotMatch(render('requireTls: false'), /require-tls/);
+});
+
 test('a node drains before it gets SIGTERM, and keeps its minute to stop', () => {
   const rendered = render('drainSeconds: 25');
   assert.match(rendered, /preStop:\s+exec: \{ command: \[sleep, "25"\] \}/);

@@ -21,6 +21,9 @@ objects:
   # An existing secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
   secretName: ""
 
+# Refuse clients that do not use TLS. The probes need none.
+requireTls: true
+
 # More flags of `orrery node`.
 extraArgs: []
 

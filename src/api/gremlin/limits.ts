@@ -3,6 +3,10 @@ const MIB = 2 ** 20;
 /** Byte limits on values and traversals apply to estimates; see `weigh`. */
 export const LIMITS = {
   unauthenticatedBytes: 8 * MIB,
+  /** The most that is decoded of a message before sign-in. */
+  handshakeBytes: 65_536,
+  /** The maps, lists and other compound values of one request. */
+  containers: 500_000,
   steps: 1_000,
   nesting: 100,
   timeoutMs: 30_000,

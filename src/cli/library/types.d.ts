@@ -28,7 +28,13 @@ export interface StartOptions {
 /** What connects a client to each API that listens. */
 export interface Apis {
   mongo?: string;
-  cassandra?: { contactPoint: string; localDataCenter: string; username: string; password: string };
+  cassandra?: {
+    contactPoint: string;
+    localDataCenter: string;
+    username: string;
+    password: string;
+    tls?: true;
+  };
   gremlin?: string;
   table?: string;
 }

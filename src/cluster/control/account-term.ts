@@ -151,7 +151,7 @@ export class AccountTerm {
   openControlPlane(documents: Documents): Promise<ControlPlane> {
     const { directory, access } = this;
     const publicKey = () => (access.keys().primary === WELL_KNOWN_KEY ? WELL_KNOWN_KEY : undefined);
-    const regions = regionAccess(this.#seat, directory, publicKey);
+    const regions = regionAccess(this.#seat, directory, publicKey, this.#seat.settings?.requireTls);
     return openControlPlane({
       ...this.#seat,
       ...this.#seat.management,

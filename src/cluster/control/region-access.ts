@@ -13,6 +13,7 @@ export function regionAccess(
   directory: Directory,
   /** The key for connection strings, if it is no secret. */
   publicKey: () => string | undefined,
+  requiresTls: boolean | undefined,
 ): Pick<Required<ControlPlaneOptions>, 'sql' | 'handleGlobal' | 'endpoints' | 'locate'> {
   const serving = () => servingRegions(directory.state).map(({ name }) => name);
   const leaderOf = (region: string) => members.leaderOf(findRegion(directory.state, region)?.origin, 0);
@@ -37,7 +38,7 @@ export function regionAccess(
         return {
           name: region,
           endpoint,
-          apis: apiConnections({ ...facts, key: publicKey(), isGlobal: false }),
+          apis: apiConnections({ ...facts, key: publicKey(), isGlobal: false, requiresTls }),
         };
       });
       return { ...(regions[0] && { endpoint: regions[0].endpoint, apis: regions[0].apis }), regions };

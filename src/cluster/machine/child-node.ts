@@ -3,12 +3,12 @@ import { connectDirectory, type Directory, findRegion } from '../../account/inde
 import { createHttpRefusal, directMode } from '../../api/sql/index.ts';
 import { assert, type Logger } from '../../base/index.ts';
 import {
-  BODY_BYTES_MAX,
   behindGlobalPorts,
   createLogger,
   endpointsFor,
   latencyOf,
   listenApis,
+  listenHttpApi,
 } from '../../deployment/index.ts';
 import type { UnservedKind } from '../../engine/index.ts';
 import { createMemoryLog } from '../../log/index.ts';
@@ -17,13 +17,13 @@ import {
   createNodeDisk,
   createNodeRuntime,
   isDiskFull,
-  listenHttp,
   type Network,
   onParentGone,
   readFirstInputLine,
   unproxied,
 } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
+import { watchServerCertificate } from '../../server/index.ts';
 import { destroyLevelStore } from '../../store/index.ts';
 import { AccountNode, type AccountNodeOptions } from '../account-node.ts';
 import { DIRECTORY_SERVICE } from '../coordinator-link.ts';
@@ -173,9 +173,10 @@ class ChildNode {
   }
 
   async #listen({ router, unserved }: AccountNode, { port, apis }: ListenOrder): Promise<Listening> {
-    const sql = await listenHttp({
+    if (apis.tls.files !== undefined)
+      watchServerCertificate(apis.tls, { runtime: this.#runtime, disk: this.#disk });
+    const sql = await listenHttpApi('sql', {
       ...{ host: apis.host, port, tls: apis.tls, fastPath: apis.fastPath },
-      bodyBytesMax: BODY_BYTES_MAX,
       handler: (request) => router.handle(unproxied(request)),
       refuse: createHttpRefusal(this.#runtime),
       secondProtocol: directMode(this.#runtime, this.#logger),

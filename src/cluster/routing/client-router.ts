@@ -1,4 +1,4 @@
-import { type AccountState, regionGone } from '../../account/index.ts';
+import { type AccountState, clusterVersionOf, regionGone } from '../../account/index.ts';
 import { type ApiName, odataError, tableRequestKind } from '../../api/protocol/index.ts';
 import { createRefusal, createRegionDownRefusal, isReadOnly, sqlRequestKind } from '../../api/sql/index.ts';
 import type { ApiPorts, ApiTarget } from '../../deployment/index.ts';
@@ -18,7 +18,7 @@ import {
 } from '../../runtime/index.ts';
 import type { NodeHandlers, Peers } from '../peers.ts';
 import type { Shard } from '../shard.ts';
-import { openTunnel, serveTunnel, TUNNEL_SERVICE } from './tunnel.ts';
+import { openTunnel, SIGN_IN_REPORTS_VERSION, serveTunnel, TUNNEL_SERVICE } from './tunnel.ts';
 
 export interface ClientRouterOptions {
   readonly runtime: Runtime;
@@ -152,15 +152,13 @@ export class ClientRouter {
   }
 
   #tunnel(address: string, api: ApiName, client: Connection): ConnectionHandler {
-    const { runtime, apiPorts } = this.#options;
+    const { runtime, apiPorts, account } = this.#options;
     const isGlobal = api === 'cassandra' && client.port !== (apiPorts[api] ?? client.port);
-    return openTunnel(
-      runtime,
-      this.#connectTunnel(address),
+    return openTunnel(runtime, this.#connectTunnel(address), client, {
       api,
-      client,
-      isGlobal ? GLOBAL_PORT : client.port,
-    );
+      port: isGlobal ? GLOBAL_PORT : client.port,
+      reportsSignIn: clusterVersionOf(account() ?? {}) >= SIGN_IN_REPORTS_VERSION,
+    });
   }
 
   #connectTunnel(address: string): Promise<Channel> {

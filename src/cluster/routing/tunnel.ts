@@ -12,17 +12,30 @@ import {
 } from '../../runtime/index.ts';
 
 export const TUNNEL_SERVICE = 'tunnel';
-const Kind = { bytes: 0, text: 1, pause: 2, resume: 3 } as const;
+const Kind = { bytes: 0, text: 1, pause: 2, resume: 3, signIn: 4, keepAlive: 5 } as const;
 const QUEUED_BYTES_MAX = 1 << 20;
 const DRAIN_POLL_MS = 10;
 
-type Opening = Pick<Connection, 'secure' | 'host' | 'port' | 'peer'> & { readonly api: ApiName };
+/** From this cluster version on, every leader can report a client's sign-in. */
+export const SIGN_IN_REPORTS_VERSION = 2;
+
+export interface TunnelOptions {
+  readonly api: ApiName;
+  /** The port that the API is told. */
+  readonly port: number;
+  /** Asks the leader for `signIn` and `keepAlive` frames. Without them the client counts as signed in. */
+  readonly reportsSignIn?: boolean;
+}
+
+type Opening = Pick<Connection, 'secure' | 'host' | 'peer'> & TunnelOptions;
 
 /** One end of a tunnel, with flow control in both directions. */
 class TunnelEnd {
   readonly #runtime: Runtime;
   readonly #channel: Channel;
   handler: ConnectionHandler | undefined;
+  /** At the node that has the client's socket. */
+  client: Connection | undefined;
   #isPaused = false;
   #isClosed = false;
 
@@ -35,6 +48,8 @@ class TunnelEnd {
   readonly receive = (frame: Buffer): void => {
     const kind = frame[0];
     if (kind === Kind.pause || kind === Kind.resume) this.#isPaused = kind === Kind.pause;
+    else if (kind === Kind.signIn) this.client?.signIn?.();
+    else if (kind === Kind.keepAlive) this.client?.keepAlive?.();
     else this.handler?.onData(frame.subarray(1), kind === Kind.text);
   };
 
@@ -52,6 +67,8 @@ class TunnelEnd {
 
   readonly pause = (): void => this.#channel.send(Buffer.of(Kind.pause));
   readonly resume = (): void => this.#channel.send(Buffer.of(Kind.resume));
+  readonly signIn = (): void => this.#channel.send(Buffer.of(Kind.signIn));
+  readonly keepAlive = (): void => this.#channel.send(Buffer.of(Kind.keepAlive));
 
   readonly close = (): void => {
     if (this.#isClosed) return;
@@ -82,17 +99,18 @@ function pipe(from: Duplex, to: Duplex): ConnectionHandler {
 export function openTunnel(
   runtime: Runtime,
   connecting: Promise<Channel>,
-  api: ApiName,
   client: Connection,
-  port = client.port,
+  options: TunnelOptions,
 ): ConnectionHandler {
+  if (options.reportsSignIn !== true) client.signIn?.();
   client.pause();
   const opened = connecting.then(
     (channel) => {
       const { secure, host, peer } = client;
-      channel.send(Buffer.from(JSON.stringify({ api, secure, host, port, peer } satisfies Opening)));
+      channel.send(Buffer.from(JSON.stringify({ ...options, secure, host, peer } satisfies Opening)));
       const end = new TunnelEnd(runtime, channel);
       end.handler = pipe(end, client);
+      end.client = client;
       channel.onFrame(end.receive);
       client.resume();
       return pipe(client, end);
@@ -100,7 +118,7 @@ export function openTunnel(
     () => void client.close(),
   );
   // The tunnel cannot tell when a Cassandra driver has set up its connection, so it goes by the age.
-  const keptUntilMs = runtime.monotonicMs() + (api === 'cassandra' ? CQL_SETUP_MS : 0);
+  const keptUntilMs = runtime.monotonicMs() + (options.api === 'cassandra' ? CQL_SETUP_MS : 0);
   let lingering: Promise<void> | undefined;
   return {
     linger() {
@@ -113,6 +131,18 @@ export function openTunnel(
   };
 }
 
+/** Undefined for a damaged frame. */
+function readOpening(frame: Buffer): Opening | undefined {
+  try {
+    const opening: Opening = JSON.parse(frame.toString());
+    return [opening.api, opening.host, opening.peer].every((text) => typeof text === 'string')
+      ? opening
+      : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 /** The leader's end. */
 export function serveTunnel(
   runtime: Runtime,
@@ -122,9 +152,12 @@ export function serveTunnel(
   const end = new TunnelEnd(runtime, channel);
   channel.onFrame((frame) => {
     if (end.handler !== undefined) return end.receive(frame);
-    const { api, ...client }: Opening = JSON.parse(frame.toString());
-    const { write, drained, pause, resume, close } = end;
-    end.handler = accept(api, { ...client, write, drained, pause, resume, close });
+    const opening = readOpening(frame);
+    if (opening === undefined) return end.close();
+    const { api, reportsSignIn, ...client } = opening;
+    const { write, drained, pause, resume, close, signIn, keepAlive } = end;
+    const reports = reportsSignIn === true ? { signIn, keepAlive } : {};
+    end.handler = accept(api, { ...client, ...reports, write, drained, pause, resume, close });
     if (end.handler === undefined) close();
   });
 }

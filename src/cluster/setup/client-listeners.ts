@@ -6,18 +6,12 @@ import {
   type ApiListeners,
   type ApiListenOptions,
   type ApiPorts,
-  BODY_BYTES_MAX,
   listenApis,
+  listenHttpApi,
 } from '../../deployment/index.ts';
 import type { UnservedKind } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import {
-  type HttpHandler,
-  type HttpResponse,
-  listenHttp,
-  type Runtime,
-  unproxied,
-} from '../../runtime/index.ts';
+import { type HttpHandler, type HttpResponse, type Runtime, unproxied } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
 import { tenantPorts, withProbes } from '../../server/index.ts';
 import type { AccountNode } from '../account-node.ts';
@@ -29,7 +23,7 @@ export interface ClientListenOptions
   readonly runtime: Runtime;
   readonly logger: Logger;
   /** The PEM text that clients have to trust. */
-  readonly trusted: string;
+  readonly trusted: () => string;
   /** Of `--global-cassandra-port`. */
   readonly globalCassandra?: number | undefined;
 }
@@ -66,9 +60,8 @@ export async function listenForClients(
     if (!serving?.writesElsewhere) return response;
     return response instanceof Promise ? response.then(closeIfRefused) : closeIfRefused(response);
   };
-  const sql = await listenHttp({
+  const sql = await listenHttpApi('sql', {
     ...{ host, port, tls, fastPath, proxies },
-    bodyBytesMax: BODY_BYTES_MAX,
     handler: withProbes(handle, probes),
     refuse: createHttpRefusal(runtime),
     secondProtocol: directMode(runtime, logger),

@@ -1,8 +1,7 @@
 /** The composition root of `orrery node`. */
-import { X509Certificate } from 'node:crypto';
 import type { Logger } from '../../base/index.ts';
 import { type ClusterFlags, type NODE_OPTIONS, WELL_KNOWN_KEY } from '../../config/index.ts';
-import { BODY_BYTES_MAX, createLogger, urlHost } from '../../deployment/index.ts';
+import { createLogger, listenHttpApi, urlHost } from '../../deployment/index.ts';
 import { ObjectStorage, openFileLog, openObjectStore } from '../../log/index.ts';
 import { DiskReserve, openRegionStore } from '../../region/index.ts';
 import {
@@ -10,13 +9,11 @@ import {
   createNodeRuntime,
   createTlsNetwork,
   keepHeapFloor,
-  listenHttp,
-  type Runtime,
+  type MutualTls,
   sleep,
   unproxied,
 } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
-import { loadOwnCertificate } from '../../server/index.ts';
 import { destroyLevelStore } from '../../store/index.ts';
 import { ClusterError, reasonOf } from '../cluster-error.ts';
 import { ClusterNode, type ClusterNodeOptions } from '../cluster-node.ts';
@@ -30,6 +27,7 @@ import {
 import { type Credentials, readCredentials } from './credentials.ts';
 import { watchEngine } from './engine-watch.ts';
 import { directoryHome, type HomeContext } from './homes.ts';
+import { openNodeCertificates } from './node-certificates.ts';
 import { type OpenLogGroups, openLogGroups } from './open-log-groups.ts';
 
 type NodeFlags = ClusterFlags<typeof NODE_OPTIONS>;
@@ -52,8 +50,6 @@ const DEFAULT_PEER_PORT = 8071;
 const LOOPBACK = '127.0.0.1';
 const MANAGEMENT_OFFSET = 9;
 const READY_POLL_MS = 50;
-const DAY_MS = 86_400_000;
-const EXPIRY_WARNING_DAYS = 30;
 
 /** Resolves once the node listens. After a rejection the process must exit. */
 export async function startNode(flags: NodeFlags, writeLog: (line: string) => void): Promise<RunningNode> {
@@ -61,9 +57,8 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   const context = await readContext(flags, writeLog);
   const { runtime, disk, cluster, region, owner: address } = context;
   const { port, managementPort = port && port + MANAGEMENT_OFFSET } = flags.values;
-  const { files } = flags.start.tls;
-  const own = files && (await loadOwnCertificate(disk, files));
-  const tls = own?.certificate ?? { cert: cluster.tls.cert, key: cluster.tls.key };
+  const source = { path: flags.values.cluster ?? '', credentials: cluster.tls };
+  const { tls, trusted, peers, stopWatching } = await openNodeCertificates(context, source, flags.start);
   let opened: ClusterNode | undefined;
   const { httpFastPath: fastPath, cors: origins } = flags.start.settings;
   const { proxies } = flags;
@@ -73,7 +68,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
     apis: flags.start.apis,
     globalCassandra: flags.values.globalCassandraPort,
     tls,
-    trusted: own?.trusted ?? cluster.tls.ca,
+    trusted,
     fastPath,
     origins,
     proxies,
@@ -94,15 +89,16 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
     cluster.directoryDurability,
     'directory',
   );
-  const options = await nodeOptions(context, listening, clients, logs);
+  const options = await nodeOptions(context, listening, clients, logs, peers);
   const stopReserve = reserve.keep(runtime);
   const node = await ClusterNode.open(options);
   opened = node;
   const manage = createNodeManagement(node.main);
-  const management = await listenHttp({
+  const management = await listenHttpApi('management', {
+    // Without --management-host it listens on loopback only, where `curl` and port forwarding need no TLS.
     tls,
+    allowsPlain: managementHost === undefined,
     fastPath,
-    bodyBytesMax: BODY_BYTES_MAX,
     host: managementHost ?? LOOPBACK,
     port: managementPort,
     proxies: managementHost === undefined ? undefined : proxies,
@@ -110,10 +106,11 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   });
   const awaitReady = async () => {
     while (!node.main.isReady) await sleep(runtime, READY_POLL_MS);
-    const endpoint = `http://${hostOf(address)}:${clients.port}/`;
+    const scheme = tls.isRequired ? 'https' : 'http';
+    const endpoint = `${scheme}://${hostOf(address)}:${clients.port}/`;
     return {
       endpoint,
-      management: `http://${urlHost(managementHost ?? LOOPBACK)}:${management.port}/`,
+      management: `${managementHost === undefined ? 'http' : scheme}://${urlHost(managementHost ?? LOOPBACK)}:${management.port}/`,
       region,
       address,
       apiPorts: clients.apiPorts,
@@ -123,6 +120,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   return {
     ready: awaitReady(),
     async close() {
+      stopWatching();
       await Promise.all([clients.close(), management.close(), stopReserve()]);
       for (const watch of [logs, directoryWatch]) watch?.close();
       // First, so that no shard's last flush waits for an upload.
@@ -142,7 +140,6 @@ async function readContext(flags: NodeFlags, writeLog: (line: string) => void): 
     throw new ClusterError("--require-sign-in needs a key of the cluster's own: the default key is public");
   const runtime = createNodeRuntime();
   const logger = createLogger({ ...flags.start, key: cluster.key }, writeLog);
-  watchExpiry(runtime, logger, new X509Certificate(cluster.tls.cert).validTo);
   const owner = /:\d+$/.test(advertise) ? advertise : `${advertise}:${DEFAULT_PEER_PORT}`;
   const { host = hostOf(owner).replace(/^\[|\]$/g, '') } = flags.values;
   const store = flags.objects && (await openObjectStore(runtime, flags.objects));
@@ -167,6 +164,7 @@ async function nodeOptions(
   listening: ClientListenOptions,
   clients: ClientListeners,
   logs: OpenLogGroups,
+  peers: MutualTls,
 ): Promise<ClusterNodeOptions> {
   const { runtime, disk, cluster, logger, region, host, owner: address, data } = context;
   const { values, start } = context.flags;
@@ -176,7 +174,7 @@ async function nodeOptions(
       disk,
       logger,
       region,
-      network: createTlsNetwork(cluster.tls),
+      network: createTlsNetwork(peers),
       runner: createScriptPool({ runtime }),
       keys: { primary: cluster.key },
       settings: { ...start.settings, rateLimit: values.rateLimit ?? true },
@@ -225,12 +223,6 @@ async function ownFolder({ disk, data, cluster }: NodeContext): Promise<string> 
   if (names.some((name) => /^node-[\da-f-]{36}$/.test(name) && name !== own))
     throw new ClusterError(`${data} belongs to a node of another cluster`);
   return `${data}/${own}`;
-}
-
-function watchExpiry(runtime: Runtime, logger: Logger, validTo: string): void {
-  if (Date.parse(validTo) - runtime.nowMs() < EXPIRY_WARNING_DAYS * DAY_MS)
-    logger.warn(`the node's certificate ends on ${validTo}; renew it with orrery cluster credentials`);
-  runtime.after(DAY_MS, () => watchExpiry(runtime, logger, validTo));
 }
 
 function hostOf(address: string): string {

@@ -1,5 +1,6 @@
 /** The outgoing half of a reverse proxy between processes of one machine. */
 import { Agent, type IncomingMessage, request as sendRequest } from 'node:http';
+import { isLoopback, ownAddresses } from '../net/addresses.ts';
 import type { HttpRequest, HttpResponse } from './http.ts';
 import { KEEP_ALIVE_MS } from './http-response-writer.ts';
 
@@ -8,6 +9,8 @@ import { KEEP_ALIVE_MS } from './http-response-writer.ts';
  * Browsers let no page set a header whose name begins with `sec-`.
  */
 const TLS_HEADER = 'sec-orrery-tls';
+/** Marks every request of a proxy. */
+const PROXY_HEADER = 'sec-orrery-proxy';
 const RESPONSE_HEADER_BYTES_MAX = 16 << 20;
 /** Headers that describe one connection or its framing: each hop writes its own. */
 const PER_HOP = new Set([
@@ -31,6 +34,7 @@ export class HttpProxy {
       Object.entries(request.headers).filter(([name, value]) => value !== undefined && !PER_HOP.has(name)),
     );
     headers['content-length'] = String(body.length);
+    headers[PROXY_HEADER] = '1';
     if (request.secure) headers[TLS_HEADER] = '1';
     const connection = { ...to, agent: this.#agent, maxHeaderSize: RESPONSE_HEADER_BYTES_MAX };
     return new Promise((resolve, reject) => {
@@ -49,6 +53,15 @@ export class HttpProxy {
 /** The request as its client sent it, whether or not it came through an `HttpProxy`. */
 export function unproxied(request: HttpRequest): HttpRequest {
   return request.headers[TLS_HEADER] === undefined ? request : { ...request, secure: true };
+}
+
+let isOwnAddress: ((address: string) => boolean) | undefined;
+
+/** Whether the request comes from an `HttpProxy` on this machine, and so has not crossed a network. */
+export function isProxied({ headers, peer = '' }: HttpRequest): boolean {
+  if (headers[PROXY_HEADER] === undefined) return false;
+  isOwnAddress ??= ownAddresses();
+  return isLoopback(peer) || isOwnAddress(peer);
 }
 
 async function readResponse(message: IncomingMessage): Promise<HttpResponse> {

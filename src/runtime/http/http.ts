@@ -1,4 +1,6 @@
+import type { AnonymousConnections } from '../net/anonymous-connections.ts';
 import type { Connection, ConnectionHandler } from '../net/connection.ts';
+import type { ListenerTls } from '../tls/listener-tls.ts';
 
 /** A fully buffered HTTP request. Header names are lower-case, as in node:http. */
 export interface HttpRequest {
@@ -64,7 +66,11 @@ export interface HttpListenOptions {
   readonly port: number;
   readonly handler: HttpHandler;
   /** PEM key and certificate. If set, the same port also accepts TLS, detected by the first byte. */
-  readonly tls?: { readonly key: string; readonly cert: string };
+  readonly tls?: Omit<ListenerTls, 'isRequired'>;
+  /** Whether only a client that has signed in gets such a response. Absent: connections stay anonymous. */
+  readonly provesSignIn?: ((response: HttpResponse) => boolean) | undefined;
+  /** The pool of the process, unless given. */
+  readonly anonymous?: AnonymousConnections | undefined;
   /** IPv4 addresses or ranges of load balancers whose connections begin with a PROXY header. */
   readonly proxies?: readonly string[] | undefined;
   /** The request body limit in bytes. Larger bodies get 413 without being read in full. */

@@ -6,8 +6,15 @@ import {
   STATUS_CODES,
 } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { createServer as createTlsServer, type TLSSocket, type Server as TlsServer } from 'node:tls';
+import type { TLSSocket, Server as TlsServer } from 'node:tls';
+import {
+  anonymousOf,
+  LARGE_REQUEST_BYTES,
+  processAnonymousConnections,
+} from '../net/anonymous-connections.ts';
 import { behindProxies, clientAddress, inheritClient } from '../net/proxy-protocol.ts';
+import { checkCertificate, renewingTlsServer } from '../tls/listener-tls.ts';
+import { handleAnonymous } from './anonymous-requests.ts';
 import type { HttpListener, HttpListenOptions, HttpRefusal, HttpRequest, HttpResponse } from './http.ts';
 import { isBodiless, KEEP_ALIVE_MS, ResponseWriter } from './http-response-writer.ts';
 import { Pipeline } from './pipeline.ts';
@@ -26,7 +33,6 @@ const TLS_HANDSHAKE = 0x16;
 /** How a ClientHello lists HTTP/1.1 among its application protocols (ALPN). */
 const ALPN_HTTP1 = Buffer.from('\x08http/1.1');
 const HEADER_BYTES_MAX = 128 * 1024;
-const FIRST_BYTE_MS = 60_000;
 /** How long `close` waits for clients that do not read their answers. */
 const GRACE_MS = 10_000;
 /** Bodies up to so many times the limit are read and dropped, so that the client lives to see the 413. */
@@ -40,14 +46,17 @@ export function listenHttp(options: HttpListenOptions): Promise<HttpListener> {
   return new NodeHttpListener(options).listen();
 }
 
-/** Certificates that OpenSSL has accepted. Further listeners load them at their first TLS connection. */
+/** Certificates that OpenSSL has accepted. Listeners load them at their first TLS connection. */
 const accepted = new WeakSet<object>();
 
 class NodeHttpListener {
   readonly #options: HttpListenOptions;
   readonly #server: Server;
-  /** By whether they negotiate HTTP/1.1. */
-  readonly #tls = new Map<boolean, TlsServer>();
+  /**
+   * A server with ALPN aborts the handshake of a client that offers only `h2`. Without ALPN the handshake
+   * succeeds, and that client falls back to HTTP/1.1.
+   */
+  readonly #tls: Readonly<Record<'withAlpn' | 'withoutAlpn', () => TlsServer>> | undefined;
   readonly #plain: PlainConnections;
   readonly #second: SecondConnections;
   readonly #accept: (socket: Socket) => void;
@@ -84,43 +93,40 @@ class NodeHttpListener {
       socket.once('close', () => this.#flushing.delete(socket));
       accept?.call(this.#server, socket);
       // A listener makes node:http read through the stream. From the handle, it loses records of TLS that are
-      // decrypted while it pauses a client that pipelines.
-      if ('encrypted' in socket) socket.on('data', () => undefined);
+      // decrypted while it pauses a client that pipelines, and hides its input from the anonymous pool.
+      if ('encrypted' in socket || anonymousOf(socket) !== undefined) socket.on('data', () => undefined);
       socket.resume();
     };
     this.#plain = new PlainConnections({ ...options, handOver });
     this.#second = new SecondConnections(options);
     this.#accept = options.fastPath === false ? handOver : (socket) => this.#plain.accept(socket);
     this.#server.removeAllListeners('connection');
-    this.#server.on(
-      'connection',
-      behindProxies(options.proxies, (socket) => this.#greet(socket)),
-    );
-    if (options.tls === undefined || accepted.has(options.tls)) return;
-    this.#tlsServer(true);
-    accepted.add(options.tls);
+    const { tls, proxies, anonymous = processAnonymousConnections() } = options;
+    const greet = behindProxies(proxies, (socket) => this.#greet(socket));
+    this.#server.on('connection', (socket) => {
+      anonymous.admit(socket).watch(socket);
+      greet(socket);
+    });
+    const onSecure = (socket: TLSSocket) => this.#serveSecured(socket);
+    this.#tls = tls && {
+      withAlpn: renewingTlsServer(tls, { ALPNProtocols: ['http/1.1'] }, onSecure),
+      withoutAlpn: renewingTlsServer(tls, {}, onSecure),
+    };
+    if (tls === undefined || accepted.has(tls)) return;
+    checkCertificate(tls);
+    accepted.add(tls);
   }
 
-  /**
-   * A server with ALPN aborts the handshake of a client that offers only `h2`. Without ALPN the handshake
-   * succeeds, and that client falls back to HTTP/1.1.
-   */
-  #tlsServer(negotiates: boolean): TlsServer {
-    const known = this.#tls.get(negotiates);
-    if (known !== undefined) return known;
-    const options = this.#options;
-    const alpn = negotiates ? { ALPNProtocols: ['http/1.1'] } : {};
-    const server = createTlsServer({ ...options.tls, ...alpn }, (socket) => {
-      inheritClient(socket, this.#greeting.get(peerOf(socket)));
-      this.#greeting.delete(peerOf(socket));
-      this.#watchForAbandonment(socket);
-      // node:http would let a client that has sent nothing yet delay `close`.
-      if (options.fastPath === false || options.secondProtocol !== undefined) this.#greet(socket);
-      else this.#accept(socket);
-    });
-    server.on('tlsClientError', (_error, socket) => socket.destroy());
-    this.#tls.set(negotiates, server);
-    return server;
+  #serveSecured(socket: TLSSocket): void {
+    const { fastPath, secondProtocol } = this.#options;
+    const carrier = this.#greeting.get(peerOf(socket));
+    inheritClient(socket, carrier);
+    anonymousOf(carrier)?.watch(socket);
+    this.#greeting.delete(peerOf(socket));
+    this.#watchForAbandonment(socket);
+    // node:http would let a client that has sent nothing yet delay `close`.
+    if (fastPath === false || secondProtocol !== undefined) this.#greet(socket);
+    else this.#accept(socket);
   }
 
   listen(): Promise<HttpListener> {
@@ -184,20 +190,18 @@ class NodeHttpListener {
     // linger.
     socket.once('end', give);
     socket.once('close', forget);
-    socket.setTimeout(FIRST_BYTE_MS, give);
     let chunk: Buffer = NO_BODY;
     const onData = (more: Buffer) => {
       chunk = chunk.length === 0 ? more : Buffer.concat([chunk, more]);
       const isSecond = 'encrypted' in socket && this.#second.recognize(chunk);
       if (isSecond === undefined) return;
       socket.off('data', onData);
-      socket.setTimeout(0, give);
       socket.off('error', give);
       socket.off('end', give);
       socket.pause();
       socket.unshift(chunk);
-      if (chunk[0] === TLS_HANDSHAKE && this.#options.tls !== undefined && !('encrypted' in socket)) {
-        this.#tlsServer(chunk.includes(ALPN_HTTP1)).emit('connection', socket);
+      if (chunk[0] === TLS_HANDSHAKE && this.#tls !== undefined && !('encrypted' in socket)) {
+        this.#tls[chunk.includes(ALPN_HTTP1) ? 'withAlpn' : 'withoutAlpn']().emit('connection', socket);
       } else {
         forget();
         socket.off('close', forget);
@@ -232,12 +236,16 @@ class NodeHttpListener {
     const max = this.#options.bodyBytesMax;
     let chunks: Buffer[] = [];
     let bytes = 0;
+    const anonymous = anonymousOf(message.socket);
     message.on('data', (chunk: Buffer) => {
       bytes += chunk.length;
       if (bytes <= max && (expected ?? 0) <= max) {
         chunks.push(chunk);
+        if (bytes <= LARGE_REQUEST_BYTES) return;
+        if (anonymous?.reserve(expected ?? max, () => message.resume()) === false) message.pause();
       } else {
         chunks = [];
+        anonymous?.settle();
         if (bytes <= max * DRAIN_FACTOR || response.headersSent) return;
         this.#send(response, this.#refusal(413), true);
       }
@@ -267,7 +275,11 @@ class NodeHttpListener {
       peer: clientAddress(message.socket) ?? '',
       secure: (message.socket as { encrypted?: boolean }).encrypted === true,
     };
-    const answer = this.#options.handler(request);
+    const anonymous = anonymousOf(message.socket);
+    const answer =
+      anonymous === undefined
+        ? this.#options.handler(request)
+        : handleAnonymous(this.#options, anonymous, request);
     // A rejection breaks the handler's contract, so it is left to end the process.
     if (answer instanceof Promise) void answer.then((later) => this.#send(response, later, false));
     else this.#send(response, answer, false);

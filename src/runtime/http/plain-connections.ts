@@ -7,8 +7,10 @@
  * that is not answered yet. So nothing is refused here, and nothing that is difficult about HTTP is known.
  */
 import type { Socket } from 'node:net';
+import { type AnonymousConnection, anonymousOf, LARGE_REQUEST_BYTES } from '../net/anonymous-connections.ts';
 import { clientAddress } from '../net/proxy-protocol.ts';
-import type { HttpHandler, HttpRequest, HttpResponse } from './http.ts';
+import { handleAnonymous } from './anonymous-requests.ts';
+import type { HttpListenOptions, HttpRequest, HttpResponse } from './http.ts';
 import { HeadReader, type RequestHead } from './http-head-reader.ts';
 import { isBodiless, KEEP_ALIVE_MS, ResponseWriter } from './http-response-writer.ts';
 
@@ -18,8 +20,7 @@ const SWEEP_MS = 5_000;
 const ATTACHED_BYTES_MAX = 8_192;
 const NO_BODY = Buffer.alloc(0);
 
-export interface PlainConnectionsOptions {
-  readonly handler: HttpHandler;
+export interface PlainConnectionsOptions extends Pick<HttpListenOptions, 'handler' | 'provesSignIn'> {
   /** Requests with more are not plain. */
   readonly bodyBytesMax: number;
   /** Gets a paused socket, from which the next thing to be read is the beginning of a request. */
@@ -82,6 +83,7 @@ class PlainConnection {
   readonly #commons: ListenerState;
   readonly #isSecure: boolean;
   readonly #peer: string;
+  readonly #anonymous: AnonymousConnection | undefined;
   readonly #reader = new HeadReader();
   /** A request whose body is still on its way, with all its bytes so far. */
   #partial: { readonly head: RequestHead; readonly chunks: Buffer[]; lackingBytes: number } | undefined;
@@ -94,6 +96,7 @@ class PlainConnection {
     this.#socket = socket;
     this.#commons = commons;
     this.#peer = clientAddress(socket) ?? '';
+    this.#anonymous = anonymousOf(socket);
     this.#isSecure = 'encrypted' in socket;
     socket.on('data', this.#read).on('end', this.#ended).on('error', this.cut).on('close', this.#leave);
     socket.resume();
@@ -161,8 +164,18 @@ class PlainConnection {
       return;
     }
     const lackingBytes = head.headBytes + head.bodyBytes - chunk.length;
-    if (lackingBytes > 0) this.#partial = { head, chunks: [chunk], lackingBytes };
+    if (lackingBytes > 0) this.#awaitBody(head, chunk, lackingBytes);
     else this.#handle(head, chunk);
+  }
+
+  #awaitBody(head: RequestHead, chunk: Buffer, lackingBytes: number): void {
+    const partial = { head, chunks: [chunk], lackingBytes };
+    this.#partial = partial;
+    if (head.bodyBytes <= LARGE_REQUEST_BYTES) return;
+    const resume = (): void => {
+      if (this.#partial === partial) this.#socket.resume();
+    };
+    if (this.#anonymous?.reserve(head.bodyBytes, resume) === false) this.#socket.pause();
   }
 
   #handle({ method, target, headers, headBytes, bodyBytes }: RequestHead, bytes: Buffer): void {
@@ -174,7 +187,10 @@ class PlainConnection {
     const request: HttpRequest = { method, target, headers, body, secure: this.#isSecure, peer: this.#peer };
     this.#isAnswering = true;
     this.#commons.afterReads(() => {
-      const answer = this.#commons.handler(request);
+      const answer =
+        this.#anonymous?.hasLeft === false
+          ? handleAnonymous(this.#commons, this.#anonymous, request)
+          : this.#commons.handler(request);
       // A rejection breaks the handler's contract, so it is left to end the process.
       if (answer instanceof Promise) void answer.then(this.#answer);
       else this.#answer(answer);

@@ -1,10 +1,13 @@
 /** The connections of an HTTP listener that speak its second protocol. */
 import type { Socket } from 'node:net';
 import { assert } from '../../base/index.ts';
+import { anonymousOf } from '../net/anonymous-connections.ts';
 import type { ConnectionHandler } from '../net/connection.ts';
 import { clientAddress } from '../net/proxy-protocol.ts';
 import { type Framing, SocketConnection } from '../net/socket-connection.ts';
-import type { HttpListenOptions } from './http.ts';
+import { handleAnonymous } from './anonymous-requests.ts';
+import type { HttpHandler, HttpListenOptions } from './http.ts';
+import { KEEP_ALIVE_MS } from './http-response-writer.ts';
 
 /** Such clients keep idle connections for ever, so only TCP can notice one whose machine is gone. */
 const KEEP_ALIVE_DELAY_MS = 60_000;
@@ -24,15 +27,23 @@ export class SecondConnections {
 
   /** Serves a paused socket whose first bytes were recognized and put back. */
   accept(socket: Socket): void {
-    const { secondProtocol, handler, bodyBytesMax } = this.#options;
+    const { secondProtocol, bodyBytesMax } = this.#options;
     assert(secondProtocol !== undefined, 'only a protocol recognizes a connection');
+    const anonymous = anonymousOf(socket);
+    // Clients open such connections ahead of their first request.
+    anonymous?.extend(KEEP_ALIVE_MS);
+    const handler: HttpHandler = (request) =>
+      anonymous?.hasLeft === false
+        ? handleAnonymous(this.#options, anonymous, request, connection.regulate)
+        : this.#options.handler(request);
     const framing: Framing = {
       write: (data, onSent) => socket.write(data, onSent),
       pause: () => socket.pause(),
       resume: () => socket.resume(),
       end: () => socket.destroySoon(),
+      anonymousBytesMax: bodyBytesMax,
     };
-    const connection = new SocketConnection(socket, framing, (accepted) => {
+    const connection: SocketConnection = new SocketConnection(socket, framing, (accepted) => {
       const served = secondProtocol.accept(accepted, {
         handler,
         bodyBytesMax,

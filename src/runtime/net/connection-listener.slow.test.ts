@@ -15,6 +15,7 @@ async function echoServer(transport, resets = false) {
   const seen = { connections: [], bytes: 0, isFull: false, closed: 0 };
   const accept = (connection) => {
     seen.connections.push(connection);
+    connection.signIn();
     return {
       onData(data, isText) {
         seen.bytes += data.length;

@@ -1,6 +1,11 @@
 /** Byte streams or WebSockets, plain and over TLS on one port. */
 import type { Socket } from 'node:net';
-import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
+import { type ListenerTls, terminateTls } from '../tls/listener-tls.ts';
+import {
+  type AnonymousConnections,
+  anonymousOf,
+  processAnonymousConnections,
+} from './anonymous-connections.ts';
 import type { AcceptConnection } from './connection.ts';
 import { behindProxies, inheritClient } from './proxy-protocol.ts';
 import { type Framing, SocketConnection } from './socket-connection.ts';
@@ -12,13 +17,16 @@ export interface ConnectionListenOptions extends TcpListenOptions {
   readonly origins?: readonly string[] | undefined;
   /** IPv4 addresses or ranges of load balancers whose connections begin with a PROXY header. */
   readonly proxies?: readonly string[] | undefined;
-  /** PEM key and certificate. */
-  readonly tls: { readonly key: string; readonly cert: string };
+  readonly tls: ListenerTls;
+  /** The pool of the process, unless given. */
+  readonly anonymous?: AnonymousConnections | undefined;
   /** Called once the client has sent its first bytes. */
   readonly accept: AcceptConnection;
 }
 
-const FIRST_BYTES_TIMEOUT_MS = 60_000;
+const TLS_REQUIRED =
+  'HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-type: text/plain\r\n\r\n' +
+  'This server requires TLS: use wss://.\n';
 /** A TLS record header and the handshake type. */
 const TLS_PREFIX_BYTES = 6;
 const TLS_HANDSHAKE = 0x16;
@@ -26,32 +34,23 @@ const TLS_HANDSHAKE = 0x16;
 /** Rejects with the platform's error when the address cannot be bound. */
 export function listenConnections(options: ConnectionListenOptions): Promise<TcpListener> {
   const serve = options.transport === 'stream' ? streamServer(options) : webSocketServer(options);
-  /** The TCP sockets that carry TLS, by their addresses. */
-  const carriers = new Map<string, Socket>();
-  let tls: TlsServer | undefined;
-  const serveTls = (socket: Socket) => {
-    const key = addressesOf(socket);
-    carriers.set(key, socket);
-    socket.once('close', () => carriers.delete(key));
-    tls ??= createTlsServer(options.tls, (secured) => {
-      secured.on('error', () => secured.destroy());
-      const carrier = carriers.get(addressesOf(secured));
-      inheritClient(secured, carrier);
-      if (carrier === undefined) secured.destroy();
-      else serve(secured, carrier);
-    }).on('tlsClientError', (_error, failed) => failed.destroy());
-    tls.emit('connection', socket);
-  };
-  return listenTcp(
-    options,
-    behindProxies(options.proxies, (socket) =>
-      peek(socket, (head) => (isClientHello(head) ? serveTls(socket) : serve(socket, socket))),
-    ),
+  const { tls, proxies, anonymous = processAnonymousConnections() } = options;
+  const serveTls = terminateTls(tls, {}, (secured, carrier) => {
+    inheritClient(secured, carrier);
+    anonymousOf(carrier)?.watch(secured);
+    serve(secured, carrier);
+  });
+  const greet = behindProxies(proxies, (socket) =>
+    peek(socket, (head) => {
+      if (isClientHello(head)) serveTls(socket);
+      else if (tls.isRequired !== true) serve(socket, socket);
+      else socket.end(options.transport === 'websocket' ? TLS_REQUIRED : '').resume();
+    }),
   );
-}
-
-function addressesOf({ localAddress, remoteAddress, remotePort }: Socket): string {
-  return `${localAddress} ${remoteAddress} ${remotePort}`;
+  return listenTcp(options, (socket) => {
+    anonymous.admit(socket).watch(socket);
+    greet(socket);
+  });
 }
 
 /** `carrier` is the TCP socket: the same as `socket`, unless that is TLS. */
@@ -75,6 +74,8 @@ function streamServer({
 function webSocketServer({ accept, origins = [] }: ConnectionListenOptions): (socket: Socket) => void {
   let loading: Promise<(socket: Socket) => void> | undefined;
   return (socket) => {
+    // Input that arrives while the module loads must wait in the socket.
+    socket.pause();
     loading ??= import('./web-sockets.ts').then((module) => module.serveWebSockets(accept, origins));
     void loading.then((serve) => {
       if (!socket.destroyed) serve(socket);
@@ -85,14 +86,13 @@ function webSocketServer({ accept, origins = [] }: ConnectionListenOptions): (so
 /** Reads enough to recognize TLS, puts it back and leaves the socket paused. */
 function peek(socket: Socket, then: (head: Buffer) => void): void {
   let head = Buffer.alloc(0);
-  const drop = () => socket.destroy();
   const onData = (chunk: Buffer) => {
     head = Buffer.concat([head, chunk]);
     if (head[0] === TLS_HANDSHAKE && head.length < TLS_PREFIX_BYTES) return;
-    socket.off('data', onData).setTimeout(0, drop).pause().unshift(head);
+    socket.off('data', onData).pause().unshift(head);
     then(head);
   };
-  socket.setTimeout(FIRST_BYTES_TIMEOUT_MS, drop).on('data', onData);
+  socket.on('data', onData);
 }
 
 /** One byte is not enough: a MongoDB message starts with the low byte of its length, which can be 0x16. */

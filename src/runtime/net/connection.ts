@@ -24,6 +24,13 @@ export interface Connection {
   resume(): void;
   /** Sends the buffered output, then closes. No more input is delivered. */
   close(): void;
+  /** The client has shown a valid key. Until then the connection has a deadline and little memory. */
+  signIn?(): void;
+  /**
+   * Renews the deadline of a client that needs no key, such as a driver's monitor. Call it only while the
+   * handler holds none of the connection's input.
+   */
+  keepAlive?(): void;
 }
 
 /** The protocol's state for one connection. */

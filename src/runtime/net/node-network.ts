@@ -1,6 +1,7 @@
 import { createHmac } from 'node:crypto';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { assert, sameSecret } from '../../base/index.ts';
+import { processAnonymousConnections } from './anonymous-connections.ts';
 import type { Channel, Network } from './network.ts';
 
 /** Longest frame that is sent or accepted, in bytes. */
@@ -70,10 +71,12 @@ function proofOf(secret: string, side: 'caller' | 'listener', port: number): Buf
 /** Until its proof has come, a caller is told nothing and `accept` does not learn of it. */
 function admit(socket: Socket, secret: string, accept: (channel: Channel) => void): void {
   const port = socket.localPort ?? 0;
+  const anonymous = processAnonymousConnections().admit(socket);
   const timer = setTimeout(() => socket.destroy(), PROOF_TIMEOUT_MS);
   socket.once('close', () => clearTimeout(timer));
   const channel = new TcpChannel(socket, proofOf(secret, 'caller', port), () => {
     clearTimeout(timer);
+    anonymous.leave();
     socket.write(proofOf(secret, 'listener', port));
     accept(channel);
   });

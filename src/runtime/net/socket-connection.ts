@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { type AnonymousConnection, anonymousOf, LARGE_REQUEST_BYTES } from './anonymous-connections.ts';
 import type { AcceptConnection, Connection, ConnectionHandler } from './connection.ts';
 import { clientAddress } from './proxy-protocol.ts';
 
@@ -8,6 +9,8 @@ export interface Framing {
   pause(): void;
   resume(): void;
   end(): void;
+  /** The most input that the protocol holds before sign-in, if that is more than a small request. */
+  readonly anonymousBytesMax?: number;
 }
 
 /** How long a closing connection waits for a client that does not read its output. */
@@ -23,7 +26,10 @@ export class SocketConnection implements Connection {
   readonly #framing: Framing;
   readonly #handler: ConnectionHandler;
   readonly #drainWaiters: (() => void)[] = [];
+  readonly #anonymous: AnonymousConnection | undefined;
   #isPaused = false;
+  /** Whether reading has stopped for the sake of the anonymous pool. */
+  #isHeld = false;
   #isClosed = false;
 
   constructor(socket: Socket, framing: Framing, accept: AcceptConnection) {
@@ -34,6 +40,9 @@ export class SocketConnection implements Connection {
     this.peer = `${hostOf(clientAddress(socket))}:${socket.remotePort}`;
     this.#socket = socket;
     this.#framing = framing;
+    this.#anonymous = anonymousOf(socket);
+    if (this.#anonymous !== undefined && framing.anonymousBytesMax !== undefined)
+      socket.on('data', this.regulate);
     socket.on('drain', () => this.#onDrain());
     socket.once('close', () => {
       this.#isClosed = true;
@@ -67,8 +76,31 @@ export class SocketConnection implements Connection {
 
   resume(): void {
     this.#isPaused = false;
-    if (!this.#socket.writableNeedDrain) this.#framing.resume();
+    if (!this.#socket.writableNeedDrain && !this.#isHeld) this.#framing.resume();
   }
+
+  signIn(): void {
+    this.#anonymous?.leave();
+    this.regulate();
+  }
+
+  keepAlive(): void {
+    this.#anonymous?.settle();
+    this.#anonymous?.extend();
+  }
+
+  /** An anonymous client may send large input only with a reservation, and one large request at a time. */
+  readonly regulate = (): void => {
+    const anonymous = this.#anonymous;
+    const { anonymousBytesMax } = this.#framing;
+    if (anonymous === undefined || anonymousBytesMax === undefined || this.#isClosed) return;
+    if (anonymous.hasLeft) this.#socket.off('data', this.regulate);
+    const isLarge = !anonymous.hasLeft && anonymous.heldBytes > LARGE_REQUEST_BYTES;
+    const wasHeld = this.#isHeld;
+    this.#isHeld = isLarge && (!anonymous.reserve(anonymousBytesMax, this.regulate) || anonymous.isBusy);
+    if (this.#isHeld) this.#framing.pause();
+    else if (wasHeld && !this.#isPaused) this.resume();
+  };
 
   close(): void {
     if (this.#isClosed) return;
@@ -81,7 +113,7 @@ export class SocketConnection implements Connection {
   }
 
   #onDrain(): void {
-    if (!this.#isPaused) this.#framing.resume();
+    if (!this.#isPaused && !this.#isHeld) this.#framing.resume();
     for (const resolve of this.#drainWaiters.splice(0)) resolve();
   }
 }

@@ -21,6 +21,8 @@ export interface TcpListener {
 const KEEP_ALIVE_DELAY_MS = 60_000;
 /** A reset can discard output that the client has not read yet. */
 const RESET_DELAY_MS = 250;
+/** How long a proxy's client may take to read the rest, after the target has closed. */
+const LINGER_MS = 10_000;
 
 function dropSocket(socket: Socket, resets = false): void {
   // The platform cannot reset a socket that has begun an orderly close.
@@ -103,6 +105,8 @@ export async function listenTcpProxy(
       upstream.destroySoon();
     });
     if (address.resets) upstream.once('end', () => resetSoon(client));
+    // The target enforces the deadlines, also for a client that ignores the end of the stream.
+    upstream.once('close', () => setTimeout(drop, LINGER_MS).unref());
     client.pipe(upstream).pipe(client, { end: !address.resets });
   });
   const dropStale = (delayMs = 0): void => {

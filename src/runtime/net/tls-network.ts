@@ -1,4 +1,6 @@
-import { connect, createServer, type TLSSocket } from 'node:tls';
+import { connect, type TLSSocket } from 'node:tls';
+import { terminateTls } from '../tls/listener-tls.ts';
+import { anonymousOf, processAnonymousConnections } from './anonymous-connections.ts';
 import type { Network } from './network.ts';
 import { parseAddress, TcpChannel, TcpNetworkError } from './node-network.ts';
 import { listenTcp } from './tcp-listener.ts';
@@ -15,15 +17,25 @@ export const NODE_TLS_NAME = 'node.orrery.internal';
 const HANDSHAKE_TIMEOUT_MS = 5_000;
 const KEEP_ALIVE_DELAY_MS = 10_000;
 
-/** Frames over TLS 1.3. Both sides must show a certificate signed by `credentials.ca`. */
-export function createTlsNetwork({ ca, cert, key }: MutualTls): Network {
-  const options = { ca, cert, key, minVersion: 'TLSv1.3', rejectUnauthorized: true } as const;
+/**
+ * Frames over TLS 1.3. Both sides must show a certificate signed by `credentials.ca`. Each new connection
+ * reads `cert` and `key` again, so the caller may renew them.
+ */
+export function createTlsNetwork(credentials: MutualTls): Network {
+  const options = { ca: credentials.ca, minVersion: 'TLSv1.3', rejectUnauthorized: true } as const;
   const channelOf = (socket: TLSSocket) =>
     new TlsChannel(socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_DELAY_MS));
   return {
     connect: (address) =>
       new Promise((resolve, reject) => {
-        const socket = connect({ ...options, ...parseAddress(address), servername: NODE_TLS_NAME });
+        const { cert, key } = credentials;
+        const socket = connect({
+          ...options,
+          cert,
+          key,
+          ...parseAddress(address),
+          servername: NODE_TLS_NAME,
+        });
         const giveUp = () => socket.destroy(new TcpNetworkError(`no answer from ${address}`));
         const timer = setTimeout(giveUp, HANDSHAKE_TIMEOUT_MS).unref();
         socket.on('error', reject).once('secureConnect', () => {
@@ -32,12 +44,15 @@ export function createTlsNetwork({ ca, cert, key }: MutualTls): Network {
         });
       }),
     async listen(address, accept) {
-      const server = createServer({ ...options, requestCert: true, handshakeTimeout: HANDSHAKE_TIMEOUT_MS });
-      server.on('secureConnection', (socket) => accept(channelOf(socket)));
-      server.on('tlsClientError', (_error, socket) => socket.destroy());
-      const { port, close } = await listenTcp(parseAddress(address), (socket) =>
-        server.emit('connection', socket),
-      );
+      const serverOptions = { ...options, requestCert: true, handshakeTimeout: HANDSHAKE_TIMEOUT_MS };
+      const serveTls = terminateTls(credentials, serverOptions, (socket, carrier) => {
+        anonymousOf(carrier)?.leave();
+        accept(channelOf(socket));
+      });
+      const { port, close } = await listenTcp(parseAddress(address), (socket) => {
+        processAnonymousConnections().admit(socket);
+        serveTls(socket);
+      });
       return { address: address.replace(/\d+$/, String(port)), close };
     },
   };

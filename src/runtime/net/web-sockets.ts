@@ -7,7 +7,8 @@ import { type Framing, SocketConnection } from './socket-connection.ts';
 
 /** A larger message closes the connection with code 1009. */
 const MESSAGE_BYTES_MAX = 4 << 20;
-const HANDSHAKE_TIMEOUT_MS = 60_000;
+/** A protocol keeps up to two whole messages until its client has signed in, and a third may be arriving. */
+const ANONYMOUS_BYTES_MAX = 3 * MESSAGE_BYTES_MAX;
 const LOOPBACK_ORIGIN = /^https?:\/\/(localhost|127\.0\.0\.1|\[::1\])(:\d+)?$/;
 
 /** Returns a function that serves a socket as a WebSocket, at any path. */
@@ -25,7 +26,6 @@ export function serveWebSockets(
     response.writeHead(426, { upgrade: 'websocket', connection: 'close', 'content-type': 'text/plain' });
     response.end('This port accepts WebSocket connections only.\n');
   });
-  http.timeout = HANDSHAKE_TIMEOUT_MS;
   http.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
     upgrader.handleUpgrade(request, socket, head, (webSocket) => {
       const framing: Framing = {
@@ -40,6 +40,7 @@ export function serveWebSockets(
         pause: () => webSocket.pause(),
         resume: () => webSocket.resume(),
         end: () => webSocket.close(1000),
+        anonymousBytesMax: ANONYMOUS_BYTES_MAX,
       };
       const connection = new SocketConnection(socket, framing, accept);
       webSocket.on('message', (data: Buffer, isBinary) => connection.deliver(data, !isBinary));

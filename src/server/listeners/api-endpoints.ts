@@ -135,6 +135,7 @@ export class ApiEndpoints {
       key: this.#publicKey && keysOf(state, this.#publicKey).primary,
       region: region ?? state.foundingRegions[0] ?? '',
       isGlobal: region === undefined,
+      requiresTls: this.#global.tls.isRequired,
     });
   }
 

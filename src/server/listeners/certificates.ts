@@ -1,19 +1,27 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { Logger } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
-import { createDevelopmentCertificates, type Disk, readWholeFile, replaceFile } from '../../runtime/index.ts';
+import type { ApiListenOptions } from '../../deployment/index.ts';
+import {
+  type Cancel,
+  type CertificateWithKey,
+  createDevelopmentCertificates,
+  type Disk,
+  readWholeFile,
+  replaceFile,
+} from '../../runtime/index.ts';
+import { type CertificateWatchOptions, watchCertificate } from './certificate-watch.ts';
+
+const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** PEM texts for a listener. */
-export interface ServerCertificate {
-  readonly key: string;
-  readonly cert: string;
-}
+export type ServerCertificate = ApiListenOptions['tls'];
 
 /** The listeners' certificate, and what clients have to trust. */
 export interface ServerTls {
   readonly certificate: ServerCertificate;
   /** PEM certificates, never a key. */
-  readonly trusted: string;
+  readonly trusted: () => string;
   readonly trustedPath: string;
 }
 
@@ -23,10 +31,11 @@ class CertificateError extends Error {
 
 /** The certificate of --tls-cert, or else the development certificate in `directory`. */
 export async function loadTls(
-  { host, tls: { names, files } }: Pick<StartOptions, 'host' | 'tls'>,
+  { host, tls: { names, files }, settings }: Pick<StartOptions, 'host' | 'tls' | 'settings'>,
   { disk, directory, nowMs, logger }: { disk: Disk; directory: string; nowMs: number; logger: Logger },
 ): Promise<ServerTls> {
-  if (files !== undefined) return loadOwnCertificate(disk, files);
+  const isRequired = settings.requireTls;
+  if (files !== undefined) return loadOwnCertificate(disk, files, isRequired);
   const trustedPath = `${directory}/ca.pem`;
   const before = await readText(disk, trustedPath).catch(() => undefined);
   const hosts = host === '0.0.0.0' || host === '::' ? names : [host.replace(/%.*$/, ''), ...names];
@@ -35,18 +44,42 @@ export async function loadTls(
   if (before !== undefined && before !== trusted) {
     logger.warn(`the certificate authority was replaced; HTTPS clients must trust ${trustedPath} again`);
   }
-  return { certificate, trusted, trustedPath };
+  return { certificate: { ...certificate, isRequired }, trusted: () => trusted, trustedPath };
 }
 
 /** The certificate of --tls-cert and --tls-key. */
-export async function loadOwnCertificate(disk: Disk, paths: ServerCertificate): Promise<ServerTls> {
-  const certificate = { cert: await readText(disk, paths.cert), key: await readText(disk, paths.key) };
-  if (!isPair(certificate)) {
-    throw new CertificateError('--tls-cert and --tls-key must be a PEM certificate and its unencrypted key');
-  }
+export async function loadOwnCertificate(
+  disk: Disk,
+  files: CertificateWithKey,
+  isRequired?: boolean,
+): Promise<ServerTls> {
+  const certificate = { ...(await readPair(disk, files)), files, isRequired };
   // One file may hold both the certificates and the key.
-  const chain = certificate.cert.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-  return { certificate, trusted: `${chain.join('\n')}\n`, trustedPath: paths.cert };
+  const trusted = () => `${(certificate.cert.match(PEM_CERTIFICATE) ?? []).join('\n')}\n`;
+  return { certificate, trusted, trustedPath: files.cert };
+}
+
+async function readPair(disk: Disk, files: CertificateWithKey): Promise<CertificateWithKey> {
+  const pair = { cert: await readText(disk, files.cert), key: await readText(disk, files.key) };
+  if (isPair(pair)) return pair;
+  throw new CertificateError('--tls-cert and --tls-key must be a PEM certificate and its unencrypted key');
+}
+
+/** Keeps the certificate of --tls-cert current, and warns before it or the development certificate expires. */
+export function watchServerCertificate(
+  certificate: ServerCertificate,
+  { disk, ...context }: { readonly disk: Disk } & Pick<CertificateWatchOptions, 'runtime' | 'logger'>,
+): Cancel {
+  const { files } = certificate;
+  const source =
+    files === undefined
+      ? { name: 'the development certificate', remedy: 'a restart in its last week renews it' }
+      : {
+          name: 'the certificate of --tls-cert',
+          remedy: 'replace its files',
+          load: () => readPair(disk, files),
+        };
+  return watchCertificate(certificate, { ...context, ...source });
 }
 
 /**

@@ -3,7 +3,13 @@ import type { ApiPorts } from '../../deployment/index.ts';
 /** What connects an unmodified client to each API that listens. */
 export type ApiConnections = {
   mongo?: string;
-  cassandra?: { contactPoint: string; localDataCenter: string; username: string; password: string };
+  cassandra?: {
+    contactPoint: string;
+    localDataCenter: string;
+    username: string;
+    password: string;
+    tls?: true;
+  };
   gremlin?: string;
   table?: string;
 };
@@ -18,27 +24,30 @@ export interface ConnectionFacts {
   /** For global ports, the account's first founding region: it names their Cassandra data center. */
   readonly region: string;
   readonly isGlobal: boolean;
+  readonly requiresTls?: boolean | undefined;
 }
 
 export function apiConnections(facts: ConnectionFacts): ApiConnections {
   const { host, ports, account, key = '<key>', region } = facts;
+  const [http, ws, tls] = facts.requiresTls ? ['https', 'wss', '&tls=true'] : ['http', 'ws', ''];
   const connections: ApiConnections = {};
   if (ports.mongo !== undefined) {
     const password = facts.key === undefined ? key : encodeURIComponent(key);
     const appName = facts.isGlobal ? '' : `&appName=${encodeURIComponent(`@${account}@${region}`)}`;
     const authority = `${account}:${password}@${host}:${ports.mongo}`;
     // mongostat and mongotop refuse to start without `authSource`.
-    connections.mongo = `mongodb://${authority}/?directConnection=true&authSource=admin${appName}`;
+    connections.mongo = `mongodb://${authority}/?directConnection=true&authSource=admin${tls}${appName}`;
   }
   if (ports.cassandra !== undefined) {
     const contactPoint = `${host}:${ports.cassandra}`;
     connections.cassandra = { contactPoint, localDataCenter: region, username: account, password: key };
+    if (facts.requiresTls) connections.cassandra.tls = true;
   }
-  if (ports.gremlin !== undefined) connections.gremlin = `ws://${host}:${ports.gremlin}/gremlin`;
+  if (ports.gremlin !== undefined) connections.gremlin = `${ws}://${host}:${ports.gremlin}/gremlin`;
   if (ports.table !== undefined) {
     connections.table =
-      `DefaultEndpointsProtocol=http;AccountName=${account};AccountKey=${key};` +
-      `TableEndpoint=http://${host}:${ports.table}/${account};`;
+      `DefaultEndpointsProtocol=${http};AccountName=${account};AccountKey=${key};` +
+      `TableEndpoint=${http}://${host}:${ports.table}/${account};`;
   }
   return connections;
 }

@@ -3,7 +3,7 @@ import type { HttpHandler, HttpRequest, HttpResponse } from '../../runtime/index
 
 export interface EmulatorFrontOptions {
   /** The PEM text that clients have to trust. */
-  readonly trusted: string;
+  readonly trusted: () => string;
   /** Announce every region at the address that the client used, also when the port is not mapped. */
   readonly singleEndpoint: boolean;
   /** The port on which the global endpoint listens. */
@@ -71,7 +71,7 @@ function answerProbe(probe: string, { isReady, trusted }: Probes): HttpResponse 
   const headers = ['content-type', 'application/json'];
   if (probe !== 'alive' && !isReady()) return { status: 503, headers, body: '{"status":"starting"}' };
   if (!probe.endsWith('.pem')) return { status: 200, headers, body: JSON.stringify({ status: probe }) };
-  return { status: 200, headers: ['content-type', 'application/x-pem-file'], body: trusted };
+  return { status: 200, headers: ['content-type', 'application/x-pem-file'], body: trusted() };
 }
 
 /** The address that the client used, if the regional ports may be out of its reach. */

@@ -12,7 +12,7 @@ import { type AccountParts, consoleBackend, hostAccount } from './hosted-account
 import { openService, type Service, type ServiceOptions } from './service.ts';
 
 export interface ControlPlaneOptions
-  extends Omit<AccountParts, 'manage' | 'monitor'>,
+  extends Omit<AccountParts, 'manage' | 'monitor' | 'settings'>,
     Pick<MonitorOptions, 'documents' | 'logger' | 'settings'>,
     Pick<ManagementOptions, 'allowFaults' | 'globalPort' | 'endpoints'> {
   /** The log of the account directory. */

@@ -3,6 +3,7 @@ import { awaitPropagation, type ConsoleBackend, type Deployment } from '../../ap
 import { demandAdmitted, firewallMessage } from '../../api/protocol/index.ts';
 import type { AccountEndpoints, HostedAccount } from '../../api/provider/index.ts';
 import { createRefusal } from '../../api/sql/index.ts';
+import type { Settings } from '../../base/index.ts';
 import type { ApiPorts } from '../../deployment/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { AccountAccess } from '../../region/index.ts';
@@ -15,6 +16,7 @@ export interface AccountParts extends Pick<HostedAccount, 'manage' | 'monitor' |
   readonly deployment: Deployment;
   readonly access: AccountAccess;
   readonly handleGlobal: HttpHandler;
+  readonly settings?: Settings | undefined;
   /** `host` is the management listener's name as the caller reaches it. */
   readonly locate: (host: string) => AccountPlace;
 }
@@ -53,7 +55,8 @@ export function hostAccount(parts: AccountParts): HostedAccount {
     connectionStrings(listenerHost, key) {
       const { apiHost: host, apiPorts: ports } = locate(listenerHost);
       const account = directory.state.id;
-      const facts = { host, ports, account, key, region: '', isGlobal: true };
+      const requiresTls = parts.settings?.requireTls;
+      const facts = { host, ports, account, key, region: '', isGlobal: true, requiresTls };
       const { cassandra, gremlin, ...others } = apiConnections(facts);
       return {
         ...others,

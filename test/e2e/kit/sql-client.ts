@@ -1,5 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { Agent, type IncomingHttpHeaders, request } from 'node:http';
+import { Agent as TlsAgent } from 'node:https';
 
 /** The emulator's well-known key, which is our default. */
 const KEY = 'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mGGyPMbIZnqyMsEcaGQy67XIw/Jw==';
@@ -21,9 +22,11 @@ export interface Asked {
 /** Signed requests to one endpoint: as little client as can be, without retries. */
 export class SqlClient {
   readonly #endpoint: URL;
-  readonly #agent = new Agent({ keepAlive: true });
+  readonly #agent: Agent;
 
-  constructor(endpoint: string) {
+  /** An `https` endpoint needs `ca`. */
+  constructor(endpoint: string, ca?: string) {
+    this.#agent = ca === undefined ? new Agent({ keepAlive: true }) : new TlsAgent({ keepAlive: true, ca });
     this.#endpoint = new URL(endpoint);
   }
 
@@ -43,18 +46,21 @@ export class SqlClient {
 
   #send(method: string, path: string, headers: Record<string, string>, asked: Asked): Promise<Answer> {
     const { body } = asked;
-    const { hostname, port } = this.#endpoint;
+    const { protocol, hostname, port } = this.#endpoint;
     return new Promise((resolve, reject) => {
-      const sent = request({ method, path, hostname, port, agent: this.#agent, headers }, (response) => {
-        const chunks: Buffer[] = [];
-        response.on('data', (chunk: Buffer) => chunks.push(chunk));
-        response.on('error', reject);
-        response.on('end', () => {
-          const text = Buffer.concat(chunks).toString('utf8');
-          const json = text === '' ? {} : (JSON.parse(text) as Record<string, unknown>);
-          resolve({ status: response.statusCode ?? 0, headers: response.headers, text, json });
-        });
-      });
+      const sent = request(
+        { protocol, method, path, hostname, port, agent: this.#agent, headers },
+        (response) => {
+          const chunks: Buffer[] = [];
+          response.on('data', (chunk: Buffer) => chunks.push(chunk));
+          response.on('error', reject);
+          response.on('end', () => {
+            const text = Buffer.concat(chunks).toString('utf8');
+            const json = text === '' ? {} : (JSON.parse(text) as Record<string, unknown>);
+            resolve({ status: response.statusCode ?? 0, headers: response.headers, text, json });
+          });
+        },
+      );
       sent.on('error', reject);
       sent.end(body === undefined ? undefined : JSON.stringify(body));
     });

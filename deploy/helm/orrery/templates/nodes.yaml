@@ -36,6 +36,9 @@ spec:
             - --data=/data
             - --host=0.0.0.0
             - --advertise=$(POD_NAME).{{ .Release.Name }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+            {{- if .Values.requireTls }}
+            - --require-tls
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ include "orrery.text" . }}
             {{- end }}

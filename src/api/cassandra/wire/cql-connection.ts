@@ -179,7 +179,9 @@ export class CqlConnection implements ConnectionHandler {
       this.#inFlight.bytes += bytes;
       if (flags & FLAGS.payload) body.list(() => [body.string(), body.value()]);
       if (opcode === OPCODES.register && this.#conversation.isAuthenticated) this.#noteRegister();
-      written = this.#send(stream, await this.#conversation.respond(opcode, body, attempt));
+      const response = await this.#conversation.respond(opcode, body, attempt);
+      if (response.opcode === OPCODES.authSuccess) this.#connection.signIn?.();
+      written = this.#send(stream, response);
     } catch (error) {
       written = this.#sendError(stream, toCqlError(error, attempt, this.#node.context), attempt);
     }

@@ -22,6 +22,7 @@ export class Budget {
   readonly #startMs: number;
   #work = 0;
   #bytes = 0;
+  #requestBytes = 0;
   #isClosed = false;
 
   constructor(runtime: Runtime, pool: MemoryPool) {
@@ -71,12 +72,19 @@ export class Budget {
     return new Holding(this);
   }
 
+  /** For the request's own values, which every attempt needs. */
+  reserveUntilClosed(bytes: number): void {
+    this.reserve(bytes);
+    this.#requestBytes += bytes;
+  }
+
+  /** Releases what one attempt has reserved. */
   releaseAll(): void {
-    this.reserve(-this.#bytes);
+    this.reserve(this.#requestBytes - this.#bytes);
   }
 
   close(): void {
-    this.releaseAll();
+    this.reserve(-this.#bytes);
     this.#isClosed = true;
   }
 }

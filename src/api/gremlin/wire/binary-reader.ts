@@ -19,13 +19,23 @@ const TYPE_NAMES = new Map<number, TypeName>(
   Object.entries(TYPE).map(([name, code]) => [code, name as TypeName]),
 );
 
-export function decodeBinary(body: Buffer, request: Request): void {
+/** Values that cost about as much memory as they have bytes. */
+const SCALAR =
+  /^(Int\d+|Date|Timestamp|Double|Float|Byte|Short|Boolean|Big\w+|OffsetDateTime|String|Class|UUID)$/;
+const SCALAR_CODES = new Set([...TYPE_NAMES].filter(([, name]) => SCALAR.test(name)).map(([code]) => code));
+
+/** Returns a reader that stands at the arguments. */
+export function decodeBinaryHead(body: Buffer, request: Request): BinaryReader {
   const reader = new BinaryReader(body, request);
   if (reader.byte() !== VERSION) fail('malformed', 'Unknown GraphBinary version.');
   request.id = reader.uuid();
   request.op = reader.string();
   reader.string(); // The processor follows from the op.
-  request.args = reader.map();
+  return reader;
+}
+
+export function decodeBinary(body: Buffer, request: Request): void {
+  request.args = decodeBinaryHead(body, request).map();
 }
 
 const READERS: Partial<Record<TypeName, (reader: BinaryReader) => Argument>> = {
@@ -141,6 +151,7 @@ class BinaryReader {
   }
 
   call(): Call {
+    this.request.addContainers(1);
     return { name: this.string(), args: this.arguments() };
   }
 
@@ -164,6 +175,7 @@ class BinaryReader {
     const code = this.byte();
     if (this.byte() & 1) return null;
     const type = TYPE_NAMES.get(code) ?? 'Null';
+    if (!SCALAR_CODES.has(code)) this.request.addContainers(1);
     checkDepth(++this.#depth);
     const value = isEnumType(type)
       ? token(`${type}.${textOf(literal(plain(this.#value())))}`)

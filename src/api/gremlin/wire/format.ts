@@ -6,12 +6,28 @@ import { type Argument, literal } from '../language/syntax.ts';
 import { Edge, type Element, textOf, type Value, ValueMap, Vertex } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';
 
+/** The estimated heap cost of an empty map. */
+const CONTAINER_BYTES = 300;
+
 /** A decoder fills this in as it reads, so that an error can still be answered under the request's id. */
 export class Request {
   id: string | null = null;
   op = '';
   args = new ValueMap<Argument>();
   readonly references: Element[] = [];
+  #containers = 0;
+
+  /** The estimated memory of the decoded values, beyond the size of the message. */
+  get decodedBytes(): number {
+    return this.#containers * CONTAINER_BYTES;
+  }
+
+  /** Call it before building that many maps, lists or other compound values. */
+  addContainers(count: number): void {
+    this.#containers += count;
+    if (this.#containers > LIMITS.containers)
+      fail('malformed', `A request may have ${LIMITS.containers} maps and lists.`);
+  }
 
   /** A vertex or edge argument. It is looked up before the traversal runs. */
   reference(isEdge: boolean, id: Argument): Element {
@@ -39,6 +55,8 @@ export interface Response {
 }
 
 export interface Format {
+  /** Reads only the id and the operation, at a cost that the arguments do not raise much. */
+  decodeHead(body: Buffer, request: Request): void;
   decode(body: Buffer, request: Request): void;
   encode(response: Response): Buffer | string;
 }

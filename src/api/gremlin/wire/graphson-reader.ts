@@ -19,7 +19,9 @@ import {
   token,
 } from '../language/syntax.ts';
 import { setOf, type Value, ValueMap } from '../language/values.ts';
+import { LIMITS } from '../limits.ts';
 import { checkDepth, plain, type Request } from './format.ts';
+import { countContainers, withoutArgs } from './json-outline.ts';
 
 const NUMBER_TYPE = /^(Int16|Int32|Int64|Byte|BigDecimal|BigInteger|Date|Timestamp)$/;
 
@@ -37,7 +39,23 @@ function numberIn(json: Field): number {
   return Number.isNaN(number) && json !== 'NaN' ? fail('malformed', 'Expected a number.') : number;
 }
 
+export function decodeGraphsonHead(body: Buffer, request: Request): void {
+  const envelope = body.length > LIMITS.handshakeBytes ? withoutArgs(body) : body;
+  if (envelope.length > LIMITS.handshakeBytes)
+    fail('malformed', 'The request is too large outside its args.');
+  readEnvelope(envelope, request);
+}
+
 export function decodeGraphson(body: Buffer, request: Request): void {
+  // First, so that a refusal has the request's id.
+  if (body.length > LIMITS.containers) decodeGraphsonHead(body, request);
+  request.addContainers(countContainers(body));
+  const read = new GraphsonReader(request).read(readEnvelope(body, request));
+  request.args = read instanceof ValueMap ? read : fail('malformed', 'The args must be a map.');
+}
+
+/** Returns the arguments. */
+function readEnvelope(body: Buffer, request: Request): Json {
   let json: Json;
   try {
     json = parseWithLongs(body.toString());
@@ -47,8 +65,7 @@ export function decodeGraphson(body: Buffer, request: Request): void {
   const { requestId, op, args = {} } = fieldsOf(json);
   request.id = textIn(isJsonObject(requestId) ? requestId['@value'] : requestId);
   request.op = textIn(op);
-  const read = new GraphsonReader(request).read(args);
-  request.args = read instanceof ValueMap ? read : fail('malformed', 'The args must be a map.');
+  return args;
 }
 
 function pairsIn(json: Field): [Json, Json][] {

@@ -9,25 +9,36 @@ import { Traversal } from '../language/syntax.ts';
 import { ValueMap } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';
 import type { Execution, Grant, Query } from '../traversal/execution.ts';
-import { decodeBinary } from './binary-reader.ts';
+import { decodeBinary, decodeBinaryHead } from './binary-reader.ts';
 import { encodeBinary } from './binary-writer.ts';
 import { type Format, plain, Request } from './format.ts';
-import { decodeGraphson } from './graphson-reader.ts';
+import { decodeGraphson, decodeGraphsonHead } from './graphson-reader.ts';
 import { encodeGraphson } from './graphson-writer.ts';
 import { Reply } from './reply.ts';
 
-const SERVICE_FORMAT: Format = { decode: decodeGraphson, encode: (response) => encodeGraphson(response, 2) };
-const BINARY_FORMAT: Format = { decode: decodeBinary, encode: encodeBinary };
+const graphson = (version: 2 | 3): Format => ({
+  decodeHead: decodeGraphsonHead,
+  decode: decodeGraphson,
+  encode: (response) => encodeGraphson(response, version),
+});
+
+/** The estimated heap cost of a request that waits for authentication, besides its bytes. */
+const WAITING_REQUEST_BYTES = 500;
+const SERVICE_FORMAT = graphson(2);
+const BINARY_FORMAT: Format = { decodeHead: decodeBinaryHead, decode: decodeBinary, encode: encodeBinary };
 const FORMATS = new Map<string, Format>([
   ['application/json', SERVICE_FORMAT],
   ['application/vnd.gremlin-v1.0+json', SERVICE_FORMAT],
   ['application/vnd.gremlin-v2.0+json', SERVICE_FORMAT],
-  [
-    'application/vnd.gremlin-v3.0+json',
-    { decode: decodeGraphson, encode: (response) => encodeGraphson(response, 3) },
-  ],
+  ['application/vnd.gremlin-v3.0+json', graphson(3)],
   ['application/vnd.graphbinary-v1.0', BINARY_FORMAT],
 ]);
+
+interface Waiting {
+  readonly reply: Reply;
+  /** The body of a request that arrived before sign-in. */
+  readonly undecoded?: Buffer;
+}
 
 interface Credentials {
   readonly path: ContainerPath;
@@ -61,7 +72,7 @@ export class Session implements ConnectionHandler {
   readonly #createExecution: () => Execution;
   readonly #running = new Set<Execution>();
   /** Requests that wait for authentication, or for a free slot. */
-  readonly #waiting: Reply[] = [];
+  readonly #waiting: Waiting[] = [];
   #unauthenticatedBytes = 0;
   #credentials: Credentials | undefined;
   #isPaused = false;
@@ -75,10 +86,11 @@ export class Session implements ConnectionHandler {
   onData(data: Buffer, isText: boolean): void {
     const reply = new Reply(this.#context, this.#connection, new Request(), SERVICE_FORMAT);
     try {
-      this.#decode(data, isText, reply);
-      if (reply.request.op === 'authentication') this.#authenticate(reply);
+      const body = this.#open(data, isText, reply);
+      if (reply.request.op === 'authentication') this.#authenticate(reply, body);
       else if (reply.request.op === 'close') reply.send(204);
-      else this.#enqueue(reply, data.length);
+      else if (this.#credentials === undefined) this.#challenge(reply, body);
+      else this.#waiting.push({ reply });
     } catch (error) {
       reply.fail(error);
     }
@@ -90,38 +102,45 @@ export class Session implements ConnectionHandler {
     for (const { budget } of this.#running) budget.isCancelled = true;
   }
 
-  #decode(data: Buffer, isText: boolean, reply: Reply): void {
+  /** Sets the reply's format, and returns the message's body. */
+  #open(data: Buffer, isText: boolean, reply: Reply): Buffer {
     const start = isText ? 0 : 1 + (data[0] ?? 0);
     const mimeType = data.toString('latin1', 1, start).split(';')[0] ?? '';
     const format = isText ? SERVICE_FORMAT : FORMATS.get(mimeType);
+    const body = data.subarray(start);
+    const isRefused = format === undefined || (this.#context.strict && format !== SERVICE_FORMAT);
     reply.format = format ?? SERVICE_FORMAT;
-    reply.format.decode(data.subarray(start), reply.request);
+    if (this.#credentials !== undefined && !isRefused) reply.format.decode(body, reply.request);
+    else reply.format.decodeHead(body, reply.request);
     if (format === undefined) fail('malformed', `Unsupported MIME type '${mimeType}'.`);
-    if (this.#context.strict && format !== SERVICE_FORMAT)
+    if (isRefused)
       fail('malformed', `${format === BINARY_FORMAT ? 'GraphBinary' : 'GraphSON v3'} IO is not supported.`);
+    return body;
   }
 
   /** Only the first request is challenged. The answer releases or refuses all that wait. */
-  #enqueue(reply: Reply, bytes: number): void {
-    if (this.#credentials === undefined) {
-      this.#unauthenticatedBytes += bytes + 500;
-      if (this.#unauthenticatedBytes > LIMITS.unauthenticatedBytes)
-        fail('unauthorized', 'Too many requests wait for authentication.');
-      if (this.#waiting.length === 0) reply.send(407);
-    }
-    this.#waiting.push(reply);
+  #challenge(reply: Reply, body: Buffer): void {
+    const bytes = this.#unauthenticatedBytes + body.length + WAITING_REQUEST_BYTES;
+    if (bytes > LIMITS.unauthenticatedBytes)
+      fail('unauthorized', 'Too many requests wait for authentication.');
+    this.#unauthenticatedBytes = bytes;
+    if (this.#waiting.length === 0) reply.send(407);
+    this.#waiting.push({ reply, undecoded: body });
   }
 
-  #authenticate(reply: Reply): void {
+  #authenticate(reply: Reply, body: Buffer): void {
     if (this.#credentials !== undefined) fail('malformed', 'The connection is already authenticated.');
-    this.#unauthenticatedBytes = 0;
     if (this.#waiting.length === 0) fail('malformed', 'Authentication must answer a challenge.');
+    if (body.length > LIMITS.handshakeBytes) fail('malformed', 'The authentication request is too large.');
+    reply.format.decode(body, reply.request);
+    this.#unauthenticatedBytes = 0;
     try {
       const credentials = credentialsOf(reply.request);
       this.#authorize(credentials);
       this.#credentials = credentials;
+      this.#connection.signIn?.();
     } catch (error) {
-      for (const refused of this.#waiting.splice(0)) refused.fail(error);
+      for (const refused of this.#waiting.splice(0)) refused.reply.fail(error);
     }
   }
 
@@ -143,20 +162,22 @@ export class Session implements ConnectionHandler {
 
   #startWaiting(): void {
     if (this.#credentials === undefined) return;
-    for (const reply of this.#waiting.splice(0, LIMITS.requestsPerConnection - this.#running.size))
-      void this.#run(reply, this.#credentials).then(() => this.#startWaiting());
+    for (const waiting of this.#waiting.splice(0, LIMITS.requestsPerConnection - this.#running.size))
+      void this.#run(waiting, this.#credentials).then(() => this.#startWaiting());
     const isFull = this.#waiting.length > 0;
     if (isFull && !this.#isPaused) this.#connection.pause();
     if (!isFull && this.#isPaused) this.#connection.resume();
     this.#isPaused = isFull;
   }
 
-  async #run(reply: Reply, credentials: Credentials): Promise<void> {
+  async #run({ reply, undecoded }: Waiting, credentials: Credentials): Promise<void> {
     const { request } = reply;
     const execution = this.#createExecution();
     reply.execution = execution;
     this.#running.add(execution);
     try {
+      if (undecoded !== undefined) reply.format.decode(undecoded, request);
+      execution.budget.reserveUntilClosed(request.decodedBytes);
       execution.budget.requestTimeout(
         request.args.get('evaluationTimeout') ?? request.args.get('scriptEvaluationTimeout'),
       );

@@ -10,6 +10,8 @@ import type { RegionNodes } from '../nodes/region-nodes.ts';
 
 /** How often waiting monitors are checked. One timer serves all of them. */
 const CHECK_MS = 200;
+/** A monitor gets a reply at least this often, well within the deadline of an anonymous connection. */
+const AWAIT_MS_MAX = 30_000;
 /** A planned failover pauses writes for at most this long. */
 const HANDOVER_WAIT_MS = 5_000;
 /**
@@ -124,7 +126,7 @@ export class Topology {
     const { runtime } = this.#context;
     this.release(connectionId);
     this.#cancelCheck ??= runtime.after(CHECK_MS, this.#check);
-    const endMs = runtime.monotonicMs() + waitMs;
+    const endMs = runtime.monotonicMs() + Math.min(waitMs, AWAIT_MS_MAX);
     return new Promise((resolve) => this.#waiters.set(connectionId, { counter, endMs, resolve }));
   }
 

@@ -31,6 +31,7 @@ export class WireConnection implements ConnectionHandler {
   #isBusy = false;
   #isPaused = false;
   #isShuttingDown = false;
+  #hasSignedIn = false;
   /** Whether the region took writes when a command of this connection arrived. */
   #hasSeenPrimary = false;
   /** The retryable write, or the statement of a transaction, that awaits its reply. */
@@ -118,7 +119,15 @@ export class WireConnection implements ConnectionHandler {
     return reply;
   }
 
+  /** A driver's monitors never sign in, so each reply renews the deadline of an anonymous connection. */
+  #reportSignIn(): void {
+    this.#hasSignedIn = this.#client.key !== undefined;
+    if (this.#hasSignedIn) this.#connection.signIn?.();
+    else if (this.#bufferedBytes === 0) this.#connection.keepAlive?.();
+  }
+
   #write(bytes: Buffer): boolean {
+    if (!this.#hasSignedIn) this.#reportSignIn();
     this.#services.activity.network.bytesOut += bytes.length;
     return this.#connection.write(bytes);
   }

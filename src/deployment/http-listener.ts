@@ -1,0 +1,60 @@
+/** What every HTTP listener of a server or node has in common: limits, sign-in and `--require-tls`. */
+import { jsonResponse, odataError } from '../api/protocol/index.ts';
+import {
+  type HttpHandler,
+  type HttpListener,
+  type HttpListenOptions,
+  type HttpRequest,
+  type HttpResponse,
+  isProxied,
+  type ListenerTls,
+  listenHttp,
+} from '../runtime/index.ts';
+import { BODY_BYTES_MAX } from './limits.ts';
+
+export interface ApiHttpOptions extends Omit<HttpListenOptions, 'tls' | 'bodyBytesMax' | 'provesSignIn'> {
+  readonly tls: ListenerTls;
+  /** Exempts a listener on loopback from `--require-tls`. */
+  readonly allowsPlain?: boolean;
+}
+
+type HttpApiName = 'sql' | 'table' | 'management';
+
+const MESSAGE = 'This server requires TLS: use https://.';
+const FORBIDDEN = jsonResponse({ code: 'Forbidden', message: MESSAGE }, 403);
+const PLAIN_REFUSALS: Readonly<Record<HttpApiName, HttpResponse>> = {
+  sql: FORBIDDEN,
+  management: FORBIDDEN,
+  table: odataError(400, 'AccountRequiresHttps', MESSAGE),
+};
+/** What `--require-tls` spares. None of these takes or returns a secret. */
+const PROBES: Readonly<Record<HttpApiName, RegExp | undefined>> = {
+  sql: /^\/(alive|ready|warm|writable|_explorer\/emulator\.pem)(\?|$)/,
+  management: /^\/(healthz|readyz)(\?|$)/,
+  table: undefined,
+};
+
+/** Rejects with the platform's error when the address cannot be bound. */
+export function listenHttpApi(api: HttpApiName, options: ApiHttpOptions): Promise<HttpListener> {
+  const isTlsRequired = options.tls.isRequired === true && options.allowsPlain !== true;
+  const handler = isTlsRequired ? requiringTls(api, options.handler) : options.handler;
+  return listenHttp({ ...options, handler, bodyBytesMax: BODY_BYTES_MAX, provesSignIn });
+}
+
+function requiringTls(api: HttpApiName, handler: HttpHandler): HttpHandler {
+  const refusal = { ...PLAIN_REFUSALS[api], isLast: true };
+  const isProbe = ({ method, target }: HttpRequest): boolean =>
+    (method === 'GET' || method === 'HEAD') && PROBES[api]?.test(target) === true;
+  return (request) =>
+    request.secure || isProbe(request) || (api === 'sql' && isProxied(request)) ? handler(request) : refusal;
+}
+
+/**
+ * Only an authenticated request gets a charge for a success, or a partition's session token. Probes, preflights
+ * and the console's files get neither. The listener judges by the response, because another process or node
+ * may have checked the signature.
+ */
+function provesSignIn({ status, headers }: HttpResponse): boolean {
+  const proof = status < 400 ? 'x-ms-request-charge' : 'x-ms-session-token';
+  return headers.some((text, place) => place % 2 === 0 && text === proof);
+}
