@@ -38,6 +38,11 @@ export default defineConfig({
         testTimeout: 240_000,
         hookTimeout: 180_000,
       }),
+      // A parser that turns a small input into much memory ends the run.
+      project('fuzz', ['test/fuzz/*.test.ts'], {
+        execArgv: ['--max-old-space-size=256', '--expose-gc'],
+        testTimeout: 3_600_000,
+      }),
       project('console', ['console/test/*.test.ts'], {
         testTimeout: 240_000,
         hookTimeout: 120_000,

@@ -68,6 +68,21 @@ jobs:
       - run: npm ci
       - run: npm run sim -- --seeds 500 --from 10000000
 
+  fuzz:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4.2.2
+      - uses: actions/setup-node@v4.4.0
+        with:
+          node-version: 24
+          cache: npm
+      - run: npm ci
+      - run: npx vitest run --project fuzz
+        env:
+          ORRERY_PROPERTY_RUNS: '20'
+          ORRERY_PROPERTY_SEED: random
+
   coverage:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
