@@ -81,7 +81,14 @@ interface Ban {
 }
 
 /** Client-side code, which the simulator does not run. */
-const CLIENTS = ['cli/copy', 'cli/data', 'cli/library', 'cli/start-command.ts', 'cli/seeding-status.ts'];
+const CLIENTS = [
+  'cli/copy',
+  'cli/data',
+  'cli/library',
+  'cli/start-command.ts',
+  'cli/emulator-command.ts',
+  'cli/seeding-status.ts',
+];
 
 const BANNED: readonly Ban[] = [
   {
@@ -227,7 +234,9 @@ describe('module dependencies', () => {
         const isOwnEntry = !isForeign && isEntry && !file.path.endsWith('.test.ts');
         // The command line has no index.ts: it is the entry point.
         const isMain = target === 'src/cli/main.ts' && file.path.startsWith('test/');
-        return (isForeign && !isEntry && !isMain) || isOwnEntry ? [`${file.path} -> ${target}`] : [];
+        // Fuzzers feed the parsers inside modules, and run apart for their heap limit.
+        const isExempt = isMain || file.path.startsWith('test/fuzz/');
+        return (isForeign && !isEntry && !isExempt) || isOwnEntry ? [`${file.path} -> ${target}`] : [];
       }),
     );
     expect(wrong).toEqual([]);

@@ -9,6 +9,7 @@ process.env.UV_THREADPOOL_SIZE ??= '16';
 // An installed command gets no V8 flags from `npm start`, and not every system takes flags in a shebang.
 const isInstalled = __dirname.includes('node_modules') || !process.argv[1]?.endsWith('.cjs');
 const wantsHelp = process.argv.includes('--help') || process.argv.includes('-h');
-if (process.argv[2] === 'start' && !wantsHelp && (isInstalled || process.platform === 'win32')) {
-  require('./server-launcher.cjs').supervise(process.argv.slice(3));
+const isServer = process.argv[2] === 'start' || process.argv[2] === 'emulator';
+if (isServer && !wantsHelp && (isInstalled || process.platform === 'win32')) {
+  require('./server-launcher.cjs').supervise(process.argv.slice(2));
 } else void import('./main.ts');

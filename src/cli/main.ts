@@ -19,6 +19,7 @@ type Run = (argv: readonly string[], terminal: Terminal) => Promise<number>;
 /** Each command is loaded at its use, so that a start pays for no other. */
 const LOADERS = new Map<string, () => Promise<Run>>([
   ['start', async () => (await import('./start-command.ts')).start],
+  ['emulator', async () => (await import('./emulator-command.ts')).emulator],
   ['status', async () => (await import('./status-command.ts')).status],
   ['regions', async () => (await import('./region-command.ts')).regions],
   ['failover', async () => (await import('./region-command.ts')).failover],
@@ -53,6 +54,8 @@ async function run(words: readonly string[]): Promise<number> {
   // Hidden: how server-launcher.cts starts the server.
   if (command === 'supervised-start')
     return (await import('./start-command.ts')).start(argv, terminal, process.stdin);
+  if (command === 'supervised-emulator')
+    return (await import('./emulator-command.ts')).emulator(argv, terminal, process.stdin);
   const load = LOADERS.get(command);
   if (load !== undefined) return (await load())(argv, terminal);
   terminal.err(`orrery: unknown command '${command}'; see orrery --help`);

@@ -6,14 +6,14 @@ const { spawn }: typeof import('node:child_process') = require('node:child_proce
 /** The same as in `npm start`; docs/operating.md gives the reasons. */
 const V8_FLAGS = ['--v8-pool-size=1', '--initial-old-space-size=128', '--max-semi-space-size=4'];
 
-/** The child stops when its standard input closes, so it never outlives this process. */
+/** The command is `start` or `emulator`. The child stops when its standard input closes, so it never outlives this process. */
 function spawnServer(
-  flags: readonly string[],
+  [command, ...flags]: readonly string[],
   env: NodeJS.ProcessEnv,
   output: 'pipe' | 'inherit',
   nodeFlags: readonly string[] = [],
 ): ChildProcess {
-  const args = [...V8_FLAGS, ...nodeFlags, require.resolve('./launch.cjs'), 'supervised-start', ...flags];
+  const args = [...V8_FLAGS, ...nodeFlags, require.resolve('./launch.cjs'), `supervised-${command}`, ...flags];
   const child = spawn(process.execPath, args, {
     // On Windows, libuv sees this variable only if the process starts with it.
     env: { UV_THREADPOOL_SIZE: '16', ...env },
@@ -23,9 +23,9 @@ function spawnServer(
   return child;
 }
 
-/** `orrery start` in a child process. The first signal stops it gracefully, the second kills it. */
-function supervise(flags: readonly string[]): void {
-  const child = spawnServer(flags, process.env, 'inherit', process.execArgv);
+/** A server in a child process. The first signal stops it gracefully, the second kills it. */
+function supervise(argv: readonly string[]): void {
+  const child = spawnServer(argv, process.env, 'inherit', process.execArgv);
   const stop = () => (child.stdin?.writableEnded ? child.kill('SIGKILL') : child.stdin?.end());
   process.on('SIGINT', stop).on('SIGTERM', stop);
   child.once('exit', (code, signal) => {

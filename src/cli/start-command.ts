@@ -20,15 +20,44 @@ export async function start(
     refuse(terminal, argv.includes('--json'), result.problems);
     return 2;
   }
-  const { options } = result;
+  return serve(result.options, terminal, supervisor);
+}
+
+/** What `orrery emulator` adds to a server's life. */
+export interface ServerExtras {
+  /** Runs after `--seed`. */
+  seed?(endpoint: string, key: string, logger: Logger): Promise<void>;
+  /** Runs before the ready line. Returns the server as it is to be announced and closed. */
+  open(server: RunningServer, logger: Logger): Promise<RunningServer>;
+  /** Runs after the ready line. */
+  announce(server: RunningServer): void;
+}
+
+/** Runs a server until a signal ends it, and gives the exit code. */
+export async function serve(
+  options: StartOptions,
+  terminal: Terminal,
+  supervisor: Readable | undefined,
+  extras?: ServerExtras,
+): Promise<number> {
   // From now on, so that a signal during a long recovery is not lost.
   const stopped = firstStopSignal(supervisor);
   try {
     // Loaded only here: help and the client commands need none of the server's modules.
     const { createLogger, startServer } = await import('./server-modules.ts');
     const logger = createLogger(options, terminal.err);
-    const server = await startServer(options, { logger, supervise, seed: seederOf(options, logger) });
+    const started = await startServer(options, {
+      logger,
+      supervise,
+      seed: seederOf(options, logger, extras),
+    });
+    const opening = extras?.open(started, logger).catch(async (error: unknown) => {
+      await started.close();
+      throw error;
+    });
+    const server = (await opening) ?? started;
     announce(server, options, terminal);
+    extras?.announce(server);
     await stopped;
     await server.close();
     return 0;
@@ -43,10 +72,16 @@ export async function start(
 const supervise: Required<ServerConsole>['supervise'] = async (options) =>
   (await import('./supervise.ts')).supervise(options);
 
-function seederOf({ seed: path }: StartOptions, logger: Logger): ServerConsole['seed'] {
-  if (path === undefined) return undefined;
-  return async (endpoint, key) =>
-    (await import('./data/seed.ts')).applySeed({ endpoint, key, path }, logger.warn);
+function seederOf(
+  { seed: path }: StartOptions,
+  logger: Logger,
+  extras?: ServerExtras,
+): ServerConsole['seed'] {
+  if (path === undefined && extras?.seed === undefined) return undefined;
+  return async (endpoint, key) => {
+    await (await import('./data/seed.ts')).applySeed({ endpoint, key, path }, logger.warn);
+    await extras?.seed?.(endpoint, key, logger);
+  };
 }
 
 function announce(server: RunningServer, options: StartOptions, terminal: Terminal): void {
@@ -95,6 +130,8 @@ function describeFailure(error: unknown, options: StartOptions): string {
   const api = options.apis.find((one) => one.isRequired && one.port === port)?.api;
   if (code === 'EADDRINUSE' && api !== undefined)
     return `port ${port} is taken; choose another with --${api}-port`;
+  if (code === 'EADDRINUSE' && options.emulator !== undefined && port !== options.emulator.port)
+    return `port ${port} is taken; choose another with --health-port`;
   if (code === 'EADDRINUSE') return `port ${port ?? options.port} is taken; choose another with --port`;
   if (code === 'EACCES' && port !== undefined)
     return `port ${port} may not be opened by this user; choose one from 1024 on`;

@@ -9,6 +9,7 @@ import {
   SHARDS_OPTIONS,
 } from './control-options.ts';
 import { COPY_OPTIONS, DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS, QUERY_OPTIONS } from './data-options.ts';
+import { EMULATOR_OPTIONS } from './emulator-options.ts';
 import type { OptionTable } from './option.ts';
 import { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS } from './options.ts';
 
@@ -29,6 +30,13 @@ export const COMMANDS: readonly Command[] = [
     usage: [['orrery start [flags]']],
     example: 'orrery start --regions "West US,Japan East" --write single --data ./data',
     options: OPTIONS,
+  },
+  {
+    name: 'emulator',
+    summary: "Run a server with the flags, ports and log lines of Microsoft's Linux emulator.",
+    usage: [['orrery emulator [flags]']],
+    example: 'orrery emulator --protocol https --enable-explorer false',
+    options: EMULATOR_OPTIONS,
   },
   {
     name: 'status',

@@ -37,7 +37,7 @@ export function readFlags<T extends OptionTable>(
   const positionals: string[] = [];
   const given = new Map<string, Given>();
   for (const [name, option] of Object.entries(table)) {
-    const variable = variableOf(name);
+    const variable = variableOf(name, option);
     const text = option.variable === false ? undefined : env[variable];
     // Set but empty is how many shells and containers spell "not set".
     if (text !== undefined && text !== '')

@@ -58,7 +58,7 @@ function describeOption(name: string, option: Option): string {
   const notes: string[] = [];
   if (option.placeholder !== undefined && option.type === 'choice') notes.push(option.choices.join(', '));
   if (option.type === 'integer' || option.type === 'number') notes.push(`${option.min} to ${option.max}`);
-  if (option.variable !== false) notes.push(variableOf(name));
+  if (option.variable !== false) notes.push(variableOf(name, option));
   // A default too long for one line is described by its help.
   if (option.default !== undefined && option.default !== false && String(option.default).length <= 40) {
     notes.push(`default ${option.default}`);

@@ -18,6 +18,7 @@ export {
   SHARDS_OPTIONS,
 } from './control-options.ts';
 export { COPY_OPTIONS, DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS, QUERY_OPTIONS } from './data-options.ts';
+export { type EmulatorOptions, readEmulatorOptions } from './emulator-options.ts';
 export { environment, useUtc } from './environment.ts';
 export { type Environment, readFlags } from './flags.ts';
 export { helpFor } from './help.ts';
@@ -25,4 +26,4 @@ export { endpointUrl, managementUrl } from './management-url.ts';
 export { isObjectUrl, readObjectLocation } from './object-location.ts';
 export { flagOf, type OptionTable, type Values } from './option.ts';
 export { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, WELL_KNOWN_KEY } from './options.ts';
-export { readOptions, type StartOptions } from './start-options.ts';
+export { type CertificateFiles, readOptions, type StartOptions } from './start-options.ts';

@@ -9,8 +9,11 @@ export type Option = {
   readonly see?: string;
   /** What stands after the flag in `--help`; switches have none. */
   readonly placeholder?: string;
-  /** False for arguments of one command, which no variable should set behind its user's back. */
-  readonly variable?: false;
+  /**
+   * False for arguments of one command, which no variable should set behind its user's back. A name replaces
+   * the one with `ORRERY_`.
+   */
+  readonly variable?: false | string;
   /** The flag may be given several times: its value then has a line for each. */
   readonly isRepeatable?: true;
   /** The option that is used instead when given: then the variable, which `start` shares, is not read. */
@@ -47,7 +50,8 @@ export function flagOf(name: string): string {
   return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
 
-/** `stalenessBound` -> `ORRERY_STALENESS_BOUND`. */
-export function variableOf(name: string): string {
+/** `stalenessBound` -> `ORRERY_STALENESS_BOUND`, unless the option names its variable. */
+export function variableOf(name: string, { variable }: Pick<Option, 'variable'> = {}): string {
+  if (typeof variable === 'string') return variable;
   return `ORRERY_${name.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`;
 }

@@ -13,6 +13,11 @@ import { type ApiPort, readApiPorts } from './api-options.ts';
 import { type Environment, type Reading, readFlags } from './flags.ts';
 import { OPTIONS, WELL_KNOWN_KEY } from './options.ts';
 
+/** The paths of a PEM certificate and its key, or of a PKCS #12 archive that holds both. */
+export type CertificateFiles =
+  | { readonly cert: string; readonly key: string }
+  | { readonly archive: string; readonly passphrase: string };
+
 /** What `orrery start` was asked for: valid, complete, deeply frozen. */
 export interface StartOptions {
   /** Distinct names in failover-priority order, at least one. */
@@ -25,7 +30,7 @@ export interface StartOptions {
   /** More names for the development certificate, or the paths of the user's own. */
   readonly tls: {
     readonly names: readonly string[];
-    readonly files?: { readonly cert: string; readonly key: string };
+    readonly files?: CertificateFiles;
   };
   /** A geo-fence for every account; undefined allows all regions. */
   readonly allowedRegions?: readonly string[] | undefined;
@@ -44,6 +49,8 @@ export interface StartOptions {
   readonly automaticFailover: boolean;
   /** 0: every listener takes a free port. */
   readonly port: number;
+  /** The fixed ports of `orrery emulator`, whose regions take free ones. */
+  readonly emulator?: { readonly port: number; readonly managementPort: number } | undefined;
   readonly apis: readonly ApiPort[];
   readonly host: string;
   /** As given, so possibly relative to the working directory; undefined: ephemeral, deleted at exit. */

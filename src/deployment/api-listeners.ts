@@ -1,11 +1,10 @@
 /** One endpoint, global or regional, of the APIs besides SQL: a listener for each. */
 
 import { type ApiName, CQL_SETUP_MS, odataError, tableRequestKind } from '../api/protocol/index.ts';
-import type { ApiPort } from '../config/index.ts';
+import type { ApiPort, CertificateFiles } from '../config/index.ts';
 import type { UnservedKind } from '../engine/index.ts';
 import { UNAVAILABLE } from '../region/index.ts';
 import {
-  type CertificateWithKey,
   type HttpRefusal,
   type HttpRequest,
   type HttpResponse,
@@ -24,7 +23,7 @@ export type ApiPorts = Readonly<Partial<Record<ApiName, number>>>;
 export interface ApiListenOptions {
   readonly host: string;
   /** `files` are those of `--tls-cert` and `--tls-key`, which each process watches. */
-  readonly tls: ListenerTls & { readonly files?: CertificateWithKey | undefined };
+  readonly tls: ListenerTls & { readonly files?: CertificateFiles | undefined };
   /** Those of `--cors`. */
   readonly origins?: readonly string[];
   /** Those of `--proxy-protocol`. */

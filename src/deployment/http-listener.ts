@@ -50,9 +50,9 @@ function requiringTls(api: HttpApiName, handler: HttpHandler): HttpHandler {
 }
 
 /**
- * Only an authenticated request gets a charge for a success, or a partition's session token. Probes, preflights
- * and the console's files get neither. The listener judges by the response, because another process or node
- * may have checked the signature.
+ * Only an authenticated request gets a charge for a success, or a partition's session token. Probes,
+ * preflights and the console's files get neither. The listener judges by the response, because another
+ * process or node may have checked the signature.
  */
 function provesSignIn({ status, headers }: HttpResponse): boolean {
   const proof = status < 400 ? 'x-ms-request-charge' : 'x-ms-session-token';

@@ -59,7 +59,12 @@ export {
 } from './process/wasm.ts';
 export { type Cancel, type Runtime, sleep } from './runtime.ts';
 export { createClusterCertificate } from './tls/cluster-certificates.ts';
-export { checkCertificate, type ListenerTls } from './tls/listener-tls.ts';
+export {
+  checkCertificate,
+  type ListenerTls,
+  openCertificateArchive,
+  type ServedCertificate,
+} from './tls/listener-tls.ts';
 export {
   type CertificateWithKey,
   createDevelopmentCertificates,

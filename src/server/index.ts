@@ -1,5 +1,6 @@
 /** The composition root of `orrery start`: listeners, sign-in and tenants around a deployment. */
 
+export { openEmulatorServices } from './emulator-services.ts';
 export { REGION_PORT_STEP } from './listeners/api-endpoints.ts';
 export { watchCertificate } from './listeners/certificate-watch.ts';
 export { loadOwnCertificate, readText, watchServerCertificate } from './listeners/certificates.ts';

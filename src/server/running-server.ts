@@ -24,6 +24,8 @@ export interface RunningServer {
   /** Absolute paths of the data directory, and of the certificate that HTTPS clients have to trust. */
   readonly dataPath: string;
   readonly certificatePath: string;
+  /** The PEM text of that certificate. */
+  readonly trusted: () => string;
   /** Finishes requests in flight, makes everything durable and stops. */
   close(): Promise<void>;
 }

@@ -224,7 +224,7 @@ class Server {
   async start(): Promise<RunningServer> {
     const { runtime, disk, data } = this.#around;
     const { logger } = this.#around.terminal;
-    const { port, allowPublicKey, publicUrl } = this.#options;
+    const { port, emulator, allowPublicKey, publicUrl } = this.#options;
     const { plane, store, access, deployment, certificates, endpoints } = await this.#openAccount();
     const tenants = createTenantHost({
       disk,
@@ -241,13 +241,14 @@ class Server {
     });
     const service = await plane.openService({ store, allowPublicKey, publicUrl, tenants });
     this.#lifetime.onClose(() => service.close());
-    const managementPort = port === 0 ? 0 : port + MANAGEMENT_OFFSET;
+    const managementPort = emulator?.managementPort ?? (port === 0 ? 0 : port + MANAGEMENT_OFFSET);
     const management = await this.#listen(managementPort, certificates.certificate, service.handle);
     this.#managementPort = management.port;
     this.#isReady = true;
     return {
       dataPath: resolve(data.path),
       certificatePath: resolve(certificates.trustedPath),
+      trusted: certificates.trusted,
       manage: service.handle,
       ...endpoints(),
       management: this.#url(management.port),
@@ -295,7 +296,12 @@ class Server {
     await deployment.open();
     for (const region of deployment.regions) await listening.open(region, deployment.listenerOf(region));
     const { refuse } = deployment.listenerOf(deployment.regions[0] ?? '');
-    const global = await this.#listen(this.#options.port, tls, this.#front(deployment.handleGlobal), refuse);
+    const global = await this.#listen(
+      this.#wantedGlobalPort,
+      tls,
+      this.#front(deployment.handleGlobal),
+      refuse,
+    );
     await apis.openGlobal(() => deployment.foremost());
     // Before the listeners wait for requests in flight: those at a paused region would keep them waiting.
     this.#lifetime.onClose(() => deployment.faults.clear());
@@ -314,7 +320,8 @@ class Server {
     access: AccountAccess,
   ): Promise<OpenRegions> {
     const { runtime, disk, data, terminal } = this.#around;
-    const { host, port } = this.#options;
+    const { host } = this.#options;
+    const port = this.#wantedGlobalPort;
     assert(terminal.supervise !== undefined, 'a terminal that allows processes can supervise them');
     const deployment = await terminal.supervise({
       ...{ runtime, disk, directory, data, tls },
@@ -367,8 +374,13 @@ class Server {
       port: () => this.#globalPort,
       managementPort: () => this.#managementPort,
       publicUrl: this.#options.publicUrl,
+      hasExplorerPage: this.#options.emulator !== undefined,
       isReady: () => this.#isReady && !this.#lifetime.hasFailed(),
     });
+  }
+
+  get #wantedGlobalPort(): number {
+    return this.#options.emulator?.port ?? this.#options.port;
   }
 
   #portOf(region: string): number {
@@ -437,8 +449,10 @@ class Server {
     const api = refuse === undefined ? 'management' : 'sql';
     const listener = await listenHttpApi(api, options).catch((error: unknown) => {
       const { tenant, terminal } = this.#around;
-      if (tenant === undefined) throw error;
-      terminal.logger.warn(`the account ${tenant.name} cannot have port ${port}, and takes a free one`);
+      const isExplorer = api === 'management' && this.#options.emulator !== undefined;
+      if (tenant === undefined && !isExplorer) throw error;
+      const owner = tenant ? `the account ${tenant.name}` : 'the console';
+      terminal.logger.warn(`${owner} cannot have port ${port}, and takes a free one`);
       return listenHttpApi(api, { ...options, port: 0 });
     });
     this.#listeners.push(listener);

@@ -71,7 +71,7 @@ test.each([1, 2])('a server with %i workers requires TLS, and reloads its certif
   const [cert, key, seed] = ['cert.pem', 'key.pem', 'seed.json'].map((name) => `${root}/${workers}-${name}`);
   const install = (pair) => [writeFileSync(cert, pair.cert), writeFileSync(key, pair.key)];
   install(first);
-  const container = { id: 'c', partitionKey: '/pk', items: [{ id: 'seeded', pk: 'p' }] };
+  const container = { id: 'c', partitionKey: '/pk', items: [{ id: 'seeded', pk: 'seeded' }] };
   writeFileSync(seed, JSON.stringify({ databases: [{ id: 'd', containers: [container] }] }));
   const server = launch(
     ...['start', '--json', '--port=0', '--ephemeral', '--regions=A', `--workers=${workers}`, '--require-tls'],

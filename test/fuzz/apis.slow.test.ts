@@ -1,4 +1,4 @@
-/** Damaged messages for the real APIs of a simulated region. An error that an API calls its own fault fails. */
+/** Damaged messages for the real APIs of a simulated region. No API may report a fault of its own. */
 import { deflateSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
 import { compress } from '../../src/api/cassandra/wire/lz4.ts';
@@ -93,7 +93,7 @@ test.each([false, true])('MongoDB messages and BSON, signed in: %s', async (isSi
       if (connection.isClosed)
         connection = isSignedIn ? (await until(connectMongo(endpoint))).connection : endpoint.connect();
       const message = Buffer.concat([int32(12 + input.length), Buffer.alloc(8), input]);
-      // Most edits spare the body's length and the flags, or few would reach the documents. No reply is dropped.
+      // Unless flags and length are mostly right, few edits reach the documents. Each asks for a reply.
       const isMessage = message.length > 25 && message.readInt32LE(12) === 2013;
       if (isMessage && mutator.below(20)) message.writeInt32LE(0, 16);
       if (isMessage && mutator.below(2)) message.writeInt32LE(message.length - 21, 21);
@@ -192,24 +192,23 @@ const GRAPHSON = [
 ].map((request) => JSON.stringify(request));
 
 const text = (value: string) => `${sized(4, value).toString('hex')} `;
-const binaryRequest = (op: string, count: number, args: string) =>
-  bytesOf(`81 ${'11'.repeat(16)} ${text(op)} 00000000 0000000${count} 0300 ${text('gremlin')} ${args}`);
+const binaryRequest = (op: string, count: number, ...args: string[]) =>
+  bytesOf(
+    `81 ${'11'.repeat(16)} ${text(op)} 00000000 0000000${count} 0300 ${text('gremlin')} ${args.join('')}`,
+  );
 const GRAPH_BINARY = [
   binaryRequest(
     'eval',
     2,
-    `0300 ${text('g.inject(x)')} 0300 ${text('bindings')} 0a00 00000001 0300 ${text('x')}
-    0900 00000003 2300 00000001 7f 2200 00000001 00000001 0f 8800 000007ee 0101 0000000000000000 00000000`.replace(
-      '\n',
-      '',
-    ),
+    `0300 ${text('g.inject(x)')} 0300 ${text('bindings')} 0a00 00000001 0300 ${text('x')} 0900 00000003`,
+    '2300 00000001 7f 2200 00000001 00000001 0f 8800 000007ee 0101 0000000000000000 00000000',
   ),
   binaryRequest(
     'bytecode',
     1,
-    `1500 00000003 ${text('inject')} 00000001 0b00 00000002 0100 00000001 fe01
-    ${text('is')} 00000001 1e00 ${text('neq')} 00000001 0700 3ff0000000000000 ${text('order')} 00000001
-    1f00 0300 ${text('global')} 00000000`.replaceAll('\n', ''),
+    `1500 00000003 ${text('inject')} 00000001 0b00 00000002 0100 00000001 fe01`,
+    `${text('is')} 00000001 1e00 ${text('neq')} 00000001 0700 3ff0000000000000`,
+    `${text('order')} 00000001 1f00 0300 ${text('global')} 00000000`,
   ),
 ];
 

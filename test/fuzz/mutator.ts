@@ -1,4 +1,4 @@
-/** A seeded mutation fuzzer. `ORRERY_PROPERTY_SEED` and `ORRERY_PROPERTY_RUNS` choose other and more inputs. */
+/** A seeded mutation fuzzer. `ORRERY_PROPERTY_SEED` and `ORRERY_PROPERTY_RUNS` choose its inputs. */
 import { expect } from 'vitest';
 import { runs, seeds } from '../kit/properties.ts';
 import { SeededRandom } from '../simulation/environment/seeded-random.ts';

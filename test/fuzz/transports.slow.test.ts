@@ -30,7 +30,7 @@ import { accepts, fuzz } from './mutator.ts';
 const turn = () => new Promise(setImmediate);
 const OK = { status: 200, headers: [], body: '{}' };
 
-/** As much of a socket as the parsers use. What they put back, or what comes while it is paused, is `unread`. */
+/** As much of a socket as the parsers use. What they put back, or leave in it, is `unread`. */
 class FakeSocket extends EventEmitter {
   readonly remoteAddress = '127.0.0.1';
   unread = Buffer.alloc(0);

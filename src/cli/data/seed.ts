@@ -4,7 +4,7 @@ import { CommandError, messageOf } from '../terminal.ts';
 import { type BadRow, itemRows, openItems } from './item-rows.ts';
 import { keyNamesOf, partitionKeyOf, readPartitionKey } from './partition-keys.ts';
 import { RowLoader, SeenItems } from './row-loader.ts';
-import { readSeed, type SeedContainer } from './seed-files.ts';
+import { readSeed, type SeedContainer, type SeedDatabase } from './seed-files.ts';
 import { SqlClient } from './sql-client.ts';
 
 const PROBLEMS_SHOWN = 10;
@@ -26,15 +26,20 @@ export async function resetToSeed(target: SeedTarget): Promise<void> {
 }
 
 /** @throws CommandError that names the file and line of what could not be loaded. */
-export async function applySeed(
-  { endpoint, key, path }: SeedTarget,
+export async function applySeed(target: SeedTarget, note: (message: string) => void): Promise<void> {
+  if (target.path !== undefined) await createMissing(target, readSeed(target.path, note), note);
+}
+
+/** @throws CommandError that names the container that could not be loaded. */
+export async function createMissing(
+  { endpoint, key }: Omit<SeedTarget, 'path'>,
+  databases: readonly SeedDatabase[],
   note: (message: string) => void,
 ): Promise<void> {
-  if (path === undefined) return;
   const client = new SqlClient(endpoint, key);
   // Several files may fill one container.
   const seen = new SeenItems();
-  for (const { id, throughput, containers } of readSeed(path, note)) {
+  for (const { id, throughput, containers } of databases) {
     await client.ensure('dbs', { id }, throughput);
     for (const container of containers) {
       const prefix = `seed of ${id}/${container.id}`;

@@ -65,7 +65,7 @@ function spawnServer(options: StartOptions, key: string): ChildProcess {
   // Beside the bundle of this file.
   const launcher = createRequire(import.meta.url)('./server-launcher.cjs');
   return launcher.spawnServer(
-    [...flags, '--json'],
+    ['start', ...flags, '--json'],
     { ...Object.fromEntries(inherited), ORRERY_KEY: key },
     'pipe',
   );

@@ -107,10 +107,11 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   const awaitReady = async () => {
     while (!node.main.isReady) await sleep(runtime, READY_POLL_MS);
     const scheme = tls.isRequired ? 'https' : 'http';
+    const managementOrigin = managementHost ? `${scheme}://${urlHost(managementHost)}` : `http://${LOOPBACK}`;
     const endpoint = `${scheme}://${hostOf(address)}:${clients.port}/`;
     return {
       endpoint,
-      management: `${managementHost === undefined ? 'http' : scheme}://${urlHost(managementHost ?? LOOPBACK)}:${management.port}/`,
+      management: `${managementOrigin}:${management.port}/`,
       region,
       address,
       apiPorts: clients.apiPorts,

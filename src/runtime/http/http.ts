@@ -1,6 +1,6 @@
 import type { AnonymousConnections } from '../net/anonymous-connections.ts';
 import type { Connection, ConnectionHandler } from '../net/connection.ts';
-import type { ListenerTls } from '../tls/listener-tls.ts';
+import type { ServedCertificate } from '../tls/listener-tls.ts';
 
 /** A fully buffered HTTP request. Header names are lower-case, as in node:http. */
 export interface HttpRequest {
@@ -65,8 +65,8 @@ export interface HttpListenOptions {
   /** 0 picks a free port. */
   readonly port: number;
   readonly handler: HttpHandler;
-  /** PEM key and certificate. If set, the same port also accepts TLS, detected by the first byte. */
-  readonly tls?: Omit<ListenerTls, 'isRequired'>;
+  /** If set, the same port also accepts TLS, detected by the first byte. */
+  readonly tls?: ServedCertificate;
   /** Whether only a client that has signed in gets such a response. Absent: connections stay anonymous. */
   readonly provesSignIn?: ((response: HttpResponse) => boolean) | undefined;
   /** The pool of the process, unless given. */

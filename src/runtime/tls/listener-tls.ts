@@ -1,33 +1,64 @@
-import type { Socket } from 'node:net';
-import { createSecureContext, createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
+import { Socket } from 'node:net';
+import {
+  createSecureContext,
+  createServer,
+  type SecureContextOptions,
+  type Server,
+  TLSSocket,
+  type TlsOptions,
+} from 'node:tls';
+import { assert } from '../../base/index.ts';
 import type { CertificateWithKey } from './node-tls-certificates.ts';
 
-/** The TLS of a client listener. Its owner may replace `key` and `cert`: each new connection reads them. */
-export interface ListenerTls extends CertificateWithKey {
-  /** `--require-tls`. */
-  readonly isRequired?: boolean | undefined;
+/** A PKCS #12 archive in base64, which holds the key, and the PEM text of its certificate. */
+interface ArchivedCertificate {
+  readonly cert: string;
+  readonly archive: string;
+  readonly passphrase: string;
+}
+
+/** Its owner may replace the fields: a listener reads them for each new connection. */
+export type ServedCertificate = CertificateWithKey | ArchivedCertificate;
+
+/** `isRequired` is `--require-tls`. */
+export type ListenerTls = ServedCertificate & { readonly isRequired?: boolean | undefined };
+
+function identityOf(served: ServedCertificate): SecureContextOptions {
+  if (!('archive' in served)) return { key: served.key, cert: served.cert };
+  return { pfx: Buffer.from(served.archive, 'base64'), passphrase: served.passphrase };
+}
+
+/** @throws the platform's error for a wrong passphrase, or bytes that are no PKCS #12 archive with a key. */
+export function openCertificateArchive(pfx: Buffer, passphrase: string): ServedCertificate {
+  const secureContext = createSecureContext({ pfx, passphrase });
+  const socket = new TLSSocket(new Socket(), { isServer: true, secureContext });
+  const cert = socket.getX509Certificate()?.toString();
+  socket.destroy();
+  assert(cert !== undefined, 'OpenSSL takes an archive only if it has a certificate');
+  return { cert, archive: pfx.toString('base64'), passphrase };
 }
 
 /** @throws the platform's error if OpenSSL refuses the pair, for example for a short key. */
-export function checkCertificate({ key, cert }: CertificateWithKey): void {
-  createSecureContext({ key, cert });
+export function checkCertificate(certificate: ServedCertificate): void {
+  createSecureContext(identityOf(certificate));
 }
 
 /** Returns a function that gives a TLS server with the current `certificate`. The first call creates it. */
 export function renewingTlsServer(
-  certificate: CertificateWithKey,
+  certificate: ServedCertificate,
   options: TlsOptions,
   onSecure: (socket: TLSSocket) => void,
 ): () => Server {
   let server: Server | undefined;
   let loaded: string | undefined;
   return () => {
-    const { key, cert } = certificate;
+    const { cert } = certificate;
     if (server === undefined)
-      server = createServer({ ...options, key, cert }, onSecure).on('tlsClientError', (_error, failed) =>
-        failed.destroy(),
+      server = createServer({ ...options, ...identityOf(certificate) }, onSecure).on(
+        'tlsClientError',
+        (_error, failed) => failed.destroy(),
       );
-    else if (cert !== loaded) server.setSecureContext({ ...options, key, cert });
+    else if (cert !== loaded) server.setSecureContext({ ...options, ...identityOf(certificate) });
     loaded = cert;
     return server;
   };
@@ -35,7 +66,7 @@ export function renewingTlsServer(
 
 /** Returns a function that shakes hands on a TCP socket, and passes on the TLS socket with that carrier. */
 export function terminateTls(
-  certificate: CertificateWithKey,
+  certificate: ServedCertificate,
   options: TlsOptions,
   onSecure: (socket: TLSSocket, carrier: Socket) => void,
 ): (carrier: Socket) => void {

@@ -1,7 +1,7 @@
 /** Reloads a certificate that a renewer replaces, and warns before it expires. */
 import { X509Certificate } from 'node:crypto';
 import type { Logger } from '../../base/index.ts';
-import { type Cancel, type CertificateWithKey, checkCertificate, type Runtime } from '../../runtime/index.ts';
+import { type Cancel, checkCertificate, type Runtime, type ServedCertificate } from '../../runtime/index.ts';
 
 export interface CertificateWatchOptions {
   readonly runtime: Runtime;
@@ -12,7 +12,7 @@ export interface CertificateWatchOptions {
   /** What the operator should do before the certificate expires. */
   readonly remedy: string;
   /** Reads the current files. Absent: only a restart renews the certificate. */
-  readonly load?: (() => Promise<CertificateWithKey>) | undefined;
+  readonly load?: (() => Promise<ServedCertificate>) | undefined;
 }
 
 /** Reading the files also notices a swapped symbolic link, which a file watch misses. */
@@ -20,20 +20,20 @@ const POLL_MS = 2_000;
 const DAY_MS = 86_400_000;
 const WARNING_MS_MAX = 30 * DAY_MS;
 
-/** Replaces `key` and `cert` of `served` in place, where listeners read them for each new connection. */
-export function watchCertificate(served: CertificateWithKey, options: CertificateWatchOptions): Cancel {
+/** Replaces the fields of `served` in place, where listeners read them for each new connection. */
+export function watchCertificate(served: ServedCertificate, options: CertificateWatchOptions): Cancel {
   const { runtime, logger, name, remedy, load } = options;
   let nextWarningMs = 0;
   let failures = 0;
   let cancel: Cancel | undefined;
   let isCancelled = false;
   let validity = validityOf(served);
-  const reload = async (read: () => Promise<CertificateWithKey>): Promise<void> => {
-    const { key, cert } = await read();
-    if (cert === served.cert) return;
-    checkCertificate({ key, cert });
-    validity = validityOf({ key, cert });
-    Object.assign(served, { key, cert });
+  const reload = async (read: () => Promise<ServedCertificate>): Promise<void> => {
+    const renewed = await read();
+    if (renewed.cert === served.cert) return;
+    checkCertificate(renewed);
+    validity = validityOf(renewed);
+    Object.assign(served, renewed);
     nextWarningMs = 0;
     logger?.info(`${name} was reloaded; it is valid until ${validity.end}`);
   };
@@ -62,7 +62,7 @@ export function watchCertificate(served: CertificateWithKey, options: Certificat
 }
 
 /** Renewers act when a third of the lifetime is left, so the warnings begin at a quarter. */
-function validityOf({ cert }: CertificateWithKey): { end: string; endMs: number; warnFromMs: number } {
+function validityOf({ cert }: ServedCertificate): { end: string; endMs: number; warnFromMs: number } {
   const { validFrom, validTo } = new X509Certificate(cert);
   const endMs = Date.parse(validTo);
   const warningMs = Math.min(WARNING_MS_MAX, (endMs - Date.parse(validFrom)) / 4);

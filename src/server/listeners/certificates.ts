@@ -1,14 +1,16 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { Logger } from '../../base/index.ts';
-import type { StartOptions } from '../../config/index.ts';
+import type { CertificateFiles, StartOptions } from '../../config/index.ts';
 import type { ApiListenOptions } from '../../deployment/index.ts';
 import {
   type Cancel,
   type CertificateWithKey,
   createDevelopmentCertificates,
   type Disk,
+  openCertificateArchive,
   readWholeFile,
   replaceFile,
+  type ServedCertificate,
 } from '../../runtime/index.ts';
 import { type CertificateWatchOptions, watchCertificate } from './certificate-watch.ts';
 
@@ -50,22 +52,33 @@ export async function loadTls(
 /** The certificate of --tls-cert and --tls-key. */
 export async function loadOwnCertificate(
   disk: Disk,
-  files: CertificateWithKey,
+  files: CertificateFiles,
   isRequired?: boolean,
 ): Promise<ServerTls> {
   const certificate = { ...(await readPair(disk, files)), files, isRequired };
   // One file may hold both the certificates and the key.
   const trusted = () => `${(certificate.cert.match(PEM_CERTIFICATE) ?? []).join('\n')}\n`;
-  return { certificate, trusted, trustedPath: files.cert };
+  return { certificate, trusted, trustedPath: 'archive' in files ? files.archive : files.cert };
 }
 
-async function readPair(disk: Disk, files: CertificateWithKey): Promise<CertificateWithKey> {
+async function readArchive(disk: Disk, path: string, passphrase: string): Promise<ServedCertificate> {
+  const bytes = await readWholeFile(disk, path);
+  try {
+    return openCertificateArchive(bytes, passphrase);
+  } catch (cause) {
+    const reason = Object(cause).message;
+    throw new CertificateError(`${path} must be a PKCS #12 file whose password is CERT_SECRET (${reason})`);
+  }
+}
+
+async function readPair(disk: Disk, files: CertificateFiles): Promise<ServedCertificate> {
+  if ('archive' in files) return readArchive(disk, files.archive, files.passphrase);
   const pair = { cert: await readText(disk, files.cert), key: await readText(disk, files.key) };
   if (isPair(pair)) return pair;
   throw new CertificateError('--tls-cert and --tls-key must be a PEM certificate and its unencrypted key');
 }
 
-/** Keeps the certificate of --tls-cert current, and warns before it or the development certificate expires. */
+/** Keeps the certificate of --tls-cert current, and warns before any certificate expires. */
 export function watchServerCertificate(
   certificate: ServerCertificate,
   { disk, ...context }: { readonly disk: Disk } & Pick<CertificateWatchOptions, 'runtime' | 'logger'>,
@@ -75,7 +88,7 @@ export function watchServerCertificate(
     files === undefined
       ? { name: 'the development certificate', remedy: 'a restart in its last week renews it' }
       : {
-          name: 'the certificate of --tls-cert',
+          name: `the certificate of ${'archive' in files ? '--cert-path' : '--tls-cert'}`,
           remedy: 'replace its files',
           load: () => readPair(disk, files),
         };
@@ -91,7 +104,7 @@ export async function loadCertificate(
   disk: Disk,
   directory: string,
   { hosts, nowMs }: { readonly hosts: readonly string[]; readonly nowMs: number },
-): Promise<ServerCertificate> {
+): Promise<CertificateWithKey> {
   await disk.makeDirectory(directory);
   const names = await disk.list(directory);
   const hasAuthority = names.includes('ca.pem') && names.includes('ca-key.pem');
@@ -123,7 +136,7 @@ export async function loadCertificate(
 const RENEW_BEFORE_MS = 7 * 86_400_000;
 
 function isUsable(
-  kept: ServerCertificate,
+  kept: CertificateWithKey,
   wanted: { readonly authority: string; readonly hosts: readonly string[]; readonly nowMs: number },
 ): boolean {
   const { authority, hosts, nowMs } = wanted;
@@ -133,12 +146,12 @@ function isUsable(
   return certificate.verify(issuer.publicKey) && hosts.every((host) => names(certificate, host));
 }
 
-function isInForce(pair: ServerCertificate, nowMs: number): boolean {
+function isInForce(pair: CertificateWithKey, nowMs: number): boolean {
   // A renewal that was cut short leaves a new certificate with the old key.
   return unexpired(pair.cert, nowMs) !== undefined && isPair(pair);
 }
 
-function isPair({ cert, key }: ServerCertificate): boolean {
+function isPair({ cert, key }: CertificateWithKey): boolean {
   try {
     return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
   } catch {

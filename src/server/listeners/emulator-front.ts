@@ -10,6 +10,8 @@ export interface EmulatorFrontOptions {
   readonly port: () => number | undefined;
   readonly managementPort?: () => number | undefined;
   readonly publicUrl?: string | undefined;
+  /** `/_explorer/index.html` answers 200: a health check must not be sent to an unpublished port. */
+  readonly hasExplorerPage?: boolean;
   readonly isReady: () => boolean;
 }
 
@@ -44,6 +46,14 @@ export function withEmulatorFront(handle: HttpHandler, options: EmulatorFrontOpt
     const probe = PROBE.exec(request.target)?.[1];
     if (probe !== undefined) return answerProbe(probe, options);
     const location = consoleAddress(request, options);
+    if (
+      location !== undefined &&
+      options.hasExplorerPage &&
+      request.target.startsWith('/_explorer/index.html')
+    ) {
+      const headers = ['content-type', 'text/plain', 'refresh', `0; url=${location}`];
+      return { status: 200, headers, body: `The console is at ${location}\n` };
+    }
     if (location !== undefined) return { status: 302, headers: ['location', location], body: '' };
     const address = ACCOUNT.test(request.target) ? soleAddress(request, options) : undefined;
     if (address === undefined) return handle(request);

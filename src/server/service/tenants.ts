@@ -80,6 +80,7 @@ function optionsOf(plan: TenantPlan, { options, access }: TenantHostOptions): St
     automaticFailover: false,
     isolation: 'none',
     workers: 1,
+    emulator: undefined,
     ...tenantPorts(plan, options),
     key: tenantKey(access, plan),
     settings: { ...options.settings, issuer: access.issuer },

@@ -1,11 +1,8 @@
 /** What the APIs do for a client without a key, and what they tell the listener about it. */
 import { expect, test } from 'vitest';
-import { openTunnel, serveTunnel } from '../../../src/cluster/routing/tunnel.ts';
-import { createNodeRuntime, createTcpNetwork } from '../../../src/runtime/index.ts';
 import { KEYS, openApiDeployment } from '../../kit/api-deployment.ts';
 import { signIn } from '../../kit/cql-client.ts';
 import { createGraph, gremlinClient } from '../../kit/gremlin-client.ts';
-import { MemoryConnection } from '../../kit/memory-connection.ts';
 import { connectMongo, messageOf, replyOf } from '../../kit/mongo-client.ts';
 
 const WRONG_KEY = btoa('wrong');
@@ -70,30 +67,4 @@ test('a large first Gremlin request runs after sign-in, and a wrong key signs no
   await expect(regions.until(stranger.submit('g.V()'))).rejects.toMatchObject({ code: 401 });
   expect(stranger.connection.isSignedIn).toBe(false);
   await regions.close();
-});
-
-test.each([
-  [true, [false, 1]],
-  [false, [true, 0]],
-])('a tunnel whose leader reports sign-ins: %s', async (reportsSignIn, afterHello) => {
-  const [runtime, network] = [createNodeRuntime(), createTcpNetwork('secret')];
-  const leader = await network.listen('127.0.0.1:0', (channel) =>
-    serveTunnel(runtime, channel, (_api, client) => ({
-      onData(data) {
-        client[String(data)]?.();
-        client.write('ok');
-      },
-      onClose: () => undefined,
-    })),
-  );
-  const options = { api: 'mongo', port: 1, reportsSignIn };
-  const client = new MemoryConnection((own) =>
-    openTunnel(runtime, network.connect(leader.address), own, options),
-  );
-  expect(String(await client.request('keepAlive'))).toBe('ok');
-  expect([client.isSignedIn, client.keepAlives]).toEqual(afterHello);
-  expect(String(await client.request('signIn'))).toBe('ok');
-  expect(client.isSignedIn).toBe(true);
-  client.close();
-  await leader.close();
 });

@@ -36,7 +36,7 @@ function row([name, option]) {
   if (see !== undefined) meaning.push(`[More](${see})`);
   const cells = [
     code(type === 'switch' ? flagOf(name) : `${flagOf(name)} ${placeholder}`),
-    option.variable === false ? '' : code(variableOf(name)),
+    option.variable === false ? '' : code(variableOf(name, option)),
     standard === false ? 'off' : standard === undefined || `${standard}`.length > 40 ? '' : code(standard),
     meaning.join(' '),
   ];

@@ -14,7 +14,7 @@ function stringEnd(json: Buffer, start: number): number {
   return Math.min(at + 1, json.length);
 }
 
-/** The position after the first object or array from `start` on, and the number of those in it, with itself. */
+/** Where the first object or array from `start` on ends, and how many it has, itself included. */
 function skipContainer(json: Buffer, start: number): { readonly end: number; readonly containers: number } {
   let containers = 0;
   let depth = 0;

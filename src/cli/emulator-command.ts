@@ -1,0 +1,56 @@
+import { readFileSync } from 'node:fs';
+import type { Readable } from 'node:stream';
+import { type EmulatorOptions, environment, readEmulatorOptions } from '../config/index.ts';
+import { type ServerExtras, serve } from './start-command.ts';
+import { refuse, type Terminal } from './terminal.ts';
+
+/** Runs `orrery emulator`. The exit codes and `supervisor` are those of `start`. */
+export async function emulator(
+  argv: readonly string[],
+  terminal: Terminal,
+  supervisor?: Readable,
+): Promise<number> {
+  const options = readEmulatorOptions(argv, environment(), (path) => readFileSync(path, 'utf8'));
+  if (!Array.isArray(options)) return serve(options.start, terminal, supervisor, extrasOf(options, terminal));
+  refuse(terminal, argv.includes('--json'), options);
+  return 2;
+}
+
+function extrasOf(options: EmulatorOptions, terminal: Terminal): ServerExtras {
+  const { start, protocol, initPath, notes } = options;
+  return {
+    ...(initPath !== undefined && {
+      async seed(endpoint, key, logger) {
+        const { applyInitScripts } = await import('./data/init-scripts.ts');
+        await applyInitScripts({ endpoint, key }, initPath, logger.warn);
+      },
+    }),
+    async open(server, logger) {
+      for (const note of notes) logger.info(note);
+      const { openEmulatorServices } = await import('./server-modules.ts');
+      const health = await openEmulatorServices(options, server.trusted(), logger);
+      return {
+        ...server,
+        endpoint: server.endpoint.replace(/^https?/, protocol),
+        async close() {
+          await health?.close();
+          await server.close();
+        },
+      };
+    },
+    announce({ endpoint }) {
+      if (!start.json) terminal.out(readyLines(new URL(endpoint).origin).join('\n'));
+    },
+  };
+}
+
+/** The lines for which test libraries and scripts wait; docs/emulator.md says who needs which. */
+function readyLines(origin: string): string[] {
+  return [
+    `Now listening on: ${origin}`,
+    'PostgreSQL=OK, Gateway=OK, Explorer=OK',
+    'System is now fully ready to accept requests',
+    // Testcontainers for Java matches the carriage return.
+    'Started\r',
+  ];
+}
