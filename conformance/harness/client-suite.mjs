@@ -10,6 +10,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { start } from '../../dist/cli/library.js';
+import { startLocalCluster } from './local-cluster.mjs';
 import { quit } from './requirements.mjs';
 
 const SCENARIO_MS_MAX = 180_000;
@@ -33,14 +34,20 @@ const ROUTES = {
 };
 
 /** Further words select scenarios. `--install` only downloads, for a later run without a network. */
-export function suiteArguments() {
+export function suiteArguments(deployments = DEPLOYMENTS) {
   const options = { short: { type: 'boolean' }, install: { type: 'boolean' }, on: { type: 'string' } };
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
   const { on = values.short ? 'default' : undefined } = values;
-  if (on !== undefined && !Object.hasOwn(DEPLOYMENTS, on))
-    quit(`--on takes one of ${Object.keys(DEPLOYMENTS).join(', ')}`);
+  if (on !== undefined && !Object.hasOwn(deployments, on))
+    quit(`--on takes one of ${Object.keys(deployments).join(', ')}`);
   const isEverything = positionals.length === 0;
-  return { ...values, on, isEverything, isSelected: (name) => isEverything || positionals.includes(name) };
+  return {
+    ...values,
+    on,
+    deployments,
+    isEverything,
+    isSelected: (name) => isEverything || positionals.includes(name),
+  };
 }
 
 /** A folder for what the suite installs and builds. */
@@ -61,7 +68,7 @@ export function firstProgram(language, endpoint) {
   const [, code, printed] = new RegExp(`\`\`\`${language}\n(.*?)\`\`\`.*?It prints \`(.*?)\``, 's').exec(
     page,
   );
-  const source = code.replace(/["']http:\/\/127\.0\.0\.1:8081["']/, endpoint);
+  const source = code.replace(/["'](http:\/\/127\.0\.0\.1|https:\/\/localhost):8081["']/, endpoint);
   assert.notEqual(source, code, 'the first program names the default endpoint');
   return { source, printed };
 }
@@ -69,8 +76,10 @@ export function firstProgram(language, endpoint) {
 /**
  * `commands` maps a label to a command line, which gets the scenario's name appended. `first` has the
  * `command` of the first program, and the line that is `printed`. Sets the exit code.
+ * In place of a command line, a function may give a scenario's whole command, or nothing to leave it out.
+ * `prepare` gets each server, and returns further variables.
  */
-export async function runScenarios({ on, isSelected }, { commands, first, env }) {
+export async function runScenarios({ on, deployments, isSelected }, { commands, first, env, prepare }) {
   const outcomes = [];
   const report = async (title, run) => {
     const startMs = performance.now();
@@ -79,18 +88,21 @@ export async function runScenarios({ on, isSelected }, { commands, first, env })
     const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
     console.log(failure ? `FAILED ${title}: ${failure}` : `passed ${title} (${seconds} s)`);
   };
-  for (const [name, { options, scenarios, isSecure }] of Object.entries(DEPLOYMENTS)) {
+  for (const [name, { options, clusterFlags, scenarios, isSecure }] of Object.entries(deployments)) {
     const selected = scenarios.filter(isSelected);
     if ((on !== undefined && on !== name) || selected.length === 0) continue;
-    const server = await start(options);
-    const variables = { ...env, ...serverVariables(server, isSecure) };
+    const server = await (clusterFlags ? startLocalCluster(clusterFlags) : start(options));
+    const variables = { ...env, ...serverVariables(server, isSecure), ...prepare?.(server) };
     for (const scenario of selected) {
       if (scenario === 'first') await report('first program', () => runFirst(first, server, variables));
       else {
-        for (const [label, command] of Object.entries(commands))
-          await report(`${label} ${scenario} on ${name}`, () =>
-            run([...command, scenario], server, variables, console.log),
-          );
+        for (const [label, given] of Object.entries(commands)) {
+          const command = Array.isArray(given) ? [...given, scenario] : given(scenario);
+          if (command !== undefined)
+            await report(`${label} ${scenario} on ${name}`, () =>
+              run(command, server, variables, console.log),
+            );
+        }
       }
     }
     await server.stop();

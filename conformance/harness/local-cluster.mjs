@@ -1,0 +1,27 @@
+// Starts `orrery cluster up` for a suite of `external/`.
+import { launch, makeDataFolder, readyLine } from './program.mjs';
+import { requireProgram } from './requirements.mjs';
+
+const START_MS_MAX = 180_000;
+const KEY = 'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mGGyPMbIZnqyMsEcaGQy67XIw/Jw==';
+
+/** Two regions of two nodes. Resolves with the fields of the ready line, the `key`, and `stop`. */
+export async function startLocalCluster(flags) {
+  requireProgram('patroni', "Debian's etcd-server, postgresql, patroni and python3-etcd");
+  const fixed = ['--json', '--port=0', '--allow-faults', '--regions=West US,North Europe'];
+  const cluster = launch(['cluster', 'up', ...fixed, `--data=${await makeDataFolder()}`, ...flags]);
+  const ready = JSON.parse(await readyLine(cluster, (line) => line.includes('"ready"'), START_MS_MAX));
+  const stop = async () => {
+    cluster.child.kill('SIGINT');
+    await cluster.exited;
+  };
+  // As in `orrery start`, so that the same scenarios get the same answers.
+  const response = await fetch(new URL('account', ready.management), {
+    method: 'PATCH',
+    headers: { 'content-type': 'application/json' },
+    body: '{"rateLimit":false}',
+  });
+  if (response.ok) return { ...ready, key: KEY, stop };
+  await stop();
+  throw new Error(`the cluster keeps its rate limit: ${await response.text()}`);
+}
