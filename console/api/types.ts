@@ -81,7 +81,7 @@ export interface Endpoint {
     mongo?: string;
     gremlin?: string;
     table?: string;
-    cassandra?: { contactPoint: string; localDataCenter: string; username: string };
+    cassandra?: { contactPoint: string; localDataCenter: string; username: string; tls?: true };
   };
 }
 

@@ -7,7 +7,7 @@ import { ask } from '../ui/dialog.tsx';
 import { Button, Card, Empty, Heading, Loaded, Select, Tabs } from '../ui/parts.tsx';
 import { route, setParams, useLoad, useStore } from '../ui/state.ts';
 import { perform } from '../ui/tasks.tsx';
-import { snippetsFor } from './snippets.ts';
+import { snippetsFor, trustLinesFor } from './snippets.ts';
 import { Welcome } from './welcome.tsx';
 
 const KEY_KINDS = {
@@ -63,6 +63,7 @@ export function ConnectPage(props: { topology: Topology; overview: Overview }) {
         {([endpoints, keys]) => (
           <>
             <Snippets endpoints={endpoints} secret={keys.primaryMasterKey} isRevealed={isRevealed} />
+            {endpoints.endpoint && <TrustList endpoint={endpoints.endpoint} />}
             <KeyList keys={keys} isRevealed={isRevealed} />
           </>
         )}
@@ -107,6 +108,24 @@ function Snippets({
         <pre>{masked(snippet.code)}</pre>
       </Card>
     </>
+  );
+}
+
+function TrustList({ endpoint }: { endpoint: string }) {
+  return (
+    <Card title="Trust the certificate">
+      <p>
+        .NET and Java always need it, the others only for HTTPS. On Windows and macOS, .NET, Go and Rust read the
+        system's trust store.
+      </p>
+      {trustLinesFor(endpoint).map(([label, line]) => (
+        <div key={label} class="row">
+          <span class="key-name">{label}</span>
+          <code class="grow">{line}</code>
+          <Copy what={`the ${label} line`} text={line} />
+        </div>
+      ))}
+    </Card>
   );
 }
 

@@ -15,6 +15,7 @@ export function snippetsFor({ endpoint, apis = {} }: Endpoint, key: string): Sni
   const sql = endpoint && `AccountEndpoint=${endpoint};AccountKey=${key};`;
   const mongo = apis.mongo?.replace(/:[^:@]*@/, `:${encodeURIComponent(key)}@`);
   const table = apis.table?.replace(/AccountKey=[^;]*/, `AccountKey=${key}`);
+  const tls = cassandra?.tls ? '\n  sslOptions: {},' : '';
   const snippets: Partial<Snippet>[] = [
     {
       api: 'sql',
@@ -43,7 +44,7 @@ await client.close();`,
 const client = new cassandra.Client({
   contactPoints: [${quote(cassandra?.contactPoint)}],
   localDataCenter: ${quote(cassandra?.localDataCenter)},
-  credentials: { username: ${quote(cassandra?.username)}, password: ${quote(key)} },
+  credentials: { username: ${quote(cassandra?.username)}, password: ${quote(key)} },${tls}
 });
 console.log((await client.execute("SELECT keyspace_name FROM system_schema.keyspaces")).rows);
 await client.shutdown();`,
@@ -73,4 +74,18 @@ await client.upsertEntity({ partitionKey: "eu", rowKey: "1", total: 42 });`,
     },
   ];
   return snippets.filter((snippet): snippet is Snippet => snippet.connection !== undefined);
+}
+
+/** The command that fetches the certificate, and how each language's client trusts it. */
+export function trustLinesFor(endpoint: string): [label: string, line: string][] {
+  const download = `curl ${endpoint.startsWith('https:') ? '--insecure ' : ''}-o ca.pem`;
+  return [
+    ['Download', `${download} ${new URL('_explorer/emulator.pem', endpoint)}`],
+    ['JavaScript', 'NODE_EXTRA_CA_CERTS=ca.pem node app.mjs'],
+    ['.NET', 'SSL_CERT_FILE=ca.pem dotnet run'],
+    ['Java', 'keytool -importcert -cacerts -alias orrery -file ca.pem'],
+    ['Python', 'REQUESTS_CA_BUNDLE=ca.pem SSL_CERT_FILE=ca.pem python app.py'],
+    ['Go', 'SSL_CERT_FILE=ca.pem go run .'],
+    ['Rust', 'SSL_CERT_FILE=ca.pem cargo run'],
+  ];
 }

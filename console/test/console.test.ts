@@ -233,6 +233,8 @@ test('a connection string is copied with its key, and the console survives a key
   await click('Copy the connection string');
   expect(await page.evaluate(() => navigator.clipboard.readText())).toBe(server.connectionString);
   expect(await page.content()).not.toContain(server.key);
+  await click('Copy the Java line');
+  expect(await page.evaluate(() => navigator.clipboard.readText())).toContain('keytool -importcert');
   await inspect(page, 'connect');
   await act('Regenerate the primary key');
   await visit('data', PLANETS);

@@ -1,6 +1,25 @@
 import { type StartOptions, WELL_KNOWN_KEY } from '../config/index.ts';
 import type { RunningServer } from '../server/index.ts';
 
+/** How each language's client trusts the certificate, as in docs/clients.md. */
+function setUpByLanguage({ certificatePath, endpoint }: RunningServer): Record<string, string> {
+  const file = /^[\w@%+=:,./\\-]+$/.test(certificatePath) ? certificatePath : `"${certificatePath}"`;
+  const address = new URL(endpoint);
+  address.protocol = 'https:';
+  // With preferred regions, the Java client refuses an IP address.
+  if (address.hostname === '127.0.0.1') address.hostname = 'localhost';
+  return {
+    JavaScript: `for HTTPS: NODE_EXTRA_CA_CERTS=${file}`,
+    '.NET':
+      `trust it (Linux: SSL_CERT_FILE=${file}), ` +
+      'or append DisableServerCertificateValidation=True; to the SQL line',
+    Java: `keytool -importcert -cacerts -alias orrery -file ${file}, then connect to ${address.href}`,
+    Python: `for HTTPS: REQUESTS_CA_BUNDLE=${file} (asynchronous client: SSL_CERT_FILE)`,
+    Go: `for HTTPS (Linux): SSL_CERT_FILE=${file}`,
+    Rust: `for HTTPS (Linux): SSL_CERT_FILE=${file}`,
+  };
+}
+
 /** The block below the ready line: how to connect, and where things are. */
 export function welcomeLines(server: RunningServer, options: StartOptions): string[] {
   const key = options.key === WELL_KNOWN_KEY ? options.key : '<key>';
@@ -18,9 +37,7 @@ export function welcomeLines(server: RunningServer, options: StartOptions): stri
     Regions: server.regions.map(({ name, endpoint }) => `${name} :${new URL(endpoint).port}`).join(', '),
     Data: `${server.dataPath}${options.data === undefined ? ' (deleted at exit)' : ''}`,
     Certificate: server.certificatePath,
-    '.NET':
-      `trust it (Linux: SSL_CERT_FILE=${server.certificatePath}), ` +
-      'or append DisableServerCertificateValidation=True; to the SQL line',
+    ...setUpByLanguage(server),
   };
   return Object.entries(rows).flatMap(([label, text]) => (text ? [`  ${label.padEnd(12)} ${text}`] : []));
 }
