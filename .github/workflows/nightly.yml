@@ -56,6 +56,26 @@ jobs:
       - run: npm ci
       - run: npm run test:external all -- "$RUNNER_TEMP/data"
 
+  image:
+    name: Images and the action
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4.2.2
+      - uses: actions/setup-node@v4.4.0
+        with:
+          node-version: 22
+      - id: orrery
+        uses: ./
+        with:
+          flags: --port 0
+      - run: curl --fail "${ENDPOINT}ready"
+        env:
+          ENDPOINT: ${{ steps.orrery.outputs.endpoint }}
+      - run: sudo apt-get update -qq && sudo apt-get install -y -qq buildah debootstrap debian-archive-keyring
+      - run: sudo env "PATH=$PATH" npm run test:external image
+      - run: docker build --target emulator . && docker compose up --wait
+
   seeds:
     name: Full simulator seeds
     runs-on: ubuntu-24.04
