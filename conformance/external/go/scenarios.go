@@ -152,7 +152,7 @@ func changes() {
 	for _, feedRange := range must(container.ReadFeedRanges(ctx, nil)) {
 		readers = append(readers, &azcosmos.ChangeFeedOptions{FeedRange: &feedRange, MaxItemCount: 3})
 	}
-	// After a merge the client sends no bounds, so each reader also gets the changes of the other's keys.
+	// After a merge the client sends no bounds, so each reader also gets all changes of the other's keys.
 	read := func() (numbers []int) {
 		for _, reader := range readers {
 			for count := 1; count > 0; {
@@ -171,7 +171,11 @@ func changes() {
 		write(span(first, first+10))
 		ask(change + " " + path)
 		write(span(first+10, first+20))
-		check(read(), span(first, first+20))
+		numbers := read()
+		if change == "merge" {
+			numbers = slices.DeleteFunc(numbers, func(n int) bool { return n < first })
+		}
+		check(numbers, span(first, first+20))
 	}
 }
 
