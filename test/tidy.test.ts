@@ -124,6 +124,9 @@ const BANNED: readonly Ban[] = [
   { text: /\bconsole\.\w+\(/, only: [], use: "the cli's Terminal, or a log function that is passed in" },
 ];
 
+/** A second entry of its API. Regions load it at their start, and the rest of the API at its first use. */
+const MONGO_UPDATES = 'src/api/mongo/update/index.ts';
+
 const FILE_LINES_MAX = 500;
 const TEST_FILE_LINES_MAX = 800;
 const LINE_CHARACTERS_MAX = 110;
@@ -230,7 +233,8 @@ describe('module dependencies', () => {
       file.imports.flatMap(({ target }) => {
         if (target === undefined || !target.startsWith('src/')) return [];
         const isForeign = boundaryOf(file.path) !== boundaryOf(target);
-        const isEntry = target === `src/${boundaryOf(target)}/index.ts`;
+        const isEntry =
+          target === `src/${boundaryOf(target)}/index.ts` || (isForeign && target === MONGO_UPDATES);
         const isOwnEntry = !isForeign && isEntry && !file.path.endsWith('.test.ts');
         // The command line has no index.ts: it is the entry point.
         const isMain = target === 'src/cli/main.ts' && file.path.startsWith('test/');

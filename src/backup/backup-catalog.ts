@@ -13,8 +13,11 @@ import { ByteReader } from '../base/index.ts';
 import type { ClockSkew, HybridTime, Origin } from '../causality/index.ts';
 import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, readBlock } from '../log/index.ts';
 
-/** 2: the first chains may be pruned, and the data may have retry records and merging upserts. */
-export const BACKUP_FORMAT = 2;
+/**
+ * 2: the first chains may be pruned, and the data may have retry records and merging upserts.
+ * 3: the data may have updates for replay.
+ */
+export const BACKUP_FORMAT = 3;
 export const CATALOG = 'catalog';
 
 /** A backup or a restore cannot be done, and trying again will not help. The message is for the operator. */

@@ -12,7 +12,7 @@ import {
   type PartitionReader,
   SpaceReclaimer,
 } from '../partition/index.ts';
-import type { Region } from '../region/index.ts';
+import { INTERPRETERS, type Region } from '../region/index.ts';
 import { CooperativeScheduler, type Runtime } from '../runtime/index.ts';
 import { type Store, StoreFailedError } from '../store/index.ts';
 import { problemReporter } from './cluster-error.ts';
@@ -140,6 +140,7 @@ export class Standby {
       checkpoints,
       store: this.#store,
       clock: new HybridClock(runtime),
+      interpreters: INTERPRETERS,
       fencing: () => account.fencing,
       endsByEntry: () => account.consistency.level === 'Strong',
       mayExpire: () => false,

@@ -1,5 +1,6 @@
 import type { ContainerRecord, ListedRange, PartitionRecord } from '../account/index.ts';
 import type { Partition } from '../partition/index.ts';
+import { DISCARD_CAUSES, type DiscardCause } from '../partition/index.ts';
 import { AccessResources } from './catalog/access-resources.ts';
 import { Containers } from './catalog/containers.ts';
 import { RangeBarrier } from './catalog/range-barrier.ts';
@@ -177,11 +178,16 @@ function createMetering(options: EngineOptions, { news }: SharedParts, items: It
   const runnerFor = (meter: Meter, governor?: Governor): OperationRunner =>
     new OperationRunner({ runtime, directory, deadlines, news, ranges, meter, governor });
   const sizeOf = ({ partitions }: ListedRange) => {
-    const size = { bytes: 0, items: 0 };
+    const size: Record<'bytes' | 'items', number> & Partial<Record<DiscardCause, number>> = {
+      bytes: 0,
+      items: 0,
+    };
     for (const { number } of partitions) {
       const applied = host.get(number)?.applied;
       size.bytes += applied?.itemBytes ?? 0;
       size.items += applied?.itemCount ?? 0;
+      for (const cause of DISCARD_CAUSES)
+        size[cause] = (size[cause] ?? 0) + (host.get(number)?.unsettled.discards[cause] ?? 0);
     }
     return size;
   };

@@ -2,6 +2,7 @@
 
 export { uniqueViolationOf } from '../errors/index.ts';
 export type { RetryKey } from '../partition/index.ts';
+export { DISCARD_CAUSES } from '../partition/index.ts';
 export type { MissingIndexes } from '../sql/index.ts';
 export type { AccessPath } from './catalog/access-resources.ts';
 export { guardDefinitions } from './catalog/definition-guard.ts';

@@ -1,6 +1,14 @@
 /** The item operations on which the Table, MongoDB, Cassandra and Gremlin APIs are built. */
 import type { EarlierOutcome, RetryKey } from '../partition/index.ts';
-import type { Bound, EpkRange, Filter, FilterPath, PartitionKey, PathEdit } from '../resource/index.ts';
+import type {
+  Bound,
+  EpkRange,
+  Filter,
+  FilterPath,
+  PartitionKey,
+  PathEdit,
+  UpdateProgram,
+} from '../resource/index.ts';
 import type { ColumnTable } from '../scan/index.ts';
 import type {
   ContainerPath,
@@ -32,6 +40,11 @@ export interface PutChange extends Write {
   readonly body: Buffer;
   /** The edits that turn the current item into `body`; concurrent edits merge by field. */
   readonly edits?: readonly PathEdit[] | undefined;
+  /**
+   * The operators that made `body`, which other regions can run again. If the item is new, they are those of
+   * an upsert. Under the default conflict resolution policy, they replace `edits` in the merge.
+   */
+  readonly program?: UpdateProgram | undefined;
   /** Seconds, or -1 for never; overrides the `ttl` property. The container needs a `defaultTtl`. */
   readonly ttl?: number | undefined;
   /** Hides the item from SQL queries and from all scans except those in key order. */
@@ -40,8 +53,14 @@ export interface PutChange extends Write {
   readonly isUpdate?: boolean | undefined;
 }
 
+interface DeleteChange extends Write {
+  readonly kind: 'delete';
+  /** The item's time is up. Unlike a delete, this loses to a concurrent write of another region. */
+  readonly isExpiry?: boolean | undefined;
+}
+
 /** What to do with an item. Deleting a missing item does nothing. */
-export type Change = { readonly kind: 'keep' } | ({ readonly kind: 'delete' } & Write) | PutChange;
+export type Change = { readonly kind: 'keep' } | DeleteChange | PutChange;
 
 /** A logical partition. In a container without a partition key, the key is `[undefined]`. */
 export interface PartitionScope extends RequestContext {

@@ -1,20 +1,44 @@
 /** Combines two items that concurrent upserts made for one unique value, each with a generated id. */
-import { assert, cloneJson, doubleOf } from '../base/index.ts';
-import { ANNOTATION, canSetAt, numberAt, type PathEdit, setAt, valueAt } from '../resource/index.ts';
-import { beginCorrection, type Correction } from './correction.ts';
+import { assert, cloneJson, doubleOf, stringifyJson } from '../base/index.ts';
+import {
+  ANNOTATION,
+  canSetAt,
+  type Interpreters,
+  numberAt,
+  type PathEdit,
+  setAt,
+  valueAt,
+} from '../resource/index.ts';
+import { beginCorrection, type Correction, finishCorrection } from './correction.ts';
 import { type PendingSeed, seedOf } from './creation.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import { type ItemState, parseItem, type StoredPut, visiblePut } from './item-state.ts';
 import { joinParts } from './lineage-parts.ts';
+import { absorbSteps } from './replay/corrections.ts';
 
-/** The seed of an item that an upsert found absent by a unique key; undefined once it is collected. */
-export function uniqueSeedOf({ siblings: [best], pending = [] }: ItemState): PendingSeed | undefined {
+/**
+ * For an item that an upsert found absent by a unique key: that key's name, and a body with the values that
+ * the upsert searched for. Undefined once the upsert is collected.
+ */
+export function uniqueUpsertOf(
+  state: ItemState,
+): { readonly uniqueKey: string; readonly body: Uint8Array } | undefined {
+  const { uniqueKey, body } = state.history?.steps[0]?.creation ?? {};
+  if (uniqueKey !== undefined && body !== undefined) return { uniqueKey, body };
+  const seed = uniqueSeedOf(state);
+  if (seed?.uniqueKey === undefined) return undefined;
+  return { uniqueKey: seed.uniqueKey, body: Buffer.from(stringifyJson(seed.value)) };
+}
+
+function uniqueSeedOf({ siblings: [best], pending = [] }: ItemState): PendingSeed | undefined {
   const seed = best?.patch === undefined || best.keeps ? undefined : seedOf(pending, best.patch.base);
   return seed?.uniqueKey === undefined ? undefined : seed;
 }
 
 /** The winner with the loser's increments, and with the fields that only the loser's updates have set. */
-export function absorb(winner: StoredPut, loser: ItemState): Correction {
+export function absorb(winner: StoredPut, loser: ItemState, interpreters: Interpreters): Correction {
+  const replayed = loser.history && absorbSteps(winner, loser.history, interpreters);
+  if (replayed !== undefined) return replayed;
   const [seed, visible] = [uniqueSeedOf(loser), visiblePut(loser)];
   assert(seed !== undefined && visible !== undefined, 'only an upserted item is absorbed');
   const [correction, source] = [beginCorrection(winner), parseItem(visible.body)];
@@ -37,7 +61,7 @@ export function absorb(winner: StoredPut, loser: ItemState): Correction {
       setAt(item, path, cloneJson(value));
     }
   }
-  return correction;
+  return finishCorrection(correction);
 }
 
 type AtPath = Pick<PathEdit, 'path'>;

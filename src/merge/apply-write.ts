@@ -204,7 +204,8 @@ function withdrawnBy(head: WithdrawnHead, dot: Dot): WithdrawnHead {
   return { put: head.put, by: [...head.by, dot].sort(compareDots) };
 }
 
-function stored(put: Put): StoredPut {
+/** @internal */
+export function stored(put: Put): StoredPut {
   const { dot, context, time, incarnation, priority, ttl, body, patch } = put;
   const kept = patch && { base: patch.base, context, merged: undefined };
   const plain: StoredPut =
@@ -220,18 +221,31 @@ function alone(put: StoredPut): StoredPut {
 }
 
 /** What not all writes have. */
-export type PutMarks = Pick<Put, 'keeps' | 'contestsDeletes' | 'isUnindexed' | 'isUpdate'>;
+export type PutMarks = Pick<Put, 'keeps' | 'contestsDeletes' | 'isUnindexed' | 'isUpdate' | 'acquisition'>;
 
-export function isUnmarked({ keeps, contestsDeletes, isUnindexed, isUpdate }: PutMarks): boolean {
-  return keeps !== true && contestsDeletes !== true && isUnindexed !== true && isUpdate !== true;
+export function isUnmarked({
+  keeps,
+  contestsDeletes,
+  isUnindexed,
+  isUpdate,
+  acquisition,
+}: PutMarks): boolean {
+  return (
+    keeps !== true &&
+    contestsDeletes !== true &&
+    isUnindexed !== true &&
+    isUpdate !== true &&
+    acquisition === undefined
+  );
 }
 
 /** The marks alone; those that a write does not have are left out. */
-export function marksOf({ keeps, contestsDeletes, isUnindexed, isUpdate }: PutMarks): PutMarks {
+export function marksOf({ keeps, contestsDeletes, isUnindexed, isUpdate, acquisition }: PutMarks): PutMarks {
   return {
     ...(keeps === true ? { keeps } : {}),
     ...(contestsDeletes === true ? { contestsDeletes } : {}),
     ...(isUnindexed === true ? { isUnindexed } : {}),
     ...(isUpdate === true ? { isUpdate } : {}),
+    ...(acquisition === undefined ? {} : { acquisition }),
   };
 }

@@ -1,21 +1,32 @@
 /** Patches that a region derives from merged writes, without a client. */
-import { doubleOf, type JsonObject } from '../base/index.ts';
+import { doubleOf, type JsonObject, stringifyJson } from '../base/index.ts';
 import { sameDot } from '../causality/index.ts';
-import { type PathEdit, SYSTEM_PROPERTIES, setAt, valueAt } from '../resource/index.ts';
+import { type PathEdit, SYSTEM_PROPERTIES, setAt, type UpdateProgram, valueAt } from '../resource/index.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import { type ItemState, isInLineage, parseItem, type StoredPut, visiblePut } from './item-state.ts';
 import type { Patch } from './operation.ts';
 
 export interface Correction {
-  /** After the edits, and without system properties. */
-  readonly item: JsonObject;
+  /** The corrected item, without system properties. */
+  readonly text: string;
   readonly rid: string;
   readonly self: string;
   readonly edits: PathEdit[];
+  /** In place of edits, for an item with a history. */
+  readonly program?: UpdateProgram;
+  /** The write number of this region's update that the correction takes back. */
+  readonly cancels?: number;
+}
+
+type DraftCorrection = Pick<Correction, 'rid' | 'self' | 'edits'> & { readonly item: JsonObject };
+
+/** @internal */
+export function finishCorrection({ item, ...rest }: DraftCorrection): Correction {
+  return { ...rest, text: stringifyJson(item) };
 }
 
 /** @internal A correction of `put` that changes nothing yet. */
-export function beginCorrection(put: StoredPut): Correction {
+export function beginCorrection(put: StoredPut): DraftCorrection {
   const item = parseItem(put.body);
   const [rid, self] = [String(item._rid), String(item._self)];
   for (const name of SYSTEM_PROPERTIES) delete item[name];
@@ -45,7 +56,7 @@ export function withoutIncrementsOf(
     edits.push({ ...edit, by: shownSum(by), from });
     setAt(item, path, shownSum(exactSum([...termsOf(from), ...by])));
   }
-  return edits.length > 0 ? correction : undefined;
+  return edits.length > 0 ? finishCorrection(correction) : undefined;
 }
 
 function negated(terms: readonly number[]): number[] {

@@ -1,7 +1,7 @@
 /** Writes that a failover at Strong has cancelled: they are kept as conflicts and change no item. */
 import { compareDots, type Dot, type Origin, sameDot } from '../causality/index.ts';
 import type { EpkRange } from '../resource/index.ts';
-import type { ItemState } from './item-state.ts';
+import { type ItemState, registerOf } from './item-state.ts';
 import type { ItemOperation, Loser } from './operation.ts';
 
 /** Cancels the writes of `origin` to the keys in `range` that are numbered `after` + 1 to `until`. */
@@ -37,6 +37,8 @@ export function applyFenced(state: ItemState, operation: ItemOperation, id: stri
       : { incarnation: operation.incarnations[0] ?? 0, body: Buffer.from(JSON.stringify({ id })) };
   const loser: Loser = { dot, time, ...written, isCreate: false, isReferred: true, fenced: kind };
   // A transaction may delete an item and create it again: the last operation stands for both.
-  const others = state.conflicts?.filter((other) => !sameDot(other.dot, dot)) ?? [];
-  return { ...state, conflicts: [...others, loser].sort((a, b) => compareDots(a.dot, b.dot)) };
+  const register = registerOf(state);
+  const others = register.conflicts?.filter((other) => !sameDot(other.dot, dot)) ?? [];
+  const next = { ...register, conflicts: [...others, loser].sort((a, b) => compareDots(a.dot, b.dot)) };
+  return state.history === undefined ? next : { ...state, history: { ...state.history, register: next } };
 }

@@ -1,24 +1,34 @@
 /** The item CRDT: merges operations into the visible item. Pure: no I/O, clock or randomness. */
 
-export { absorb, uniqueSeedOf } from './absorption.ts';
+export { absorb, uniqueUpsertOf } from './absorption.ts';
 export { isUnmarked, marksOf, type PutMarks } from './apply-write.ts';
-export { collect } from './collection.ts';
-export { applyOperation, conflictsOf, losersOf } from './conflict.ts';
 export { type Correction, withoutIncrementsOf } from './correction.ts';
+export { DISCARD_CAUSES, type DiscardCause, type OnDiscard, reportDiscards } from './discards.ts';
 export { exactSum } from './exact-sum.ts';
 export { applyFenced, type Fence, isFenced } from './fence.ts';
 export {
+  applyOperation,
+  collect,
+  conflictsOf,
   decodeItemState,
+  encodeItemState,
+  liveIncarnations,
+  losersOf,
+  recordOperation,
+} from './item.ts';
+export {
+  decodeAcquisition,
   decodeLosers,
   decodePriority,
   decodePutHead,
-  encodeItemState,
+  encodeAcquisition,
   encodeLosers,
   encodePriority,
   encodePutHead,
 } from './item-codec.ts';
 export {
   creationBase,
+  dotsOf,
   EMPTY_ITEM,
   etagOf,
   hasConflictBook,
@@ -27,8 +37,8 @@ export {
   isEmpty,
   isMerged,
   isSettled,
-  liveIncarnations,
   patchBase,
+  registerOf,
   type StoredPut,
   visibleIncarnation,
   visiblePut,
@@ -43,5 +53,12 @@ export type {
   Put,
   Refer,
   Settle,
+  UpdateRole,
 } from './operation.ts';
-export { type Claim, losingClaims } from './unique-claims.ts';
+export { decodeOverwrite, decodeUpdate, encodeOverwrite, encodeUpdate } from './replay/codec.ts';
+export { withoutRepeat } from './replay/corrections.ts';
+export { derive } from './replay/derive.ts';
+export { bytesOfSteps } from './replay/history.ts';
+export { type PlannedWrite, planOverwrite, planUpdate } from './replay/plan.ts';
+export { hashOfValue } from './replay/value-changes.ts';
+export { acquisitionOf, type Claim, losingClaims } from './unique-claims.ts';

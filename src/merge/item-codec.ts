@@ -19,7 +19,7 @@ import {
   type WithdrawnHead,
   writesOf,
 } from './item-state.ts';
-import type { Loser } from './operation.ts';
+import type { Acquisition, Loser } from './operation.ts';
 import { type Counter, inPart, makingParents, type PendingEdit, type PlacedEdit } from './pending-edit.ts';
 
 /**
@@ -44,6 +44,7 @@ const FLAG_CONFLICTS = 4;
 const FLAG_REFERRED = 8;
 const FLAG_BURIED = 16;
 const FLAG_LINEAGES = 32;
+const FLAG_CONTESTED = 64;
 const LOSER_CREATE = 1;
 const LOSER_REFERRED = 2;
 const LOSER_TOMBSTONE = 4;
@@ -77,7 +78,8 @@ export function encodeItemState(
       (hasConflicts ? FLAG_CONFLICTS : 0) |
       (referred.length > 0 ? FLAG_REFERRED : 0) |
       (buried.length > 0 ? FLAG_BURIED : 0) |
-      (hasLineages ? FLAG_LINEAGES : 0),
+      (hasLineages ? FLAG_LINEAGES : 0) |
+      (state.isContested ? FLAG_CONTESTED : 0),
   );
   if (!isSettled) writer.uint(siblings.length).uint(tombstones.length).uint(pending.length);
   for (const [place, sibling] of siblings.entries()) {
@@ -181,7 +183,8 @@ export function decodeItemState(reader: ByteReader, visibleBody?: Uint8Array): I
   const pending: PendingEdit[] = [];
   for (let left = pendingCount; left > 0; left--) pending.push(decodePending(reader));
   const lineages = (flags & FLAG_LINEAGES) === 0 ? undefined : decodeLineages(reader);
-  const state = writesOf({ siblings, tombstones, pending, ...lineages });
+  const writes = writesOf({ siblings, tombstones, pending, ...lineages });
+  const state: ItemState = (flags & FLAG_CONTESTED) === 0 ? writes : { ...writes, isContested: true };
   const booked = (flags & FLAG_CONFLICTS) === 0 ? state : { ...state, ...decodeConflicts(reader) };
   if ((flags & (FLAG_REFERRED | FLAG_BURIED)) === 0) return booked;
   const referred = (flags & FLAG_REFERRED) === 0 ? [] : decodeMarks(reader);
@@ -261,9 +264,14 @@ const PUT_KEEPS = 32;
 const PUT_UNINDEXED = 64;
 const PUT_CONTESTS_DELETES = 128;
 
-/** Flags, origin, n, time, then by flags: priority, time to live + 1, base, context, merged dots. */
+/** The flags have no bit left, so this one, which is above every origin, is added to the origin. */
+const ORIGIN_ACQUISITION = 1024;
+
+/**
+ * Flags, origin, n, time, then by flags: acquisition, priority, time to live + 1, base, context, merged dots.
+ */
 export function encodePutHead(writer: ByteWriter, put: PutHead): void {
-  const { dot, time, priority, ttl, patch } = put;
+  const { dot, time, priority, ttl, patch, acquisition } = put;
   writer.u8(
     (priority === undefined ? 0 : PUT_PRIORITY) |
       (ttl === undefined ? 0 : PUT_TTL) |
@@ -274,8 +282,11 @@ export function encodePutHead(writer: ByteWriter, put: PutHead): void {
       (put.isUnindexed === true ? PUT_UNINDEXED : 0) |
       (put.contestsDeletes === true ? PUT_CONTESTS_DELETES : 0),
   );
-  encodeDot(writer, dot);
-  writer.f64(time);
+  writer
+    .uint(dot.origin | (acquisition ? ORIGIN_ACQUISITION : 0))
+    .uint(dot.n)
+    .f64(time);
+  if (acquisition) encodeAcquisition(writer, acquisition);
   if (priority !== undefined) encodePriority(writer, priority);
   if (ttl !== undefined) writer.uint(ttl + 1);
   if (patch === undefined) return;
@@ -287,19 +298,33 @@ export function encodePutHead(writer: ByteWriter, put: PutHead): void {
 /** @throws RangeError when the bytes end too early. */
 export function decodePutHead(reader: ByteReader): PutHead {
   const flags = reader.u8();
-  const dot = decodeDot(reader);
+  const origin = reader.uint();
+  const dot = { origin: origin & ~ORIGIN_ACQUISITION, n: reader.uint() };
   const time = reader.f64();
+  const acquisition = origin === dot.origin ? undefined : decodeAcquisition(reader);
   const priority = (flags & PUT_PRIORITY) !== 0 ? decodePriority(reader) : undefined;
   const ttl = (flags & PUT_TTL) !== 0 ? reader.uint() - 1 : undefined;
   const patch = (flags & PUT_PATCH) !== 0 ? decodePatch(reader, flags) : undefined;
   const head = { dot, time, priority, ttl, patch };
-  if ((flags & (PUT_KEEPS | PUT_UNINDEXED | PUT_CONTESTS_DELETES)) === 0) return head;
+  if ((flags & (PUT_KEEPS | PUT_UNINDEXED | PUT_CONTESTS_DELETES)) === 0 && !acquisition) return head;
   const marks: PutMarks = {
+    ...(acquisition && { acquisition }),
     ...((flags & PUT_KEEPS) === 0 ? {} : { keeps: true }),
     ...((flags & PUT_UNINDEXED) === 0 ? {} : { isUnindexed: true }),
     ...((flags & PUT_CONTESTS_DELETES) === 0 ? {} : { contestsDeletes: true }),
   };
   return Object.assign(head, marks);
+}
+
+export function encodeAcquisition(writer: ByteWriter, { dot, context, time, isInsert }: Acquisition): void {
+  encodeDot(writer, dot);
+  context.encode(writer);
+  writer.f64(time).u8(isInsert ? 1 : 0);
+}
+
+export function decodeAcquisition(reader: ByteReader): Acquisition {
+  const dot = decodeDot(reader);
+  return { dot, context: VersionVector.decode(reader), time: reader.f64(), isInsert: reader.u8() === 1 };
 }
 
 function decodePatch(reader: ByteReader, flags: number): StoredPatch {
@@ -418,10 +443,12 @@ function decodeDots(reader: ByteReader): Dot[] {
   return dots;
 }
 
-function encodeDot(writer: ByteWriter, { origin, n }: Dot): void {
+/** @internal */
+export function encodeDot(writer: ByteWriter, { origin, n }: Dot): void {
   writer.uint(origin).uint(n);
 }
 
-function decodeDot(reader: ByteReader): Dot {
+/** @internal */
+export function decodeDot(reader: ByteReader): Dot {
   return { origin: reader.uint(), n: reader.uint() };
 }

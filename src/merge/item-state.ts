@@ -32,6 +32,7 @@ import {
 import { includesDeleted, joinParts, seedsSeenBy } from './lineage-parts.ts';
 import type { Incarnation, Loser, Put } from './operation.ts';
 import { applyPending, isSeenBy, type PendingEdit } from './pending-edit.ts';
+import type { UpdateHistory } from './replay/history.ts';
 
 /**
  * The CRDT state of one item: the minimum, from all regions' writes, that determines the visible version.
@@ -73,10 +74,21 @@ export interface ItemState {
   readonly settled?: readonly Settlement[] | undefined;
   /** Conflicts marked for manual resolution, with the operations that marked them; undefined if empty. */
   readonly referred?: readonly Referral[] | undefined;
+  /**
+   * Set while updates are kept for replay. All of the above is then in `history.register`, and `siblings`
+   * holds only the visible version that was derived from the history.
+   */
+  readonly history?: UpdateHistory | undefined;
+  /**
+   * A reader of the all-versions feed may last have received a version that lost, so this region's next
+   * write must not be reported as a difference. The partition sets this; no merge reads or keeps it.
+   */
+  readonly isContested?: true | undefined;
 }
 
 /** An applied put. Its causal context is dropped, since only a patch still needs one. */
-export interface StoredPut extends Omit<Put, 'kind' | 'context' | 'patch' | 'losers'> {
+export interface StoredPut
+  extends Omit<Put, 'kind' | 'context' | 'patch' | 'losers' | 'update' | 'overwrite'> {
   readonly patch?: StoredPatch | undefined;
 }
 
@@ -214,6 +226,16 @@ export function isDeleted({ incarnation }: Pick<Put, 'incarnation'>, { tombstone
   return tombstones.some((mark) => mark.incarnation === incarnation);
 }
 
+/** The writes that a visible version is made of. */
+export function dotsOf({ dot, patch }: StoredPut): readonly Dot[] {
+  return patch?.merged ?? [dot];
+}
+
+/** The item's full writes, tombstones and conflicts. */
+export function registerOf(state: ItemState): ItemState {
+  return state.history?.register ?? state;
+}
+
 /** The incarnation of `visiblePut`, which does not read the bodies. */
 export function visibleIncarnation(state: ItemState): Incarnation | undefined {
   const [best] = state.siblings;
@@ -259,7 +281,7 @@ function mergePatches(state: ItemState): StoredPut {
     shown = { dot: patch.base, context: new VersionVector() };
   }
   applyPending(item, own, shown, compareWinners);
-  const body = mergedBody(item, links, merged, time);
+  const body = mergedBody(stringifyJson(item), links, merged, time);
   const ttl = ownTtl(item);
   const put = { dot, time, incarnation, priority, ttl, body, patch: { ...patch, merged } };
   return best.isUnindexed === true ? { ...put, isUnindexed: true } : put;
@@ -277,7 +299,7 @@ export function joinCells({ siblings }: ItemState): StoredPut {
   const { _rid: rid, _self: self } = items[0] as JsonObject;
   const row = items.map(decodeRow).reduce(joinRows);
   const merged = siblings.map((one) => one.dot).sort(compareDots);
-  const body = mergedBody(encodeRow(row), { rid, self }, merged, time);
+  const body = mergedBody(stringifyJson(encodeRow(row)), { rid, self }, merged, time);
   const { ttl, isUnindexed } = retentionOf(row, Math.floor(unixMs(time) / 1000));
   const put = {
     dot,
@@ -291,13 +313,14 @@ export function joinCells({ siblings }: ItemState): StoredPut {
   return isUnindexed ? { ...put, isUnindexed } : put;
 }
 
-function mergedBody(
-  item: JsonObject,
+/** @internal The body of a version that no single write made. `itemText` has no system properties. */
+export function mergedBody(
+  itemText: string,
   { rid, self }: { rid: unknown; self: unknown },
   merged: readonly Dot[],
   time: number,
 ): Buffer {
-  const text = Buffer.from(stringifyJson(item));
+  const text = Buffer.from(itemText);
   const system = {
     rid: String(rid),
     self: String(self),
@@ -373,13 +396,14 @@ function hasGatheredTooMuch({ withdrawn = [], contested = [] }: ItemState): bool
 /** Whether nothing but the visible put needs to be remembered: the state of nearly every item. */
 export function isSettled(state: ItemState): boolean {
   const { siblings, tombstones } = state;
-  if (hasConflictBook(state) || hasPatchBook(state)) return false;
+  if (hasConflictBook(state) || hasPatchBook(state) || state.history || state.isContested) return false;
   return siblings.length === 1 && tombstones.length === 0 && siblings[0]?.patch?.context === undefined;
 }
 
 /** Whether nothing at all needs to be remembered. */
 export function isEmpty(state: ItemState): boolean {
   const { siblings, tombstones } = state;
+  if (state.history !== undefined) return false;
   return siblings.length === 0 && tombstones.length === 0 && !hasConflictBook(state) && !hasPatchBook(state);
 }
 
@@ -395,6 +419,7 @@ function hasPatchBook({ pending, wholes, withdrawn, contested }: ItemState): boo
 
 /** Whether something waits for all regions to have it, or for somebody to decide; see `collect`. */
 export function isCollectible(state: ItemState): boolean {
+  if (state.history !== undefined) return !state.history.isAtRest || isCollectible(state.history.register);
   const { siblings, tombstones, pending, conflicts, buried, settled, referred } = state;
   if (siblings.length > 1 || tombstones.length > 0) return true;
   if (conflicts !== undefined || buried !== undefined || settled !== undefined) return true;

@@ -1,5 +1,5 @@
 import type { Dot, HybridTime, VersionVector } from '../causality/index.ts';
-import type { PathEdit } from '../resource/index.ts';
+import type { PathEdit, UpdateProgram } from '../resource/index.ts';
 
 /**
  * Identifies one life of an item, uniquely within its partition set: a create assigns a new number, a replace
@@ -28,8 +28,12 @@ export interface Put extends Operation {
   readonly priority: number | undefined;
   /** The item's own time to live in seconds, -1 for never; undefined when it has none. */
   readonly ttl?: number | undefined;
-  /** Set for a partial update; undefined for a full write. */
+  /** Set for an update that regions merge by path. A full write has neither this nor `update`. */
   readonly patch?: Patch | undefined;
+  /** Set for an update that regions merge by replay. */
+  readonly update?: Update | undefined;
+  /** Set for a full write whose origin still kept updates of the item for replay. */
+  readonly overwrite?: Overwrite | undefined;
   /** Keep this write as a conflict if it loses: its container has no automatic resolution rule. */
   readonly keeps?: true | undefined;
   /** Keep this write as a conflict if it loses to a concurrent delete, so that resolution can restore it. */
@@ -38,10 +42,21 @@ export interface Put extends Operation {
   readonly isUnindexed?: true | undefined;
   /** A full write that change streams report as an update. Only the log keeps it; no merge reads it. */
   readonly isUpdate?: true | undefined;
+  /** Set where the container has unique keys and replays updates. */
+  readonly acquisition?: Acquisition | undefined;
   /** The losers that the origin had seen and that this write supersedes; see conflict.ts. */
   readonly losers?: readonly Loser[] | undefined;
   /** The complete item as JSON text, as visible at the origin after the write. */
   readonly body: Uint8Array;
+}
+
+/** The write that gave an item its present unique values. Later writes that keep the values copy this. */
+export interface Acquisition {
+  readonly dot: Dot;
+  readonly context: VersionVector;
+  /** Later than that of the item's acquisition before. */
+  readonly time: HybridTime;
+  readonly isInsert: boolean;
 }
 
 /** A write that lost to a concurrent write and is kept for conflict resolution. */
@@ -66,6 +81,50 @@ export interface Patch {
   readonly base: Dot;
   /** In the order in which they were applied. */
   readonly edits: readonly PathEdit[];
+}
+
+/** What other regions need to run an update again; see replay/history.ts. */
+export interface Update {
+  readonly program: UpdateProgram;
+  /** Orders the item's updates: the write's time, or more if the origin had seen a later time on the item. */
+  readonly turn: HybridTime;
+  /** For each path of each instruction, the hash of the value that the origin found. Empty if unknown. */
+  readonly foundHashes: readonly number[];
+  /** The paths that change streams report. Only the log keeps them. */
+  readonly assigned: readonly (readonly string[])[];
+  readonly role: UpdateRole;
+}
+
+export type UpdateRole =
+  | { readonly kind: 'plain' }
+  /** An upsert that found no item. `uniqueKey` names the key that it searched by, if it generated the id. */
+  | { readonly kind: 'creation'; readonly uniqueKey: string | undefined }
+  /** Joins the run that its origin began with its write number `first`, which may be this write. */
+  | { readonly kind: 'run'; readonly first: number }
+  /** Closes the runs that it has seen. Replay can start from its body. */
+  | { readonly kind: 'checkpoint' }
+  /** Takes back an earlier update of its origin. */
+  | { readonly kind: 'cancellation'; readonly target: number };
+
+/** What a full write says about the updates that its origin kept, so that others can apply on top of it. */
+export interface Overwrite {
+  /** What this write and the unstable full writes before it changed. Undefined for a create. */
+  readonly changes: readonly PathChange[] | undefined;
+  /** What the origin had of each run, which the body includes. */
+  readonly runs: readonly RunPrefix[];
+  /** The origin kept too many updates, and all regions drop those that it had seen. */
+  readonly isCompaction: boolean;
+}
+
+export interface PathChange {
+  readonly path: readonly string[];
+  readonly by: Dot;
+}
+
+export interface RunPrefix {
+  readonly first: Dot;
+  /** The sum so far of each instruction; empty text for those that do not add. */
+  readonly amounts: readonly string[];
 }
 
 /** Deletes the incarnations that its origin had observed. */
@@ -96,6 +155,8 @@ export interface Refer extends Operation {
  */
 export interface Expiry extends Operation {
   readonly kind: 'expire';
+  /** Regions keep the item until the expiry is stable, because replay may need it for a concurrent update. */
+  readonly isRevocable?: true | undefined;
   /** See `Put.losers`. */
   readonly losers?: readonly Loser[] | undefined;
 }

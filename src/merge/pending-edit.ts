@@ -20,6 +20,7 @@ import {
   canSetAt,
   hasSeed,
   isAtOrAbove,
+  isSamePath,
   type PathEdit,
   removeAt,
   setAt,
@@ -335,10 +336,6 @@ type EditPath = Pick<Counter, 'path' | 'part'>;
 export function comparePlaces(a: EditPath, b: EditPath): number {
   const [one, other] = [JSON.stringify(a.path), JSON.stringify(b.path)];
   return one < other ? -1 : one === other ? (a.part ?? 0) - (b.part ?? 0) : 1;
-}
-
-function isSamePath(a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && isAtOrAbove(a, b);
 }
 
 /**

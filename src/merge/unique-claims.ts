@@ -5,19 +5,21 @@
  * would diverge: B loses to C on one key, A lost to B on another; whoever hears of C last must bring A back.
  * So nobody's claim is forgotten, and the verdict is a function of the set of claims.
  */
+import { compareDots, VersionVector } from '../causality/index.ts';
 import { compareWinners, type StoredPut } from './item-state.ts';
+import type { Acquisition, Put } from './operation.ts';
 
 /** An item that would be shown if it were alone. */
 export interface Claim {
   /** Names the item. */
   readonly key: string;
-  readonly put: Pick<StoredPut, 'priority' | 'time' | 'dot'>;
+  readonly put: Pick<StoredPut, 'priority' | 'time' | 'dot' | 'acquisition'>;
   /** The unique values that it has: no two items that are shown share one. */
   readonly values: readonly string[];
 }
 
 /**
- * The keys of those claims that have to give way: the strongest claim stands (see `compareWinners`), then
+ * The keys of those claims that have to give way: the strongest claim stands (see `rankOf`), then
  * each next one that shares no value with one that stands. Every loser shares a value with a stronger claim
  * that stands. What shares no value with others, directly or through others, has no part in their verdict.
  */
@@ -25,11 +27,51 @@ export function losingClaims(claims: readonly Claim[]): ReadonlySet<string> {
   const losing = new Set<string>();
   if (claims.length < 2) return losing;
   const taken = new Set<string>();
-  for (const { key, values } of [...claims].sort((a, b) => compareClaims(b, a))) {
+  const byValue = new Map<string, Claim[]>();
+  for (const claim of claims)
+    for (const value of claim.values) byValue.set(value, [...(byValue.get(value) ?? []), claim]);
+  const ranked = claims.map((claim) => ({ ...claim, rank: rankOf(claim, byValue) }));
+  for (const { key, values } of ranked.sort((a, b) => b.rank - a.rank || compareClaims(b, a))) {
     if (values.some((value) => taken.has(value))) losing.add(key);
     else for (const value of values) taken.add(value);
   }
   return losing;
+}
+
+const RANKS = { insert: 0, update: 1, holder: 2 } as const;
+
+/**
+ * An unchanged holder beats an update, which beats an insert. An item is such a holder if a rival had seen it
+ * get its values. Items without an acquisition all rank as inserts, so `compareWinners` alone decides among
+ * them.
+ */
+function rankOf(claim: Claim, byValue: ReadonlyMap<string, readonly Claim[]>): number {
+  const { dot, isInsert } = claim.put.acquisition ?? { dot: claim.put.dot, isInsert: true };
+  const hasSeenIt = (rival: Claim) => rival.put.acquisition?.context.covers(dot) === true;
+  if (claim.values.some((value) => byValue.get(value)?.some(hasSeenIt))) return RANKS.holder;
+  return isInsert ? RANKS.insert : RANKS.update;
+}
+
+/** The acquisition of a new write. `shown` is the version that it replaces. */
+export function acquisitionOf(
+  { dot, context, time }: Pick<Put, 'dot' | 'context' | 'time'>,
+  shown: StoredPut | undefined,
+  keepsValues: boolean,
+): Acquisition {
+  if (shown === undefined) return { dot, context, time, isInsert: true };
+  if (!keepsValues)
+    return { dot, context, time: Math.max(time, (shown.acquisition?.time ?? 0) + 1), isInsert: false };
+  return shown.acquisition ?? { dot: shown.dot, context: new VersionVector(), time: 0, isInsert: true };
+}
+
+/** @internal The acquisition of a version that these writes make together. */
+export function latestAcquisition(writes: readonly Pick<Put, 'acquisition'>[]): Acquisition | undefined {
+  let latest: Acquisition | undefined;
+  for (const { acquisition: one } of writes) {
+    const order = one && latest && (one.time - latest.time || compareDots(one.dot, latest.dot));
+    if (latest === undefined || (order ?? 0) > 0) latest = one;
+  }
+  return latest;
 }
 
 /** Writes of one transaction have one dot, so their items' names decide between them. */

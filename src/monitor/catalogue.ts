@@ -18,6 +18,7 @@ export interface MetricDefinition {
 const RESOURCE = ['DatabaseName', 'CollectionName'];
 const REQUEST = ['Region', ...RESOURCE, 'OperationType', 'StatusCode'];
 const RANGE = ['Region', ...RESOURCE, 'PartitionKeyRangeId'];
+const DISCARD = ['Region', ...RESOURCE, 'Cause'];
 const KIND = ['Region', 'OperationKind'];
 const PAIR = ['SourceRegion', 'TargetRegion'];
 
@@ -40,6 +41,7 @@ export const METRICS = {
   ReplicationLag: metric('gauge', 'MilliSeconds', PAIR, 'Least age of the oldest unreplicated write.'),
   RegionUp: metric('ratio', 'Percent', ['Region'], 'Health checks that the region answered.'),
   RegionFailover: metric('events', 'Count', [], 'Changes of the first region.'),
+  DiscardedWrites: metric('events', 'Count', DISCARD, 'Acknowledged writes that lost to other writes.'),
   TotalRequests: metric('events', 'Count', REQUEST, 'Operations on items.'),
   TotalRequestUnits: metric('events', 'Count', REQUEST, 'Request units consumed.'),
   ThrottledRequests: metric('events', 'Count', ['Region', ...RESOURCE], 'Operations refused with 429.'),

@@ -3,6 +3,7 @@ import { type AccountState, rangesOf, servingRegions, userContainers } from '../
 import type { HistogramSnapshot } from '../base/index.ts';
 import {
   type ContainerConsumption,
+  DISCARD_CAUSES,
   isReadOperation,
   type OperationCounts,
   type RegionUsage,
@@ -161,15 +162,22 @@ export class Sampler {
       this.#add('TotalRequestUnits', labels, summaryOf(charge - (old?.charge ?? 0), added));
       if (status === 429) this.#add('ThrottledRequests', place, summaryOf(added, added));
     }
+    const rangesBefore = new Map(before?.ranges.map((range) => [range.id, range]));
+    for (const range of now.ranges) {
+      const old = rangesBefore.get(range.id);
+      for (const cause of DISCARD_CAUSES) {
+        const added = (range[cause] ?? 0) - (old?.[cause] ?? 0);
+        this.#add('DiscardedWrites', [...place, cause], summaryOf(added, added));
+      }
+    }
     const owner = this.#withOffer.has(record.rid) ? record.rid : record.databaseRid;
-    const throttledBefore = new Map(before?.ranges.map(({ id, throttled }) => [id, throttled]));
     for (const { id, provisioned, peak, throttled, bytes, items } of now.ranges) {
       const labels = [...place, id];
       const utilization = Math.min(1, peak / provisioned);
       this.#utilization.set(owner, Math.max(utilization, this.#utilization.get(owner) ?? 0));
       this.#add('NormalizedRUConsumption', labels, summaryOf(100 * utilization));
       this.#add('MaxRUsPerSecond', labels, summaryOf(peak));
-      const added = throttled - (throttledBefore.get(id) ?? 0);
+      const added = throttled - (rangesBefore.get(id)?.throttled ?? 0);
       this.#add('PartitionThrottledRequests', labels, summaryOf(added, added));
       this.#add('DataUsage', labels, summaryOf(bytes));
       this.#add('DocumentCount', labels, summaryOf(items));

@@ -26,6 +26,7 @@ import type { UniqueKeyChanges } from './unique/key-changes.ts';
 import type { AppliedPosition } from './write/applied-position.ts';
 import type { Delivery } from './write/delivery.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
+import type { ReplayRules } from './write/put-operation.ts';
 import type { RetryTable } from './write/retry-table.ts';
 import type { Rollback } from './write/rollback.ts';
 import type { CommitPoint, ItemDraft, Transaction, TransactionHost } from './write/transaction.ts';
@@ -107,6 +108,13 @@ export interface PartitionWriter extends PartitionReader, Pick<TransactionHost, 
 export interface FlushablePartition extends PartitionReader, Pick<PartitionWriter, 'begin' | 'expire'> {
   readonly dirty: PartitionReader['dirty'] & Pick<DirtyItems, 'feed'>;
   readonly horizon: CollectionHorizon;
+  readonly replay: ReplayRules;
+  /**
+   * Logs a notice for some of the items that a unique key has hidden or revealed. Undefined if there are
+   * none.
+   * @throws DatabaseError if this region may not write now.
+   */
+  reportVisibility(): Promise<void> | undefined;
   /** The store is now at `position`; `flushedItem` follows for each item of the batch. */
   flushedUpTo(position: Position): void;
   /** The store now holds `item` as it was given. */

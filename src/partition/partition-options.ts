@@ -2,7 +2,7 @@ import type { HybridClock, Origin } from '../causality/index.ts';
 import type { Indexer } from '../index/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import type { Fence } from '../merge/index.ts';
-import type { UniqueKeys } from '../resource/index.ts';
+import type { Interpreters, UniqueKeys } from '../resource/index.ts';
 import type { Store } from '../store/index.ts';
 import type { PartitionCache } from './cache/item-cache.ts';
 import type { PartitionHistory } from './checkpoint/partition-history.ts';
@@ -35,6 +35,10 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly indexer: Indexer;
   /** Of the container; undefined when it has none. */
   readonly uniqueKeys: UniqueKeys | undefined;
+  /** The languages of updates beside that of patches. */
+  readonly interpreters: Interpreters;
+  /** See PartitionRules. */
+  readonly replaysUpdates: () => boolean;
   readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory'>;
   /** Called for each change of an item: the bytes of its body, and what it was before. */
   readonly onDirty: (partition: FlushablePartition, bytes: number, kind: DirtyKind) => void;

@@ -42,7 +42,14 @@ import type { Delivery } from './write/delivery.ts';
 import { DurableLog, interruptedAppend } from './write/durable-log.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import { KeyWatches } from './write/key-watches.ts';
-import { draftedChanges, type EntryStamp, expiryChanges, intendedOperation } from './write/put-operation.ts';
+import {
+  draftedChanges,
+  type EntryStamp,
+  expiryChanges,
+  intendedOperation,
+  noticeChanges,
+  type ReplayRules,
+} from './write/put-operation.ts';
 import { receive } from './write/receive.ts';
 import { RetryTable } from './write/retry-table.ts';
 import { Rollback } from './write/rollback.ts';
@@ -75,6 +82,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   readonly modelKeys: UniqueKeyChanges;
   readonly due: DueItems;
   readonly retries: RetryTable;
+  readonly replay: ReplayRules;
   /** Whether entries say what they replaced. */
   keepsHistory = false;
   #ended: DatabaseError | undefined;
@@ -98,14 +106,13 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       ...options,
       applied: this.#applied,
       fences: () => this.rollback.fences,
+      keepsHistory: () => this.keepsHistory,
       onReplaced: (key, old, now, isNew) => this.#noteChange(key, old, now, isNew),
     });
     this.modelKeys = new UniqueKeyChanges(this, this.#items, options);
-    this.retries = new RetryTable({
-      ...options,
-      fences: () => this.rollback.fences,
-      isStable: (dot) => this.horizon.heard?.vector.covers(dot) === true,
-    });
+    const isStable: ReplayRules['isStable'] = (dot) => this.horizon.heard?.vector.covers(dot) === true;
+    this.retries = new RetryTable({ ...options, fences: () => this.rollback.fences, isStable });
+    this.replay = { interpreters: options.interpreters, isOn: options.replaysUpdates, isStable };
     this.#durable = new DurableLog(this.#flushed);
     this.vector = this.#durable.vector;
     this.positions = this.#durable.positions;
@@ -301,7 +308,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     const { origin, n, time, partition } = this.commitPoint().stamp;
     const incarnation = this.shown(before)?.incarnation ?? this.takeNumber();
     const stamp = { origin, n, time, partition, incarnation };
-    return intendedOperation(this.#head(stamp), { before, intent }, stamp);
+    return intendedOperation(this.#head(stamp), { before, intent }, stamp, this.replay);
   }
 
   #head({ origin, n, time }: CommitPoint['stamp']): EntryStamp {
@@ -309,10 +316,19 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   }
 
   expire(keys: readonly ItemKey[]): Promise<void> | undefined {
-    const { lsn, stamp } = this.commitPoint();
+    const { stamp } = this.commitPoint();
     const ended = new Set(keys);
     if (this.unique !== undefined) endSuppressedBy(keys, this.unique, this, ended);
-    const changes = expiryChanges(this.#head(stamp), ended, this);
+    return this.#commitChanges(expiryChanges(this.#head(stamp), ended, this));
+  }
+
+  reportVisibility(): Promise<void> | undefined {
+    const keys = this.#items.takeUnreported(() => this.#admit());
+    return keys && this.#commitChanges(noticeChanges(this.#head(this.commitPoint().stamp), keys));
+  }
+
+  #commitChanges(changes: readonly Change[]): Promise<void> | undefined {
+    const { lsn } = this.#applied;
     const entry = encodeEntry(recorded(changes, this));
     if (entry.length > ENTRY_BYTES_MAX) return undefined;
     this.#applyEntry({ changes });
@@ -329,7 +345,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
 
   commitEntries(entries: readonly Delivery[]): Promise<void> {
     const expectedTail = this.#applied.lsn;
-    for (const entry of entries) this.#applyEntry(entry);
+    this.#items.inBatch(entries, (entry) => this.#applyEntry(entry));
     const encoded = entries.map(({ bytes }) => bytes);
     return this.#append(expectedTail, encoded, undefined);
   }
@@ -458,7 +474,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       const entries = await this.history.log.read(this.#applied.lsn + 1, chunkBytes);
       while (this.rollback.isDue) await this.rollback.run();
       if (this.isEnded) break;
-      for (const bytes of entries) this.#applyEntry(decodeEntry(bytes));
+      this.#items.inBatch(entries, (bytes) => this.#applyEntry(decodeEntry(bytes)));
       this.#durable.reach(this.#applied.lsn);
       await pause();
     }

@@ -7,7 +7,7 @@ export { holdsPart } from './joint-parts.ts';
 export { LocalRegion, type LocalRegionOptions } from './local-region.ts';
 export type { CopyRequest, CopyResponse } from './moves/partition-copy.ts';
 export type { MoveLinks } from './moves/shard-moves.ts';
-export { API_LOADERS } from './protocols.ts';
+export { API_LOADERS, INTERPRETERS } from './protocols.ts';
 export { openRegion } from './region.ts';
 export { type ApiAddressOf, RegionApis, UNAVAILABLE } from './region-apis.ts';
 export { damageReport, openUndamaged, RegionDamagedError, regionDamage } from './region-damage.ts';

@@ -27,6 +27,7 @@ export function partitionStatuses(
         siblings,
         tombstones,
         conflicts,
+        discarded: { ...partition.unsettled.discards },
         lag: Object.fromEntries(replication?.lag(partition.number) ?? []),
         lease,
       };

@@ -45,6 +45,7 @@ import { partitionsOfPart } from './joint-parts.ts';
 import { partitionStatuses } from './partition-status.ts';
 import { PeerExposure } from './peer-exposure.ts';
 import { isWriting, owesDecisions } from './pending-work.ts';
+import { INTERPRETERS } from './protocols.ts';
 import { RegionClock } from './region-clock.ts';
 import type {
   NodeMetrics,
@@ -176,6 +177,7 @@ class RegionNode implements Region {
       log,
       store,
       clock: this.#hybridClock,
+      interpreters: INTERPRETERS,
       expiryMs: () => this.#clock.peers.earliestMs(),
       endsByEntry: () => directory.state.consistency.level === 'Strong',
       mayExpire: () => this.#clock.peers.isConfirmed || directory.state.regions.length === 1,

@@ -39,6 +39,11 @@ export function timeOfEtag(quoted: string): number {
   return Number.parseInt(quoted.slice(20, 24) + quoted.slice(25, 37), 16);
 }
 
+/** For a version that several writes made together: 32 bits of a hash of its text. */
+export function hashOfEtag(quoted: string): number {
+  return Number.parseInt(quoted.slice(1, 9), 16);
+}
+
 /** The origin of the write that has this etag; 0 where patches were merged. */
 export function originOfEtag(quoted: string): number {
   return Number.parseInt(quoted.slice(15, 19), 16) & 0x7ff;

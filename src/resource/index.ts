@@ -44,7 +44,7 @@ export {
   pointRange,
   rangesNeeded,
 } from './effective-key.ts';
-export { formatEtag, originOfEtag, timeOfEtag } from './etag.ts';
+export { formatEtag, hashOfEtag, originOfEtag, timeOfEtag } from './etag.ts';
 export {
   ANY_ELEMENT,
   type Bound,
@@ -98,6 +98,7 @@ export {
   splitPath,
 } from './partition-key.ts';
 export { KEYLESS_BODY, parsePartitionKeyDefinition } from './partition-key-definition.ts';
+export { openPatchWorkspace, programOfMerge, programOfPatch } from './patch-program.ts';
 export {
   appendEdit,
   assignedPaths,
@@ -171,3 +172,17 @@ export type {
   Throughput,
 } from './types.ts';
 export { roundedUniqueText, shortText, type UniqueKeys, uniqueKeysOf, uniqueTexts } from './unique-keys.ts';
+export {
+  addAmounts,
+  decodeProgram,
+  type Effect,
+  encodeProgram,
+  type Instruction,
+  type Interpreters,
+  isAmount,
+  isSamePath,
+  type Language,
+  negateAmount,
+  type UpdateProgram,
+  type Workspace,
+} from './update-program.ts';

@@ -141,40 +141,33 @@ export function applyPatch(
 }
 
 function applyOne(item: JsonObject, operation: PatchOperation, edits: PathEdit[]): void {
-  const { op, path } = operation;
-  // A copy, since later operations change what is inside, and a patch may be decided more than once.
-  const value = cloneJson(operation.value ?? null);
-  switch (op) {
-    case 'add':
-    case 'set':
-      put(item, path, value, op === 'add');
-      appendEdit(edits, editOf(item, path));
-      return;
-    case 'replace':
-      if (get(item, path) === undefined) throw missing(path);
-      put(item, path, value, false);
-      appendEdit(edits, editOf(item, path));
-      return;
-    case 'remove':
-      remove(item, path);
-      appendEdit(edits, editOf(item, path));
-      return;
-    case 'incr': {
-      const operands = increment(item, path, value);
-      const array = arrayAround(item, path);
-      appendEdit(edits, array === undefined ? { kind: 'increment', path, ...operands } : editOf(item, array));
-      return;
-    }
-    case 'move': {
-      const from = operation.from ?? [];
-      const moved = get(item, from);
-      if (moved === undefined) throw missing(from);
-      remove(item, from);
-      appendEdit(edits, editOf(item, from));
-      put(item, path, moved, true);
-      appendEdit(edits, editOf(item, path));
-    }
+  const { op, path, from = [] } = operation;
+  if (op === 'incr') {
+    const operands = increment(item, path, operation.value ?? null);
+    const array = arrayAround(item, path);
+    appendEdit(edits, array === undefined ? { kind: 'increment', path, ...operands } : editOf(item, array));
+    return;
   }
+  if (op === 'move') {
+    const moved = remove(item, from);
+    appendEdit(edits, editOf(item, from));
+    put(item, path, moved, true);
+  } else applyInPlace(item, operation);
+  appendEdit(edits, editOf(item, path));
+}
+
+/** Functions that take back the changes made so far, when they are called from last to first. */
+export type UndoLog = (() => void)[];
+
+/** Changes `item` itself. @throws DatabaseError `BadRequest` when the operation does not fit the item. */
+export function applyInPlace(item: JsonObject, operation: PatchOperation, undo?: UndoLog): void {
+  const { op, path, from = [], value = null } = operation;
+  if (op === 'replace' && get(item, path) === undefined) throw missing(path);
+  if (op === 'incr') increment(item, path, value, undo);
+  else if (op === 'remove') remove(item, path, undo);
+  else if (op === 'move') put(item, path, remove(item, from, undo), true, undo);
+  // A copy, since later operations change what is inside, and a patch may be applied more than once.
+  else put(item, path, cloneJson(value), op === 'add', undo);
 }
 
 /** What brings about the state that `path` is in now, in an item where it was different. */
@@ -188,7 +181,7 @@ function editOf(item: JsonObject, path: readonly string[]): PathEdit {
 }
 
 /** The outermost array that a path leads into: elements have no names that would mean the same elsewhere. */
-function arrayAround(item: JsonObject, path: readonly string[]): readonly string[] | undefined {
+export function arrayAround(item: JsonObject, path: readonly string[]): readonly string[] | undefined {
   let value: Json | undefined = item;
   for (const [place, segment] of path.entries()) {
     if (Array.isArray(value)) return path.slice(0, place);
@@ -204,7 +197,12 @@ function operandOf(value: Json): Json | undefined {
 }
 
 /** Returns the operands. Integers of up to 20 digits add exactly. */
-function increment(item: JsonObject, path: readonly string[], amount: Json): { by: Json; from: Json } {
+function increment(
+  item: JsonObject,
+  path: readonly string[],
+  amount: Json,
+  undo?: UndoLog,
+): { by: Json; from: Json } {
   const current = get(item, path);
   const [by, from] = [operandOf(amount), current === undefined ? 0 : operandOf(current)];
   if (by === undefined || from === undefined) {
@@ -217,7 +215,7 @@ function increment(item: JsonObject, path: readonly string[], amount: Json): { b
   const sum = Number(doubleOf(from)) + Number(doubleOf(by)) + 0;
   if (!Number.isFinite(sum)) throw new DatabaseError('BadRequest', 'The incremented value is out of range.');
   const [a, b] = [integerOf(from), integerOf(by)];
-  put(item, path, a === undefined || b === undefined ? sum : fromInteger(a + b), false);
+  put(item, path, a === undefined || b === undefined ? sum : fromInteger(a + b), false, undo);
   return { by, from };
 }
 
@@ -237,30 +235,43 @@ function parentOf(item: JsonObject, path: readonly string[]): Json[] | JsonObjec
   throw missing(path);
 }
 
-function put(item: JsonObject, path: readonly string[], value: Json, inserts: boolean): void {
+function put(item: JsonObject, path: readonly string[], value: Json, inserts: boolean, undo?: UndoLog): void {
   const parent = parentOf(item, path);
   const leaf = path.at(-1) ?? '';
   if (!Array.isArray(parent)) {
+    const old = Object.hasOwn(parent, leaf) ? parent[leaf] : undefined;
+    undo?.push(() => (old === undefined ? delete parent[leaf] : defineMember(parent, leaf, old)));
     defineMember(parent, leaf, value);
     return;
   }
   const index = leaf === '-' ? parent.length : arrayIndex(leaf, parent.length);
   if (index === undefined) throw missing(path);
-  if (inserts || index === parent.length) parent.splice(index, 0, value);
-  else parent[index] = value;
+  const replaced = parent.splice(index, inserts ? 0 : 1, value);
+  undo?.push(() => parent.splice(index, 1, ...replaced));
 }
 
-function remove(item: JsonObject, path: readonly string[]): void {
-  const parent = parentOf(item, path);
+/** Returns the removed value. */
+function remove(item: JsonObject, path: readonly string[], undo?: UndoLog): Json {
+  const [parent, old] = [parentOf(item, path), get(item, path)];
   const leaf = path.at(-1) ?? '';
+  if (old === undefined) throw missing(path);
   if (Array.isArray(parent)) {
-    const index = arrayIndex(leaf, parent.length - 1);
-    if (index === undefined) throw missing(path);
-    parent.splice(index, 1);
+    parent.splice(Number(leaf), 1);
+    undo?.push(() => parent.splice(Number(leaf), 0, old));
   } else {
-    if (!Object.hasOwn(parent, leaf)) throw missing(path);
+    undo?.push(restoreMembers(parent));
     delete parent[leaf];
   }
+  return old;
+}
+
+/** A function that gives the object its present members again, in their present order. */
+function restoreMembers(object: JsonObject): () => void {
+  const members = Object.entries(object);
+  return () => {
+    for (const name of Object.keys(object)) delete object[name];
+    for (const [name, value] of members) defineMember(object, name, value);
+  };
 }
 
 function arrayIndex(segment: string, max: number): number | undefined {

@@ -141,6 +141,8 @@ export interface PartitionStatus {
   readonly siblings: number;
   readonly tombstones: number;
   readonly conflicts: number;
+  /** By cause, the acknowledged writes that have lost since the range was opened. Older nodes omit it. */
+  readonly discarded?: Readonly<Record<string, number>>;
   /** The read lease: whether, and for how long, the region may serve reads locally at the account's level. */
   readonly lease: { readonly held: boolean; readonly expiresInMs: number };
   /**

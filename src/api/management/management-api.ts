@@ -363,6 +363,7 @@ function replicationRow(
     siblings,
     tombstones,
     conflicts,
+    discarded: { ...partition.discarded },
     lag: partition.lag as unknown as JsonObject,
     lease: { ...partition.lease },
   };

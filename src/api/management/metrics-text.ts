@@ -1,8 +1,8 @@
 /** What the regions count, in the text format that Prometheus scrapes. */
 
 import type { HistogramSnapshot } from '../../base/index.ts';
-import { isReadOperation } from '../../engine/index.ts';
-import { aggregate, METRICS, type MetricName, type Monitor } from '../../monitor/index.ts';
+import { DISCARD_CAUSES, isReadOperation } from '../../engine/index.ts';
+import { aggregate, METRICS, type MetricName, type Monitor, namesOf } from '../../monitor/index.ts';
 import type { PeerMetrics, RegionMetrics } from './deployment.ts';
 import type { SeedingFigures, SeedingRow } from './seeding-watch.ts';
 import type { ObjectsStatus } from './storage-protocol.ts';
@@ -61,8 +61,23 @@ export function metricsText(
   addLogs(page, found);
   addSeeding(page, seeding);
   addMemory(page, found);
+  if (monitor !== undefined) addDiscards(page, found, monitor);
   if (monitor !== undefined) addSlas(page, monitor);
   return page.text();
+}
+
+/** A series appears with its first discarded write, because an account may have thousands of ranges. */
+function addDiscards(page: Page, found: readonly RegionMetrics[], { state }: Monitor): void {
+  page.family('orrery_discarded_writes_total', 'counter', 'Acknowledged writes that lost to other writes.');
+  page.each(found, ({ region, usage }) => {
+    for (const { rid, ranges } of usage.containers) {
+      const [database = '', container = ''] = namesOf(state, rid) ?? [];
+      for (const range of ranges)
+        for (const cause of DISCARD_CAUSES)
+          if (range[cause])
+            page.sample({ region, database, container, range: range.id, cause }, range[cause]);
+    }
+  });
 }
 
 function addSlas(page: Page, { history, alerts }: Monitor): void {

@@ -1,7 +1,7 @@
 /** How an entity is stored as an item. */
 import { FieldExtractor, type JsonObject } from '../../base/index.ts';
 import { hybridTime, unixMs } from '../../causality/index.ts';
-import { originOfEtag, timeOfEtag } from '../../resource/index.ts';
+import { hashOfEtag, originOfEtag, timeOfEtag } from '../../resource/index.ts';
 import { EDM, type EdmValue, encodeTicks, formatTicks, isEdmValue } from './edm.ts';
 
 export interface EntityKey {
@@ -34,6 +34,7 @@ export function itemBody({ partitionKey, rowKey }: EntityKey, members: JsonObjec
   return Buffer.from(JSON.stringify({ id: idOf(rowKey), $pk: partitionKey, $id: rowKey, ...members }));
 }
 
+const TICKS_PER_MS = 10_000;
 const ORIGIN_SLOTS = 16;
 /** The most counts that can have a slot per origin while all 4,096 fit into 10,000 ticks. */
 const SLOTTED_COUNTS = 393;
@@ -52,6 +53,8 @@ export function timestampOf(itemEtag: string): { readonly ms: number; readonly t
   const time = timeOfEtag(itemEtag);
   const ms = unixMs(time);
   const count = time - hybridTime(ms);
+  // Merged versions of one entity can share their time, and must differ in their ETags.
+  if (originOfEtag(itemEtag) === 0) return { ms, ticks: hashOfEtag(itemEtag) % TICKS_PER_MS };
   if (count >= SLOTTED_COUNTS) return { ms, ticks: SLOTTED_COUNTS * (ORIGIN_SLOTS - 1) + count };
   return { ms, ticks: count * ORIGIN_SLOTS + (originOfEtag(itemEtag) % ORIGIN_SLOTS) };
 }

@@ -1,5 +1,6 @@
 /** Insert, replace, merge and delete, alone or as operations of a transaction. */
 import type { Change, Item, ModifyTarget } from '../../engine/index.ts';
+import { programOfMerge } from '../../resource/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
 import { isEdmValue } from './edm.ts';
 import { Entity, type EntityKey, entityEtag, idOf, itemBody, type Properties } from './entity.ts';
@@ -55,13 +56,14 @@ export function decide(
       throw new TableError('UpdateConditionNotSatisfied');
   }
   if (kind === 'delete') return { kind };
-  if (kind !== 'merge' || current === undefined) return { kind: 'put', body: itemBody(key, properties) };
-  // A whole write: edits that regions merge by field would give one ETag to two different contents.
+  if (kind !== 'merge') return { kind: 'put', body: itemBody(key, properties) };
+  const program = programOfMerge(Object.entries(properties));
+  if (current === undefined) return { kind: 'put', body: itemBody(key, properties), program };
   const { _rid, _self, _etag, _attachments, _ts, ...members } = new Entity(current.body).item;
   Object.assign(members, properties);
   if (Object.values(members).filter(isEdmValue).length > PROPERTIES_MAX)
     throw new TableError('TooManyProperties');
-  return { kind: 'put', body: itemBody(key, members) };
+  return { kind: 'put', body: itemBody(key, members), program };
 }
 
 /** `stored` is the item after the write. */

@@ -23,6 +23,7 @@ import {
   type ComputedProperty,
   compileComputedProperties,
 } from '../../sql/index.ts';
+import { hasDefaultPolicy } from './merge-policy.ts';
 
 /**
  * A container prepared for requests: everything that would otherwise be worked out again for each of them.
@@ -46,6 +47,8 @@ export interface ContainerHandle {
   readonly keepsConflicts: true | undefined;
   /** Set when writes that a concurrent delete ends are conflicts too. */
   readonly contestsDeletes: true | undefined;
+  /** Whether updates come with a program, which the partition logs if the account calls for replay. */
+  readonly mayReplay: boolean;
   /** What decides them, as the container's policy names it; undefined where people do. */
   readonly mergeProcedure: string | undefined;
   readonly indexer: Indexer;
@@ -104,6 +107,7 @@ export function prepareContainer(
         ? true
         : undefined,
     contestsDeletes: hasOneWriter || retainsLosers || procedure !== '' ? true : undefined,
+    mayReplay: !hasOneWriter && hasDefaultPolicy(definition),
     mergeProcedure: procedure === '' ? undefined : procedure,
     indexer: indexerFor(record),
     indexing: indexingOf(definition),

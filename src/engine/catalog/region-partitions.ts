@@ -21,6 +21,7 @@ import type {
 } from '../../partition/index.ts';
 import { historyMinutes, ttlPathOf, uniqueKeysOf } from '../../resource/index.ts';
 import { redirectTo } from '../routing/redirect.ts';
+import { replaysUpdates } from './merge-policy.ts';
 
 /** What a partition follows of its container's policies. */
 export interface PartitionPolicies {
@@ -93,7 +94,10 @@ export class RegionPartitions {
     const isHere = (one: PartitionNumber) => this.#host.get(one) !== undefined || this.#opening.has(one);
     const parent = record.ancestors?.findLast(isHere);
     if (parent !== undefined) return this.#succeed(now, { parent, number }, indexer);
-    return this.#note(number, this.#host.open(number, this.#origin, indexer, rulesOf(now, record)));
+    return this.#note(
+      number,
+      this.#host.open(number, this.#origin, indexer, rulesOf(this.#directory, now, record)),
+    );
   }
 
   #note(number: PartitionNumber, opening: Promise<Partition>): Promise<Partition> {
@@ -130,7 +134,7 @@ export class RegionPartitions {
   }
 
   #heirOf(container: ContainerRecord, record: PartitionRecord, indexer: Indexer): SplitChild {
-    const rules = { ...rulesOf(container, record), descent: descentOf(record) };
+    const rules = { ...rulesOf(this.#directory, container, record), descent: descentOf(record) };
     return { number: record.number, origin: this.#origin, indexer, rules };
   }
 
@@ -237,7 +241,11 @@ function descentOf(record: PartitionRecord): SplitChild['rules']['descent'] {
   };
 }
 
-function rulesOf({ definition }: ContainerRecord, record: PartitionRecord): PartitionRules {
+function rulesOf(
+  directory: Pick<Directory, 'state'>,
+  { definition }: ContainerRecord,
+  record: PartitionRecord,
+): PartitionRules {
   const descent = familyOf(record) === record.number ? undefined : descentOf(record);
   const keepsHistory = historyMinutes(definition) > 0;
   return {
@@ -246,6 +254,7 @@ function rulesOf({ definition }: ContainerRecord, record: PartitionRecord): Part
     uniqueKeys: uniqueKeysOf(definition),
     modelKeys: definition.model?.uniqueKeys,
     keepsHistory,
+    replaysUpdates: () => replaysUpdates(directory.state, definition),
     descent,
   };
 }

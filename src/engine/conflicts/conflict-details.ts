@@ -2,7 +2,7 @@
 import type { AccountState } from '../../account/index.ts';
 import { asBuffer, type JsonObject } from '../../base/index.ts';
 import { sameDot, unixMs } from '../../causality/index.ts';
-import { hasGivenWay, type OpenConflict, type PartitionReader } from '../../partition/index.ts';
+import { hasGivenWay, type OpenConflict, type PartitionReader, registerOf } from '../../partition/index.ts';
 
 /** The `details` of an entry of the conflicts feed; see docs/conflicts.md. */
 export function conflictDetails(
@@ -31,7 +31,7 @@ function ruleOf(partition: PartitionReader, conflict: OpenConflict): string {
   const item = partition.lookup(key);
   const winner = partition.shown(item);
   if (winner === undefined && hasGivenWay(partition, conflict)) return 'uniqueKey';
-  const sibling = item?.state.siblings.find(({ dot }) => sameDot(dot, loser.dot));
+  const sibling = item && registerOf(item.state).siblings.find(({ dot }) => sameDot(dot, loser.dot));
   if (winner === undefined || sibling === undefined) return 'superseded';
   if (winner.priority !== sibling.priority) return 'path';
   return winner.time > sibling.time ? 'timestamp' : 'order';

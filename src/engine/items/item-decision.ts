@@ -27,6 +27,7 @@ import {
   ownTtl,
   type PartitionKey,
   type Patch,
+  programOfPatch,
   type ReadItem,
   readItem,
   withSystemProperties,
@@ -106,12 +107,14 @@ export function decidePatch(
     checkMatch(current, conditions);
     const text = asBuffer(current.body).toString();
     condition?.require(parseWithLongs(text) as JsonObject, etagOf(current));
-    const { item: changed, edits } = applyPatch(parseExact(text) as JsonObject, patch.operations);
+    const item = parseExact(text) as JsonObject;
+    const { item: changed, edits } = applyPatch(item, patch.operations);
+    const update = handle.mayReplay ? { program: programOfPatch(item, patch.operations) } : undefined;
     const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted, handle.idBytesMax);
     // Increments of several regions may have added up to what is no time to live: not this patch's fault.
     const ttlOf = edits.some(({ path }) => path[0] === 'ttl') ? itemTtl : ownTtl;
     const whole = putIntent(handle, read, conditions, inheritedRid(current.body), ttlOf);
-    return { status: 200, intent: { ...whole, edits } };
+    return { status: 200, intent: { ...whole, edits, update } };
   };
 }
 

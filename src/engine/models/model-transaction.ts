@@ -102,7 +102,9 @@ export class ModelTransaction implements ItemTransaction {
     if (status === 304) return itemOf(old);
     const put = this.#inner.write(
       key,
-      change.kind === 'put' ? this.#intentOf(id, change, old && inheritedRid(old.body)) : { kind: 'delete' },
+      change.kind === 'put'
+        ? this.#intentOf(id, change, old && inheritedRid(old.body))
+        : { kind: 'delete', isExpiry: change.kind === 'delete' && change.isExpiry },
     );
     this.#charges.set(id, writeCharge(status, old?.body.length ?? 0, put?.body.length ?? 0));
     this.#onStep?.({ itemKey: key, ...stepOf(change, status), body: put?.body ?? NO_RESULT });
@@ -122,7 +124,7 @@ export class ModelTransaction implements ItemTransaction {
 
   #intentOf(
     id: string,
-    { body, edits, ttl, isUnindexed, isUpdate }: PutChange,
+    { body, edits, program, ttl, isUnindexed, isUpdate }: PutChange,
     linkedRid: string | undefined,
   ): PutIntent {
     const item = readReplacement(
@@ -141,10 +143,15 @@ export class ModelTransaction implements ItemTransaction {
         ttl,
         isUnindexed: isUnindexed || undefined,
       };
-    if (edits === undefined && ttl === undefined && isUnindexed !== true && isUpdate !== true) return intent;
+    const [first] = edits ?? [];
+    const uniqueKey = first?.kind === 'seed' ? first.uniqueKey : undefined;
+    const update = program && this.#handle.mayReplay ? { program, uniqueKey } : undefined;
+    if ((edits ?? update) === undefined && ttl === undefined && isUnindexed !== true && isUpdate !== true)
+      return intent;
     return {
       ...intent,
       edits,
+      update,
       ttl: ttl === undefined ? intent.ttl : checkTtl(ttl, 'ttl'),
       isUnindexed: isUnindexed === true ? true : intent.isUnindexed,
       isUpdate: isUpdate || undefined,

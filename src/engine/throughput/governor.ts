@@ -23,7 +23,7 @@ import { ResultError } from '../requests/result-error.ts';
 import { Budget } from './budget.ts';
 import { budgetsFor, type ChargedRequest } from './container-budgets.ts';
 import type { SharedBudgets } from './shared-budgets.ts';
-import type { RangeUsage, RegionUsage, RequestCounts } from './usage.ts';
+import type { DiscardCounts, RangeUsage, RegionUsage, RequestCounts } from './usage.ts';
 
 export interface GovernorOptions {
   readonly settings?: Settings | undefined;
@@ -31,7 +31,7 @@ export interface GovernorOptions {
   readonly directory: Pick<Directory, 'state' | 'findContainer' | 'offerFor'>;
   /** Absent where the account can have only one shard. */
   readonly sharedBudgets?: Pick<SharedBudgets, 'budgetOf'> | undefined;
-  readonly sizeOf: (range: ListedRange) => Pick<RangeUsage, 'bytes' | 'items'>;
+  readonly sizeOf: (range: ListedRange) => Pick<RangeUsage, 'bytes' | 'items'> & DiscardCounts;
 }
 
 /** An admitted operation, which has paid an estimate of its charge. */

@@ -1,5 +1,7 @@
 /** A region's consumption as plain data. Counts are cumulative since `startedMs`. */
+
 import type { HistogramSnapshot } from '../../base/index.ts';
+import type { DiscardCause } from '../../partition/index.ts';
 
 export interface RegionUsage {
   /** Unix milliseconds. Another value means that the counts began again. */
@@ -25,8 +27,11 @@ export interface RequestCounts {
   charge: number;
 }
 
+/** By cause, the acknowledged writes that have lost since the range was opened. Older nodes omit them. */
+export type DiscardCounts = Readonly<Partial<Record<DiscardCause, number>>>;
+
 /** With shared throughput, `provisioned`, `peak` and `throttled` describe the database's budget. */
-export interface RangeUsage {
+export interface RangeUsage extends DiscardCounts {
   readonly id: string;
   /** Request units per second; `peak` is the consumption of the busiest recent second. */
   readonly provisioned: number;

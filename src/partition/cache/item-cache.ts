@@ -1,6 +1,14 @@
 import { fmix32, hashText, WeightedCache } from '../../base/index.ts';
 import type { Lsn } from '../../log/index.ts';
-import { type Incarnation, type ItemState, isMerged, type StoredPut, visiblePut } from '../../merge/index.ts';
+import {
+  bytesOfSteps,
+  type Incarnation,
+  type ItemState,
+  isMerged,
+  registerOf,
+  type StoredPut,
+  visiblePut,
+} from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { encodeDocument, StoredDocument } from '../codec/stored-document.ts';
 import { DocumentCache } from './document-cache.ts';
@@ -169,13 +177,13 @@ export class PartitionCache {
 
 function weigh(item: HeldItem): number {
   let bytes = OVERHEAD_BYTES + item.key.length;
-  for (const sibling of item.state.siblings) bytes += sibling.body.length;
-  for (const loser of item.state.conflicts ?? []) bytes += loser.body.length;
-  for (const loser of item.state.buried ?? []) bytes += loser.body.length;
-  for (const { put } of item.state.withdrawn ?? []) bytes += put.body.length;
-  // What several patches make together is none of their own bodies.
   const { visible, state } = item;
-  if (visible !== undefined && visible !== state.siblings[0]) bytes += visible.body.length;
+  const { siblings, conflicts = [], buried = [], withdrawn = [] } = registerOf(state);
+  for (const { body } of [...siblings, ...conflicts, ...buried]) bytes += body.length;
+  for (const { put } of withdrawn) bytes += put.body.length;
+  bytes += bytesOfSteps(state.history?.steps ?? []);
+  // What several patches make together is none of their own bodies.
+  if (visible !== undefined && visible !== siblings[0]) bytes += visible.body.length;
   return bytes;
 }
 

@@ -2,15 +2,21 @@ import { assert } from '../../base/index.ts';
 import type { Dot, VersionVector } from '../../causality/index.ts';
 import {
   collect,
+  type DiscardCause,
+  derive,
   EMPTY_ITEM,
   etagOf,
   type Fence,
   type Incarnation,
   type ItemOperation,
   type ItemState,
+  isFenced,
+  reportDiscards,
   type StoredPut,
   visiblePut,
 } from '../../merge/index.ts';
+import { isContestedAfter, withContested } from '../changes/contested-items.ts';
+import type { Change } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { decodeDocument, type Position, settledNumber } from '../codec/record.ts';
 import { documentKey, linkKey } from '../codec/store-key.ts';
@@ -25,6 +31,8 @@ import { type DirtyItem, DirtyItems } from './dirty-item.ts';
 import { candidateOf, type HeldItem, isSuppressed } from './item-cache.ts';
 import { StoredKeys } from './stored-keys.ts';
 
+const NOTICES_IN_ENTRY = 1000;
+
 /** What the items count in a partition's position. */
 type Counts = { -readonly [K in 'itemCount' | 'itemBytes' | 'unsettled']: Position[K] } & Pick<
   Position,
@@ -32,10 +40,12 @@ type Counts = { -readonly [K in 'itemCount' | 'itemBytes' | 'unsettled']: Positi
 >;
 
 export interface PartitionItemsOptions
-  extends Pick<PartitionOptions, 'number' | 'store' | 'cache' | 'uniqueKeys'> {
+  extends Pick<PartitionOptions, 'number' | 'store' | 'cache' | 'uniqueKeys' | 'interpreters'> {
   /** Where memory is; what items count is kept in it. */
   readonly applied: Counts;
   readonly fences: () => readonly Fence[];
+  /** Whether the container has an all-versions feed. */
+  readonly keepsHistory: () => boolean;
   /** Called for each change of an item; `isNew`: it was not waiting for the store already. */
   readonly onReplaced: (
     key: ItemKey,
@@ -54,10 +64,14 @@ export class PartitionItems {
   readonly dirty: DirtyItems;
   readonly #storedKeys: StoredKeys;
   readonly unsettled: UnsettledItems;
+  /** Items that a unique key has hidden or revealed, of which the all-versions feed has yet to tell. */
+  readonly #unreported = new Set<ItemKey>();
   /** Undefined when the container has no unique keys. */
   unique: UniqueIndex | undefined;
   /** Whether the store has nothing of the partition. */
   #isStoreEmpty: boolean;
+  /** During `inBatch`: the newest states of the items whose visible versions have yet to be derived. */
+  #stale: Map<ItemKey, ItemState> | undefined;
 
   constructor(options: PartitionItemsOptions) {
     const { uniqueKeys, store, number, applied } = options;
@@ -123,11 +137,23 @@ export class PartitionItems {
 
   /** One change of the entry at the applied LSN; the write itself when it is among the siblings then. */
   apply(key: ItemKey, before: HeldItem | undefined, operation: ItemOperation): StoredPut | undefined {
-    const state = applyChange(
-      before?.state ?? EMPTY_ITEM,
-      { itemKey: key, operation },
-      this.#options.fences(),
-    );
+    // A notice changes nothing, and judging its item again would call for another notice.
+    if (operation.kind === 'settle' && operation.conflicts.length === 0) return undefined;
+    const fences = this.#options.fences();
+    const change = { itemKey: key, operation };
+    const stale = this.#stale?.get(key);
+    const old = stale ?? before?.state ?? EMPTY_ITEM;
+    let state = applyChange(old, change, fences);
+    this.#reportDiscards(old, change, state);
+    if (this.#stale !== undefined && state.history?.isStale) {
+      this.#stale.set(key, state);
+      return undefined;
+    }
+    // This write needs no replay, but only replay finds the earlier steps that have lost.
+    if (stale !== undefined) state = applyChange(this.#derive(stale), change, fences);
+    this.#stale?.delete(key);
+    state = this.#derive(state);
+    state = withContested(state, this.#options.keepsHistory() && isContestedAfter(old, operation, state));
     const { dot } = operation;
     let put: StoredPut | undefined;
     if (operation.kind === 'put')
@@ -136,9 +162,36 @@ export class PartitionItems {
     return put;
   }
 
+  /** Applies each entry by `apply`, and replays a contended item once for all of them. */
+  inBatch<T>(entries: readonly T[], apply: (entry: T) => void): void {
+    const stale = new Map<ItemKey, ItemState>();
+    this.#stale = stale;
+    try {
+      for (const entry of entries) apply(entry);
+    } finally {
+      this.#stale = undefined;
+    }
+    if (stale.size > 0) this.restore(stale);
+  }
+
+  #derive(state: ItemState): ItemState {
+    return derive(state, this.#options.interpreters, this.#count);
+  }
+
+  readonly #count = (cause: DiscardCause, count: number): void => {
+    this.unsettled.discards[cause] += count;
+  };
+
+  #reportDiscards(before: ItemState, { itemKey, operation }: Change, after: ItemState): void {
+    if (!isFenced(this.#options.fences(), itemKey, operation.dot))
+      reportDiscards(before, operation, after, this.#count);
+    else if (operation.kind === 'put' || operation.kind === 'delete') this.#count('failover', 1);
+  }
+
   /** Replaces the states of items without a log entry; see rollback.ts. */
   restore(states: ReadonlyMap<ItemKey, ItemState>): void {
-    for (const [key, state] of states) this.#setState(key, this.lookup(key), state);
+    for (const [key, state] of states)
+      this.#setState(key, this.lookup(key), withContested(this.#derive(state), this.#options.keepsHistory()));
     this.judge();
   }
 
@@ -160,8 +213,20 @@ export class PartitionItems {
       assert(item !== undefined, 'what claims a unique value is there');
       if (isSuppressed(item) === isLosing) continue;
       const visible = isLosing ? undefined : visiblePut(item.state);
-      this.#replace(item, { ...item, visible, lsn });
+      const keepsHistory = this.#options.keepsHistory();
+      this.#replace(item, { key, state: withContested(item.state, keepsHistory), visible, lsn });
+      if (keepsHistory) this.#unreported.add(key);
+      if (isLosing) this.#count('uniqueKey', 1);
     }
+  }
+
+  /** Some of the items that need a notice; undefined for none. They stay if `admit` throws. */
+  takeUnreported(admit: () => void): ItemKey[] | undefined {
+    if (this.#unreported.size === 0) return undefined;
+    admit();
+    const keys = [...this.#unreported].slice(0, NOTICES_IN_ENTRY);
+    for (const key of keys) this.#unreported.delete(key);
+    return keys;
   }
 
   #replace(before: HeldItem | undefined, after: HeldItem): void {
@@ -199,8 +264,10 @@ export class PartitionItems {
     // The edits of a duplicate are needed to absorb it.
     if (before === undefined || duplicatesOf(before, this.unique).length > 0) return false;
     const isStable = (dot: Dot) => stable.covers(dot);
-    const state = collect(before.state, isStable, this.unique !== undefined) ?? EMPTY_ITEM;
-    if (state === before.state) return false;
+    const { interpreters } = this.#options;
+    const left = collect(before.state, isStable, this.unique !== undefined, interpreters) ?? EMPTY_ITEM;
+    if (left === before.state) return false;
+    const state = withContested(left, before.state.isContested === true);
     const [was, is] = [candidateOf(before), visiblePut(state)];
     assert((was && etagOf(was)) === (is && etagOf(is)), 'collection never changes what is visible');
     const visible = isSuppressed(before) ? undefined : is;

@@ -9,7 +9,14 @@
 import { type Dot, type HybridTime, sameDot, type VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Lsn } from '../../log/index.ts';
-import { type Incarnation, type ItemOperation, isFenced, type StoredPut } from '../../merge/index.ts';
+import {
+  EMPTY_ITEM,
+  type Incarnation,
+  type ItemOperation,
+  isFenced,
+  registerOf,
+  type StoredPut,
+} from '../../merge/index.ts';
 import { assignedPaths } from '../../resource/index.ts';
 import type { Store } from '../../store/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
@@ -18,6 +25,7 @@ import type { ItemKey } from '../codec/item-key.ts';
 import { holds } from '../host/split-lineage.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
+import { isWholeItem } from './contested-items.ts';
 import { glance, isAhead } from './newest-versions.ts';
 import { stepsOf } from './transaction-steps.ts';
 import { lsnOf, readRetained } from './write-search.ts';
@@ -147,6 +155,14 @@ class AllVersions implements ChangeScan {
         const edits = this.#request.withPrevious && told.isPatch && editsIn(operation);
         this.#tell({ ...told, ...edits, key: itemKey, lsn, dot, replaced: replaced?.[place], doubt });
       }
+      if (operation.kind === 'settle' && item?.visible === undefined) {
+        // The item has lost a unique value, or its last version was settled as a conflict.
+        const last = replaced?.[place];
+        const end = { kind: 'delete', time: operation.time, body: undefined, isExpired: false } as const;
+        const previous = shown && { lsn: undefined, body: shown.body };
+        if (last !== undefined) this.#tell({ ...end, key: itemKey, lsn, dot, replaced: last, previous });
+        continue;
+      }
       if (shown === undefined || isAhead(shown, this.#request.seen) || isMadeBy(shown, operation)) continue;
       // What the item shows is due to others.
       const { time, body } = shown;
@@ -261,9 +277,8 @@ async function wasEndedInBase(
   { key, incarnation, context, told }: Doubt,
 ): Promise<boolean> {
   if (context.coversAll(history.base.vector)) return false;
-  const tombstone = (await history.baseItem(key))?.state.tombstones.find(
-    (one) => one.incarnation === incarnation,
-  );
+  const { tombstones } = registerOf((await history.baseItem(key))?.state ?? EMPTY_ITEM);
+  const tombstone = tombstones.find((one) => one.incarnation === incarnation);
   return tombstone?.deletes.some((dot) => told.covers(dot) && !context.covers(dot)) === true;
 }
 
@@ -287,13 +302,15 @@ function toldOf(
     time,
     body: operation.body,
     isExpired: false,
-    ...((operation.patch || operation.isUpdate) && { isPatch: true }),
+    ...((operation.update
+      ? !isWholeItem(operation.update.assigned)
+      : operation.patch || operation.isUpdate) && { isPatch: true }),
   };
 }
 
 function editsIn(operation: ItemOperation): Pick<Told, 'assigned'> {
-  const edits = operation.kind === 'put' ? operation.patch?.edits : undefined;
-  return { assigned: assignedPaths(edits) };
+  if (operation.kind !== 'put') return { assigned: [] };
+  return { assigned: operation.update?.assigned ?? assignedPaths(operation.patch?.edits) };
 }
 
 function endOf(version: Omit<ItemVersion, 'previous'>): ItemVersion {

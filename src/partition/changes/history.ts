@@ -17,10 +17,11 @@ export function recorded(changes: readonly Change[], items: Recorded): Entry {
   const ended = new Set<ItemKey>();
   const replaced = changes.map(({ itemKey, operation }): Dot | undefined => {
     const item = items.lookup(itemKey);
-    // An expiry takes away what is not there any more for whoever writes: it has expired, or gave way.
-    const visible = operation.kind === 'expire' ? candidateOf(item) : items.shown(item);
+    // An expiry or a settle may be about an item that is hidden, because it has expired or is suppressed.
+    const visible =
+      operation.kind === 'expire' || operation.kind === 'settle' ? candidateOf(item) : items.shown(item);
     const isThere = !ended.has(itemKey);
-    if (operation.kind === 'delete') ended.add(itemKey);
+    if (operation.kind === 'delete' || operation.kind === 'expire') ended.add(itemKey);
     return isThere ? visible?.dot : undefined;
   });
   return { changes, replaced };

@@ -7,9 +7,11 @@ import {
   encodeLosers,
   encodePriority,
   type ItemOperation,
+  type Put,
 } from '../../merge/index.ts';
 import { decodePathEdits, encodePathEdits } from '../../resource/index.ts';
 import { decodeJointRecord, encodeJointRecord, type JointPart, type JointRecord } from './joint-record.ts';
+import { decodeExtension, encodeExtension, hasExtension } from './put-extension.ts';
 import { decodeRetryRecord, encodeRetryRecord, type RetryRecord } from './retry-record.ts';
 
 /**
@@ -25,7 +27,8 @@ import { decodeRetryRecord, encodeRetryRecord, type RetryRecord } from './retry-
  * [priority], [time to live + 1],
  * [patch: origin and n of its base, edits], [losers], body to the end;
  * of a delete: count, incarnations, [losers]; of an expiry: [losers]; of a settle or refer: count,
- * (origin, n) of each conflict.
+ * (origin, n) of each conflict. From cluster version 2 on, there are two more kinds: a revocable expiry,
+ * which has no fields, and a put whose fields begin with an extension (see put-extension.ts).
  *
  * Format 1 had puts without patches or time to live, no transactions and no expiries; it reads like format 2.
  * Format 3 has, behind the time, for each change the origin and n of the version that it replaced, or 0:
@@ -72,6 +75,8 @@ const KIND_TRANSACTION = 3;
 const KIND_SETTLE = 4;
 const KIND_EXPIRY = 5;
 const KIND_REFER = 6;
+const KIND_EXTENDED_PUT = 7;
+const KIND_REVOCABLE_EXPIRY = 8;
 const FLAG_PRIORITY = 1;
 const FLAG_PATCH = 2;
 const FLAG_TTL = 4;
@@ -147,11 +152,12 @@ function decodeReplaced(reader: ByteReader): (Dot | undefined)[] {
 }
 
 function kindOf(operation: ItemOperation): number {
-  return KINDS[operation.kind];
+  if (operation.kind === 'put' && hasExtension(operation)) return KIND_EXTENDED_PUT;
+  return operation.kind === 'expire' && operation.isRevocable ? KIND_REVOCABLE_EXPIRY : KINDS[operation.kind];
 }
 
 function sizeOf(operation: ItemOperation): number {
-  if (operation.kind === 'put') return operation.body.length;
+  if (operation.kind === 'put') return operation.body.length + (operation.update === undefined ? 0 : 128);
   if (operation.kind === 'expire') return 0;
   return 16 * (operation.kind === 'delete' ? operation.incarnations : operation.conflicts).length;
 }
@@ -183,6 +189,7 @@ function encodeFields(writer: ByteWriter, operation: ItemOperation): void {
     (operation.isUpdate === true ? FLAG_UPDATE : 0) |
     (operation.isUnindexed === true ? FLAG_UNINDEXED : 0) |
     (operation.contestsDeletes === true ? FLAG_CONTESTS_DELETES : 0);
+  if (hasExtension(operation)) encodeExtension(writer, operation);
   writer.uint(incarnation).u8(flags);
   if (priority !== undefined) encodePriority(writer, priority);
   if (ttl !== undefined) writer.uint(ttl + 1);
@@ -318,7 +325,15 @@ function decodeFields(reader: ByteReader, kind: number, head: EntryHead): ItemOp
     if (rest.length === 0) return { kind: 'expire', ...head };
     return { kind: 'expire', ...head, losers: decodeLosers(new ByteReader(rest)) };
   }
-  if (kind !== KIND_PUT) throw new LogDamagedError(`a change in a log entry has unknown kind ${kind}`);
+  if (kind === KIND_REVOCABLE_EXPIRY) return { kind: 'expire', ...head, isRevocable: true };
+  if (kind === KIND_PUT) return decodePut(reader, head);
+  if (kind !== KIND_EXTENDED_PUT)
+    throw new LogDamagedError(`a change in a log entry has unknown kind ${kind}`);
+  const extension = decodeExtension(reader);
+  return Object.assign(decodePut(reader, head), extension);
+}
+
+function decodePut(reader: ByteReader, head: EntryHead): Put {
   const incarnation = reader.uint();
   const flags = reader.u8();
   const priority = (flags & FLAG_PRIORITY) !== 0 ? decodePriority(reader) : undefined;
@@ -368,7 +383,12 @@ function readStamp(reader: ByteReader): EntryHead {
 function readKind(reader: ByteReader): { readonly format: number; readonly kind: number } {
   const format = reader.u8();
   const kind = reader.u8();
-  if (format < FORMAT_OLDEST || format > FORMAT_WITH_PARTS || kind < KIND_PUT || kind > KIND_REFER) {
+  if (
+    format < FORMAT_OLDEST ||
+    format > FORMAT_WITH_PARTS ||
+    kind < KIND_PUT ||
+    kind > KIND_REVOCABLE_EXPIRY
+  ) {
     throw new LogDamagedError(`log entry has unknown format ${format} or kind ${kind}`);
   }
   return { format, kind };

@@ -1,5 +1,6 @@
 import type { Origin, VersionVector } from '../../causality/index.ts';
-import { type Incarnation, isCollectible } from '../../merge/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { dotsOf, type Incarnation, isCollectible } from '../../merge/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { decodeDocument } from '../codec/record.ts';
@@ -58,6 +59,7 @@ export class GarbageCollector {
     for (const partition of partitions) {
       // It may have been dropped, or split, since the round began.
       if (partition.isEnded) continue;
+      if (partition.unique !== undefined) await reportVisibility(partition);
       const { expiry } = partition;
       const hasTtl = expiry.hides && expiry.building === undefined;
       const isCollectible = partition.applied.unsettled > 0 || hasTtl;
@@ -204,6 +206,16 @@ export class GarbageCollector {
   }
 }
 
+/** A region that may not write now tries again in the next round, and the other regions log notices too. */
+async function reportVisibility(partition: FlushablePartition): Promise<void> {
+  try {
+    for (let durable = partition.reportVisibility(); durable; durable = partition.reportVisibility())
+      await durable;
+  } catch (error) {
+    if (!(error instanceof DatabaseError)) throw error;
+  }
+}
+
 /** Whether an item has expired, and no region can lack its last writes. */
 function isDue(
   partition: FlushablePartition,
@@ -213,7 +225,9 @@ function isDue(
 ): boolean {
   const item = partition.lookup(key);
   if (item?.visible === undefined || partition.shown(item) !== undefined) return false;
-  return isOurs(item.visible.dot.origin) && item.state.siblings.every(({ dot }) => stable.covers(dot));
+  return (
+    isOurs(item.visible.dot.origin) && item.state.siblings.flatMap(dotsOf).every((dot) => stable.covers(dot))
+  );
 }
 
 /** Whether an item has lost its unique values for ever, and it is on this region to take it away. */

@@ -1,6 +1,12 @@
 import { assert, ByteReader, ByteWriter } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
-import { conflictsOf, hasConflictBook, type ItemState, isCollectible } from '../../merge/index.ts';
+import {
+  conflictsOf,
+  hasConflictBook,
+  type ItemState,
+  isCollectible,
+  registerOf,
+} from '../../merge/index.ts';
 import { type HeldItem, isSuppressed } from '../cache/item-cache.ts';
 
 /** What is kept of an item beside what it shows: until every region has it, or somebody decides. */
@@ -28,9 +34,10 @@ export function leftoversOf(item: HeldItem): Leftovers | undefined {
   const isLosing = isSuppressed(item);
   if (!isLosing && !isCollectible(state)) return undefined;
   const conflicts = conflictsOf(state, isLosing);
+  const { siblings, tombstones } = registerOf(state);
   return {
-    siblings: state.siblings.length - (visible === undefined ? 0 : 1),
-    tombstones: state.tombstones.length,
+    siblings: Math.max(0, siblings.length - (visible === undefined ? 0 : 1)),
+    tombstones: tombstones.length,
     conflicts: conflicts.length,
     undecided: conflicts.filter(({ isReferred }) => isReferred !== true).length,
     isSuppressed: isLosing,

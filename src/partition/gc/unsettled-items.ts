@@ -6,6 +6,7 @@
 import { assert } from '../../base/index.ts';
 import type { VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
+import { DISCARD_CAUSES, type DiscardCause } from '../../merge/index.ts';
 import type { Store, StoreSnapshot } from '../../store/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
 import type { ItemKey } from '../codec/item-key.ts';
@@ -22,7 +23,12 @@ type Count = 'siblings' | 'tombstones' | 'conflicts' | 'undecided';
 /** Sums over all items; see `Leftovers`. */
 export type LeftoverCounts = Readonly<Pick<Leftovers, Count>>;
 
+/** By cause, how many acknowledged writes have lost. */
+export type Discards = Record<DiscardCause, number>;
+
 export class UnsettledItems {
+  /** Counted since the partition was opened. */
+  readonly discards = Object.fromEntries(DISCARD_CAUSES.map((cause) => [cause, 0])) as Discards;
   #size: number;
   readonly #counts: Record<Count, number> = { siblings: 0, tombstones: 0, conflicts: 0, undecided: 0 };
   readonly #conflicted = new Set<ItemKey>();

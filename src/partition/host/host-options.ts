@@ -1,7 +1,7 @@
 import type { HybridClock, Origin } from '../../causality/index.ts';
 import type { Indexer } from '../../index/index.ts';
 import type { Log, PartitionNumber } from '../../log/index.ts';
-import type { ModelUniqueKey, UniqueKeys } from '../../resource/index.ts';
+import type { Interpreters, ModelUniqueKey, UniqueKeys } from '../../resource/index.ts';
 import type { Runtime, SpareTime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { CheckpointCatalog } from '../checkpoint/checkpoint-catalog.ts';
@@ -37,6 +37,8 @@ export interface PartitionHostOptions
   /** Called with what a write of this region would change; throws to refuse it. */
   readonly admitEntry?: (partition: PartitionNumber, changes: readonly Change[]) => void;
   readonly clock: HybridClock;
+  /** The languages of updates beside that of patches. Default: none. */
+  readonly interpreters?: Interpreters;
   /** Bytes of cached items and index blocks, over all partitions. */
   readonly cacheBytesMax: number;
   /** Writes wait while the store lags by more than this many bytes. */
@@ -72,6 +74,8 @@ export interface PartitionRules {
   readonly descent?: SplitLineage | undefined;
   /** Whether entries say what they replaced. */
   readonly keepsHistory?: boolean;
+  /** Whether this region now logs updates for replay (decision 054). Default: it merges them by path. */
+  readonly replaysUpdates?: () => boolean;
 }
 
 /** A partition that is to take over a part of another one. */

@@ -129,7 +129,7 @@ export class PartitionHost implements PartitionTable {
     number: PartitionNumber,
     origin: Origin,
     indexer: Indexer,
-    { descent, uniqueKeys, keepsHistory = false }: PartitionRules,
+    { descent, uniqueKeys, keepsHistory = false, replaysUpdates = () => false }: PartitionRules,
     run = once,
   ): Promise<Growing> {
     const { store, clock, runtime } = this.#options;
@@ -147,6 +147,8 @@ export class PartitionHost implements PartitionTable {
       clock,
       indexer,
       uniqueKeys,
+      interpreters: this.#options.interpreters ?? {},
+      replaysUpdates,
       vectorViews: { runtime, memory: this.#vectorMemory },
       versions: this.versions,
       onBehind: (behind) => this.#flusher.markBehind(behind),

@@ -1,6 +1,6 @@
 import type { Dot } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
-import { conflictsOf, type Loser } from '../../merge/index.ts';
+import { conflictsOf, EMPTY_ITEM, type Loser, registerOf } from '../../merge/index.ts';
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { isSuppressed } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
@@ -32,7 +32,7 @@ export function holdersOf(partition: PartitionReader, { key, loser }: OpenConfli
 export function hasGivenWay(partition: PartitionReader, { key, loser }: OpenConflict): boolean {
   const item = partition.lookup(key);
   if (partition.unique === undefined || item === undefined || loser.isTombstone === true) return false;
-  const { siblings, tombstones } = item.state;
+  const { siblings, tombstones } = registerOf(item.state);
   if (tombstones.some(({ incarnation }) => incarnation === loser.incarnation)) return false;
   // What gave way and was ended is carried as a create. So is the loser of two creates, of whose item no
   // trace may be left: in doubt it gave way, since procedures drop a write whose item they are told is gone.
@@ -52,7 +52,7 @@ export function contestedItems(
 export function contendersOf(partition: PartitionReader, conflict: OpenConflict): readonly Dot[] {
   const dots = [conflict.loser.dot];
   for (const key of contestedItems(partition, conflict)) {
-    const { siblings = [], buried = [], tombstones = [] } = partition.lookup(key)?.state ?? {};
+    const { siblings, buried = [], tombstones } = registerOf(partition.lookup(key)?.state ?? EMPTY_ITEM);
     for (const { dot } of [...siblings, ...buried]) dots.push(dot);
     for (const { incarnation, deletes } of tombstones) {
       if (incarnation === conflict.loser.incarnation) dots.push(...deletes);

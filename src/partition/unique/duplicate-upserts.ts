@@ -2,10 +2,9 @@
  * Regions that upsert one unique value concurrently each insert an item under a generated id, and the unique
  * key suppresses all but one. The visible item absorbs each suppressed one, once no region can write to that.
  */
-import { stringifyJson } from '../../base/index.ts';
 import type { Dot, Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { absorb, etagOf, type StoredPut, uniqueSeedOf } from '../../merge/index.ts';
+import { absorb, dotsOf, etagOf, type StoredPut, uniqueUpsertOf } from '../../merge/index.ts';
 import { candidateOf, type HeldItem, isSuppressed } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
@@ -14,11 +13,11 @@ import type { UniqueIndex } from '../write/unique-index.ts';
 
 /** The other items with the unique value for which `item` was upserted. */
 export function duplicatesOf(item: HeldItem, unique: UniqueIndex | undefined): ItemKey[] {
-  const seed = unique && uniqueSeedOf(item.state);
-  if (unique === undefined || seed === undefined) return [];
+  const upsert = unique && uniqueUpsertOf(item.state);
+  if (unique === undefined || upsert === undefined) return [];
   return unique
-    .valuesOf(item.key, Buffer.from(stringifyJson(seed.value)))
-    .filter((value) => unique.keyNameOf(value) === seed.uniqueKey)
+    .valuesOf(item.key, upsert.body)
+    .filter((value) => unique.keyNameOf(value) === upsert.uniqueKey)
     .map((value) => unique.claimants(value))
     .flatMap((keys) => (keys.includes(item.key) ? keys.filter((key) => key !== item.key) : []));
 }
@@ -53,7 +52,7 @@ export class DuplicateUpserts {
       if (winner?.visible === undefined || partition.expiry.shown(version) === undefined) continue;
       const [known, etag] = [before?.get(key), etagOf(version)];
       const by = known?.etag === etag ? known.by : winner.visible.dot;
-      const dots = [by, ...loser.state.siblings.map(({ dot }) => dot)];
+      const dots = [by, ...loser.state.siblings.flatMap(dotsOf)];
       if (dots.every((dot) => stable.covers(dot))) await commit(partition, winner.key, winner.visible, loser);
       else waiting.set(key, { etag, by });
     }
@@ -69,11 +68,16 @@ async function commit(
 ): Promise<void> {
   try {
     const transaction = partition.begin(epkOf(key));
-    transaction.write(key, correctionIntent(winner, absorb(winner, loser.state)));
-    transaction.settle(
-      loser.key,
-      loser.state.siblings.map(({ dot }) => dot),
+    transaction.write(
+      key,
+      correctionIntent(winner, absorb(winner, loser.state, partition.replay.interpreters)),
     );
+    if (loser.state.history !== undefined) transaction.endSuppressed(loser.key);
+    else
+      transaction.settle(
+        loser.key,
+        loser.state.siblings.map(({ dot }) => dot),
+      );
     await transaction.commit();
   } catch (error) {
     if (!(error instanceof DatabaseError)) throw error;

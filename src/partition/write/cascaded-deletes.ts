@@ -1,6 +1,6 @@
 import { assert } from '../../base/index.ts';
 import { type Dot, sameDot } from '../../causality/index.ts';
-import type { StoredPut } from '../../merge/index.ts';
+import { dotsOf, registerOf, type StoredPut } from '../../merge/index.ts';
 import { candidateOf, type HeldItem, isSuppressed } from '../cache/item-cache.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
@@ -30,7 +30,7 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
       // Who settles a suppressed write says that it is not to come back.
       if (verdict?.kind === 'settle' && item !== undefined && isSuppressed(item)) {
         const settled = ({ dot }: StoredPut) => verdict.conflicts.some((one) => sameDot(one, dot));
-        if (item.state.siblings.some(settled)) ended.add(key);
+        if (registerOf(item.state).siblings.some(settled)) ended.add(key);
       }
       continue;
     }
@@ -90,9 +90,9 @@ export function isLostForGood(
   const item = items.lookup(key);
   const candidate = candidateOf(item);
   if (item === undefined || candidate === undefined || !isSuppressed(item)) return false;
-  if (item.state.siblings.some(({ keeps }) => keeps === true)) return false;
+  if (registerOf(item.state).siblings.some(({ keeps }) => keeps === true)) return false;
   return index
     .valuesOf(key, candidate.body)
     .flatMap((value) => index.claimants(value))
-    .every((other) => items.lookup(other)?.state.siblings.every(({ dot }) => isStable(dot)) !== false);
+    .every((other) => items.lookup(other)?.state.siblings.flatMap(dotsOf).every(isStable) !== false);
 }

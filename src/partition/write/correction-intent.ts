@@ -1,12 +1,12 @@
-import { stringifyJson } from '../../base/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import type { Correction, StoredPut } from '../../merge/index.ts';
 import { formatEtag, withSystemProperties } from '../../resource/index.ts';
 import type { PutIntent, Stamp } from './intent.ts';
 
 /** The patch that applies a correction to the visible version of an item. */
-export function correctionIntent(visible: StoredPut, { item, rid, self, edits }: Correction): PutIntent {
-  const text = Buffer.from(stringifyJson(item));
+export function correctionIntent(visible: StoredPut, correction: Correction): PutIntent {
+  const { rid, self, edits, program, cancels } = correction;
+  const text = Buffer.from(correction.text);
   const render = (stamp: Stamp): Buffer =>
     withSystemProperties(text, {
       rid,
@@ -15,5 +15,15 @@ export function correctionIntent(visible: StoredPut, { item, rid, self, edits }:
       ts: Math.floor(unixMs(stamp.time) / 1000),
     });
   const { priority, ttl, keeps, contestsDeletes, isUnindexed } = visible;
-  return { kind: 'put', render, priority, ttl, keeps, contestsDeletes, isUnindexed, edits };
+  return {
+    kind: 'put',
+    render,
+    priority,
+    ttl,
+    keeps,
+    contestsDeletes,
+    isUnindexed,
+    edits,
+    update: program && { program, cancels },
+  };
 }

@@ -1,7 +1,7 @@
 import type { Origin } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { Incarnation, StoredPut } from '../../merge/index.ts';
-import type { PathEdit } from '../../resource/index.ts';
+import type { PathEdit, UpdateProgram } from '../../resource/index.ts';
 
 /** What a write becomes part of; given to whoever renders the item's text. */
 export interface Stamp {
@@ -31,10 +31,26 @@ export interface PutIntent {
   readonly isUpdate?: true | undefined;
   /** For a patch: what it does to the item that the decision was shown. Left out for whole items. */
   readonly edits?: readonly PathEdit[] | undefined;
+  /** The same for replay. Where the container replays updates, it is logged in place of `edits`. */
+  readonly update?: UpdateIntent | undefined;
+}
+
+export interface UpdateIntent {
+  readonly program: UpdateProgram;
+  /** See merge's UpdateRole: the key that an inserting upsert searched by. */
+  readonly uniqueKey?: string | undefined;
+  /** See merge's UpdateRole: the write number of the update that this one takes back. */
+  readonly cancels?: number | undefined;
+}
+
+/** With `isExpiry`, a concurrent write of another region survives: see merge's Expiry. */
+export interface DeleteIntent {
+  readonly kind: 'delete';
+  readonly isExpiry?: boolean | undefined;
 }
 
 /** What to do with the item that the decision was shown. */
-export type Intent = PutIntent | { readonly kind: 'delete' };
+export type Intent = PutIntent | DeleteIntent;
 
 export interface WriteOutcome {
   readonly lsn: Lsn;

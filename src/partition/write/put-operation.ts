@@ -1,45 +1,115 @@
+/** Turns what this region has decided about an item into the operations that it logs. */
 import { assert } from '../../base/index.ts';
-import type { ItemOperation, Loser, Patch, Put, PutMarks } from '../../merge/index.ts';
+import type { Dot } from '../../causality/index.ts';
 import {
+  acquisitionOf,
   applyOperation,
   creationBase,
   EMPTY_ITEM,
+  type ItemOperation,
   isUnmarked,
+  type Loser,
   liveIncarnations,
   losersOf,
   marksOf,
+  type Patch,
+  type PlannedWrite,
+  type Put,
+  type PutMarks,
   patchBase,
+  planOverwrite,
+  planUpdate,
+  type StoredPut,
+  type UpdateRole,
   visiblePut,
 } from '../../merge/index.ts';
-import type { PathEdit } from '../../resource/index.ts';
-import { type HeldItem, isSuppressed } from '../cache/item-cache.ts';
+import { assignedPaths, type Interpreters, type PathEdit } from '../../resource/index.ts';
+import { candidateOf, type HeldItem, isSuppressed } from '../cache/item-cache.ts';
+import { needsWholeReport, WHOLE_ITEM } from '../changes/contested-items.ts';
 import type { Change } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import type { Intent, Stamp } from './intent.ts';
+import type { Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { ItemDraft } from './transaction.ts';
+import type { UniqueIndex } from './unique-index.ts';
 
 /** What the operations of one entry share. */
 export type EntryStamp = Pick<ItemOperation, 'dot' | 'context' | 'time'>;
 
-/** What a put says beside its body: see merge's Put. */
-interface PutFields extends PutMarks {
-  readonly priority: number | undefined;
-  readonly ttl?: number | undefined;
+/** How a partition merges updates. */
+export interface ReplayRules {
+  readonly interpreters: Interpreters;
+  /** Whether the container and the account call for replay now. */
+  readonly isOn: () => boolean;
+  readonly isStable: (dot: Dot) => boolean;
+}
+
+/** Where items are found as they are now. */
+interface Items {
+  readonly replay: ReplayRules;
+  readonly unique: Pick<UniqueIndex, 'valuesOf'> | undefined;
+  lookup(key: ItemKey): HeldItem | undefined;
+}
+
+/** A put that has been decided. */
+interface Decided extends Pick<PutIntent, 'edits' | 'update'> {
+  readonly fields: PutMarks & Pick<PutIntent, 'priority' | 'ttl'>;
+  readonly content: Pick<Put, 'incarnation' | 'body'>;
+  /** The item as it is now. */
+  readonly covered: HeldItem | undefined;
 }
 
 function putOperation(
   head: EntryStamp,
-  fields: PutFields,
-  { incarnation, body }: Pick<Put, 'incarnation' | 'body'>,
-  patch: Patch | undefined,
-  covered: HeldItem | undefined,
-): ItemOperation {
+  { fields, content, covered, edits, update }: Decided,
+  replay: ReplayRules,
+): Put {
   const { priority, ttl } = fields;
+  const { incarnation, body } = content;
   const { dot, context, time } = head;
-  const plain = { kind: 'put' as const, dot, context, time, incarnation, priority, ttl, patch, body };
-  if (isUnmarked(fields)) return plain;
-  const put = Object.assign(plain, marksOf(fields));
-  return fields.keeps === true ? Object.assign(put, { losers: keptLosers(covered) }) : put;
+  const isWhole = covered !== undefined && needsWholeReport(covered.state);
+  const hasHistory = covered?.state.history !== undefined;
+  const isReplayed = isReplayedUpdate({ fields, covered, update }, replay);
+  // Edits of paths cannot be merged with the steps of a history.
+  const patch = isReplayed || hasHistory ? undefined : patchOf(covered, edits, fields);
+  const put = { kind: 'put' as const, dot, context, time, incarnation, priority, ttl, patch, body };
+  if (!isUnmarked(fields))
+    Object.assign(put, marksOf(fields), fields.keeps && { losers: keptLosers(covered) });
+  if (isWhole && fields.isUpdate) Object.assign(put, { isUpdate: undefined });
+  if (!isReplayed && !hasHistory) return put;
+  const shown = covered?.visible?.incarnation === incarnation ? covered.visible : undefined;
+  const write: PlannedWrite = {
+    dot,
+    time,
+    state: covered?.state ?? EMPTY_ITEM,
+    shown,
+    isStable: replay.isStable,
+  };
+  const planned =
+    isReplayed && update !== undefined
+      ? planUpdate(write, {
+          program: update.program,
+          assigned: isWhole || shown === undefined ? WHOLE_ITEM : assignedPaths(edits),
+          role: roleOf(update, shown),
+        })
+      : undefined;
+  if (planned !== undefined) return Object.assign(put, { update: planned });
+  const overwrite = planOverwrite(write, body, isReplayed);
+  return Object.assign(put, { overwrite }, edits && !isWhole ? { isUpdate: true as const } : undefined);
+}
+
+/** A history shows that another region has begun to replay, even if this one has yet to hear that it may. */
+function isReplayedUpdate(
+  { fields, covered, update }: Pick<Decided, 'fields' | 'covered' | 'update'>,
+  replay: ReplayRules,
+): boolean {
+  return (
+    update !== undefined && fields.keeps !== true && (covered?.state.history !== undefined || replay.isOn())
+  );
+}
+
+function roleOf({ uniqueKey, cancels }: UpdateIntent, shown: StoredPut | undefined): UpdateRole | undefined {
+  if (shown === undefined) return { kind: 'creation', uniqueKey };
+  return cancels === undefined ? undefined : { kind: 'cancellation', target: cancels };
 }
 
 /** Ends what is there. */
@@ -75,26 +145,31 @@ function patchOf(
 }
 
 /** Takes away what is there; see merge's Expiry. */
-function expiryOperation(head: EntryStamp, covered: HeldItem | undefined): ItemOperation {
+function expiryOperation(
+  head: EntryStamp,
+  covered: HeldItem | undefined,
+  replay: ReplayRules,
+): ItemOperation {
   const losers = keptLosers(covered);
   const expiry = { kind: 'expire' as const, ...head };
-  return losers === undefined ? expiry : { ...expiry, losers };
+  if (losers !== undefined) return { ...expiry, losers };
+  return covered?.state.history !== undefined || replay.isOn() ? { ...expiry, isRevocable: true } : expiry;
 }
 
-/** What somebody decided on an item, as the operation that it becomes. */
+/** The operation for a decision on one item outside a transaction. */
 export function intendedOperation(
   head: EntryStamp,
   { before, intent }: { readonly before: HeldItem | undefined; readonly intent: Intent },
   stamp: Stamp,
+  replay: ReplayRules,
 ): ItemOperation {
   if (intent.kind === 'delete') {
     assert(before !== undefined, 'a delete is decided only on an item that is there');
-    return deleteOperation(head, before);
+    return intent.isExpiry ? expiryOperation(head, before, replay) : deleteOperation(head, before);
   }
-  const { incarnation } = stamp;
-  const body = intent.render(stamp);
-  const patch = patchOf(before, intent.edits, intent);
-  return putOperation(head, intent, { incarnation, body }, patch, before);
+  const content = { incarnation: stamp.incarnation, body: intent.render(stamp) };
+  const { edits, update } = intent;
+  return putOperation(head, { fields: intent, content, covered: before, edits, update }, replay);
 }
 
 /**
@@ -103,42 +178,70 @@ export function intendedOperation(
  */
 function draftedOperations(
   head: EntryStamp,
-  { endsOld, put, edits, verdict }: ItemDraft,
+  { key, endsOld, isExpiry, put, edits, update, verdict }: ItemDraft,
   covered: HeldItem | undefined,
+  { replay, unique }: Items,
 ): ItemOperation[] {
   const operations: ItemOperation[] = [];
   let present = covered;
-  if (endsOld) {
+  // Replay would run an inserting upsert on the item that has expired or is suppressed.
+  const replacesHidden =
+    put !== undefined &&
+    (candidateOf(covered)?.incarnation ?? put.incarnation) !== put.incarnation &&
+    isReplayedUpdate({ fields: put, covered, update }, replay);
+  if (endsOld || replacesHidden) {
     assert(present !== undefined, 'only what was there ends');
-    const deletion = deleteOperation(head, present);
-    operations.push(deletion);
+    const end =
+      endsOld && !isExpiry ? deleteOperation(head, present) : expiryOperation(head, present, replay);
+    operations.push(end);
     if (put !== undefined) {
-      const state = applyOperation(present.state, deletion);
+      const state = applyOperation(present.state, end, replay.interpreters);
       present = { ...present, state, visible: visiblePut(state) };
     }
   }
-  if (put !== undefined) operations.push(putOperation(head, put, put, patchOf(present, edits, put), present));
+  if (put !== undefined) {
+    const fields =
+      unique && put.keeps !== true && (replay.isOn() || present?.visible?.acquisition)
+        ? { ...put, acquisition: acquisitionIn(head, { key, put }, present, unique) }
+        : put;
+    operations.push(putOperation(head, { fields, content: put, covered: present, edits, update }, replay));
+  }
   if (verdict !== undefined) operations.push({ ...head, ...verdict });
   return operations;
 }
 
-/** Where items are found as they are now. */
-interface Items {
-  lookup(key: ItemKey): HeldItem | undefined;
+function acquisitionIn(
+  head: EntryStamp,
+  { key, put }: { readonly key: ItemKey; readonly put: StoredPut },
+  covered: HeldItem | undefined,
+  unique: Pick<UniqueIndex, 'valuesOf'>,
+): Put['acquisition'] {
+  const shown = covered?.visible?.incarnation === put.incarnation ? covered.visible : undefined;
+  const held = new Set(shown && unique.valuesOf(key, shown.body));
+  return acquisitionOf(
+    head,
+    shown,
+    unique.valuesOf(key, put.body).every((value) => held.has(value)),
+  );
 }
 
 /** A transaction's effect, as changes of one entry. */
 export function draftedChanges(head: EntryStamp, drafts: readonly ItemDraft[], items: Items): Change[] {
   return drafts.flatMap((draft) => {
-    const operations = draftedOperations(head, draft, items.lookup(draft.key));
+    const operations = draftedOperations(head, draft, items.lookup(draft.key), items);
     return operations.map((operation) => ({ itemKey: draft.key, operation }));
   });
+}
+
+/** Changes without an effect, at which the all-versions feed reports whether these items are visible. */
+export function noticeChanges(head: EntryStamp, keys: readonly ItemKey[]): Change[] {
+  return keys.map((itemKey) => ({ itemKey, operation: { kind: 'settle', ...head, conflicts: [] } }));
 }
 
 /** These items are taken away, as changes of one entry. */
 export function expiryChanges(head: EntryStamp, keys: Iterable<ItemKey>, items: Items): Change[] {
   return [...keys].map((itemKey) => ({
     itemKey,
-    operation: expiryOperation(head, items.lookup(itemKey)),
+    operation: expiryOperation(head, items.lookup(itemKey), items.replay),
   }));
 }

@@ -8,7 +8,7 @@ import type { Rollback } from './rollback.ts';
 /** After a cut thousands of entries arrive at once: others get their turn every few milliseconds. */
 const RECEIVED_AT_ONCE = 256;
 
-interface Receiver extends PartitionWriter, Pick<FlushablePartition, 'horizon'> {
+interface Receiver extends PartitionWriter, Pick<FlushablePartition, 'horizon' | 'replay'> {
   readonly rollback: Rollback;
   /** Resolves when the disk and the store have room for the entries; undefined if they have. */
   awaitRoom(entries: readonly Uint8Array[]): Promise<void> | undefined;

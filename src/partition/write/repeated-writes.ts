@@ -1,19 +1,23 @@
 /**
  * A region executes a retry as a first attempt if the region that holds the write is lost. When that write
- * arrives, the merge counts the increments of both, so the later region subtracts one set (decision 132).
+ * arrives, the merge applies both, so the later region takes one of them back (decision 132).
  */
-import { type ItemState, type Patch, withoutIncrementsOf } from '../../merge/index.ts';
+import type { Dot } from '../../causality/index.ts';
+import { type ItemState, type Put, withoutIncrementsOf, withoutRepeat } from '../../merge/index.ts';
 import type { Entry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
 import { correctionIntent } from './correction-intent.ts';
 
-type Host = Pick<FlushablePartition, 'lookup' | 'shown' | 'retries'> & Pick<PartitionWriter, 'write'>;
+type Host = Pick<FlushablePartition, 'lookup' | 'shown' | 'retries' | 'replay'> &
+  Pick<PartitionWriter, 'write'>;
 
 /** Another region's patch that this region has executed again, and the item before the patch arrived. */
 interface Repeat {
   readonly key: ItemKey;
-  readonly patch: Patch;
+  readonly put: Put;
+  /** This region's write. */
+  readonly own: Dot;
   readonly before: ItemState;
 }
 
@@ -21,18 +25,21 @@ interface Repeat {
 export function repeatOf(partition: Host, { changes, retry }: Entry): Repeat | undefined {
   const [change] = changes;
   if (retry === undefined || changes.length > 1 || change?.operation.kind !== 'put') return undefined;
-  const { patch } = change.operation;
-  if (patch === undefined || !partition.retries.hasRepeated(retry, change)) return undefined;
-  const before = partition.lookup(change.itemKey)?.state;
-  return before && { key: change.itemKey, patch, before };
+  const put = change.operation;
+  const own = (put.patch ?? put.update) && partition.retries.repeatOf(retry, change);
+  const before = own && partition.lookup(change.itemKey)?.state;
+  return own && before && { key: change.itemKey, put, own, before };
 }
 
 /** Call it in the step that applies and logs the entry, so that no reader here sees both counted. */
-export function undoRepeat(partition: Host, { key, patch, before }: Repeat): void {
+export function undoRepeat(partition: Host, { key, put: { patch, update }, own, before }: Repeat): void {
   const item = partition.lookup(key);
   const visible = partition.shown(item);
-  const correction = item && withoutIncrementsOf(patch, before, item.state);
-  if (visible === undefined || correction === undefined) return;
+  if (item === undefined || visible === undefined) return;
+  const correction = update
+    ? withoutRepeat({ update, own }, before, item.state, partition.replay.interpreters)
+    : patch && withoutIncrementsOf(patch, before, item.state);
+  if (correction === undefined) return;
   // A region that may not write keeps both. A failed append reaches the partition's owner by `onBroken`.
   partition.write(key, () => correctionIntent(visible, correction)).catch(() => undefined);
 }

@@ -53,7 +53,7 @@ test("a session's first command is kept until it is stable, to recognize another
   for (const sequence of [1, 2, 3]) add({ ...keyOf('s'), sequence }, 10);
   const hasRepeated = ({ sequence = 1, itemKey = 'AB/id', time = 5 }) => {
     const operation = { dot: { origin: 2, n: 1 }, time, context: new VersionVector() };
-    return reopen().hasRepeated({ ...keyOf('s'), sequence }, { itemKey, operation });
+    return reopen().repeatOf({ ...keyOf('s'), sequence }, { itemKey, operation }) !== undefined;
   };
   const sweep = async (minute) => {
     add(keyOf('other'), minute * MINUTE);

@@ -93,17 +93,17 @@ export class RetryTable {
   }
 
   /**
-   * Whether this region has executed another region's statement again: on the same item, later, and before
-   * either had the other's write. Of two regions that ask, at most one gets true.
+   * The write by which this region has executed another region's statement again: on the same item, later,
+   * and before either had the other's write. Of two regions that ask, at most one gets an answer.
    */
-  hasRepeated(key: RetryKey, { itemKey, operation: { dot, time, context } }: Change): boolean {
+  repeatOf(key: RetryKey, { itemKey, operation: { dot, time, context } }: Change): Dot | undefined {
     const id = this.#idOf(key);
     const session = this.#sessions.get(id) ?? this.#load(id);
     const own = session?.sequence === key.sequence ? this.#executedIn(id, session)[key.statement] : undefined;
-    if (own?.dot.origin !== this.#origin || own.itemKey !== itemKey || context.covers(own.dot)) return false;
-    return (
-      (own.time - time || own.dot.origin - dot.origin) > 0 && !isFenced(this.#fences(), itemKey, own.dot)
-    );
+    if (own?.dot.origin !== this.#origin || own.itemKey !== itemKey || context.covers(own.dot))
+      return undefined;
+    const isLater = (own.time - time || own.dot.origin - dot.origin) > 0;
+    return isLater && !isFenced(this.#fences(), itemKey, own.dot) ? own.dot : undefined;
   }
 
   /** Takes the record of an applied entry; `change` is any of that entry's changes. */

@@ -5,11 +5,11 @@
 import type { Lsn } from '../../log/index.ts';
 import {
   applyFenced,
-  applyOperation,
   EMPTY_ITEM,
   type Fence,
   type ItemState,
   isFenced,
+  recordOperation,
 } from '../../merge/index.ts';
 import { crossedFences, fencesOver } from '../checkpoint/partition-history.ts';
 import { type Change, decodeEntry, itemKeysIn, peekDot } from '../codec/entry.ts';
@@ -19,11 +19,11 @@ import type { PartitionOptions } from '../partition-options.ts';
 
 const NO_FENCES: readonly Fence[] = [];
 
-/** The state of an item after one more change, fenced or not. */
+/** The state of an item after one more change, fenced or not. It may be stale: see `recordOperation`. */
 export function applyChange(state: ItemState, change: Change, fences: readonly Fence[]): ItemState {
   const { itemKey, operation } = change;
   if (isFenced(fences, itemKey, operation.dot)) return applyFenced(state, operation, idIn(itemKey));
-  return applyOperation(state, operation);
+  return recordOperation(state, operation);
 }
 
 /** Puts the states in the place of the items' present ones, which then respect the fences of `generation`. */

@@ -12,12 +12,18 @@ import type { Dot } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX, LARGE_ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import { etagOf, type Incarnation, isUnmarked, marksOf, type StoredPut } from '../../merge/index.ts';
-import { appendEdit, type EffectivePartitionKey, hasSeed, type PathEdit } from '../../resource/index.ts';
+import {
+  appendEdit,
+  type EffectivePartitionKey,
+  hasSeed,
+  type Instruction,
+  type PathEdit,
+} from '../../resource/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { RetryRecord } from '../codec/retry-record.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
-import type { Intent, PutIntent, Stamp } from './intent.ts';
+import type { Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { KeyWatch, KeyWatches } from './key-watches.ts';
 import type { UniqueIndex, UniqueValue } from './unique-index.ts';
 
@@ -42,9 +48,13 @@ export interface ItemDraft {
   readonly before: HeldItem | undefined;
   /** Whether the item that was there ends, even if another one takes its place. */
   readonly endsOld: boolean;
+  /** Whether it ends by an expiry, and not by a delete. */
+  readonly isExpiry: boolean;
   readonly put: StoredPut | undefined;
   /** The put as a patch of what was there; undefined when it is a whole item. */
   readonly edits: readonly PathEdit[] | undefined;
+  /** The same for replay. */
+  readonly update: UpdateIntent | undefined;
   /** What is decided of conflicts of the item; undefined for nothing. */
   readonly verdict: Verdict | undefined;
 }
@@ -88,14 +98,18 @@ interface Touched {
   /** What the transaction sees now. */
   shown: StoredPut | undefined;
   endsOld: boolean;
+  isExpiry: boolean;
   /** Number of the item that this transaction creates; undefined when it is the old one. */
   created: Incarnation | undefined;
   intent: PutIntent | undefined;
   edits: readonly PathEdit[] | undefined;
+  update: JoinedUpdate | undefined;
   verdict: Verdict | undefined;
   /** The unique values that its last write has taken. */
   values: readonly UniqueValue[] | undefined;
 }
+
+type JoinedUpdate = UpdateIntent & { readonly program: { readonly instructions: Instruction[] } };
 
 export interface TransactionOutcome {
   readonly lsn: Lsn;
@@ -144,10 +158,11 @@ export class Transaction {
       assert(touched.shown !== undefined, 'only what is there is deleted');
       this.#giveValuesBack(touched);
       this.#writtenBytes -= writtenBytes(touched);
-      if (touched.created === undefined) touched.endsOld = true;
+      if (touched.created === undefined) this.#endOld(touched, intent.isExpiry === true);
       touched.created = undefined;
       touched.intent = undefined;
       touched.edits = undefined;
+      touched.update = undefined;
       touched.shown = undefined;
       return undefined;
     }
@@ -166,6 +181,7 @@ export class Transaction {
     const joins = isPatch && (isFirst || touched.edits !== undefined);
     touched.created = created;
     touched.edits = joins ? joinedEdits(touched.edits, intent.edits) : undefined;
+    touched.update = joinedUpdate(touched, intent.update);
     touched.intent = intent;
     touched.shown = put;
     return put;
@@ -200,6 +216,16 @@ export class Transaction {
     this.#touch(key).verdict = { kind: 'settle', conflicts };
   }
 
+  /** Ends an item that other items suppress, and that `get` therefore does not show. */
+  endSuppressed(key: ItemKey): void {
+    this.#endOld(this.#touch(key), true);
+  }
+
+  #endOld(touched: Touched, isExpiry: boolean): void {
+    touched.endsOld = true;
+    touched.isExpiry = isExpiry;
+  }
+
   /** Leaves conflicts of an item to people. */
   refer(key: ItemKey, conflicts: readonly Dot[]): void {
     this.#touch(key).verdict = { kind: 'refer', conflicts };
@@ -216,9 +242,11 @@ export class Transaction {
         initial,
         shown: initial,
         endsOld: false,
+        isExpiry: false,
         created: undefined,
         intent: undefined,
         edits: undefined,
+        update: undefined,
         verdict: undefined,
         values: undefined,
       };
@@ -309,9 +337,9 @@ export class Transaction {
   #outcome(): Pick<TransactionOutcome, 'puts'> & { readonly drafts: readonly ItemDraft[] } {
     const drafts: ItemDraft[] = [];
     const puts = new Map<ItemKey, StoredPut | undefined>();
-    for (const [key, { before, endsOld, intent, shown, edits, verdict }] of this.#touched) {
+    for (const [key, { before, endsOld, isExpiry, intent, shown, edits, update, verdict }] of this.#touched) {
       if (intent === undefined && !endsOld && verdict === undefined) continue;
-      drafts.push({ key, before, endsOld, put: intent && shown, edits, verdict });
+      drafts.push({ key, before, endsOld, isExpiry, put: intent && shown, edits, update, verdict });
       if (intent !== undefined || endsOld) puts.set(key, shown);
     }
     return { drafts, puts };
@@ -394,6 +422,21 @@ function joinedEdits(first: readonly PathEdit[] = [], more: readonly PathEdit[] 
   const edits = [...first];
   for (const edit of more) appendEdit(edits, edit);
   return edits;
+}
+
+/**
+ * An item's updates in one transaction are one update. With a full write among them, they are part of that.
+ */
+function joinedUpdate(
+  { intent, update, endsOld }: Touched,
+  next: UpdateIntent | undefined,
+): JoinedUpdate | undefined {
+  if (next === undefined || endsOld) return undefined;
+  const { language, instructions } = next.program;
+  if (intent === undefined) return { ...next, program: { language, instructions: [...instructions] } };
+  if (update?.program.language !== language) return undefined;
+  for (const instruction of instructions) update.program.instructions.push(instruction);
+  return update;
 }
 
 function writtenBytes({ intent, shown }: Touched): number {

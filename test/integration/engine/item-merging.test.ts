@@ -51,7 +51,7 @@ describe('patches of one item in two regions', () => {
     await patch(a, set('/o/x', 2), { op: 'add', path: '/list/-', value: 2 });
     await patch(b, set('/o/y', 3), { op: 'move', from: '/o/x', path: '/z' });
     const item = await meet();
-    expect(item).toMatchObject({ o: { y: 3 }, list: [1, 2], z: 1 });
+    expect(item).toMatchObject({ o: { y: 3 }, list: [1, 2], z: 2 });
     const names = Object.keys(item);
     expect(names.slice(-5), 'system properties stand last').toEqual([
       '_rid',
@@ -94,20 +94,20 @@ describe('patches of one item in two regions', () => {
     expect(await meet()).toMatchObject({ n: 101 });
   });
 
-  test('of one array: one of the two changes is lost', async () => {
+  test('of one array both count', async () => {
     await create({ list: [] });
     await patch(a, { op: 'add', path: '/list/-', value: 'a' });
     await patch(b, { op: 'add', path: '/list/-', value: 'b' });
-    expect(await meet()).toMatchObject({ list: ['b'] });
+    expect(await meet()).toMatchObject({ list: ['a', 'b'] });
   });
 
-  test('and a replace in the other: one of the two is the item', async () => {
+  test('and a replace in the other: the patch applies on top', async () => {
     await create({ x: 1 });
     await patch(a, set('/y', 1));
     const body = Buffer.from('{"id":"i","pk":"p","x":2}');
     await b.items.replace(TARGET, body);
     const item = await meet();
-    expect([item.x, item.y]).toEqual([2, undefined]);
+    expect([item.x, item.y]).toEqual([2, 1]);
   });
 
   test('have an etag of their own, and their own etags are out of date', async () => {

@@ -289,7 +289,7 @@ describe('two regions that took one value', () => {
     }
   });
 
-  test('let two patches make a clash that neither was', async () => {
+  test('keep the untouched item if two patches make a clash that neither was', async () => {
     await deployment.makeContainer(UNIQUE);
     await create(west, person('a', { first: 'x', last: 'y', mail: 1 }));
     await create(west, person('b', { first: 'u', last: 'v', mail: 2 }));
@@ -298,10 +298,10 @@ describe('two regions that took one value', () => {
     await patch(west, 'b', [{ op: 'set', path: '/first', value: 'x' }]);
     await patch(east, 'b', [{ op: 'set', path: '/last', value: 'y' }]);
     await meet();
-    // Together they are b with the names of a, and later than it.
+    // Together they are b with the names of a.
     for (const region of [west, east]) {
-      expect(await found(region)).toEqual(['b']);
-      expect(await read(region, 'b')).toMatchObject({ first: 'x', last: 'y' });
+      expect(await found(region)).toEqual(['a']);
+      expect(await read(region, 'a')).toMatchObject({ first: 'x', last: 'y' });
     }
   });
 });

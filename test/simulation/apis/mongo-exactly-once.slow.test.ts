@@ -99,11 +99,11 @@ async function countAndDelete(seed: number) {
 
 test.each(seeds(12))('a delete among upserts drops only what it saw, seed %i', countAndDelete);
 
-test('finds deletes that break up a lineage of upserts', async () => {
+test('finds upserts that merge by path, in lineages that a delete breaks up', async () => {
   const { write } = Transaction.prototype;
   vi.spyOn(Transaction.prototype, 'write').mockImplementation(function (key, intent) {
     const edits = intent.edits?.map(({ isDivisible, ...edit }) => edit);
-    return write.call(this, key, edits ? { ...intent, edits } : intent);
+    return write.call(this, key, edits ? { ...intent, edits, update: undefined } : intent);
   });
   const search = async () => {
     for (let seed = 1; seed <= 8; seed++) await countAndDelete(seed);
@@ -122,7 +122,11 @@ test('finds writes that log no retry record', async () => {
 test('finds inserting upserts that are whole writes', async () => {
   const { write } = Transaction.prototype;
   vi.spyOn(Transaction.prototype, 'write').mockImplementation(function (key, intent) {
-    return write.call(this, key, hasSeed(intent.edits) ? { ...intent, edits: undefined } : intent);
+    return write.call(
+      this,
+      key,
+      hasSeed(intent.edits) ? { ...intent, edits: undefined, update: undefined } : intent,
+    );
   });
   await expect(count(1)).rejects.toThrow('I3');
 });

@@ -8,6 +8,7 @@ import {
   type Fence,
   type ItemOperation,
   type ItemState,
+  registerOf,
   type StoredPut,
   visiblePut,
 } from '../../../src/merge/index.ts';
@@ -433,7 +434,9 @@ function judgeItem(
       `${where} shows ${nameOf(shown?.dot)}, its log says ${nameOf(model.candidate?.dot)}`,
     );
   }
-  for (const sibling of state.siblings) {
+  const { siblings, tombstones } = registerOf(state);
+  // Under replay, the register also holds folded updates, and what an unstable expiry has ended.
+  for (const sibling of model.replayed ? [] : siblings) {
     if (model.maximal.some((put) => isSamePut(sibling, put))) continue;
     if (sibling.patch?.merged !== undefined && isSamePut(sibling, model.candidate)) continue;
     violations.report(
@@ -441,14 +444,20 @@ function judgeItem(
       `${where} keeps ${nameOf(sibling.dot)}, which is not maximal`,
     );
   }
-  for (const mark of state.tombstones) {
+  for (const mark of tombstones) {
     if (model.dead.has(mark.incarnation)) continue;
     violations.report('I1 equal vectors, equal state', `${where} holds ${mark.incarnation} for dead`);
   }
   const gone: Dot[] = [];
-  for (const put of model.maximal) if (!state.siblings.some((one) => isSamePut(one, put))) gone.push(put.dot);
+  for (const put of model.maximal) if (!siblings.some((one) => isSamePut(one, put))) gone.push(put.dot);
+  const isKept = (dot: Dot) =>
+    state.history?.steps.some(
+      (step) =>
+        step.dot.origin === dot.origin && (step.run?.first ?? step.dot.n) <= dot.n && dot.n <= step.dot.n,
+    );
+  for (const { dot } of model.replayed ?? []) if (!isKept(dot)) gone.push(dot);
   for (const [incarnation, deletes] of model.dead) {
-    if (!state.tombstones.some((mark) => mark.incarnation === incarnation)) gone.push(...deletes);
+    if (!tombstones.some((mark) => mark.incarnation === incarnation)) gone.push(...deletes);
   }
   let isCertain = true;
   for (const dot of gone) {
@@ -502,7 +511,9 @@ function isSamePut(one: StoredPut | undefined, other: ModelPut | undefined): boo
 function isSameMerger(one: StoredPut, other: ModelPut): boolean {
   const names = (dots: readonly Dot[] | undefined) => (dots ?? []).map(nameOf).sort();
   return (
-    isSameList(names(one.patch?.merged), names(other.parts)) &&
+    (other.update
+      ? nameOf(one.dot) === nameOf(other.dot) && one.time === other.time
+      : isSameList(names(one.patch?.merged), names(other.parts))) &&
     isDeepStrictEqual(withoutSystem(one), withoutSystem(other))
   );
 }

@@ -2,6 +2,7 @@ import type { Dot } from '../../../src/causality/index.ts';
 import type { Lsn } from '../../../src/log/index.ts';
 import type { Incarnation, ItemOperation, ItemState, Put } from '../../../src/merge/index.ts';
 import { type ReferenceItem, referenceOf } from '../../kit/item-reference.ts';
+import { referenceReplay, usesReplay } from '../../kit/replay-reference.ts';
 import type { ModelPut } from './reference.ts';
 
 /** What one item showed from `lsn` on. */
@@ -16,7 +17,10 @@ export class ModelItem {
   /** Those that write the item: the others are about its conflicts. */
   readonly writes: ItemOperation[] = [];
   readonly timeline: Version[] = [{ lsn: 0, put: undefined }];
+  /** Under replay, only full writes. */
   maximal: Put[] = [];
+  /** Set once a write calls for replay: the updates that apply on top of the winning full write. */
+  replayed: readonly Put[] | undefined;
   /** What is visible, or would be if others did not have its unique values. */
   candidate: ModelPut | undefined;
   /** How often it gave way to others. */
@@ -41,18 +45,6 @@ export class ModelItem {
     return this.candidate !== undefined && this.visible === undefined;
   }
 
-  /** Whether nothing deleted it, but every version that was left has been dealt with as a conflict. */
-  get isSettledAway(): boolean {
-    if (this.candidate !== undefined) return false;
-    return this.writes.some(
-      (one) =>
-        one.kind === 'put' &&
-        this.settled.has(nameOf(one.dot)) &&
-        !this.dead.has(one.incarnation) &&
-        !this.writes.some(({ context }) => context.covers(one.dot)),
-    );
-  }
-
   apply(operation: ItemOperation): void {
     this.operations.push(operation);
     if (operation.kind === 'refer') {
@@ -63,8 +55,19 @@ export class ModelItem {
       for (const dot of operation.conflicts) this.settled.set(nameOf(dot), operation.dot);
       this.maximal = this.maximal.filter((put) => !this.settled.has(nameOf(put.dot)));
     } else this.#write(operation);
-    const best = modelPut(referenceOf(this.maximal, this.writes));
+    const best = modelPut(
+      this.replayed || usesReplay(operation) ? this.#replay() : referenceOf(this.maximal, this.writes),
+    );
     if (!isSame(best, this.candidate)) this.candidate = best;
+  }
+
+  #replay(): ReferenceItem | undefined {
+    const { maximal, updates, item } = referenceReplay(this.writes, ({ dot }) =>
+      this.settled.has(nameOf(dot)),
+    );
+    this.maximal = maximal;
+    this.replayed = updates;
+    return item;
   }
 
   /** A write that a failover at Strong has cancelled is a conflict for people, and nothing else. */
@@ -105,7 +108,8 @@ export class ModelItem {
     const isPlain = this.#carried.size === 0 && this.#contested.length === 0;
     if (isPlain && this.maximal.length < 2 && !this.isSuppressed) return NONE;
     const ended = this.#contested.filter((put) => this.dead.has(put.incarnation));
-    const losing = losersAmong(this.maximal, this.isSuppressed ? undefined : this.candidate);
+    const winner = this.replayed ? modelPut(referenceOf(this.maximal, this.writes)) : this.candidate;
+    const losing = losersAmong(this.maximal, this.isSuppressed ? undefined : winner);
     const open = new Set([...this.#carried, ...ended.map(({ dot }) => nameOf(dot)), ...losing]);
     return [...open].filter((name) => !this.settled.has(name)).sort();
   }
@@ -149,10 +153,14 @@ export function visibleOf(
     if (one.kind !== 'put' || settled.has(nameOf(one.dot))) return false;
     return !contexts.some((context) => context.covers(one.dot));
   });
-  const maximal = uncovered.filter((put) => !dead.has(put.incarnation));
-  const visible = modelPut(referenceOf(maximal, writes));
+  const replayed = writes.some(usesReplay)
+    ? referenceReplay(writes, ({ dot }) => settled.has(nameOf(dot)))
+    : undefined;
+  const maximal = replayed?.maximal ?? uncovered.filter((put) => !dead.has(put.incarnation));
+  const winner = modelPut(referenceOf(maximal, writes));
+  const visible = replayed ? modelPut(replayed.item) : winner;
   const ended = uncovered.filter((put) => put.contestsDeletes === true && dead.has(put.incarnation));
-  const lost = losersAmong(maximal, isSuppressed ? undefined : visible);
+  const lost = losersAmong(maximal, isSuppressed ? undefined : winner);
   const losers = [...lost, ...ended.map(({ dot }) => nameOf(dot))];
   return { visible, losers: losers.sort() };
 }

@@ -43,6 +43,14 @@ export function countTraps({ ledger, records, regions }: TrapsOptions): Map<stri
       add('trap: concurrent writes of one second', countPairs(writes, isOneSecond));
       add('trap: later, higher and neither', countCycles(writes));
       add('trap: a patch moves the number that decides', countPairs(writes, isDecidedAnew));
+      add(
+        'trap: concurrent updates are replayed',
+        countPairs(writes, (one, other) => !!one.update && !!other.update),
+      );
+      add(
+        'trap: an update meets a full write',
+        countPairs(writes, (one, other) => !!one.update && other.kind === 'put' && !other.update),
+      );
       add('trap: two patches of one array', countPairs(writes, isOneArray));
       add('trap: a conflict is ended, and kept by who does not know', countPairs(operations, isKeptAnyway));
     }

@@ -21,7 +21,8 @@ export interface Rival {
 export function givingWay(rivals: readonly Rival[]): ReadonlySet<string> {
   const known = new Map<string, boolean>();
   const givesWay = (one: Rival): boolean => {
-    const answer = known.get(one.key) ?? rivals.some((other) => isRivalOf(other, one) && !givesWay(other));
+    const answer =
+      known.get(one.key) ?? rivals.some((other) => isRivalOf(other, one, rivals) && !givesWay(other));
     known.set(one.key, answer);
     return answer;
   };
@@ -30,13 +31,27 @@ export function givingWay(rivals: readonly Rival[]): ReadonlySet<string> {
 
 /** Whether it would have to give way if somebody else, of `losing`, had not to. */
 export function isSpared(one: Rival, rivals: readonly Rival[], losing: ReadonlySet<string>): boolean {
-  return !losing.has(one.key) && rivals.some((other) => losing.has(other.key) && isRivalOf(other, one));
+  return (
+    !losing.has(one.key) && rivals.some((other) => losing.has(other.key) && isRivalOf(other, one, rivals))
+  );
 }
 
 /** Whether `other` is stronger and has a value of `one`. */
-function isRivalOf(other: Rival, one: Rival): boolean {
-  const values = valuesOf(one.put);
-  return valuesOf(other.put).some((value) => values.includes(value)) && isStronger(other, one);
+function isRivalOf(other: Rival, one: Rival, rivals: readonly Rival[]): boolean {
+  if (!sharesValue(other, one)) return false;
+  const lead = rankOf(other, rivals) - rankOf(one, rivals);
+  return lead === 0 ? isStronger(other, one) : lead > 0;
+}
+
+function sharesValue(a: Rival, b: Rival): boolean {
+  return valuesOf(a.put).some((value) => valuesOf(b.put).includes(value));
+}
+
+/** An unchanged holder, whose values a rival had seen it get, beats an update, which beats an insert. */
+function rankOf(one: Rival, rivals: readonly Rival[]): number {
+  const { dot, isInsert = true } = one.put.acquisition ?? one.put;
+  if (rivals.some((other) => sharesValue(one, other) && other.put.acquisition?.context.covers(dot))) return 2;
+  return isInsert ? 0 : 1;
 }
 
 /** Items that one transaction wrote are told apart by their names. */

@@ -78,9 +78,9 @@ function plantInCausality(change: (causality: typeof Causality) => Partial<typeo
 
 describe('in merge', () => {
   test('the winner is decided on arrival', async () => {
-    plantInMerge(({ applyOperation }) => ({
-      applyOperation: (state: ItemState, operation: ItemOperation) => {
-        const next = applyOperation(state, operation);
+    plantInMerge(({ recordOperation }) => ({
+      recordOperation: (state: ItemState, operation: ItemOperation) => {
+        const next = recordOperation(state, operation);
         return { siblings: next.siblings.slice(0, 1), tombstones: next.tombstones };
       },
     }));
@@ -96,20 +96,20 @@ describe('in merge', () => {
   });
 
   test('a delete ends what its origin saw, and nothing else', async () => {
-    plantInMerge(({ applyOperation }) => ({
-      applyOperation: (state, operation) =>
-        applyOperation(state, operation.kind === 'delete' ? { ...operation, incarnations: [] } : operation),
+    plantInMerge(({ recordOperation }) => ({
+      recordOperation: (state, operation) =>
+        recordOperation(state, operation.kind === 'delete' ? { ...operation, incarnations: [] } : operation),
     }));
     await expectFound('I9 what was deleted is never visible again');
   });
 
   test('a put of a deleted incarnation is ignored altogether', async () => {
-    plantInMerge(({ applyOperation }) => ({
-      applyOperation: (state, operation) => {
+    plantInMerge(({ recordOperation }) => ({
+      recordOperation: (state, operation) => {
         const isDead =
           operation.kind === 'put' &&
           state.tombstones.some((mark) => mark.incarnation === operation.incarnation);
-        return isDead ? state : applyOperation(state, operation);
+        return isDead ? state : recordOperation(state, operation);
       },
     }));
     await expectFound('I13 conflicts are what lost and was not dealt with');
@@ -143,9 +143,9 @@ describe('in merge', () => {
   });
 
   test('winners are found by whole seconds, then by arrival', async () => {
-    plantInMerge(({ applyOperation }) => ({
-      applyOperation: (state, operation) => {
-        const { siblings, tombstones } = applyOperation(state, operation);
+    plantInMerge(({ recordOperation }) => ({
+      recordOperation: (state, operation) => {
+        const { siblings, tombstones } = recordOperation(state, operation);
         const second = (time: number) => Math.floor(time / 4_096_000);
         return {
           siblings: [...siblings].sort((a, b) => second(b.time) - second(a.time) || a.dot.n - b.dot.n),
@@ -387,12 +387,12 @@ describe('in delivery and membership', () => {
   });
 
   test('increments are overwritten', async () => {
-    plantInMerge(({ applyOperation }) => ({
-      applyOperation: (state, operation) =>
-        applyOperation(
+    plantInMerge(({ recordOperation }) => ({
+      recordOperation: (state, operation) =>
+        recordOperation(
           state,
-          operation.kind === 'put' && operation.patch !== undefined
-            ? { ...operation, patch: undefined }
+          operation.kind === 'put'
+            ? { ...operation, patch: undefined, update: undefined, overwrite: undefined }
             : operation,
         ),
     }));
@@ -407,8 +407,37 @@ describe('in delivery and membership', () => {
     await expectFound('I3 acknowledged writes are visible, covered or beaten', {}, (swarm) => ({
       ...swarm,
       ...counting,
+      conflictPath: '/priority',
       defaultTtl: undefined,
     }));
+  });
+
+  const replayed = (swarm: Swarm): Swarm => ({
+    ...swarm,
+    account: 'multi',
+    conflicts: 'lastWriter',
+    conflictPath: '/_ts',
+    withCount: 0.5,
+  });
+
+  test('updates are replayed in the order of their arrival', async () => {
+    plantInMerge(({ recordOperation }) => ({
+      recordOperation: (state, operation) => {
+        const turn = (state.history?.lastTurn ?? 0) + 1;
+        return recordOperation(
+          state,
+          operation.update ? { ...operation, update: { ...operation.update, turn } } : operation,
+        );
+      },
+    }));
+    await expectFound('I7 visible is a function of the set of operations', {}, replayed);
+  });
+
+  test('updates are folded before they are stable', async () => {
+    plantInMerge(({ collect }) => ({
+      collect: (state, isStable, ...rest) => collect(state, state.history ? () => true : isStable, ...rest),
+    }));
+    await expectFound('I18 only what everybody has is collected', {}, replayed);
   });
 });
 
@@ -472,11 +501,11 @@ describe('in the time to live', () => {
   });
 
   test('what has expired is taken away whatever others wrote meanwhile', async () => {
-    plantInMerge(({ applyOperation }) => ({
-      applyOperation: (state, operation) => {
+    plantInMerge(({ recordOperation }) => ({
+      recordOperation: (state, operation) => {
         const incarnations = state.siblings.map(({ incarnation }) => incarnation);
         const isExpiry = operation.kind === 'expire' && incarnations.length > 0;
-        return applyOperation(state, isExpiry ? { ...operation, kind: 'delete', incarnations } : operation);
+        return recordOperation(state, isExpiry ? { ...operation, kind: 'delete', incarnations } : operation);
       },
     }));
     await expectFound('I1 equal vectors, equal state', {}, timed);

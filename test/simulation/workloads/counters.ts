@@ -31,7 +31,8 @@ export function judgeCounters({ records, driver, mustLast, ledger, violations }:
   for (const partition of ledger.partitions()) {
     for (const { key, operation } of ledger.changes(partition)) {
       // Where failovers fence, no acknowledged increment is ever a conflict.
-      if (operation.kind === 'settle' && ledger.earlierFences.length === 0) decided.add(key);
+      if (operation.kind === 'settle' && operation.conflicts.length > 0 && ledger.earlierFences.length === 0)
+        decided.add(key);
     }
   }
   const ofCounter = new Map<string, OperationRecord[]>();

@@ -246,9 +246,7 @@ export class Tailers {
   #finalTexts(region: RegionUnderTest, name: string, number: number): Map<string, string> {
     const { ledger, runtime } = this.#options;
     const final = new Map<string, string>();
-    for (const [key, { visible, isSuppressed, isSettledAway }] of ledger.log(name, number).items) {
-      // Nobody is told that an item ends without a delete.
-      if (isSuppressed || isSettledAway) continue;
+    for (const [key, { visible }] of ledger.log(name, number).items) {
       if (ledger.lifetimes.mayBeOver(visible, runtime.elapsedMs)) continue;
       const put = region.partition(number)?.lookup(key)?.visible;
       final.set(key, put === undefined ? '' : Buffer.from(put.body).toString());
@@ -280,7 +278,7 @@ export class Tailers {
     // Ends have no values to be told by: where one of an item was lost, it may be the one that was shown.
     const ends = { kept: new Set<string>(), lost: new Set<string>() };
     for (const { key, operation } of ledger.changes(number)) {
-      const isEnd = operation.kind === 'delete' || operation.kind === 'expire';
+      const isEnd = operation.kind === 'delete' || operation.kind === 'expire' || operation.kind === 'settle';
       if (isEnd) ends[last.covers(operation.dot) ? 'kept' : 'lost'].add(key);
     }
     const isUntold = ({ atMs }: Answer) => ledger.hasUntold(number, { fromMs: atMs, toMs: atMs });

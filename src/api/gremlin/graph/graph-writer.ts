@@ -15,7 +15,7 @@ import {
 } from '../../../base/index.ts';
 import type { Change, Item } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit } from '../../../resource/index.ts';
+import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit, programOfMerge } from '../../../resource/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Edge, type Element, elementKey, isScalar, stringOf, Vertex } from '../language/values.ts';
@@ -248,7 +248,15 @@ export class GraphWriter {
       // The SQL API may have written numbers that a double does not hold.
       const untouched = parseExact(String(current?.body)) as JsonObject;
       for (const name of edited) delete untouched[name];
-      return { kind: 'put', body: this.#encode(restoreDigits(item, untouched), stringifyJson), edits };
+      const program = programOfMerge(
+        edits.map((edit) => [edit.path[0] as string, edit.kind === 'set' ? edit.value : undefined]),
+      );
+      return {
+        kind: 'put',
+        body: this.#encode(restoreDigits(item, untouched), stringifyJson),
+        edits,
+        program,
+      };
     });
     if (stale.length > 0) return stale;
     const text = String(body);

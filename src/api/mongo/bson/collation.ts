@@ -34,10 +34,13 @@ const locales = new Map<string, Locale>();
 export class Collation {
   readonly compare: (a: string, b: string) => number;
   readonly name: string;
+  /** The option that `parseCollation` read. */
+  readonly spec: Doc;
   readonly #locale: Locale;
   readonly #seen: string[] = [];
 
-  constructor(locale: Locale) {
+  constructor(locale: Locale, spec: Doc) {
+    this.spec = spec;
     this.compare = locale.compare;
     this.name = locale.name;
     this.#locale = locale;
@@ -115,7 +118,7 @@ export function parseCollation(spec: MaybeValue): Collation | undefined {
   if (locales.size >= LOCALES_MAX && !locales.has(given)) locales.clear();
   const known = locales.get(given) ?? localeOf(locale, options);
   locales.set(given, known);
-  return new Collation(known);
+  return new Collation(known, spec);
 }
 
 /** MongoDB's releases name this version of ICU, and refuse to restore a collation with another. */

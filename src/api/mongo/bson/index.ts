@@ -19,6 +19,7 @@ export {
   toItem,
   toItemBytes,
   toItemText,
+  toProperties,
 } from './item-mapping.ts';
 export { type FieldSelection, transcodeItem } from './item-transcoder.ts';
 export { CODES, type CodeName, fail, MongoError, unsupported } from './mongo-error.ts';

@@ -178,6 +178,9 @@ export function fromItem(item: JsonObject, fields?: ReadonlySet<string>): Doc {
   return readFields(item, document, true, fields);
 }
 
+/** The inverse of `fromProperties`. */
+export const toProperties = (fields: Doc): JsonObject => writeFields(fields, {}, false);
+
 /** The fields for some properties of an item, none of them a system property. */
 export const fromProperties = (properties: JsonObject): Doc => readFields(properties, new Map(), false);
 

@@ -19,9 +19,30 @@ export class Draft {
   readonly #copies = new Set<Value>();
   #padding = 0;
   #bytes = 0;
+  /** Set during replay: called from last to first, these take back the changes of the present update. */
+  #undo: (() => void)[] | undefined;
 
   constructor(original: Doc) {
     this.root = new Map(original);
+  }
+
+  /** Begins one of many updates that replay runs on this draft. Replay checks no size. */
+  beginReplay(): void {
+    this.#undo = [];
+    this.#padding = 0;
+  }
+
+  /** Takes back the changes since `beginReplay`. */
+  rollBack(): void {
+    for (const restore of this.#undo?.splice(0).reverse() ?? []) restore();
+  }
+
+  /** The draft's own copy of the array at the path, to which the caller may append. */
+  extensibleArray(parts: readonly string[]): Value[] {
+    const array = this.#ownedAt(parts) as Value[];
+    const { length } = array;
+    this.#undo?.push(() => array.splice(length));
+    return array;
   }
 
   get(parts: readonly string[]): MaybeValue {
@@ -42,10 +63,15 @@ export class Draft {
   /** Sets a value; undefined removes a field and turns an array element into null. */
   set(parts: readonly string[], value: MaybeValue): void {
     this.checkViable(parts);
-    this.#bytes += heapSize(value);
+    if (this.#undo === undefined) this.#bytes += heapSize(value);
     if (this.#bytes > MEMORY_BYTES_MAX) fail(17419, 'Resulting document after update is too large');
+    this.#put(this.#ownedAt(parts.slice(0, -1)), parts.at(-1) as string, value);
+  }
+
+  /** Copies or creates the containers on the path, and returns the last. */
+  #ownedAt(parts: readonly string[]): Doc | Value[] {
     let parent: Doc | Value[] = this.root;
-    for (const part of parts.slice(0, -1)) {
+    for (const part of parts) {
       let child = childOf(parent, part) as Doc | Value[] | undefined;
       if (child === undefined || !this.#copies.has(child)) {
         child = Array.isArray(child) ? [...child] : new Map(child);
@@ -54,10 +80,11 @@ export class Draft {
       }
       parent = child;
     }
-    this.#put(parent, parts.at(-1) as string, value);
+    return parent;
   }
 
   #put(parent: Doc | Value[], name: string, value: MaybeValue): void {
+    this.#undo?.push(undoOf(parent, name, value));
     if (Array.isArray(parent)) {
       const index = Number(name);
       this.#padding += Math.max(0, index - parent.length);
@@ -67,4 +94,19 @@ export class Draft {
     } else if (value === undefined) parent.delete(name);
     else parent.set(name, value);
   }
+}
+
+/** A function that takes back the assignment of `value`, and keeps the order of the fields. */
+function undoOf(parent: Doc | Value[], name: string, value: MaybeValue): () => void {
+  const old = childOf(parent, name);
+  if (Array.isArray(parent)) {
+    const { length } = parent;
+    return () => (old === undefined ? parent.splice(length) : parent.splice(Number(name), 1, old));
+  }
+  if (value !== undefined) return () => (old === undefined ? parent.delete(name) : parent.set(name, old));
+  const fields = [...parent];
+  return () => {
+    parent.clear();
+    for (const field of fields) parent.set(...field);
+  };
 }

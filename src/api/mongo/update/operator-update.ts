@@ -14,7 +14,7 @@ interface Step extends Touch {
 }
 
 /** Operators that refuse a path through a scalar even though they would create nothing. */
-const NEEDS_VIABLE_PATH = new Set(['$pop', '$pull', '$pullAll']);
+export const NEEDS_VIABLE_PATH = new Set(['$pop', '$pull', '$pullAll']);
 
 function renameSteps(from: string[], target: Value): Step[] {
   const to = updatePath(needString(target, '$rename', 2), new Map());
@@ -72,7 +72,10 @@ export function compileOperators(
   filters: ArrayFilters,
   context: Context,
   matcher?: Matcher,
-): (original: Doc, isInsert: boolean) => { result: Doc; touches: Touch[]; reported: Path[] } {
+): (
+  original: Doc,
+  isInsert: boolean,
+) => { result: Doc; touches: Touch[]; reported: Path[]; position: number | undefined } {
   const steps = stepsOf(update, filters, context);
   const isPlain = !steps.some(({ parts }) => parts.some(isPositional));
   const expand = (original: Doc, position: number | undefined, selected: Map<string, Set<number>>): Step[] =>
@@ -86,9 +89,8 @@ export function compileOperators(
     const touches: Touch[] = [];
     const changed: Path[][] = [];
     const selected = new Map<string, Set<number>>();
-    for (const step of isPlain
-      ? steps
-      : expand(original, isInsert ? undefined : matcher?.position(original), selected)) {
+    const position = isPlain || isInsert ? undefined : matcher?.position(original);
+    for (const step of isPlain ? steps : expand(original, position, selected)) {
       if (step.operator === '$setOnInsert' && !isInsert) continue;
       if (NEEDS_VIABLE_PATH.has(step.operator)) draft.checkViable(step.parts);
       const old = draft.get(step.parts);
@@ -99,7 +101,7 @@ export function compileOperators(
       touches.push(step);
       changed.push(changedPaths(step.parts, step.pushed, old, value));
     }
-    return { result: draft.root, touches, reported: reportedPaths(changed.flat(), selected) };
+    return { result: draft.root, touches, reported: reportedPaths(changed.flat(), selected), position };
   };
 }
 

@@ -1,5 +1,5 @@
 import type { JsonObject } from '../../../base/index.ts';
-import type { PathEdit } from '../../../resource/index.ts';
+import type { PathEdit, UpdateProgram } from '../../../resource/index.ts';
 import {
   checkStorable,
   compareValues,
@@ -20,17 +20,27 @@ import { isReportedAsUpdate } from './description.ts';
 import { Draft } from './draft.ts';
 import { editsOf } from './edits.ts';
 import { checkTopLevelName, compileOperators } from './operator-update.ts';
+import { programOf } from './program.ts';
 import { compileArrayFilters, inPathOrder } from './update-paths.ts';
 
 /** A compiled update. Its methods change nothing that they are given. */
 export interface Updater {
   readonly kind: 'operators' | 'replacement' | 'pipeline';
-  /** `edits` is undefined if the document is written whole; `isUpdate` then says how it is reported. */
-  apply(original: Doc): { doc: Doc; isModified: boolean; edits: PathEdit[] | undefined; isUpdate?: boolean };
+  apply(original: Doc): Updated;
   /** The document to insert when nothing matches the filter. */
   upsert(filter: Doc, newId: () => Value): Doc;
   /** How operators made the document that `upsert` gave; undefined for the other kinds. */
   creationOf?(filter: Doc, inserted: Doc): Creation;
+}
+
+export interface Updated {
+  readonly doc: Doc;
+  readonly isModified: boolean;
+  /** Undefined if the document is written whole; `isUpdate` then says how it is reported. */
+  readonly edits: PathEdit[] | undefined;
+  readonly isUpdate?: boolean;
+  /** Set with `edits`. Only accounts with several write regions need the program. */
+  readonly program?: () => UpdateProgram;
 }
 
 export interface Creation {
@@ -38,6 +48,7 @@ export interface Creation {
   readonly seed: JsonObject;
   /** The effect of the other operators on the seed. */
   readonly edits: PathEdit[];
+  readonly program: UpdateProgram;
   readonly isIdGenerated: boolean;
   /** The fields that the filter fixes, unless it fixes the `_id`. */
   readonly searchedFields: string[] | undefined;
@@ -130,11 +141,12 @@ export function compileUpdate(
   return {
     kind: 'operators',
     apply(original) {
-      const { result, touches, reported } = run(original, false);
+      const { result, touches, reported, position } = run(original, false);
       return {
         doc: checked(original, result),
         isModified: touches.length > 0,
         edits: editsOf(original, result, touches, reported),
+        program: () => programOf({ update, arrayFilters, context }, original, position, touches),
       };
     },
     upsert(filter, newId) {
@@ -151,6 +163,7 @@ export function compileUpdate(
       return {
         seed: toItem(checkStorable(draft.root)),
         edits: editsOf(draft.root, inserted, updates),
+        program: programOf({ update, arrayFilters, context }, equalities, undefined, touches),
         isIdGenerated: !result.has('_id'),
         searchedFields: equalities.has('_id')
           ? undefined

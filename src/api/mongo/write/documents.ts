@@ -1,7 +1,7 @@
 /** Writes of single documents, with validation, inside or outside a transaction. */
 
 import type { Change, ItemTransaction, PutChange } from '../../../engine/index.ts';
-import { ownTtl, type PathEdit, samePartitionKey } from '../../../resource/index.ts';
+import { ownTtl, type PathEdit, samePartitionKey, type UpdateProgram } from '../../../resource/index.ts';
 import {
   checkStorable,
   type Doc,
@@ -31,11 +31,13 @@ export interface NewVersion {
   readonly document: Doc;
   /** Lets regions merge concurrent updates by field. */
   readonly edits?: readonly PathEdit[] | undefined;
+  /** Lets regions merge concurrent updates by replay. */
+  readonly program?: UpdateProgram | undefined;
   /** Change streams report an update, although the document is written whole. */
   readonly isUpdate?: boolean | undefined;
 }
 
-export type Decision = NewVersion | 'keep' | 'delete';
+export type Decision = NewVersion | 'keep' | 'delete' | 'expire';
 
 /** A validated document that is ready to be inserted. */
 export interface Insertion {
@@ -114,7 +116,7 @@ function checkParallelArrays(collection: Collection, document: Doc): void {
 export function putOf(
   operation: Operation,
   collection: Collection,
-  { document, edits, isUpdate }: NewVersion,
+  { document, edits, program, isUpdate }: NewVersion,
   before?: Doc,
 ): PutChange {
   validate(operation, collection, document, before);
@@ -135,6 +137,7 @@ export function putOf(
     kind: 'put',
     body,
     edits: hasEdits ? storedEdits(edits) : undefined,
+    program: hasEdits ? program : undefined,
     ttl,
     isUpdate: isUpdate || (edits && !hasEdits),
   };
@@ -160,6 +163,7 @@ export async function modifyDocument(
   const changeOf = (current: Doc | undefined): Change => {
     const decision = decide(current);
     written = undefined;
+    if (decision === 'expire') return { kind: 'delete', isExpiry: true };
     if (typeof decision === 'string') return { kind: decision };
     written = decision.document;
     if (
@@ -199,11 +203,11 @@ export function insertDocument(
   collection: Collection,
   document: Doc,
   retry?: RetryableStatement,
-  edits?: NewVersion['edits'],
+  operators?: Pick<NewVersion, 'edits' | 'program'>,
 ): Promise<void> {
   const decide = (current: Doc | undefined): Decision => {
     if (current !== undefined) throw duplicateKey(collection, document);
-    return { document, edits };
+    return { document, ...operators };
   };
   return modifyDocument(operation, collection, collection.keyOf(document), decide, { retry });
 }

@@ -7,7 +7,7 @@ import { Query } from '../query/query.ts';
 import { decoderOf } from '../query/row-matcher.ts';
 import type { Updater } from '../update/index.ts';
 import { type Decision, insertDocument, modifyDocument, withId } from './documents.ts';
-import { upsertEdits } from './merge-edits.ts';
+import { upsertOperators } from './merge-edits.ts';
 import type { RetryableStatement } from './retry.ts';
 import { settleAll, WRITES_AT_ONCE } from './write-batch.ts';
 
@@ -28,27 +28,28 @@ export interface WriteOutcome {
   after?: Doc | undefined;
 }
 
-/** Applies `updater` to the selected documents, or deletes them. */
+/** Applies `updater` to the selected documents, or ends them. An expiry loses to a concurrent renewal. */
 export async function writeMatches(
   query: Query,
-  updater: Updater | 'delete',
+  updater: Updater | 'delete' | 'expire',
   { isMulti, sort, retry, readsDeleted }: Selection,
 ): Promise<WriteOutcome> {
   const { operation, collection, matcher, plan } = query;
   const outcome: WriteOutcome = { matched: 0, modified: 0 };
   if (collection === undefined) return outcome;
-  const decoder = updater === 'delete' && !readsDeleted ? decoderOf(query.testedFields) : undefined;
+  const decoder = typeof updater === 'string' && !readsDeleted ? decoderOf(query.testedFields) : undefined;
   const write = async (key: DocumentKey) => {
     let before: Doc | undefined;
     let update: ReturnType<Updater['apply']> | undefined;
     const decide = (current: Doc | undefined): Decision => {
       before = current !== undefined && matcher.test(current) ? current : undefined;
       if (before === undefined) return 'keep';
-      if (updater === 'delete') return 'delete';
+      if (typeof updater === 'string') return updater;
       update = updater.apply(before);
-      return update.isModified
-        ? { document: checkStorable(update.doc), edits: update.edits, isUpdate: update.isUpdate }
-        : 'keep';
+      if (!update.isModified) return 'keep';
+      const { edits, isUpdate } = update;
+      const program = operation.services.engine.account.multipleWriteRegions ? update.program?.() : undefined;
+      return { document: checkStorable(update.doc), edits, program, isUpdate };
     };
     await modifyDocument(operation, collection, key, decide, { retry, decoder });
     if (before === undefined) return false;
@@ -98,8 +99,8 @@ export async function upsert(query: Query, updater: Updater, selection: Selectio
   const after = withId(operation, updater.upsert(options.filter, newObjectId));
   const collection = await catalog.ensure(operation.namespace);
   try {
-    const edits = upsertEdits(query, collection, updater, after);
-    await insertDocument(operation, collection, after, selection.retry, edits);
+    const operators = upsertOperators(query, collection, updater, after);
+    await insertDocument(operation, collection, after, selection.retry, operators);
     return { ...outcome, after };
   } catch (error) {
     if (!(error instanceof MongoError) || error.code !== CODES.DuplicateKey) throw error;

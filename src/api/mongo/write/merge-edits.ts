@@ -4,6 +4,7 @@ import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Query } from '../query/query.ts';
 import type { Updater } from '../update/index.ts';
+import type { NewVersion } from './documents.ts';
 
 /** The edits as they are stored. Like operators, a merge creates the documents on their paths. */
 export function storedEdits(edits: readonly PathEdit[]): readonly PathEdit[] {
@@ -12,19 +13,25 @@ export function storedEdits(edits: readonly PathEdit[]): readonly PathEdit[] {
   );
 }
 
-/** The edits of an inserting upsert; undefined if no other region can insert the same document. */
-export function upsertEdits(
+/** What an inserting upsert did; undefined if no other region can insert the same document. */
+export function upsertOperators(
   { operation, options }: Query,
   { indexes }: Collection,
   updater: Updater,
   inserted: Doc,
-): PathEdit[] | undefined {
+): Pick<NewVersion, 'edits' | 'program'> | undefined {
   const { account } = operation.services.engine;
   if (account.regions.length === 1 || !updater.creationOf) return undefined;
-  const { seed, edits, isIdGenerated, searchedFields } = updater.creationOf(options.filter, inserted);
+  const { seed, edits, program, isIdGenerated, searchedFields } = updater.creationOf(
+    options.filter,
+    inserted,
+  );
   const index = indexes.find(
     ({ isUnique, fields }) => isUnique && fields.every((field) => searchedFields?.includes(field)),
   );
   if (isIdGenerated && index === undefined) return undefined;
-  return [{ kind: 'seed', path: [], value: seed, uniqueKey: index?.name, isDivisible: true }, ...edits];
+  return {
+    edits: [{ kind: 'seed', path: [], value: seed, uniqueKey: index?.name, isDivisible: true }, ...edits],
+    program,
+  };
 }

@@ -19,7 +19,7 @@ interface Expiry {
 export async function deleteExpired(services: Services): Promise<void> {
   const { catalog, engine, runtime } = services;
   const { account, region } = engine;
-  // A delete wins over a concurrent update, so a lagging region would delete documents that were renewed.
+  // One region is enough, and several would each log the same expiry.
   if (servingRegions(account)[0]?.name !== region || !takesWrites(account, region)) return;
   for (const collection of catalog.list()) {
     if (!isSweeper(services, collection)) continue;
@@ -30,7 +30,7 @@ export async function deleteExpired(services: Services): Promise<void> {
       const command = doc({ delete: collection.name, filter, $db: collection.path.database });
       try {
         const operation = new Operation(services, { id: 0, host: '', peer: '' }, command);
-        await writeMatches(queryOf(operation, 'filter'), 'delete', { isMulti: true });
+        await writeMatches(queryOf(operation, 'filter'), 'expire', { isMulti: true });
       } catch (error) {
         // Reports faults. After an expected error, such as a failover, the next round continues.
         toMongoError(error, services);

@@ -1,0 +1,159 @@
+import { TableClient } from '@azure/data-tables';
+import { Decimal128, Double, Long } from 'mongodb';
+import { describe, expect, test } from 'vitest';
+import { processLayouts } from '../harness/deployment.ts';
+import { mongoClients } from '../harness/mongo.ts';
+import { connect, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
+import { TestedServer } from '../harness/tested-server.ts';
+
+const decimal = Decimal128.fromString;
+
+describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
+  'on both sides of a cut $more',
+  ({ more }) => {
+    const server = TestedServer.during({ flags: ['--regions', 'West US,East US', ...more] });
+    const connectMongo = mongoClients();
+    const collections = (name) =>
+      [0, 1].map((at) => connectMongo(server.region(at).apis.mongo).db('d').collection(name));
+
+    async function duringCut(work) {
+      await server.faults.quiesce();
+      await server.cutAll();
+      await work();
+      await server.faults.quiesce();
+    }
+
+    test('NoSQL increments survive equal creates and a replace, and a losing write is counted', async () => {
+      const clients = [0, 1].map((at) =>
+        connect(SDKS[0].sdk, { endpoint: server.region(at).endpoint, isPinned: true }),
+      );
+      const { id, database } = await makeContainer(await makeDatabase(clients[0]), { throughput: 10_000 });
+      const containers = clients.map((client) => client.database(database.id).container(id));
+      const [west, east] = containers.map((container) => container.item('meter', 'p'));
+      await duringCut(async () => {
+        for (const container of containers)
+          await container.items.create({ id: 'meter', pk: 'p', n: 0, plan: 'free' });
+        for (let count = 0; count < 150; count++)
+          await Promise.all([west, east].map((item) => item.patch([{ op: 'incr', path: '/n', value: 1 }])));
+        await east.patch([{ op: 'set', path: '/plan', value: 'lost' }]);
+        const { resource, etag } = await west.read();
+        await west.replace(
+          { ...resource, plan: 'paid' },
+          { accessCondition: { type: 'IfMatch', condition: etag } },
+        );
+      });
+      for (const item of [west, east])
+        expect((await item.read()).resource).toMatchObject({ n: 300, plan: 'paid' });
+      const counted = new RegExp(`^orrery_discarded_writes_total.*container="${id}".*cause="fullWrite"`, 'm');
+      await expect.poll(async () => (await fetch(`${server.management}/metrics`)).text()).toMatch(counted);
+    });
+
+    test('MongoDB operators on decimals, longs, doubles and arrays all count', async () => {
+      const [west, east] = collections('operators');
+      const big = Long.fromString('9007199254740993');
+      await west.insertOne({
+        _id: 1,
+        money: decimal('100.00'),
+        big,
+        ratio: new Double(1),
+        best: 0,
+        tags: ['x'],
+        counts: [0, 0],
+      });
+      await duringCut(async () => {
+        const $inc = { money: decimal('-10.00'), big: 1, ratio: 0.5 };
+        await west.updateOne(
+          {},
+          { $inc: { ...$inc, 'counts.0': 1 }, $max: { best: 9 }, $push: { tags: 'w' } },
+        );
+        await east.updateOne(
+          {},
+          { $inc: { ...$inc, 'counts.1': 2 }, $max: { best: 5 }, $pull: { tags: 'x' } },
+        );
+        await east.updateOne({}, { $addToSet: { tags: 'e' } });
+      });
+      const expected = {
+        _id: 1,
+        money: decimal('80.00'),
+        big: big.add(2),
+        ratio: 2,
+        best: 9,
+        tags: ['w', 'e'],
+        counts: [1, 2],
+      };
+      for (const side of [west, east])
+        expect(await side.findOne({ ratio: { $type: 'double' } })).toEqual(expected);
+    });
+
+    test("an updated document keeps its unique value, and a stream's copy equals the collection", async () => {
+      const sides = collections('people');
+      const [west, east] = sides;
+      await west.createIndex({ mail: 1 }, { unique: true });
+      await server.faults.quiesce();
+      const streams = sides.map((side) => side.watch());
+      for (const stream of streams) await stream.tryNext();
+      await west.insertMany([
+        { _id: 1, mail: 'old' },
+        { _id: 3, mail: 'counter', n: 0 },
+      ]);
+      await duringCut(async () => {
+        await west.updateOne({ _id: 1 }, { $set: { mail: 'new' } });
+        await east.insertOne({ _id: 2, mail: 'new' });
+        for (const side of sides) await side.updateOne({ _id: 3 }, { $inc: { n: 1 } });
+      });
+      await west.updateOne({ _id: 3 }, { $set: { later: true } });
+      const expected = [
+        { _id: 1, mail: 'new' },
+        { _id: 3, mail: 'counter', n: 2, later: true },
+      ];
+      for (const [at, stream] of streams.entries()) {
+        const copy = new Map();
+        const follow = async () => {
+          for (let event = await stream.tryNext(); event !== null; event = await stream.tryNext()) {
+            const { documentKey, fullDocument, updateDescription, operationType } = event;
+            if (operationType === 'delete') copy.delete(documentKey._id);
+            else
+              copy.set(
+                documentKey._id,
+                fullDocument ?? { ...copy.get(documentKey._id), ...updateDescription.updatedFields },
+              );
+          }
+          return [...copy.values()].sort((a, b) => a._id - b._id);
+        };
+        await expect.poll(follow).toEqual(expected);
+        await stream.close();
+        expect(await sides[at].find().sort({ _id: 1 }).toArray()).toEqual(expected);
+      }
+    });
+
+    test('a renewal beats the sweep of a TTL index', async () => {
+      const [west, east] = collections('sessions');
+      await west.createIndex({ at: 1 }, { expireAfterSeconds: 4 });
+      await west.insertOne({ _id: 1, at: new Date() });
+      await duringCut(async () => {
+        await east.updateOne({ _id: 1 }, { $set: { at: new Date('2100-01-01') } });
+        await expect.poll(() => west.countDocuments(), { interval: 250 }).toBe(0);
+      });
+      for (const side of [west, east]) expect(await side.countDocuments()).toBe(1);
+    });
+
+    test('Table merges keep the properties of both, under an ETag that neither had', async () => {
+      const tables = [0, 1].map((at) =>
+        TableClient.fromConnectionString(server.region(at).apis.table, 'merged', {
+          allowInsecureConnection: true,
+        }),
+      );
+      const key = { partitionKey: 'p', rowKey: 'r' };
+      await tables[0].createTable();
+      const etags = [];
+      await duringCut(async () => {
+        for (const [at, table] of tables.entries())
+          etags.push((await table.upsertEntity({ ...key, [`by${at}`]: at }, 'Merge')).etag);
+      });
+      const entities = await Promise.all(tables.map((table) => table.getEntity('p', 'r')));
+      expect(entities[0]).toMatchObject({ by0: 0, by1: 1, etag: entities[1].etag });
+      expect(etags).not.toContain(entities[0].etag);
+      await tables[1].updateEntity({ ...key, more: 1 }, 'Merge', { etag: entities[0].etag });
+    });
+  },
+);

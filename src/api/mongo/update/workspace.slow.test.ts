@@ -1,0 +1,113 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { operatorUpdate, START_DOCUMENT } from '../../../../test/kit/mongo-updates.ts';
+import { runs } from '../../../../test/kit/properties.ts';
+import { interleavings, ReplayWorld } from '../../../../test/kit/replay-world.ts';
+import { fromItemText, MongoError, parseCollation, parseExtendedJson, toItemText } from '../bson/index.ts';
+import { compileFilter } from '../match/index.ts';
+import { compileUpdate, openMongoWorkspace } from './index.ts';
+
+const parse = (json) => parseExtendedJson(JSON.stringify(json));
+const START = toItemText(parse(START_DOCUMENT));
+
+/** Undefined if the server refuses the update. */
+function execute(text, request, nowMs = 0) {
+  const { update, arrayFilters, collation, filter } = Object.fromEntries(parse(request));
+  try {
+    const context = { nowMs, random: () => 0, collation: parseCollation(collation) };
+    const matcher = filter && compileFilter(filter, context);
+    const result = compileUpdate(update, context, { arrayFilters, matcher }).apply(fromItemText(text));
+    return { ...result, text: toItemText(result.doc) };
+  } catch (error) {
+    if (error instanceof MongoError) return undefined;
+    throw error;
+  }
+}
+
+/** Whether the region logged the update. */
+function update(region, request, nowMs?) {
+  const result = execute(region.text, request, nowMs);
+  if (result?.isModified)
+    region.write(result.text, { edits: result.edits, update: { program: result.program() } });
+  return result?.isModified === true;
+}
+
+function worldOf(count) {
+  const world = new ReplayWorld(count, { mongo: openMongoWorkspace });
+  world.regions[0].write(START, {});
+  world.heal();
+  return world;
+}
+
+const documentIn = (region) => toItemText(fromItemText(region.text));
+
+test('replay in one workspace gives the bytes that the updates gave one by one', () => {
+  const property = fc.property(fc.array(operatorUpdate, { maxLength: 12 }), (requests) => {
+    const workspace = openMongoWorkspace(START);
+    let text = START;
+    for (const request of requests) {
+      const result = execute(text, request);
+      // An update that fails here may fit the first version.
+      const program = (result ?? execute(START, request))?.program();
+      if (program !== undefined) expect(workspace.run(program.instructions)).toBe(result !== undefined);
+      text = result?.text ?? text;
+    }
+    expect(workspace.finish().text).toBe(text);
+  });
+  fc.assert(property, { numRuns: runs(8000) });
+});
+
+test('in every order of delivery, concurrent updates end as the serial run in the order of their times', () => {
+  const writes = fc.array(fc.tuple(fc.nat(2), operatorUpdate), { minLength: 2, maxLength: 5 });
+  const property = fc.property(writes, (writes) => {
+    const { regions } = worldOf(3);
+    const logged = writes.filter(([at, request]) => update(regions[at], request));
+    const expected = logged.reduce((text, [, request]) => execute(text, request)?.text ?? text, START);
+    const senders = regions.map((region, own) => logged.filter(([at]) => at === own).map(() => region));
+    for (const order of interleavings(senders)) {
+      const [reader] = new ReplayWorld(1, { mongo: openMongoWorkspace }).regions;
+      reader.pull(regions[0], 1);
+      for (const sender of order) reader.pull(sender, 1);
+      expect(documentIn(reader)).toBe(expected);
+    }
+  });
+  fc.assert(property, { numRuns: runs(3000) });
+});
+
+test('runs of increments keep their types and digits, and a run of maximums its highest', () => {
+  const world = worldOf(2);
+  const $inc = { n: 2 ** 30, long: 1, money: { $numberDecimal: '-0.10' }, ratio: 0.5 };
+  for (const region of world.regions)
+    for (let at = 1; at <= 200; at++)
+      update(region, { update: { $inc, $max: { peak: at * (3 - region.origin) } } });
+  world.heal({ collects: false });
+  expect(world.regions[0].state.history.steps).toHaveLength(2 * 129);
+  const expected = {
+    ...START_DOCUMENT,
+    n: { $numberLong: String(1 + 400 * 2 ** 30) },
+    long: { $numberLong: '9007199254741393' },
+    money: { $numberDecimal: '60.00' },
+    ratio: { $numberDouble: '201.0' },
+    peak: 400,
+  };
+  for (const region of world.regions) expect(documentIn(region)).toBe(toItemText(parse(expected)));
+});
+
+test('the region that takes an update settles its positional $ and its $currentDate', () => {
+  const world = worldOf(2);
+  const [a, b] = world.regions;
+  update(a, { update: { $set: { 'rows.1.k': 3 } } });
+  update(
+    b,
+    { filter: { 'rows.k': 2 }, update: { $inc: { 'rows.$.q': 10 }, $currentDate: { at: true } } },
+    5000,
+  );
+  world.heal();
+  expect(a.item).toMatchObject({
+    rows: [
+      { k: 1, q: 1 },
+      { k: 3, q: 12 },
+    ],
+    at: '1970-01-01T00:00:05.000Z',
+  });
+});

@@ -1,0 +1,21 @@
+import { type AccountState, clusterVersionOf } from '../../account/index.ts';
+import type { ContainerDefinition } from '../../resource/index.ts';
+
+/**
+ * Whether the latest write wins and losers are discarded, which is the default conflict resolution policy.
+ */
+export function hasDefaultPolicy({ conflictResolutionPolicy: policy }: ContainerDefinition): boolean {
+  const ranksByTime = policy.conflictResolutionPath === '' || policy.conflictResolutionPath === '/_ts';
+  return policy.mode !== 'Custom' && policy.loserRetentionSeconds === undefined && ranksByTime;
+}
+
+/** Whether regions merge the container's concurrent updates by replay (decision 054), and not by path. */
+export function replaysUpdates(account: AccountState, definition: ContainerDefinition): boolean {
+  const hasRivals = account.multipleWriteRegions && account.regions.length > 1;
+  return (
+    hasRivals &&
+    hasDefaultPolicy(definition) &&
+    definition.model?.mergeRule !== 'cells' &&
+    clusterVersionOf(account) >= 2
+  );
+}

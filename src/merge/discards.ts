@@ -1,0 +1,47 @@
+/** Finds the acknowledged writes that lose when an operation arrives, so that a region can count them. */
+import { sameDot } from '../causality/index.ts';
+import { CELLS_PRIORITY } from '../resource/index.ts';
+import { type ItemState, isDeleted, isRival, parseItem, registerOf, type StoredPut } from './item-state.ts';
+import type { ItemOperation } from './operation.ts';
+import { changedPaths } from './replay/value-changes.ts';
+
+export const DISCARD_CAUSES = ['fullWrite', 'delete', 'operatorFailed', 'uniqueKey', 'failover'] as const;
+
+/** What an acknowledged write has lost against. */
+export type DiscardCause = (typeof DISCARD_CAUSES)[number];
+
+export type OnDiscard = (cause: DiscardCause, count: number) => void;
+
+/**
+ * Reports the losers of deletes and of competing versions. `derive` reports the steps that lose in replay.
+ */
+export function reportDiscards(
+  before: ItemState,
+  operation: ItemOperation,
+  after: ItemState,
+  onDiscard: OnDiscard,
+): void {
+  const { siblings } = registerOf(before);
+  if (operation.kind === 'delete') {
+    const { context, incarnations } = operation;
+    const puts = siblings.filter(({ priority }) => priority !== CELLS_PRIORITY);
+    const ended = [...puts, ...(before.history?.steps ?? [])].filter(
+      ({ dot, incarnation }) => !context.covers(dot) && incarnations.includes(incarnation),
+    );
+    const count = ended.reduce((sum, one) => sum + (('run' in one && one.run?.count) || 1), 0);
+    if (count > 0) onDiscard('delete', count);
+  }
+  if (operation.kind !== 'put' || operation.priority === CELLS_PRIORITY) return;
+  const register = registerOf(after);
+  const [winner, second] = register.siblings;
+  if (isDeleted(operation, register)) onDiscard('delete', 1);
+  if (operation.update !== undefined || winner === undefined || second === undefined) return;
+  const loserDot = sameDot(winner.dot, operation.dot) ? siblings[0]?.dot : operation.dot;
+  const loser = loserDot && register.siblings.find(({ dot }) => sameDot(dot, loserDot));
+  if (loser !== undefined && isRival(winner, loser) && !hasSameContent(winner, loser))
+    onDiscard('fullWrite', 1);
+}
+
+function hasSameContent(a: StoredPut, b: StoredPut): boolean {
+  return a.body.length === b.body.length && changedPaths(parseItem(a.body), parseItem(b.body)).length === 0;
+}

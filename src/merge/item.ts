@@ -1,0 +1,79 @@
+/** An item's whole state: the register alone, or the register within a history of updates. */
+import { assert, type ByteReader, type ByteWriter } from '../base/index.ts';
+import type { Dot } from '../causality/index.ts';
+import type { Interpreters } from '../resource/index.ts';
+import { collect as collectRegister } from './collection.ts';
+import * as conflict from './conflict.ts';
+import * as codec from './item-codec.ts';
+import { type ItemState, liveIncarnations as incarnationsIn, isEmpty, registerOf } from './item-state.ts';
+import type { Incarnation, ItemOperation, Loser } from './operation.ts';
+import { decodeHistory, encodeHistory } from './replay/codec.ts';
+import { derive } from './replay/derive.ts';
+import { fold } from './replay/fold.ts';
+import { needsHistory, record } from './replay/record.ts';
+
+/**
+ * The state after one more operation. It may be stale: call `derive` before reading it, once for any number
+ * of operations.
+ */
+export function recordOperation(state: ItemState, operation: ItemOperation): ItemState {
+  if (state.history !== undefined || needsHistory(operation)) return record(state, operation);
+  return conflict.applyOperation(state, operation);
+}
+
+/** The state after one more operation; `state` itself is not changed. */
+export function applyOperation(
+  state: ItemState,
+  operation: ItemOperation,
+  interpreters: Interpreters = {},
+): ItemState {
+  return derive(recordOperation(state, operation), interpreters);
+}
+
+/** See collection.ts. The same object when nothing can go, undefined when nothing remains. */
+export function collect(
+  state: ItemState,
+  isStable: (dot: Dot) => boolean,
+  mayGiveWay = false,
+  interpreters: Interpreters = {},
+): ItemState | undefined {
+  if (state.history === undefined) return collectRegister(state, isStable, mayGiveWay);
+  const next = fold(state, state.history, { isStable, mayGiveWay, interpreters });
+  if (next.history !== undefined) return next;
+  return isEmpty(next) ? undefined : collectRegister(next, isStable, mayGiveWay);
+}
+
+/** The incarnations that a delete made now has to name. */
+export function liveIncarnations(state: ItemState): Incarnation[] {
+  const own = incarnationsIn(registerOf(state));
+  if (state.history === undefined) return own;
+  return [...new Set([...own, ...state.history.steps.map(({ incarnation }) => incarnation)])].sort(
+    (a, b) => a - b,
+  );
+}
+
+/** See conflict.ts. */
+export function losersOf(state: ItemState, isSuppressed = false): readonly Loser[] {
+  return conflict.losersOf(registerOf(state), isSuppressed);
+}
+
+/** See conflict.ts. */
+export function conflictsOf(state: ItemState, isSuppressed = false): readonly Loser[] {
+  return conflict.conflictsOf(registerOf(state), isSuppressed);
+}
+
+/** See item-codec.ts. A history follows to the end of the bytes. */
+export function encodeItemState(
+  writer: ByteWriter,
+  state: ItemState,
+  options: { readonly withoutVisibleBody?: boolean } = {},
+): void {
+  assert(state.history?.isStale !== true, 'a stored state has its visible version');
+  codec.encodeItemState(writer, state, options);
+  if (state.history !== undefined) encodeHistory(writer, state.history);
+}
+
+export function decodeItemState(reader: ByteReader, visibleBody?: Uint8Array): ItemState {
+  const state = codec.decodeItemState(reader, visibleBody);
+  return reader.remaining === 0 ? state : { ...state, history: decodeHistory(reader) };
+}

@@ -1,0 +1,75 @@
+/** Updates that a region derives from an item's history, without a client. */
+import { isDeepStrictEqual } from 'node:util';
+import { type Dot, sameDot } from '../../causality/index.ts';
+import {
+  type Instruction,
+  type Interpreters,
+  negateAmount,
+  type UpdateProgram,
+} from '../../resource/index.ts';
+import { valueInBody } from '../body-value.ts';
+import type { Correction } from '../correction.ts';
+import { type ItemState, type StoredPut, visiblePut } from '../item-state.ts';
+import type { Update } from '../operation.ts';
+import { replay } from './derive.ts';
+import type { Step, UpdateHistory } from './history.ts';
+import { ReplayedItem } from './replayed-item.ts';
+
+/** `visible` after those of the programs that fit it. */
+function corrected(
+  visible: StoredPut,
+  programs: readonly [UpdateProgram, ...UpdateProgram[]],
+  interpreters: Interpreters,
+): Correction {
+  const [{ language }] = programs;
+  const item = new ReplayedItem(visible.body, interpreters);
+  const instructions = programs
+    .filter((program) => program.language === language && item.run(program))
+    .flatMap((program) => program.instructions);
+  return { ...item.finish(), ...item.links, edits: [], program: { language, instructions } };
+}
+
+/** The winner of a unique value, with the updates of an item that was upserted for the same value. */
+export function absorbSteps(
+  winner: StoredPut,
+  { steps: [first, ...rest] }: UpdateHistory,
+  interpreters: Interpreters,
+): Correction | undefined {
+  // The winner was written later, so its own assignments stand.
+  const applies = ({ effect, paths: [path = []] }: Instruction) =>
+    effect !== 'assign' || valueInBody(winner.body, path) === undefined;
+  const programOf = ({ program }: Step) => ({
+    ...program,
+    instructions: program.instructions.filter(applies),
+  });
+  return first && corrected(winner, [programOf(first), ...rest.map(programOf)], interpreters);
+}
+
+/**
+ * Takes back the update `own`, which repeated `update` of another region. That one turned `before` into
+ * `after`. Sums are subtracted, because a run or a full write may have taken them in. Undefined if the repeat
+ * did no harm.
+ */
+export function withoutRepeat(
+  { update: { program }, own }: { readonly update: Update; readonly own: Dot },
+  before: ItemState,
+  after: ItemState,
+  interpreters: Interpreters,
+): Correction | undefined {
+  const [old, now, history] = [visiblePut(before), visiblePut(after), after.history];
+  if (old === undefined || now === undefined || history === undefined) return undefined;
+  const { language } = program;
+  const steps = history.steps.filter(({ dot, run }) => run !== undefined || !sameDot(dot, own));
+  if (steps.length < history.steps.length && program.instructions.some(({ effect }) => effect === 'other')) {
+    const kept = steps.map((step) => (step.context.covers(own) ? { ...step, checkpoint: undefined } : step));
+    const result = replay({ ...history, steps: kept }, kept, interpreters);
+    if (result?.incarnation === now.incarnation)
+      return { ...corrected(result, [{ language, instructions: [] }], interpreters), cancels: own.n };
+  }
+  const tookEffect = ({ paths: [path = []] }: Instruction) =>
+    !isDeepStrictEqual(valueInBody(old.body, path), valueInBody(now.body, path));
+  const instructions = program.instructions.flatMap((one) =>
+    one.amount !== undefined && tookEffect(one) ? { ...one, amount: negateAmount(one.amount) } : [],
+  );
+  return instructions.length === 0 ? undefined : corrected(now, [{ language, instructions }], interpreters);
+}

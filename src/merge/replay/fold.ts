@@ -1,0 +1,113 @@
+/** Garbage collection of a history. It changes no visible version, now or after any operations to come. */
+import type { Interpreters } from '../../resource/index.ts';
+import { collect } from '../collection.ts';
+import { dotsOf, EMPTY_ITEM, type ItemState, type StoredPut } from '../item-state.ts';
+import { expired, replay } from './derive.ts';
+import { type IsStable, isRevoked, lastTurnOf, type Step, type UpdateHistory } from './history.ts';
+
+export interface FoldOptions {
+  readonly isStable: IsStable;
+  readonly interpreters: Interpreters;
+  /** See `collect`. */
+  readonly mayGiveWay: boolean;
+}
+
+/** The same object when nothing can go. */
+export function fold(state: ItemState, history: UpdateHistory, options: FoldOptions): ItemState {
+  const { isStable, mayGiveWay } = options;
+  // The register must keep its losers while an expiry may yet take away their winner.
+  if (!history.expiries.every(({ dot }) => isStable(dot))) return state;
+  let next = history.expiries.length === 0 ? history : withoutExpiries(history);
+  const register = collect(next.register, isStable, mayGiveWay) ?? EMPTY_ITEM;
+  if (register !== next.register) next = withRegister(next, register);
+  if (register.tombstones.length === 0)
+    next = folded(withoutOverwritten(next, isStable), state.siblings[0], options);
+  const { steps, overwrites, lastTurn } = next;
+  const isOver = steps.length === 0 && overwrites.every(({ dot }) => isStable(dot));
+  // A region without a history takes the next turn from the time of the visible version.
+  if (isOver && lastTurn <= (state.siblings[0]?.time ?? lastTurn)) return next.register;
+  const isAtRest =
+    isOver || (isQuiet(next.register, isStable) && steps.every((step) => waitsForWrite(step, isStable)));
+  return next === history && isAtRest === history.isAtRest
+    ? state
+    : { ...state, history: { ...next, isAtRest } };
+}
+
+function withRegister(history: UpdateHistory, register: ItemState): UpdateHistory {
+  const overwrites = history.overwrites.filter(({ dot }) =>
+    register.siblings.some((put) => put.dot.origin === dot.origin && put.dot.n === dot.n),
+  );
+  return { ...history, register, overwrites };
+}
+
+function withoutExpiries(history: UpdateHistory): UpdateHistory {
+  const expiries = history.expiries.filter((expiry) => !isRevoked(expiry, history.steps));
+  const steps = history.steps.filter((step) => !expiries.some(({ context }) => context.covers(step.dot)));
+  return withRegister({ ...history, steps, expiries: [] }, expired(history.register, expiries));
+}
+
+/** Whether the step is stable, and can get no more updates. */
+function isFinal({ dot, run }: Step, isStable: IsStable): boolean {
+  return isStable(dot) && (run === undefined || (run.closedBy !== undefined && isStable(run.closedBy)));
+}
+
+function waitsForWrite({ dot, run }: Step, isStable: IsStable): boolean {
+  return isStable(dot) && (run?.closedBy === undefined || isStable(run.closedBy));
+}
+
+/** Drops the final steps that every possible base has seen. Under steady full writes, no base gets stable. */
+function withoutOverwritten(history: UpdateHistory, isStable: IsStable): UpdateHistory {
+  const { register, overwrites } = history;
+  if (overwrites.length === 0 || overwrites.length < register.siblings.length) return history;
+  const steps = history.steps.filter(
+    (step) => !isFinal(step, isStable) || !overwrites.every(({ context }) => context.covers(step.dot)),
+  );
+  return steps.length === history.steps.length ? history : { ...history, steps };
+}
+
+/** Whether every later write has seen the base, and the base has no rival. */
+function isQuiet({ siblings, tombstones, withdrawn }: ItemState, isStable: IsStable): boolean {
+  const isAlone = siblings.length <= 1 && tombstones.length === 0 && withdrawn === undefined;
+  return isAlone && siblings.every((put) => dotsOf(put).every(isStable));
+}
+
+function folded(history: UpdateHistory, visible: StoredPut | undefined, options: FoldOptions): UpdateHistory {
+  const { register, steps } = history;
+  const count = isQuiet(register, options.isStable) ? foldableCount(history, options.isStable) : 0;
+  if (count === 0) return history;
+  const base =
+    count === steps.length ? visible : replay(history, steps.slice(0, count), options.interpreters);
+  const { conflicts, buried, settled, referred } = register;
+  const book = {
+    ...(conflicts && { conflicts }),
+    ...(buried && { buried }),
+    ...(settled && { settled }),
+    ...(referred && { referred }),
+  };
+  const next = { siblings: base === undefined ? [] : [base], tombstones: [], ...book };
+  return { ...history, register: next, steps: steps.slice(count), overwrites: [] };
+}
+
+/**
+ * How many of the first steps can be folded. They are final, and no later step lies within one of their
+ * runs. They include all steps that had not seen a full write, because those share its verdicts.
+ */
+function foldableCount(
+  {
+    register: {
+      siblings: [base],
+    },
+    steps,
+  }: UpdateHistory,
+  isStable: IsStable,
+): number {
+  let count = 0;
+  let lastTurn = 0;
+  for (const [at, step] of steps.entries()) {
+    if (!isFinal(step, isStable)) break;
+    lastTurn = Math.max(lastTurn, lastTurnOf(step));
+    if (lastTurn < (steps[at + 1]?.turn ?? Number.POSITIVE_INFINITY)) count = at + 1;
+  }
+  if (base === undefined || base.patch !== undefined) return count;
+  return steps.findLastIndex(({ context }) => !context.covers(base.dot)) < count ? count : 0;
+}

@@ -1,0 +1,118 @@
+/**
+ * Concurrent updates by operators end as if one server had run them in turn (decision 054).
+ *
+ * An item's *register* decides between its full writes and deletes, and its winner is the *base*. Beside it,
+ * the item keeps each unstable update as a *step*. The visible item is the base with the steps that the base
+ * has not seen, replayed in the order of their turns. That order respects causality and is the same in every
+ * region. Garbage collection folds stable steps into the base, because nothing can be ordered before them.
+ *
+ * While a region is away, nothing becomes stable. Repeats of one update then share one step, a *run*: its
+ * additions are summed and run at its first turn, and its latest assignments run at its last turn. Replay
+ * of a run can differ from what its origin wrote, in the rounding of a sum for example. So no region folds a
+ * run until a stable write has *closed* it, and a *checkpoint* gives all regions the same bytes to go on
+ * from.
+ */
+import { type Dot, type HybridTime, sameDot, type VersionVector } from '../../causality/index.ts';
+import { type Instruction, isAtOrAbove, type UpdateProgram } from '../../resource/index.ts';
+import type { ItemState } from '../item-state.ts';
+import type { Acquisition, Incarnation, Overwrite } from '../operation.ts';
+
+export interface UpdateHistory {
+  /** Has no history of its own. */
+  readonly register: ItemState;
+  /** Sorted by `compareSteps`. */
+  readonly steps: readonly Step[];
+  /** For the register's siblings that have one. */
+  readonly overwrites: readonly (Overwrite & Stamped)[];
+  /** Expiries that are not stable, and that the register has not been told of. */
+  readonly expiries: readonly Stamped[];
+  /** The highest turn so far, folded steps included. */
+  readonly lastTurn: HybridTime;
+  /** The visible version has yet to be derived. Such a state is never stored. */
+  readonly isStale: boolean;
+  /** All writes are stable, and only a further write can let the remaining steps go. */
+  readonly isAtRest: boolean;
+}
+
+export interface Stamped {
+  readonly dot: Dot;
+  readonly context: VersionVector;
+}
+
+/** One update, or a run. A run has the dot of its last update, and the context and hashes of its first. */
+export interface Step extends Stamped {
+  readonly turn: HybridTime;
+  readonly incarnation: Incarnation;
+  readonly program: UpdateProgram;
+  readonly foundHashes: readonly number[];
+  readonly isUnindexed: boolean;
+  readonly acquisition: Acquisition | undefined;
+  /** For an upsert that found no item: the item that it made, which replay uses if it finds none either. */
+  readonly creation: { readonly body: Uint8Array; readonly uniqueKey: string | undefined } | undefined;
+  /** The body of a checkpoint, for as long as that has seen everything ordered before it. */
+  readonly checkpoint: Uint8Array | undefined;
+  readonly run: Run | undefined;
+  readonly isCancellation: boolean;
+  /** This region has reported that the step lost. */
+  readonly isReported: boolean;
+}
+
+export interface Run {
+  /** The write number of its first update. */
+  readonly first: number;
+  readonly count: number;
+  readonly lastTurn: HybridTime;
+  /** This region has applied a write across which the run's origin must not continue it. */
+  readonly isBroken: boolean;
+  /** A write that broke the run and had seen it. Once that write is stable, the run gets no more updates. */
+  readonly closedBy: Dot | undefined;
+}
+
+export type IsStable = (dot: Dot) => boolean;
+
+export function emptyHistory(register: ItemState): UpdateHistory {
+  return { register, steps: [], overwrites: [], expiries: [], lastTurn: 0, isStale: false, isAtRest: false };
+}
+
+/** The changes of one log entry share a dot, and each has seen those before it. */
+export function hasSeen({ dot, context }: Stamped, other: Dot): boolean {
+  return context.covers(other) || sameDot(dot, other);
+}
+
+/** One origin gives no two updates of an item the same turn. */
+export function compareSteps(a: Pick<Step, 'turn' | 'dot'>, b: Pick<Step, 'turn' | 'dot'>): number {
+  return a.turn - b.turn || a.dot.origin - b.dot.origin;
+}
+
+export function lastTurnOf(step: Step): HybridTime {
+  return step.run?.lastTurn ?? step.turn;
+}
+
+export function firstDotOf({ dot, run }: Step): Dot {
+  return run === undefined ? dot : { origin: dot.origin, n: run.first };
+}
+
+/** An expiry has no effect if a concurrent update renewed the item. One that made a new item did not. */
+export function isRevoked(expiry: Stamped, steps: readonly Step[]): boolean {
+  const unseen = steps.filter(({ dot }) => !expiry.context.covers(dot));
+  const created = new Set(unseen.filter(({ creation }) => creation).map(({ incarnation }) => incarnation));
+  return unseen.some((step) => !hasSeen(step, expiry.dot) && !created.has(step.incarnation));
+}
+
+export function overlaps(a: readonly string[], b: readonly string[]): boolean {
+  return isAtOrAbove(a, b) || isAtOrAbove(b, a);
+}
+
+/** Whether a run with one of the two instructions must not be continued across the other. */
+export function interferes(a: Instruction, b: Instruction): boolean {
+  if (a.effect === b.effect && a.effect !== 'other') return false;
+  return a.paths.some((path) => b.paths.some((other) => overlaps(path, other)));
+}
+
+/** About how much memory and disk the steps take, without their bodies. */
+export function bytesOfSteps(steps: readonly Step[]): number {
+  let bytes = 0;
+  for (const { program } of steps)
+    for (const { operand } of program.instructions) bytes += 64 + operand.length;
+  return bytes;
+}

@@ -1,0 +1,133 @@
+/**
+ * What the origin of a write records in it for replay. These choices may depend on what this region knows to
+ * be stable, because all regions read them from the write.
+ */
+import { type Dot, type HybridTime, sameDot } from '../../causality/index.ts';
+import { type Instruction, isSamePath, type UpdateProgram } from '../../resource/index.ts';
+import { valueInBody } from '../body-value.ts';
+import { type ItemState, parseItem, type StoredPut, visiblePut } from '../item-state.ts';
+import type { Overwrite, PathChange, Update, UpdateRole } from '../operation.ts';
+import {
+  bytesOfSteps,
+  firstDotOf,
+  type IsStable,
+  interferes,
+  type Step,
+  type UpdateHistory,
+} from './history.ts';
+import { changedPaths, hashOfValue } from './value-changes.ts';
+
+/** Below both figures every update is a step of its own, and is ordered exactly by its turn. */
+const RUNS_FROM = { steps: 128, bytes: 1 << 20 };
+const RUNS_MAX = 4096;
+/** At either figure the next update is logged as a compaction. */
+const HISTORY_MAX = { steps: 32_768, bytes: 32 << 20 };
+
+/** A write that its origin is about to log. */
+export interface PlannedWrite {
+  readonly dot: Dot;
+  readonly time: HybridTime;
+  readonly state: ItemState;
+  /** The version that the writer was shown; undefined if it creates the item. */
+  readonly shown: StoredPut | undefined;
+  readonly isStable: IsStable;
+}
+
+/**
+ * Undefined if the history is full: the caller then logs a full write with `planOverwrite`, as a compaction.
+ */
+export function planUpdate(
+  write: PlannedWrite,
+  {
+    program,
+    assigned,
+    role: given,
+  }: Pick<Update, 'program' | 'assigned'> & { readonly role: UpdateRole | undefined },
+): Update | undefined {
+  const { time, state, shown } = write;
+  const steps = state.history?.steps ?? [];
+  const bytes = bytesOfSteps(steps);
+  if (given === undefined && (steps.length >= HISTORY_MAX.steps || bytes >= HISTORY_MAX.bytes))
+    return undefined;
+  const turn = Math.max(time, (state.history?.lastTurn ?? 0) + 1, (visiblePut(state)?.time ?? 0) + 1);
+  const role = given ?? roleOf(write, program, steps.length >= RUNS_FROM.steps || bytes >= RUNS_FROM.bytes);
+  const isContinuation = role.kind === 'run' && role.first !== write.dot.n;
+  const foundHashes: number[] = [];
+  if (shown !== undefined && !isContinuation)
+    for (const { paths } of program.instructions)
+      for (const path of paths) foundHashes.push(hashOfValue(valueInBody(shown.body, path)));
+  return { program, turn, foundHashes, assigned, role };
+}
+
+const PLAIN: UpdateRole = { kind: 'plain' };
+
+function roleOf(
+  { dot, state, shown, isStable }: PlannedWrite,
+  program: UpdateProgram,
+  isLong: boolean,
+): UpdateRole {
+  const runs = state.history?.steps.filter(({ run }) => run !== undefined) ?? [];
+  if (runs.some((step) => step.run?.closedBy === undefined && isStable(firstDotOf(step))))
+    return { kind: 'checkpoint' };
+  const own = runs.findLast(
+    (step) =>
+      step.dot.origin === dot.origin && step.incarnation === shown?.incarnation && canContinue(step, program),
+  )?.run;
+  if (own !== undefined) return { kind: 'run', first: own.first };
+  const { instructions } = program;
+  const canRun =
+    isLong &&
+    runs.length < RUNS_MAX &&
+    instructions.every((a) => instructions.every((b) => !interferes(a, b)));
+  return canRun ? { kind: 'run', first: dot.n } : PLAIN;
+}
+
+function canContinue({ run, program: own }: Step, { language, instructions }: UpdateProgram): boolean {
+  if (run?.isBroken !== false || own.language !== language || own.instructions.length !== instructions.length)
+    return false;
+  return own.instructions.every((first, at) => {
+    const next = instructions[at] as Instruction;
+    const isSameKind = first.operator === next.operator && first.effect === next.effect;
+    return (
+      isSameKind &&
+      isSamePath(first.target, next.target) &&
+      (first.effect !== 'add' || first.operand === next.operand)
+    );
+  });
+}
+
+/** Undefined if the origin keeps no steps, as for nearly all full writes. */
+export function planOverwrite(
+  write: PlannedWrite,
+  body: Uint8Array,
+  isCompaction = false,
+): Overwrite | undefined {
+  const {
+    dot,
+    shown,
+    state: { history },
+  } = write;
+  if (history === undefined || history.steps.length === 0) return undefined;
+  const runs = history.steps
+    .filter(({ run }) => run !== undefined)
+    .map((step) => ({
+      first: firstDotOf(step),
+      amounts: step.program.instructions.map(({ amount }) => amount ?? ''),
+    }));
+  if (shown === undefined) return { changes: undefined, runs, isCompaction };
+  const own = isCompaction ? [] : changedPaths(parseItem(shown.body), parseItem(body));
+  const byPath = new Map<string, PathChange>();
+  for (const change of [
+    ...inheritedChanges(history, write.isStable),
+    ...own.map((path) => ({ path, by: dot })),
+  ])
+    byPath.set(JSON.stringify(change.path), change);
+  return { changes: [...byPath.values()], runs, isCompaction };
+}
+
+/** What the present base has changed, as far as an update that has not seen it may still arrive. */
+function inheritedChanges({ register, overwrites }: UpdateHistory, isStable: IsStable): PathChange[] {
+  const [base] = register.siblings;
+  const changes = base && overwrites.find(({ dot }) => sameDot(dot, base.dot))?.changes;
+  return changes?.filter(({ by }) => !isStable(by)) ?? [];
+}

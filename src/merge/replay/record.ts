@@ -1,0 +1,197 @@
+/** Adds one operation to an item's history. Only `derive` replays anything. */
+import { assert } from '../../base/index.ts';
+import { type Dot, sameDot } from '../../causality/index.ts';
+import { addAmounts } from '../../resource/index.ts';
+import { stored } from '../apply-write.ts';
+import { applyOperation } from '../conflict.ts';
+import { dotsOf, etagOf, type ItemState, isDeleted, visiblePut } from '../item-state.ts';
+import type { Delete, Expiry, ItemOperation, Put, Update } from '../operation.ts';
+import {
+  compareSteps,
+  emptyHistory,
+  firstDotOf,
+  hasSeen,
+  interferes,
+  type Stamped,
+  type Step,
+  type UpdateHistory,
+} from './history.ts';
+
+type UpdatePut = Put & { readonly update: Update };
+
+/** Whether the operation gives an item a history if it has none. */
+export function needsHistory(operation: ItemOperation): boolean {
+  if (operation.kind === 'expire') return operation.isRevocable === true;
+  return operation.kind === 'put' && (operation.update ?? operation.overwrite) !== undefined;
+}
+
+export function record(state: ItemState, operation: ItemOperation): ItemState {
+  const history = state.history ?? emptyHistory(state);
+  if (operation.kind === 'settle' || operation.kind === 'refer') {
+    const register = applyOperation(history.register, operation);
+    const [before, after] = [visiblePut(history.register), visiblePut(register)];
+    const next = { ...history, register, isAtRest: false };
+    return (before && etagOf(before)) === (after && etagOf(after))
+      ? { ...state, history: next }
+      : stale(next);
+  }
+  if (operation.kind !== 'put' || operation.update === undefined) return stale(withWrite(history, operation));
+  const put = operation as UpdatePut;
+  const { role } = put.update;
+  const rest = role.kind === 'cancellation' ? withoutStep(history, put, role.target) : history;
+  if (isDeleted(put, history.register)) return rest === history ? state : stale(rest);
+  const next = withUpdate(rest, put);
+  // Its origin showed what this region shows, so its body is the result of replay.
+  return hasSeenAll(put, rest, rest.steps)
+    ? { siblings: [stored(put)], tombstones: [], history: next }
+    : stale(next);
+}
+
+function stale(history: UpdateHistory): ItemState {
+  return { siblings: [], tombstones: [], history: { ...history, isStale: true, isAtRest: false } };
+}
+
+/** Whether `write` has seen these steps, and every other write of which the history has a trace. */
+function hasSeenAll(write: Stamped, { register, expiries }: UpdateHistory, steps: readonly Step[]): boolean {
+  const isSeen = (dot: Dot) => hasSeen(write, dot);
+  const { siblings, tombstones, wholes = [], withdrawn = [] } = register;
+  return (
+    steps.findLast(({ dot }) => !write.context.covers(dot)) === undefined &&
+    siblings.every((put) => dotsOf(put).every(isSeen)) &&
+    tombstones.every(({ deletes }) => deletes.every(isSeen)) &&
+    wholes.every(isSeen) &&
+    withdrawn.every(({ put }) => isSeen(put.dot)) &&
+    expiries.every(({ dot }) => isSeen(dot))
+  );
+}
+
+function withWrite(history: UpdateHistory, write: Put | Delete | Expiry): UpdateHistory {
+  const { dot, context } = write;
+  const steps = history.steps
+    .filter((step) => !isEndedBy(write, step))
+    .map((step) => closed(overtaken(step, write), write));
+  if (write.kind === 'expire' && write.isRevocable)
+    return { ...history, steps, expiries: [...history.expiries, { dot, context }] };
+  const register = applyOperation(history.register, write);
+  const own = write.kind === 'put' && write.overwrite ? [{ ...write.overwrite, dot, context }] : [];
+  const overwrites = [...history.overwrites, ...own].filter((mark) =>
+    register.siblings.some((put) => sameDot(put.dot, mark.dot)),
+  );
+  return { ...history, register, steps, overwrites };
+}
+
+/**
+ * A full write keeps the steps that it has seen, because a concurrent full write may beat it. If it has no
+ * `overwrite`, its origin had folded them, so every such rival has seen them too.
+ */
+function isEndedBy(write: Put | Delete | Expiry, step: Step): boolean {
+  const isSeen = write.context.covers(step.dot);
+  if (write.kind === 'delete') return isSeen || write.incarnations.includes(step.incarnation);
+  if (write.kind === 'expire') return isSeen && write.isRevocable !== true;
+  return (
+    isSeen && (write.overwrite === undefined || (write.overwrite.isCompaction && step.run === undefined))
+  );
+}
+
+/** The step, once `write` takes effect before it. A checkpoint's body lacks a write that it had not seen. */
+function overtaken(step: Step, write: Stamped): Step {
+  return step.checkpoint === undefined || write.context.covers(step.dot)
+    ? step
+    : { ...step, checkpoint: undefined };
+}
+
+function closed(step: Step, { dot, context }: Stamped): Step {
+  const { run } = step;
+  if (run === undefined || run.closedBy !== undefined) return step;
+  const closedBy = context.covers(firstDotOf(step)) ? dot : undefined;
+  return { ...step, run: { ...run, isBroken: true, closedBy } };
+}
+
+function withoutStep(history: UpdateHistory, put: UpdatePut, target: number): UpdateHistory {
+  const steps = history.steps
+    .filter(({ dot }) => dot.origin !== put.dot.origin || dot.n !== target)
+    .map((step) =>
+      step.checkpoint !== undefined && step.context.get(put.dot.origin) >= target
+        ? overtaken(step, put)
+        : step,
+    );
+  return { ...history, steps };
+}
+
+function withUpdate(history: UpdateHistory, put: UpdatePut): UpdateHistory {
+  const { role, turn } = put.update;
+  const steps = history.steps.slice();
+  let step: Step;
+  if (role.kind === 'run' && role.first !== put.dot.n) {
+    const at = steps.findLastIndex(
+      ({ dot, run }) => dot.origin === put.dot.origin && run?.first === role.first,
+    );
+    step = continued(steps[at], put);
+    steps[at] = step;
+  } else {
+    step = stepOf(put, history);
+    steps.splice(steps.findLastIndex((other) => compareSteps(other, step) < 0) + 1, 0, step);
+  }
+  for (let at = 0; at < steps.length; at++) {
+    const other = steps[at] as Step;
+    if (other.run !== undefined)
+      steps[at] = role.kind === 'checkpoint' ? closed(other, put) : brokenBy(other, step);
+    else if (other.checkpoint !== undefined && compareSteps(step, other) < 0)
+      steps[at] = overtaken(other, put);
+  }
+  return { ...history, steps, lastTurn: Math.max(history.lastTurn, turn), isStale: false, isAtRest: false };
+}
+
+function stepOf(put: UpdatePut, history: UpdateHistory): Step {
+  const { dot, context, incarnation, body } = put;
+  const { program, turn, foundHashes, role } = put.update;
+  const isBefore = (other: Step) => other.isCancellation || compareSteps(other, { turn, dot }) < 0;
+  const isCheckpoint = role.kind === 'checkpoint' && hasSeenAll(put, history, history.steps.filter(isBefore));
+  return {
+    dot,
+    context,
+    turn,
+    incarnation,
+    program,
+    foundHashes,
+    isUnindexed: put.isUnindexed === true,
+    acquisition: put.acquisition,
+    // Copies, because a body is a view of a whole batch of the log.
+    creation: role.kind === 'creation' ? { body: Buffer.from(body), uniqueKey: role.uniqueKey } : undefined,
+    checkpoint: isCheckpoint ? Buffer.from(body) : undefined,
+    run:
+      role.kind === 'run'
+        ? { first: dot.n, count: 1, lastTurn: turn, isBroken: false, closedBy: undefined }
+        : undefined,
+    isCancellation: role.kind === 'cancellation',
+    isReported: false,
+  };
+}
+
+function continued(step: Step | undefined, put: UpdatePut): Step {
+  assert(step?.run !== undefined, 'a run is kept until no update can continue it');
+  const { program, turn } = put.update;
+  const instructions = program.instructions.map((instruction, at) => {
+    const before = step.program.instructions[at]?.amount;
+    return before === undefined
+      ? instruction
+      : { ...instruction, amount: addAmounts(before, instruction.amount ?? '0') };
+  });
+  return {
+    ...step,
+    dot: put.dot,
+    program: { language: program.language, instructions },
+    isUnindexed: put.isUnindexed === true,
+    acquisition: put.acquisition,
+    run: { ...step.run, count: step.run.count + 1, lastTurn: turn },
+  };
+}
+
+function brokenBy(step: Step, { program }: Step): Step {
+  const { run } = step;
+  if (run === undefined || run.isBroken) return step;
+  const isBroken = step.program.instructions.some((own) =>
+    program.instructions.some((other) => interferes(own, other)),
+  );
+  return isBroken ? { ...step, run: { ...run, isBroken } } : step;
+}

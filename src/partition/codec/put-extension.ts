@@ -1,0 +1,39 @@
+/** The parts of a logged put that cluster version 2 added: flags, then each part that is present. */
+import type { ByteReader, ByteWriter } from '../../base/index.ts';
+import {
+  decodeAcquisition,
+  decodeOverwrite,
+  decodeUpdate,
+  encodeAcquisition,
+  encodeOverwrite,
+  encodeUpdate,
+  type Put,
+} from '../../merge/index.ts';
+
+type Extension = Pick<Put, 'update' | 'overwrite' | 'acquisition'>;
+
+const UPDATE = 1;
+const OVERWRITE = 2;
+const ACQUISITION = 4;
+
+export function hasExtension({ update, overwrite, acquisition }: Extension): boolean {
+  return (update ?? overwrite ?? acquisition) !== undefined;
+}
+
+export function encodeExtension(writer: ByteWriter, { update, overwrite, acquisition }: Extension): void {
+  writer.u8((update ? UPDATE : 0) | (overwrite ? OVERWRITE : 0) | (acquisition ? ACQUISITION : 0));
+  if (update) encodeUpdate(writer, update);
+  if (overwrite) encodeOverwrite(writer, overwrite);
+  if (acquisition) encodeAcquisition(writer, acquisition);
+}
+
+/** @throws RangeError when the bytes are not an extension. */
+export function decodeExtension(reader: ByteReader): Extension {
+  const flags = reader.u8();
+  if (flags > (UPDATE | OVERWRITE | ACQUISITION)) throw new RangeError(`a put has unknown parts ${flags}`);
+  return {
+    update: flags & UPDATE ? decodeUpdate(reader) : undefined,
+    overwrite: flags & OVERWRITE ? decodeOverwrite(reader) : undefined,
+    acquisition: flags & ACQUISITION ? decodeAcquisition(reader) : undefined,
+  };
+}

@@ -1,0 +1,186 @@
+import { ByteReader, ByteWriter, parseExact, stringifyJson } from '../../src/base/index.ts';
+import { VersionVector } from '../../src/causality/index.ts';
+import {
+  collect,
+  decodeItemState,
+  derive,
+  EMPTY_ITEM,
+  encodeItemState,
+  recordOperation,
+  visiblePut,
+} from '../../src/merge/index.ts';
+import { decodeEntry, draftedChanges, encodeEntry } from '../../src/partition/index.ts';
+import {
+  applyPatch,
+  formatEtag,
+  parsePatch,
+  programOfPatch,
+  withSystemProperties,
+} from '../../src/resource/index.ts';
+import { withoutSystem } from './item-reference.ts';
+
+/** Regions that hold one item, with the product's merge and log encoding but no partition around it. */
+export class ReplayWorld {
+  readonly regions: ReplayRegion[];
+  readonly interpreters;
+  time = 1_000_000;
+
+  constructor(count: number, interpreters = {}) {
+    this.interpreters = interpreters;
+    this.regions = Array.from({ length: count }, (_, at) => new ReplayRegion(this, at + 1));
+  }
+
+  /** Delivers everything, and with `collects` lets every region collect. */
+  heal({ collects = true } = {}) {
+    for (const to of this.regions) for (const from of this.regions) to.pull(from);
+    if (collects) for (const region of this.regions) region.collect();
+  }
+}
+
+export class ReplayRegion {
+  readonly world: ReplayWorld;
+  readonly origin: number;
+  state = EMPTY_ITEM;
+  vector = new VersionVector();
+  stable = new VersionVector();
+  /** The operations of each entry. */
+  log = [];
+  discards = [];
+  skew = 0;
+  /** Whether it merges by path, as a region does before the cluster version rises. */
+  isOld = false;
+
+  constructor(world: ReplayWorld, origin: number) {
+    this.world = world;
+    this.origin = origin;
+  }
+
+  get visible() {
+    return visiblePut(this.state);
+  }
+
+  get item() {
+    return this.visible && withoutSystem(this.visible);
+  }
+
+  get text() {
+    return this.visible && Buffer.from(this.visible.body).toString();
+  }
+
+  put(item, { isNew = false } = {}) {
+    this.write(stringifyJson(item), { isNew });
+  }
+
+  /** Returns false if the patch does not fit. With `initial`, it is an upsert. */
+  patch(operations, initial?, { isNew = false } = {}) {
+    const before = this.visible === undefined || isNew ? initial : parseExact(this.text);
+    if (before === undefined) return false;
+    const parsed = parsePatch(operations, []).operations;
+    const result = tryPatch(before, parsed);
+    if (result === undefined) return false;
+    for (const name of ['_rid', '_self', '_etag', '_attachments', '_ts']) delete result.item[name];
+    const edits = before === initial ? undefined : result.edits;
+    this.write(stringifyJson(result.item), {
+      edits,
+      update: { program: programOfPatch(before, parsed) },
+      isNew,
+    });
+    return true;
+  }
+
+  /** With `isNew`, it writes as if the visible item had expired. */
+  write(text: string, { edits = undefined, update = undefined, isNew = false }) {
+    const head = this.#head();
+    const incarnation = (isNew ? undefined : this.visible?.incarnation) ?? head.dot.n * 16 + this.origin;
+    const system = {
+      rid: `r${incarnation}`,
+      self: `s${incarnation}`,
+      etag: formatEtag({ ...head.dot, time: head.time }),
+      ts: 1,
+    };
+    const put = { incarnation, priority: undefined, body: withSystemProperties(Buffer.from(text), system) };
+    this.#commit(head, { put, edits, update });
+  }
+
+  end({ isExpiry = false } = {}) {
+    if (this.visible !== undefined) this.#commit(this.#head(), { endsOld: true, isExpiry });
+  }
+
+  #head() {
+    this.world.time += 10;
+    const dot = { origin: this.origin, n: this.vector.get(this.origin) + 1 };
+    return { dot, context: this.vector.clone(), time: this.world.time + this.skew };
+  }
+
+  #commit(head, draft) {
+    const replay = {
+      interpreters: this.world.interpreters,
+      isOn: () => !this.isOld,
+      isStable: (dot) => this.stable.covers(dot),
+    };
+    const lookup = () => ({ key: 'k', state: this.state, visible: this.visible, lsn: 0 });
+    const changes = draftedChanges(head, [{ key: 'k', ...draft }], { replay, lookup });
+    this.#apply([
+      decodeEntry(Buffer.from(encodeEntry({ changes }))).changes.map(({ operation }) => operation),
+    ]);
+  }
+
+  /** Applies the next `count` entries of the other region's log that this one lacks, as one batch. */
+  pull(from: ReplayRegion, count = Number.POSITIVE_INFINITY) {
+    this.#apply(from.log.filter(([{ dot }]) => !this.vector.covers(dot)).slice(0, count));
+  }
+
+  #apply(entries) {
+    let { state } = this;
+    for (const operations of entries) {
+      for (const operation of operations) state = recordOperation(state, operation);
+      this.vector.advance(operations[0].dot.origin, operations[0].dot.n);
+      this.log.push(operations);
+    }
+    this.state = derive(state, this.world.interpreters, (...discard) => this.discards.push(discard));
+  }
+
+  /**
+   * Collects what all regions have, if this one has all their writes, and then stores and loads its state.
+   */
+  collect() {
+    const { regions, interpreters } = this.world;
+    if (regions.every((other) => this.vector.get(other.origin) === other.vector.get(other.origin)))
+      this.stable = regions.reduce((stable, other) => stable.meet(other.vector), this.vector);
+    const state = collect(this.state, (dot) => this.stable.covers(dot), false, interpreters) ?? EMPTY_ITEM;
+    const writer = new ByteWriter();
+    encodeItemState(writer, state);
+    this.state = decodeItemState(new ByteReader(writer.finish()));
+  }
+
+  /** The text that this region would show had it never collected, and got its entries in another order. */
+  uncollectedText() {
+    const [seen, left] = [new VersionVector(), [...this.log]];
+    let state = EMPTY_ITEM;
+    while (left.length > 0) {
+      const [operations] = left.splice(
+        left.findLastIndex(([{ context }]) => seen.coversAll(context)),
+        1,
+      );
+      for (const operation of operations) state = recordOperation(state, operation);
+      seen.advance(operations[0].dot.origin, operations[0].dot.n);
+    }
+    const visible = visiblePut(derive(state, this.world.interpreters));
+    return visible && Buffer.from(visible.body).toString();
+  }
+}
+
+function tryPatch(item, operations) {
+  try {
+    return applyPatch(item, operations);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Every order of the lists' elements that keeps each list's own order. */
+export function* interleavings<T>(lists: readonly (readonly T[])[]): Generator<T[]> {
+  if (lists.every((list) => list.length === 0)) yield [];
+  for (const [at, [first, ...rest]] of lists.entries())
+    if (first !== undefined) for (const tail of interleavings(lists.with(at, rest))) yield [first, ...tail];
+}
