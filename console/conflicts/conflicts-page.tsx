@@ -9,6 +9,7 @@ import { formatCount } from '../ui/format.ts';
 import { Button, Empty, Heading, Loaded, type Option, Pager, Select } from '../ui/parts.tsx';
 import { route, setParams, useLoad, useStore } from '../ui/state.ts';
 import { ConflictCard } from './conflict-card.tsx';
+import { DiscardedWrites } from './discarded-writes.tsx';
 import type { Conflict } from './versions.ts';
 
 interface Policy {
@@ -85,6 +86,7 @@ export function ConflictsPage({ topology, overview }: { topology: Topology; over
           )}
         </Loaded>
       )}
+      <DiscardedWrites region={regions.reader} containers={chosen ? [chosen] : containers} />
     </>
   );
 }
