@@ -11,6 +11,7 @@ import {
   isSet,
   objectBody,
   partitionKeyOf,
+  rangeIdOf,
 } from '../http/request-headers.ts';
 
 /** Under `--strict`. @throws DatabaseError `BadRequest` for a request that only Orrery would accept. */
@@ -20,6 +21,7 @@ export function checkStrictly(exchange: Exchange): void {
   if (isQuery(request) || isQueryPlan(request)) {
     refuseReservedNames(querySpecOf(request).query);
     if (route.kind === 'items' && !isQueryPlan(request)) checkEmptyKey(exchange);
+    if (route.kind === 'conflicts') checkConflictsScope(exchange);
   } else if (
     route.kind === 'containers'
       ? request.method === 'POST'
@@ -56,6 +58,14 @@ function checkHttp(request: HttpRequest): void {
 function checkEmptyKey({ request, route, service }: Exchange): void {
   if (partitionKeyOf(request)?.length !== 0 || isSet(request, 'x-ms-documentdb-query-enablecrosspartition'))
     return;
+  if (service.engine.resources.containerOf(containerPath(route)).definition.partitionKey.systemKey) return;
+  throw new DatabaseError('BadRequest', 'Cross partition query is required but disabled.');
+}
+
+/** Like one over items, a query over conflicts needs a key, a range or the cross-partition header. */
+function checkConflictsScope({ request, route, service }: Exchange): void {
+  const isScoped = partitionKeyOf(request) !== undefined || rangeIdOf(request) !== undefined;
+  if (isScoped || isSet(request, 'x-ms-documentdb-query-enablecrosspartition')) return;
   if (service.engine.resources.containerOf(containerPath(route)).definition.partitionKey.systemKey) return;
   throw new DatabaseError('BadRequest', 'Cross partition query is required but disabled.');
 }

@@ -281,3 +281,14 @@ test('under --strict a full-text path may take the default language', async () =
   };
   expect([(await create('default')).status, (await create('empty', '')).status]).toEqual([201, 400]);
 });
+
+test('under --strict a query over conflicts needs a key or the cross-partition header', async () => {
+  await open();
+  const strict = sqlClient(deployment, { settings: { strict: true } });
+  const statusOf = async (scope) => {
+    const headers = { host: 'localhost', 'x-ms-documentdb-isquery': 'true', ...scope };
+    return (await strict.send('POST /dbs/d/colls/c/conflicts', { query: 'SELECT * FROM c' }, headers)).status;
+  };
+  const scopes = [{}, KEY_P, { 'x-ms-documentdb-query-enablecrosspartition': 'true' }];
+  expect(await Promise.all(scopes.map(statusOf))).toEqual([400, 200, 200]);
+});
