@@ -19,7 +19,13 @@ const CAUSES: Record<string, string> = {
 };
 
 /** The writes that have lost in one region since it started, also in containers that keep no losers. */
-export function DiscardedWrites({ region, containers }: { region: string; containers: Overview['containers'] }) {
+export function DiscardedWrites({
+  region,
+  containers,
+}: {
+  region: string;
+  containers: Overview['containers'];
+}) {
   const ranges = useLoad(() => manage<Range[]>('GET', 'replication'), [], POLL_MS).data ?? [];
   const lines = containers.flatMap(({ rid, database, container }) => {
     const own = ranges.filter((range) => range.region === region && range.container === rid);

@@ -115,8 +115,8 @@ function TrustList({ endpoint }: { endpoint: string }) {
   return (
     <Card title="Trust the certificate">
       <p>
-        .NET and Java always need it, the others only for HTTPS. On Windows and macOS, .NET, Go and Rust read the
-        system's trust store.
+        .NET and Java always need it, the others only for HTTPS. On Windows and macOS, .NET, Go and Rust read
+        the system's trust store.
       </p>
       {trustLinesFor(endpoint).map(([label, line]) => (
         <div key={label} class="row">

@@ -13,7 +13,13 @@ function spawnServer(
   output: 'pipe' | 'inherit',
   nodeFlags: readonly string[] = [],
 ): ChildProcess {
-  const args = [...V8_FLAGS, ...nodeFlags, require.resolve('./launch.cjs'), `supervised-${command}`, ...flags];
+  const args = [
+    ...V8_FLAGS,
+    ...nodeFlags,
+    require.resolve('./launch.cjs'),
+    `supervised-${command}`,
+    ...flags,
+  ];
   const child = spawn(process.execPath, args, {
     // On Windows, libuv sees this variable only if the process starts with it.
     env: { UV_THREADPOOL_SIZE: '16', ...env },
