@@ -3,7 +3,7 @@
  * partitions takes the class itself. Replication has `ReplicatedPartition`.
  */
 
-import type { VersionVector } from '../causality/index.ts';
+import type { Origin, VersionVector } from '../causality/index.ts';
 import type { Indexer } from '../index/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 import type { Incarnation, StoredPut } from '../merge/index.ts';
@@ -112,9 +112,10 @@ export interface FlushablePartition extends PartitionReader, Pick<PartitionWrite
   /**
    * Logs a notice for some of the items that a unique key has hidden or revealed. Undefined if there are
    * none.
+   * A standby logs none: its own origin is not `isOurs`.
    * @throws DatabaseError if this region may not write now.
    */
-  reportVisibility(): Promise<void> | undefined;
+  reportVisibility(isOurs: (origin: Origin) => boolean): Promise<void> | undefined;
   /** The store is now at `position`; `flushedItem` follows for each item of the batch. */
   flushedUpTo(position: Position): void;
   /** The store now holds `item` as it was given. */

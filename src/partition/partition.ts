@@ -322,7 +322,8 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     return this.#commitChanges(expiryChanges(this.#head(stamp), ended, this));
   }
 
-  reportVisibility(): Promise<void> | undefined {
+  reportVisibility(isOurs: (origin: Origin) => boolean): Promise<void> | undefined {
+    if (!isOurs(this.#options.origin)) return undefined;
     const keys = this.#items.takeUnreported(() => this.#admit());
     return keys && this.#commitChanges(noticeChanges(this.#head(this.commitPoint().stamp), keys));
   }

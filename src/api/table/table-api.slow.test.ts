@@ -84,8 +84,10 @@ test('--strict refuses what the hosted service refuses', async () => {
 
 test('Timestamps grow with the hybrid time, and differ between regions', () => {
   const ticks = (time, origin) => ticksOf(formatEtag({ origin, n: 1, time }));
-  for (let time = 0; time < 4200; time++) expect(ticks(time, 15) < ticks(time + 1, 0)).toBe(true);
+  for (let time = 0; time < 4200; time++) expect(ticks(time, 15) < ticks(time + 1, 16)).toBe(true);
   expect(ticks(0, 1)).not.toBe(ticks(0, 2));
+  const merged = (n) => ticksOf(formatEtag({ origin: 0, n, time: 0 }));
+  expect(merged(1)).not.toBe(merged(2));
 });
 
 test('paging through the index finds what a full scan finds, in key order', async () => {

@@ -59,7 +59,10 @@ export class GarbageCollector {
     for (const partition of partitions) {
       // It may have been dropped, or split, since the round began.
       if (partition.isEnded) continue;
-      if (partition.unique !== undefined) await reportVisibility(partition);
+      // A region that is still catching up must not write, and has nothing stable until it has caught up.
+      if (partition.unique !== undefined && stableIn(partition).total() > 0)
+        await reportVisibility(partition, isOurs);
+      if (partition.isEnded) continue;
       const { expiry } = partition;
       const hasTtl = expiry.hides && expiry.building === undefined;
       const isCollectible = partition.applied.unsettled > 0 || hasTtl;
@@ -207,9 +210,13 @@ export class GarbageCollector {
 }
 
 /** A region that may not write now tries again in the next round, and the other regions log notices too. */
-async function reportVisibility(partition: FlushablePartition): Promise<void> {
+async function reportVisibility(partition: FlushablePartition, isOurs: Stability['isOurs']): Promise<void> {
   try {
-    for (let durable = partition.reportVisibility(); durable; durable = partition.reportVisibility())
+    for (
+      let durable = partition.reportVisibility(isOurs);
+      durable;
+      durable = partition.reportVisibility(isOurs)
+    )
       await durable;
   } catch (error) {
     if (!(error instanceof DatabaseError)) throw error;

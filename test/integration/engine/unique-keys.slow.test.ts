@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { Json, JsonObject } from '../../../src/base/index.ts';
+import { VersionVector } from '../../../src/causality/index.ts';
 import type { BatchOperation, ItemResult } from '../../../src/engine/engine.ts';
 import { EngineDeployment, type EngineRegion } from '../../kit/engine-deployment.ts';
 
@@ -287,6 +288,26 @@ describe('two regions that took one value', () => {
       expect(await read(region, 'b')).toMatchObject({ mail: 'm' });
       expect(await region.engine.conflicts.list(PATH)).toEqual([]);
     }
+  });
+
+  test('log a notice for the loser, but not as a standby or before they have caught up', async () => {
+    await deployment.makeContainer({ ...UNIQUE, changeFeedPolicy: { retentionDuration: 60 } });
+    await create(west, person('a', { mail: 1 }));
+    await create(east, person('b', { mail: 1 }));
+    await meet();
+    const partition = west.host.get(west.host.numbers()[0]);
+    const logged = async (stable, isOurs) => {
+      const before = partition.tail();
+      await west.host.collect(
+        () => new VersionVector(stable),
+        () => isOurs,
+        () => [1, 2],
+      );
+      return partition.tail() - before;
+    };
+    expect([await logged([[1, 1]], false), await logged([], true), await logged([[1, 1]], true)]).toEqual([
+      0, 0, 1,
+    ]);
   });
 
   test('keep the untouched item if two patches make a clash that neither was', async () => {
