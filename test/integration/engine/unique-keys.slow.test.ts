@@ -295,7 +295,7 @@ describe('two regions that took one value', () => {
     await create(west, person('a', { mail: 1 }));
     await create(east, person('b', { mail: 1 }));
     await meet();
-    const partition = west.host.get(west.host.numbers()[0]);
+    const partition = west.host.get([...west.host.numbers()][0]);
     const logged = async (stable, isOurs) => {
       const before = partition.tail();
       await west.host.collect(
