@@ -137,5 +137,6 @@ export {
   takesWrites,
   writeRegionFor,
 } from './topology/region-roles.ts';
+export { hasSerialOperations, serialPredecessors, serialRegionOf } from './topology/serial-region.ts';
 export { topologyEdges } from './topology/topology.ts';
 export { lastWriterOf, writesUpTo } from './topology/writer-terms.ts';

@@ -59,6 +59,15 @@ export interface Handover {
   readonly to: string;
 }
 
+/** Who orders serial operations in an account with several write regions; see topology/serial-region.ts. */
+export interface SerialTerm {
+  readonly region: string;
+  /** The revision of the account at which the term began. */
+  readonly revision: number;
+  /** Former serial regions. `region` serves only once it has their writes, and this list is empty. */
+  readonly predecessors: readonly string[];
+}
+
 /** The writes that failovers at Strong have cancelled; see fencing.ts. */
 export interface Fencing {
   /** The write region was lost, and its successor has not set its fences yet: nothing is committed. */
@@ -268,6 +277,8 @@ export interface AccountState {
   /** One for each planned failover, oldest first. */
   readonly writerTerms?: readonly WriterTerm[];
   readonly fencing: Fencing;
+  /** Undefined until the serial region first moves; read it through `serialRegionOf`. */
+  readonly serial?: SerialTerm;
   /** Undefined until a setting is changed; read it through `securityOf`. */
   readonly security?: Security;
   /** A region can be added only if every fence allows it. */

@@ -20,6 +20,7 @@ import { DatabaseError } from '../errors/index.ts';
 import { hasAllOf, lacksRangesOf } from '../region/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
 import { completeReports, type FailoverRiskOptions, reportRisk } from './failover-risk.ts';
+import { SerialHandover, type SerialHandoverOptions } from './serial-handover.ts';
 import { Succession } from './succession.ts';
 
 /** How things are done to regions, wherever they run. */
@@ -43,7 +44,7 @@ export interface RegionHosts {
 
 export interface RegionChangesOptions extends Pick<FailoverRiskOptions, 'observer' | 'shard'> {
   readonly runtime: Runtime;
-  readonly directory: Pick<Directory, 'state' | 'execute'>;
+  readonly directory: SerialHandoverOptions['directory'];
   readonly hosts: RegionHosts;
   /** In a cluster: the changes of the account's shards, which can have write regions of their own. */
   readonly shards?: readonly RegionChanges[];
@@ -66,10 +67,13 @@ export class RegionChanges {
   readonly #options: RegionChangesOptions;
   /** One change at a time. */
   readonly #turns = new SerialQueue();
+  /** Undefined for a shard: the serial region is that of the whole account. */
+  readonly #serial: SerialHandover | undefined;
   #isStopped = false;
 
   constructor(options: RegionChangesOptions) {
     this.#options = options;
+    this.#serial = options.shard === undefined ? new SerialHandover(options) : undefined;
   }
 
   /** Resolves when the region serves, or when it runs and needs long to catch up. Gives its name. */
@@ -306,6 +310,7 @@ export class RegionChanges {
   /** Goes on with what was under way when the account's server ended. Call it once the regions are open. */
   async resume(): Promise<void> {
     const { directory, logger } = this.#options;
+    this.#serial?.look();
     await this.resumeHandover();
     const leaving = directory.state.regions.filter(({ phase }) => phase === 'leaving');
     for (const { name } of leaving) {
@@ -331,6 +336,7 @@ export class RegionChanges {
   /** What waits gives up; nothing more is changed. */
   stop(): void {
     this.#isStopped = true;
+    this.#serial?.stop();
   }
 
   /**

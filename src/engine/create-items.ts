@@ -10,6 +10,7 @@ import { ConsistencyGuard } from './consistency/consistency-guard.ts';
 import { withConsistency } from './consistency/consistency-layer.ts';
 import { withForwardedWrites } from './consistency/forwarded-writes.ts';
 import type { Forwarder } from './consistency/forwarding.ts';
+import { withSerialCheck, withSerialRouting } from './consistency/serial-operations.ts';
 import type { Items } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
 import { Feeds } from './feeds/feeds.ts';
@@ -82,11 +83,10 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
   };
   const consistent = withConsistency(core, guard, (request, read) => pollChanges(context, request, read));
   const held = options.otherShards === undefined ? consistent : transactions.replies.around(consistent);
-  return {
-    scripts,
-    guard,
-    items: forwarder === undefined ? held : withForwardedWrites(held, { ...context, forwarder }),
-  };
+  const local = withSerialCheck(held, { ...context, gate });
+  if (forwarder === undefined) return { scripts, guard, items: local };
+  const routing = { ...context, gate, forwarder };
+  return { scripts, guard, items: withSerialRouting(withForwardedWrites(local, routing), routing) };
 }
 
 /** What every operation on items uses. */

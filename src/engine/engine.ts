@@ -40,6 +40,8 @@ export interface RequestContext {
   readonly priority?: 'Low';
   /** Forwards a `scan`, `readMany` or `readRetry` to the named region. Other operations are not affected. */
   readonly servedBy?: string | undefined;
+  /** Makes a `transact`, `scan` or `readMany` linearizable with the other operations that have this flag. */
+  readonly isSerial?: boolean;
   /** How long to wait for that region, in place of the forwarder's default. */
   readonly forwardTimeoutMs?: number | undefined;
   /** When it differs from the container's rid the request is refused (400/1024). */

@@ -20,6 +20,9 @@ export function partitionStatuses(
         container: container.rid,
         pkRangeId: range.id,
         vector: [...partition.vector.entries()],
+        ...(partition.applied.lsn > partition.durableLsn && {
+          acceptedVector: [...partition.applied.vector.entries()],
+        }),
         lsn: partition.durableLsn,
         applied: partition.flushed.lsn,
         trimmed: partition.history.log.head() - 1,

@@ -34,6 +34,7 @@ import type {
   ScriptRecord,
 } from '../state.ts';
 import { replaceQuorum } from '../topology/quorum.ts';
+import { completeSerialHandover, movingSerialRegion } from '../topology/serial-region.ts';
 import { checkTopology } from '../topology/topology.ts';
 import { accessRemovedWith, deleteAccess, putAccess } from './access.ts';
 import type { Command, CommandResult, RegionCommand } from './command.ts';
@@ -61,9 +62,8 @@ export function decide<C extends Command>(view: AccountView, command: C): Decisi
   const decision =
     view.state.shards === undefined ? decideAny(view, command) : decideInAllShards(view, command, decideAny);
   checkThroughputLimit(view.state, decision.change);
-  return withShardEdits(view.state, abortingOvertakenMoves(view.state, decision)) as Decision<
-    CommandResult<C>
-  >;
+  const whole = movingSerialRegion(view.state, abortingOvertakenMoves(view.state, decision));
+  return withShardEdits(view.state, whole) as Decision<CommandResult<C>>;
 }
 
 function decideAny(view: AccountView, command: Command): Decision {
@@ -144,7 +144,11 @@ function decideAny(view: AccountView, command: Command): Decision {
 
 function decideUpkeep(
   view: AccountView,
-  command: Of<'addShards' | 'inShard' | 'changeBalancing'> | FormerNameCommand | MoveCommand | RegionCommand,
+  command:
+    | Of<'addShards' | 'inShard' | 'changeBalancing' | 'completeSerialHandover'>
+    | FormerNameCommand
+    | MoveCommand
+    | RegionCommand,
 ): Decision {
   switch (command.kind) {
     case 'addShards':
@@ -153,6 +157,8 @@ function decideUpkeep(
       return decideInShard(view.state, command, decideAny);
     case 'changeBalancing':
       return { change: { ...step(view.state), fields: { balancing: command.isOn } }, result: undefined };
+    case 'completeSerialHandover':
+      return completeSerialHandover(view.state, command.revision);
     case 'reportFormerName':
     case 'keepDropped':
     case 'purgeDropped':

@@ -48,6 +48,7 @@ export type Command =
       readonly keepers?: Readonly<Record<string, readonly number[]>>;
     }
   | { readonly kind: 'inShard'; readonly shard: number; readonly command: Command }
+  | { readonly kind: 'completeSerialHandover'; readonly revision: number }
   | { readonly kind: 'reportFailover'; readonly report: FailoverReport }
   | {
       readonly kind: 'createDatabase';
@@ -283,6 +284,7 @@ export interface CommandResults {
   readonly addShards: undefined;
   readonly inShard: unknown;
   readonly reportFailover: undefined;
+  readonly completeSerialHandover: undefined;
   readonly createDatabase: DatabaseRecord;
   readonly createProbeContainer: undefined;
   readonly changeRateLimiting: undefined;

@@ -42,6 +42,7 @@ export interface AccountChange {
       | 'handover'
       | 'writerTerms'
       | 'fencing'
+      | 'serial'
       | 'security'
       | 'geoFences'
       | 'wiped'

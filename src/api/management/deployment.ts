@@ -131,6 +131,8 @@ export interface PartitionStatus {
   readonly container: string;
   readonly pkRangeId: string;
   readonly vector: readonly (readonly [Origin, number])[];
+  /** While writes are in flight: `vector` with those writes. */
+  readonly acceptedVector?: PartitionStatus['vector'];
   /** The LSN of the last durable entry; `applied` is the last LSN flushed to the store. */
   readonly lsn: number;
   readonly applied: number;

@@ -1,8 +1,15 @@
 /**
- * A read region passes a forwardable transaction on to the write region. The callback runs here,
- * optimistically, and the write region commits what it decided if its reads still hold.
+ * A read region passes a forwardable transaction on to the write region, and a write region passes a serial
+ * one on to the serial region. The callback runs here, optimistically, and the other region commits what it
+ * decided if its reads still hold.
  */
-import { type Directory, writeRegionFor } from '../../account/index.ts';
+import {
+  type AccountState,
+  type Directory,
+  serialRegionOf,
+  takesWrites,
+  writeRegionFor,
+} from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
@@ -43,12 +50,21 @@ type Body = (transaction: ItemTransaction) => void;
 const RETRY_SHARE = 0.8;
 const RETRY_AFTER_MS = 50;
 
-/** Overrides `modify` and `transact` for scopes that are forwardable. */
+/** The region that commits a transaction of a client of `region`. */
+function committerOf(
+  state: AccountState,
+  region: string,
+  { isSerial, isForwardable }: PartitionScope,
+): string {
+  if (isSerial === true && takesWrites(state, region)) return serialRegionOf(state);
+  return isForwardable === true ? writeRegionFor(state, region) : region;
+}
+
+/** Overrides `modify` and `transact` for scopes that are forwardable or serial. */
 export function withForwardedWrites(inner: Items, options: ForwardedWritesOptions): Items {
   const { region, directory } = options;
   const contended = new ContendedItems();
-  const isForwarded = ({ isForwardable }: PartitionScope) =>
-    isForwardable === true && writeRegionFor(directory.state, region) !== region;
+  const isForwarded = (scope: PartitionScope) => committerOf(directory.state, region, scope) !== region;
   const run = (scope: PartitionScope, body: Body) => forward(options, contended, scope, body);
   return {
     ...inner,
@@ -67,7 +83,7 @@ async function forward(
   body: Body,
 ): Promise<ResultHead> {
   const { runtime, region, directory, forwarder, operationTimeoutMs } = options;
-  const { path, partitionKey, requestedAtMs = runtime.monotonicMs() } = given;
+  const { path, partitionKey, isSerial, requestedAtMs = runtime.monotonicMs() } = given;
   const usedMs = () => runtime.monotonicMs() - requestedAtMs;
   // A shard that lacks the partition redirects its caller before anything is written.
   await throughSplits(() => placeOf(options, given));
@@ -76,12 +92,12 @@ async function forward(
     const { state } = directory;
     const write = {
       kind: 'write',
-      scope: { path, partitionKey },
+      scope: { path, partitionKey, ...(isSerial && { isSerial }) },
       attempt,
       revision: state.revision,
     } as const;
     const outcome = await forwarder.write(
-      writeRegionFor(state, region),
+      committerOf(state, region, given),
       write,
       operationTimeoutMs - usedMs(),
     );

@@ -129,7 +129,7 @@ export async function playCassandra(seed: number) {
         const [[isApplied]] = await cql(`UPDATE claims SET owner = ${k} WHERE k = ${k >> 3} IF owner = null`);
         if (isApplied) tally.win(String(k >> 3));
       };
-      // Only the oldest region runs lightweight transactions.
+      // Another region would wait for A whenever either is cut off.
       if (region === 'A') await race(claim);
       await random.pick([
         increment('counter', 'UPDATE counters SET n = n + 1 WHERE k = 1'),

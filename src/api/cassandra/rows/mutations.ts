@@ -54,8 +54,10 @@ async function transact(
   { path }: Table,
   key: string,
   body: (transaction: ItemTransaction) => void,
+  isSerial = false,
 ): Promise<void> {
-  const { charge } = await request.node.context.engine.items.transact({ path, partitionKey: [key] }, body);
+  const scope = { path, partitionKey: [key], isSerial };
+  const { charge } = await request.node.context.engine.items.transact(scope, body);
   request.charge += charge;
 }
 
@@ -83,7 +85,7 @@ export async function commitMutations(
     const [{ table, key }] = group;
     const conditions = isConditional ? new Conditions(group) : undefined;
     let failure: Failure | undefined;
-    await transact(request, table, key._pk, (transaction) => {
+    const body = (transaction: ItemTransaction) => {
       const writer = new PartitionWriter(table, transaction, request.nowSeconds);
       failure = conditions?.check(writer);
       if (failure) return;
@@ -97,7 +99,8 @@ export async function commitMutations(
           : (request.options.timestamp ?? now);
       apply(writer, group, time);
       writer.flush();
-    });
+    };
+    await transact(request, table, key._pk, body, isConditional);
     if (conditions) result = await conditions.outcome(request, failure, batch !== undefined);
     if (!failure) await sweepAll(request, group);
   };

@@ -1,0 +1,75 @@
+package main
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+)
+
+// A register holds 0 until its row is inserted. No two writes have the same value.
+type input struct {
+	key            int
+	isRead         bool
+	expected, next int64
+}
+
+// found is the value that a read or a failed condition reported.
+type output struct {
+	isUnknown, isApplied bool
+	found                int64
+}
+
+var registers = porcupine.Model{
+	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
+		var byKey [][]porcupine.Operation
+		for _, operation := range history {
+			key := operation.Input.(input).key
+			for len(byKey) <= key {
+				byKey = append(byKey, nil)
+			}
+			byKey[key] = append(byKey[key], operation)
+		}
+		return byKey
+	},
+	Init: func() interface{} { return int64(0) },
+	Step: func(state, given, seen interface{}) (bool, interface{}) {
+		value, in, out := state.(int64), given.(input), seen.(output)
+		if !in.isRead && value == in.expected {
+			return out.isUnknown || out.isApplied, in.next
+		}
+		return out.isUnknown || (!out.isApplied && out.found == value), value
+	},
+}
+
+// withStaleRead makes one read return a value that was replaced before the read began.
+func withStaleRead(history []porcupine.Operation) ([]porcupine.Operation, error) {
+	planted := append([]porcupine.Operation{}, history...)
+	for _, write := range history {
+		in := write.Input.(input)
+		if !write.Output.(output).isApplied || in.expected == 0 {
+			continue
+		}
+		for index, read := range history {
+			if one := read.Input.(input); one.isRead && one.key == in.key && read.Call > write.Return {
+				planted[index].Output = output{found: in.expected}
+				return planted, nil
+			}
+		}
+	}
+	return nil, fmt.Errorf("the history has no read after a write")
+}
+
+func check(history []porcupine.Operation) error {
+	if verdict := porcupine.CheckOperationsTimeout(registers, history, time.Minute); verdict != porcupine.Ok {
+		return fmt.Errorf("Porcupine's verdict on the history is %s", verdict)
+	}
+	planted, err := withStaleRead(history)
+	if err != nil {
+		return err
+	}
+	if verdict := porcupine.CheckOperationsTimeout(registers, planted, time.Minute); verdict != porcupine.Illegal {
+		return fmt.Errorf("Porcupine's verdict on a planted stale read is %s", verdict)
+	}
+	return nil
+}

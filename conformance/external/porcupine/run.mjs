@@ -1,0 +1,133 @@
+// Porcupine checks the lightweight transactions of gocql while regions restart and fail over.
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { start } from '../../../dist/cli/library.js';
+import { cacheFolder, runStep, suiteArguments } from '../../harness/client-suite.mjs';
+import { startLocalCluster } from '../../harness/local-cluster.mjs';
+import { requireProgram } from '../../harness/requirements.mjs';
+
+const SCENARIO_MS_MAX = 200_000;
+const [A, B, C] = ['West US', 'North Europe', 'Southeast Asia'];
+const STRONG = { write: 'single', consistency: 'Strong' };
+const DEPLOYMENTS = {
+  default: { options: {}, scenarios: ['priorities', 'loss'] },
+  single: { options: { write: 'single' }, scenarios: ['handovers', 'loss'] },
+  strong: { options: STRONG, scenarios: ['forced'] },
+  workers: { options: { workers: 2 }, scenarios: ['priorities', 'loss'] },
+  'strong-workers': { options: { ...STRONG, workers: 2 }, scenarios: ['forced'] },
+  cluster: { clusterFlags: [], scenarios: ['priorities', 'loss'] },
+  'strong-cluster': { clusterFlags: ['--write=single', '--consistency=Strong'], scenarios: ['forced'] },
+};
+
+/** `post` changes the server, and `serves` waits until the global port has applied further transactions. */
+const SCENARIOS = {
+  async priorities({ post, serves, regions }) {
+    await restart(A, post, serves);
+    for (const first of [B, A, B]) {
+      await post('/account', { regions: [first, ...regions.filter((name) => name !== first)] }, 'PATCH');
+      await serves();
+    }
+    await restart(B, post, serves);
+    await post('/regions/remove', { region: B });
+  },
+  async handovers({ post, serves }) {
+    await restart(A, post, serves);
+    for (const region of [B, C, A]) {
+      await post('/regions/failover', { region });
+      await serves();
+    }
+  },
+  async forced({ post, serves }) {
+    await restart(A, post, serves);
+    await post('/regions/failover', { region: B });
+    await serves();
+    await post('/faults/kill', { region: B });
+    await post('/regions/offline', { region: B });
+    await serves();
+    await post('/regions/online', { region: B });
+    await serves();
+    // This write region stays up, and its clients still reach it.
+    await post('/faults', { kind: 'isolate', region: A });
+    await post('/regions/offline', { region: A });
+  },
+  /** Below Strong a forced failover can lose transactions, so only their move and the report are checked. */
+  async loss({ post, serves, get }) {
+    await post('/faults/kill', { region: A });
+    await post('/regions/offline', { region: A });
+    await serves();
+    await post('/regions/online', { region: A });
+    const [report] = await get('/failovers');
+    assert.deepEqual([report.region, report.successor, typeof report.atRisk.writes], [A, B, 'number']);
+  },
+};
+
+async function restart(region, post, serves) {
+  await post('/faults/kill', { region });
+  await post('/faults/start', { region });
+  await serves();
+}
+
+async function play(scenario, server, program) {
+  const request = async (route, init) => {
+    const response = await fetch(new URL(route, server.management), init);
+    const text = await response.text();
+    assert(response.ok, `${route}: ${response.status} ${text}`);
+    return text === '' ? undefined : JSON.parse(text);
+  };
+  const headers = { 'content-type': 'application/json' };
+  const post = (route, body, method = 'POST') =>
+    request(route, { method, headers, body: JSON.stringify(body) });
+  const regions = server.regions.map(({ name }) => name);
+  const ports = [server, ...server.regions].map(({ apis }) => apis.cassandra);
+  const argv = [JSON.stringify(ports), ...(scenario === 'loss' ? ['unchecked'] : [])];
+  const load = spawn(program, argv, { stdio: ['pipe', 'pipe', 'inherit'], timeout: SCENARIO_MS_MAX });
+  const exited = once(load, 'exit');
+  const lines = createInterface(load.stdout)[Symbol.asyncIterator]();
+  const serves = async () => {
+    load.stdin.write('\n');
+    assert.equal((await lines.next()).value, 'applied', 'the global port applies transactions');
+  };
+  try {
+    await serves();
+    // With the delay, a successor that did not wait would lack the last transactions.
+    for (const [from, to] of [
+      [A, B],
+      [B, A],
+    ])
+      await post('/faults', { kind: 'delay', from, to, ms: 40 });
+    await SCENARIOS[scenario]({ post, serves, regions, get: request });
+    await serves();
+    load.stdin.end();
+    const summary = (await lines.next()).value;
+    assert.deepEqual(await exited, [0, null], summary);
+    return summary;
+  } finally {
+    load.kill();
+  }
+}
+
+const module = fileURLToPath(new URL('.', import.meta.url));
+const { install, on, isSelected } = suiteArguments(DEPLOYMENTS);
+requireProgram('go', 'apt-get install golang-go');
+runStep(module, 'go', 'mod', 'download');
+if (install) process.exit();
+const program = join(cacheFolder('porcupine'), 'load');
+runStep(module, 'go', 'build', '-o', program, '.');
+for (const [name, { options, clusterFlags, scenarios }] of Object.entries(DEPLOYMENTS)) {
+  for (const scenario of on === undefined || on === name ? scenarios.filter(isSelected) : []) {
+    const server = await (clusterFlags
+      ? startLocalCluster(clusterFlags)
+      : start({ ...options, regions: [A, B, C] }));
+    try {
+      console.log(`passed ${scenario} on ${name}: ${await play(scenario, server, program)}`);
+    } catch (error) {
+      console.log(`FAILED ${scenario} on ${name}: ${error.message}`);
+      process.exitCode = 1;
+    }
+    await server.stop();
+  }
+}
