@@ -126,7 +126,11 @@ export function chooseRegions(
 ): { reader: string; writer: string } {
   const serving = account.regions.flatMap((name) => regions.filter((region) => region.name === name));
   const running = serving.filter(({ isRunning }) => isRunning);
-  const reader = serving.find(({ name }) => name === chosen) ?? running[0] ?? serving[0];
-  const writer = [reader, ...running, ...serving].find((region) => region?.role === 'readWrite');
+  const reader =
+    serving.find(({ name }) => name === chosen) ??
+    running.find(({ role }) => role !== 'write') ??
+    running[0] ??
+    serving[0];
+  const writer = [reader, ...running, ...serving].find((region) => region && region.role !== 'read');
   return { reader: reader?.name ?? '', writer: (writer ?? reader)?.name ?? '' };
 }

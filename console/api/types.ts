@@ -18,7 +18,7 @@ export interface SeedingFigures {
 export interface Region {
   name: string;
   status: 'online' | 'joining' | 'leaving' | 'offline';
-  role: 'readWrite' | 'read';
+  role: 'readWrite' | 'write' | 'read';
   isRunning: boolean;
   /** While the region catches up with the others. */
   seeding?: SeedingFigures & { shards: (SeedingFigures & { shard: number })[] };

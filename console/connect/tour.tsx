@@ -133,7 +133,7 @@ function stepsFor(near: string, far: string) {
 export function Tour({ topology }: { topology: Topology }) {
   const index = useStore(tourStep);
   if (index === undefined) return null;
-  const writers = topology.regions.filter(({ role, isRunning }) => role === 'readWrite' && isRunning);
+  const writers = topology.regions.filter(({ role, isRunning }) => role !== 'read' && isRunning);
   const steps = stepsFor(writers[0]?.name ?? '', writers.at(-1)?.name ?? '');
   const step = writers.length > 1 && topology.faults !== null ? steps[index] : undefined;
   const advance = async () => {

@@ -1,6 +1,6 @@
 import { manage } from '../api/http.ts';
 import { provider } from '../api/provider.ts';
-import type { Account } from '../api/types.ts';
+import type { Account, Topology } from '../api/types.ts';
 import { ask } from '../ui/dialog.tsx';
 import { Button } from '../ui/parts.tsx';
 
@@ -54,14 +54,15 @@ function askForFailover({ automaticFailover }: Account): void {
 }
 
 /** The settings that hold for all regions. */
-export function AccountSettings({ account }: { account: Account }) {
+export function AccountSettings({ topology: { account, regions } }: { topology: Topology }) {
+  const writers = regions.filter(({ role }) => role !== 'read').length;
+  const several =
+    writers < account.regions.length
+      ? `Writes in ${writers} of ${account.regions.length} regions`
+      : 'All regions write';
   const settings = [
     ['Consistency', account.consistency.level, askForConsistency],
-    [
-      'Write mode',
-      account.multipleWriteRegions ? 'All regions write' : `${account.regions[0]} writes`,
-      askForWriteMode,
-    ],
+    ['Write mode', account.multipleWriteRegions ? several : `${account.regions[0]} writes`, askForWriteMode],
     ['Automatic failover', account.automaticFailover ? 'On' : 'Off', askForFailover],
   ] as const;
   return (

@@ -4,11 +4,13 @@ import type { Place, Region, Topology } from '../api/types.ts';
 import { ask } from '../ui/dialog.tsx';
 import { Button, type Option } from '../ui/parts.tsx';
 import { perform } from '../ui/tasks.tsx';
-import type { Link } from './health.ts';
+import { type Link, ROLE_NAMES } from './health.ts';
 
 export function placeLabel({ name, deniedBy }: Place): string {
   return deniedBy ? `${name}: fenced off by the policy ${deniedBy}` : name;
 }
+
+const ROLE_OPTIONS: Option[] = Object.entries(ROLE_NAMES);
 
 export function askToAddRegion(places: Place[], chosen = places.find(({ deniedBy }) => !deniedBy)): void {
   const options = places.map((place): Option => [place.name, placeLabel(place), Boolean(place.deniedBy)]);
@@ -16,9 +18,23 @@ export function askToAddRegion(places: Place[], chosen = places.find(({ deniedBy
     title: 'Add a region',
     text: 'The region copies all data, and serves clients once it has caught up.',
     action: 'Add',
-    initial: { region: chosen?.name ?? '' },
-    fields: () => [{ name: 'region', label: 'Region', options: options.length > 0 ? options : undefined }],
-    run: (body) => manage('POST', 'regions/add', body),
+    initial: { region: chosen?.name ?? '', role: '' },
+    fields: () => [
+      { name: 'region', label: 'Region', options: options.length > 0 ? options : undefined },
+      { name: 'role', label: 'Role', options: [['', "By the account's write mode"], ...ROLE_OPTIONS] },
+    ],
+    run: ({ region, role }) => manage('POST', 'regions/add', { region, ...(role && { role }) }),
+  });
+}
+
+function askForRole({ name, role }: Region): void {
+  ask({
+    title: `Change the role of ${name}`,
+    text: 'Clients follow the change. A region that stops writing hands over its last writes first.',
+    action: 'Apply',
+    initial: { role },
+    fields: () => [{ name: 'role', label: 'Role', options: ROLE_OPTIONS }],
+    run: (values) => manage('POST', 'regions/role', { region: name, role: values.role }),
   });
 }
 
@@ -55,6 +71,11 @@ export function RegionActions({
               'The region crashes. Acknowledged writes survive on its disk.',
             )
           : button('Start', `Start ${name}`, 'faults/start'))}
+      {status === 'online' && hasOthers && (
+        <Button label={`Change the role of ${name}`} onClick={() => askForRole(region)}>
+          Role
+        </Button>
+      )}
       {status === 'offline' && button('Bring online', `Bring ${name} online`, 'regions/online')}
       {status === 'online' &&
         hasOthers &&
@@ -84,11 +105,12 @@ export function RegionActions({
 }
 
 /** A region's failover priority, with buttons that swap it with a neighbour's. */
-export function Priority({ name, topology: { account } }: { name: string; topology: Topology }) {
+export function Priority({ name, topology: { account, regions } }: { name: string; topology: Topology }) {
   const priority = account.regions.indexOf(name);
   if (priority < 0) return <>–</>;
   // A single write region leaves the first place only by a failover.
   const firstMovable = account.multipleWriteRegions ? 0 : 1;
+  const roleIn = (wanted: string) => regions.find((region) => region.name === wanted)?.role;
   const swap = (verb: string, arrow: string, place: number) => {
     const other = account.regions[place] ?? '';
     const title = `${verb} the priority of ${name}`;
@@ -98,7 +120,7 @@ export function Priority({ name, topology: { account } }: { name: string; topolo
       <Button
         kind="quiet"
         label={title}
-        disabled={!other || Math.min(place, priority) < firstMovable}
+        disabled={!other || Math.min(place, priority) < firstMovable || roleIn(other) !== roleIn(name)}
         onClick={() => perform(title, run)}
       >
         {arrow}

@@ -40,8 +40,10 @@ export function regionHealth(
     : { tone: 'good', text: 'Healthy' };
 }
 
+export const ROLE_NAMES = { readWrite: 'Read and write', write: 'Write only', read: 'Read only' } as const;
+
 export function roleOf({ role }: Region): string {
-  return role === 'readWrite' ? 'Read and write' : 'Read only';
+  return ROLE_NAMES[role];
 }
 
 function linkHealth(faults: Fault[], lagMs: number | undefined): Health {

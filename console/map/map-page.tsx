@@ -18,7 +18,7 @@ const badge = ({ tone, text }: Health) => <Badge tone={tone}>{text}</Badge>;
 
 export function MapPage({ topology, overview }: { topology: Topology; overview: Overview }) {
   const { select = '' } = useStore(route).params;
-  const { regions, account } = topology;
+  const { regions } = topology;
   const names = regions.map(({ name }) => name);
   const known = useLoad(() => provider<{ value: Place[] }>('GET', '/availableLocations'), []);
   const places = known.data?.value.filter(({ name }) => !names.includes(name)) ?? [];
@@ -45,7 +45,7 @@ export function MapPage({ topology, overview }: { topology: Topology; overview: 
         </div>
         <WorldMap topology={topology} links={links} places={places} selected={select} />
       </section>
-      <AccountSettings account={account} />
+      <AccountSettings topology={topology} />
       <Card title="Regions">
         <Table
           head={['Region', 'Health', 'Role', 'Failover priority', 'Actions']}
@@ -131,7 +131,7 @@ function Selection({ topology, links, places, selected }: SelectionProps) {
     );
   return (
     <small class="row muted legend">
-      <i class="marker good readWrite">{!isCrowded && 'W'}</i>Reads and writes
+      <i class="marker good readWrite">{!isCrowded && 'W'}</i>Accepts writes
       <i class="marker good">{!isCrowded && 'R'}</i>Reads only
       <i class="place" />
       Available

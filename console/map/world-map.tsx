@@ -190,7 +190,7 @@ function RegionButton({ marker, unit, selected }: { marker: Marker; unit: number
     </button>
   ) : (
     <button class={`marker ${health.tone} ${role}`} title={title} {...pin(name, point, selected)}>
-      {role === 'readWrite' ? 'W' : 'R'}
+      {role === 'read' ? 'R' : 'W'}
       <span>{label}</span>
     </button>
   );

@@ -110,6 +110,15 @@ test('a fault shows on every page, and the tour survives a reload and a heal', a
   expect(await managed('faults')).toEqual([]);
 });
 
+test('a region becomes a read region, and a write region again', async () => {
+  await visit('map');
+  await act('Change the role of Southeast Asia', { Role: ['Read only'] });
+  await see('Writes in 2 of 3 regions');
+  expect((await managed('regions')).map(({ role }) => role)).toEqual(['readWrite', 'readWrite', 'read']);
+  await act('Change the role of Southeast Asia', { Role: ['Read and write'] });
+  await see('All regions write');
+});
+
 test('throttled requests show in the charts, and slow queries with their index', async () => {
   const client = await openShop(server);
   const answers = await Promise.all(Array.from({ length: 200 }, (_, n) => create(client, `${n}`)));

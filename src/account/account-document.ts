@@ -1,6 +1,6 @@
 import type { JsonObject } from '../base/index.ts';
-import type { AccountState } from './state.ts';
-import { servingRegions } from './topology/region-roles.ts';
+import type { AccountState, RegionRecord } from './state.ts';
+import { isDraining, readRegions, writeRegions } from './topology/region-roles.ts';
 
 export interface RegionEndpoint {
   /** Of the region. */
@@ -45,12 +45,17 @@ const ONE_REPLICA = { asyncReplication: false, minReplicaSetSize: 1, maxReplicas
  * so are those that do not do their part.
  */
 export function accountDocument(state: AccountState, endpoints: readonly RegionEndpoint[]): JsonObject {
-  const locations = servingRegions(state).flatMap(({ name }) => {
-    const found = endpoints.find((each) => each.name === name)?.endpoint;
-    if (found === undefined) return [];
-    return [{ name, databaseAccountEndpoint: found.endsWith('/') ? found : `${found}/` }];
-  });
-  const [first] = locations;
+  const locationsOf = (regions: readonly RegionRecord[]) =>
+    regions.flatMap(({ name }) => {
+      const found = endpoints.find((each) => each.name === name)?.endpoint;
+      if (found === undefined) return [];
+      return [{ name, databaseAccountEndpoint: found.endsWith('/') ? found : `${found}/` }];
+    });
+  const readable = locationsOf(readRegions(state));
+  const writers = locationsOf(writeRegions(state).filter(({ name }) => !isDraining(state, name)));
+  // Clients reject a document without a write location.
+  const writable = writers.length > 0 ? writers : readable.slice(0, 1);
+  const [first] = writable;
   const { level, stalenessOperations, stalenessSeconds } = state.consistency;
   return {
     _self: '',
@@ -59,8 +64,8 @@ export function accountDocument(state: AccountState, endpoints: readonly RegionE
     media: '//media/',
     addresses: '//addresses/',
     _dbs: '//dbs/',
-    writableLocations: state.multipleWriteRegions ? locations : locations.slice(0, 1),
-    readableLocations: locations,
+    writableLocations: writable,
+    readableLocations: readable,
     enableMultipleWriteLocations: state.multipleWriteRegions,
     continuousBackupEnabled: false,
     enableNRegionSynchronousCommit: false,

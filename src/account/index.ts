@@ -119,6 +119,7 @@ export type {
   Positions,
   PurgedName,
   RegionRecord,
+  RegionRole,
   ScriptRecord,
   SplitRecord,
   Topology,
@@ -131,11 +132,19 @@ export {
   demandWriteRole,
   findRegion,
   hasAllAnswered,
+  isDraining,
   isGone,
+  isWriteRegion,
+  REGION_ROLES,
+  readRegions,
   regionGone,
+  roleOf,
+  type ShownRole,
   servingRegions,
+  shownRole,
   takesWrites,
   writeRegionFor,
+  writeRegions,
 } from './topology/region-roles.ts';
 export { hasSerialOperations, serialPredecessors, serialRegionOf } from './topology/serial-region.ts';
 export { topologyEdges } from './topology/topology.ts';

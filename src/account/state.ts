@@ -42,7 +42,14 @@ export interface RegionRecord {
    * It may hold acknowledged, unreplicated writes whose loss has not been accepted.
    */
   readonly isInterrupted?: true;
+  /** Undefined for the role that the account's write mode implies; read it through `roleOf`. */
+  readonly role?: Exclude<RegionRole, 'read-write'>;
+  /** Set while the role changes. */
+  readonly nextRole?: RegionRole;
 }
+
+/** What clients are sent to a region for. */
+export type RegionRole = 'read' | 'write' | 'read-write';
 
 /** Why a region is not serving. In every phase it still holds the account's data and replicates. */
 export type RegionPhase =
@@ -267,7 +274,7 @@ export interface AccountState {
   readonly topology: Topology;
   /**
    * Serving regions come first, in failover-priority order. The first is the write region of a single-write
-   * account, or the hub of a multi-write account.
+   * account, or the hub of a multi-write account, whose write regions precede its read regions.
    */
   readonly regions: readonly RegionRecord[];
   /** The regions that the account was created with; their origins are 1, 2, … */

@@ -6,6 +6,7 @@ import { followSeeding } from './seeding-status.ts';
 import { refuse, type Terminal } from './terminal.ts';
 
 const ACTIONS = ['add', 'remove', 'offline', 'online'];
+const ROLES = ['read', 'write', 'read-write'];
 
 interface Changed {
   readonly region: string;
@@ -29,7 +30,8 @@ export function regions(argv: readonly string[], terminal: Terminal): Promise<nu
 
 /** Runs `orrery failover REGION` and gives the exit code. */
 export function failover(argv: readonly string[], terminal: Terminal): Promise<number> {
-  return run(argv, terminal, (words, { shard }, problems) => {
+  return run(argv, terminal, (words, { shard, role }, problems) => {
+    if (role !== undefined) problems.push('--role is for regions add');
     const region = onlyRegion('failover', words, problems);
     const tell = () => [`${region} is the write region${forShard(shard)}`];
     return {
@@ -65,10 +67,11 @@ async function run(
 
 function readRegionsOrder(
   [action, ...words]: readonly string[],
-  { force, shard }: Values<typeof REGION_OPTIONS>,
+  { force, shard, role }: Values<typeof REGION_OPTIONS>,
   problems: string[],
 ): Order | undefined {
   if (force && action !== 'remove') problems.push('--force is for regions remove');
+  if (role !== undefined && action !== 'add') problems.push('--role is for regions add');
   if (shard !== undefined && action !== 'offline' && action !== 'online')
     problems.push('--shard is for regions offline, regions online and failover');
   if (action === undefined || action === 'list') {
@@ -80,17 +83,33 @@ function readRegionsOrder(
     const tell = () => [`failover priorities: ${words.join(', ')}`];
     return { method: 'PATCH', path: '/account', body: { regions: words }, tell };
   }
+  if (action === 'role') return readRoleOrder(words, problems);
   if (!ACTIONS.includes(action)) {
-    problems.push(`unknown regions command '${action}'; one of ${['list', ...ACTIONS, 'order'].join(', ')}`);
+    problems.push(
+      `unknown regions command '${action}'; one of ${['list', ...ACTIONS, 'order', 'role'].join(', ')}`,
+    );
     return undefined;
   }
   const region = onlyRegion(`regions ${action}`, words, problems);
-  const body = { region, ...(force && { force }), ...(shard !== undefined && { shard }) };
+  const body = {
+    region,
+    ...(role && { role }),
+    ...(force && { force }),
+    ...(shard !== undefined && { shard }),
+  };
   const tell = (answer: unknown) => [
     describeChange(answer as Changed) + forShard(shard),
     ...describeRisk(answer as Changed),
   ];
   return { method: 'POST', path: `/regions/${action}`, body, tell };
+}
+
+function readRoleOrder([region, role, extra]: readonly string[], problems: string[]): Order {
+  if (extra !== undefined) problems.push(`unexpected argument '${extra}'; names with spaces need quotes`);
+  else if (role === undefined || !ROLES.includes(role))
+    problems.push(`regions role needs a region and one of ${ROLES.join(', ')}`);
+  const tell = (answer: unknown) => [`${(answer as Changed).region} is a ${role} region`];
+  return { method: 'POST', path: '/regions/role', body: { region: region ?? '', role: role ?? '' }, tell };
 }
 
 function onlyRegion(command: string, [region, extra]: readonly string[], problems: string[]): string {

@@ -47,11 +47,12 @@ export const COMMANDS: readonly Command[] = [
   },
   {
     name: 'regions',
-    summary: 'List, add, remove and reorder regions, or force a failover.',
+    summary: 'List, add, remove and reorder regions, set their roles, or force a failover.',
     usage: [
       ['orrery regions list', 'List the regions by failover priority.'],
       ['orrery regions add REGION', 'Add a region. It serves once it has caught up.'],
       ['orrery regions remove REGION', 'Remove a region, after the others have replicated its writes.'],
+      ['orrery regions role REGION ROLE', 'Make a region read, write or read-write, without losing a write.'],
       ['orrery regions offline REGION', 'Take a lost region offline. A write region fails over.'],
       ['orrery regions online REGION', 'Let an offline region rejoin.'],
       ['orrery regions order REGION …', 'Set the failover priorities, highest first.'],

@@ -89,6 +89,13 @@ export const FAULT_OPTIONS = {
 } as const satisfies OptionTable;
 
 export const REGION_OPTIONS = {
+  role: {
+    type: 'choice',
+    choices: ['read', 'write', 'read-write'],
+    default: undefined,
+    variable: false,
+    help: 'The role of a new region. By default read-write in a multi-write account, and otherwise read.',
+  },
   shard: {
     type: 'integer',
     placeholder: 'N',

@@ -1,9 +1,9 @@
 /**
- * Replaces the write region of a single-write account when it is lost, where the account wants that. It never
+ * Replaces an account's only write region when it is lost, where the account wants that. It never
  * moves anything back by itself.
  */
 
-import { type Directory, servingRegions } from '../account/index.ts';
+import { type Directory, servingRegions, writeRegions } from '../account/index.ts';
 import type { RegionMetrics, RegionStatus } from '../api/management/index.ts';
 import type { Logger } from '../base/index.ts';
 import type { Cancel, Runtime } from '../runtime/index.ts';
@@ -92,8 +92,11 @@ export class AutomaticFailover {
 
   /** The write region, if it is lost and the account wants it replaced: both can change while one waits. */
   async lostWriter(): Promise<string | undefined> {
-    const { automaticFailover, multipleWriteRegions, handover } = this.#options.directory.state;
-    if (!automaticFailover || multipleWriteRegions || handover !== null) return undefined;
+    const { state } = this.#options.directory;
+    if (!state.automaticFailover || state.handover !== null) return undefined;
+    // Roles belong to the account, so a shard of a multi-write account cannot name a write region.
+    if (state.multipleWriteRegions && (writeRegions(state).length > 1 || state.shard !== undefined))
+      return undefined;
     const sights = await this.#sights();
     return isWriterLost(sights) ? sights[0]?.name : undefined;
   }

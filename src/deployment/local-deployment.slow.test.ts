@@ -102,6 +102,35 @@ const isWaiting = async (answer: Promise<unknown>) =>
   (await Promise.race([answer, new Promise((resolve) => setTimeout(() => resolve('waits'), 50))])) ===
   'waits';
 
+describe('the routes of regions', () => {
+  test('refuse a role that does not exist', async () => {
+    for (const role of [undefined, 'admin', 1])
+      expect((await manage('POST', '/regions/role', { region: 'Two', role })).status).toBe(400);
+    expect((await manage('POST', '/regions/add', { region: 'Four', role: 'admin' })).status).toBe(400);
+    expect((await manage('POST', '/regions/role', { region: 'Four', role: 'read' })).status).toBe(404);
+  });
+
+  test('refuse an unknown field, or warn of it where a released version took it without --strict', async () => {
+    const body = { region: 'Three', rol: 'read' };
+    expect((await manage('POST', '/regions/role', { ...body, role: 'read' })).status).toBe(400);
+    const strict = createManagementApi({
+      runtime,
+      deployment,
+      allowFaults: true,
+      settings: { strict: true },
+    });
+    const request = { method: 'POST', headers: {}, body: Buffer.from(JSON.stringify(body)), secure: false };
+    for (const action of ['add', 'remove', 'offline', 'online', 'failover'])
+      expect(String((await strict({ ...request, target: `/regions/${action}` })).body)).toMatch(
+        /has no field/,
+      );
+    expect((await manage('POST', '/regions/offline', body)).json).toMatchObject({
+      status: 'offline',
+      warning: expect.stringContaining('no field "rol"'),
+    });
+  });
+});
+
 describe('a region', () => {
   test('that is killed answers 503, and answers again when started', async () => {
     expect(await statusOf('One')).toBe(401);

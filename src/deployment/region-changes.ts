@@ -6,13 +6,18 @@
  */
 
 import {
+  applyCommand,
+  type Command,
   type Directory,
   displayedRegionName,
   findRegion,
   foldedRegionName,
   type RegionRecord,
+  type RegionRole,
   regionNameProblem,
+  roleOf,
   servingRegions,
+  writeRegions,
 } from '../account/index.ts';
 import type { RegionStatus } from '../api/management/index.ts';
 import { type Logger, SerialQueue } from '../base/index.ts';
@@ -20,6 +25,7 @@ import { DatabaseError } from '../errors/index.ts';
 import { hasAllOf, lacksRangesOf } from '../region/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
 import { completeReports, type FailoverRiskOptions, reportRisk } from './failover-risk.ts';
+import { changeRole } from './role-change.ts';
 import { SerialHandover, type SerialHandoverOptions } from './serial-handover.ts';
 import { Succession } from './succession.ts';
 
@@ -77,7 +83,7 @@ export class RegionChanges {
   }
 
   /** Resolves when the region serves, or when it runs and needs long to catch up. Gives its name. */
-  add(region: string): Promise<string> {
+  add(region: string, role?: RegionRole): Promise<string> {
     const { directory, hosts, placesMax } = this.#options;
     return this.#turns.take(async () => {
       const room = placesMax === undefined ? {} : { placesMax };
@@ -86,9 +92,11 @@ export class RegionChanges {
       // and on some disks that of `a` is that of `A`.
       const taken = directory.state.regions.map((one) => foldedRegionName(one.name));
       const isNew = regionNameProblem(name) === undefined && !taken.includes(foldedRegionName(name));
+      const addition = { kind: 'addRegion', region: name, role, ...room } as const;
+      if (role !== undefined && role !== 'read') await this.#allowSeveralWriters(addition);
       // Under its new origin it has an empty disk: what an earlier one left goes first.
       if (isNew) await hosts.clear(name);
-      await directory.execute({ kind: 'addRegion', region: name, ...room });
+      await directory.execute(addition);
       try {
         await hosts.join(name);
       } catch (error) {
@@ -226,7 +234,9 @@ export class RegionChanges {
     return this.#turns.take(async () => {
       if (!(await isMeant())) throw new DatabaseError('Conflict', `The region '${region}' is healthy again.`);
       if (this.#isOnlyWriter(region)) return this.#replace(region, directory);
-      await this.#takeOfflineWithShards(region);
+      if (this.#needsPromotion(region))
+        await new Succession({ ...this.#options, ...this.#polling, lost: region, scope: directory }).run();
+      else await this.#takeOfflineWithShards(region);
       await hosts.fence(region);
       if (directory.state.multipleWriteRegions) await reportRisk(this.#options, region);
     });
@@ -237,10 +247,20 @@ export class RegionChanges {
     return !multipleWriteRegions && regions[0]?.name === region;
   }
 
+  /** Whether a read region of a multi-write account must take the place of this one. */
+  #needsPromotion(region: string): boolean {
+    const { state } = this.#options.directory;
+    const isLast = writeRegions(state).every(({ name }) => name === region);
+    return state.multipleWriteRegions && isLast && servingRegions(state).length > 1;
+  }
+
   /** Replaces the write region, and takes it offline in `scope`: this directory, or the whole account. */
   async #replace(lost: string, scope: Pick<Directory, 'execute'>): Promise<void> {
-    const polling = { ask: this.#ask.bind(this), pause: this.#pause.bind(this) };
-    await this.#takeOver(await new Succession({ ...this.#options, ...polling, lost, scope }).run());
+    await this.#takeOver(await new Succession({ ...this.#options, ...this.#polling, lost, scope }).run());
+  }
+
+  get #polling() {
+    return { ask: this.#ask.bind(this), pause: this.#pause.bind(this) };
   }
 
   /** Takes a region offline that is not the account's only write region, but may be that of some shards. */
@@ -270,28 +290,58 @@ export class RegionChanges {
     if (lost !== undefined) await reportRisk(this.#options, lost.name);
   }
 
-  /** Writes pause until each future write region has the writes of each present one. */
-  changeWriteMode(isMultiple: boolean): Promise<void> {
-    const { directory, hosts } = this.#options;
+  /** A second write region makes the account multi-write. Other regions keep their roles. */
+  changeRole(region: string, role: RegionRole): Promise<void> {
+    const { directory } = this.#options;
     return this.#turns.take(async () => {
-      if (directory.state.multipleWriteRegions === isMultiple) return;
-      await directory.execute({ kind: 'beginWriteModeChange', isMultiple });
-      try {
-        const [first = '', ...others] = directory.state.regions.map(({ name }) => name);
-        const drain = (from: string, to: string) => this.#isDrained(from, () => [to], HANDOVER_MS);
-        const drained = others.map((other) => (isMultiple ? drain(first, other) : drain(other, first)));
-        if ((await Promise.all(drained)).includes(false))
-          throw new DatabaseError(
-            'ServiceUnavailable',
-            'The write mode was not changed: a region is down or lags.',
-          );
-        await directory.execute({ kind: 'changeWriteMode', isMultiple });
-        // Readers must know whose leases they need before a new write region begins.
-        await Promise.all([first, ...others].map((region) => hosts.fence(region)));
-      } finally {
-        await directory.execute({ kind: 'cancelHandover' });
+      const record = findRegion(directory.state, region);
+      if (record !== undefined) {
+        const present = roleOf(directory.state, record);
+        if (present === role) return;
+        if (present === 'read') await this.#allowSeveralWriters({ kind: 'beginRoleChange', region, role });
       }
+      await changeRole({ ...this.#options, ...this.#polling, region, role });
     });
+  }
+
+  /** Switches to several write regions for the sake of `next`, unless that command would be refused. */
+  async #allowSeveralWriters(next: Command): Promise<void> {
+    let { state } = this.#options.directory;
+    if (state.multipleWriteRegions) return;
+    const commands: Command[] = [
+      { kind: 'beginWriteModeChange', isMultiple: true },
+      { kind: 'changeWriteMode', isMultiple: true, keepsRoles: true },
+      { kind: 'cancelHandover' },
+      next,
+    ];
+    for (const command of commands) state = applyCommand(state, command).state;
+    await this.#changeWriteMode(true, { keepsRoles: true });
+  }
+
+  changeWriteMode(isMultiple: boolean): Promise<void> {
+    return this.#turns.take(() => this.#changeWriteMode(isMultiple));
+  }
+
+  /** Writes pause until each future write region has the writes of each present one. */
+  async #changeWriteMode(isMultiple: boolean, how: { readonly keepsRoles?: true } = {}): Promise<void> {
+    const { directory, hosts } = this.#options;
+    if (directory.state.multipleWriteRegions === isMultiple) return;
+    await directory.execute({ kind: 'beginWriteModeChange', isMultiple });
+    try {
+      const [first = '', ...others] = directory.state.regions.map(({ name }) => name);
+      const drain = (from: string, to: string) => this.#isDrained(from, () => [to], HANDOVER_MS);
+      const drained = others.map((other) => (isMultiple ? drain(first, other) : drain(other, first)));
+      if ((await Promise.all(drained)).includes(false))
+        throw new DatabaseError(
+          'ServiceUnavailable',
+          'The write mode was not changed: a region is down or lags.',
+        );
+      await directory.execute({ kind: 'changeWriteMode', isMultiple, ...how });
+      // Readers must know whose leases they need before a new write region begins.
+      await Promise.all([first, ...others].map((region) => hosts.fence(region)));
+    } finally {
+      await directory.execute({ kind: 'cancelHandover' });
+    }
   }
 
   completeReports(): Promise<void> {
@@ -312,6 +362,10 @@ export class RegionChanges {
     const { directory, logger } = this.#options;
     this.#serial?.look();
     await this.resumeHandover();
+    await this.#turns.take(async () => {
+      for (const { name, nextRole } of directory.state.regions)
+        if (nextRole !== undefined) await directory.execute({ kind: 'cancelRoleChange', region: name });
+    });
     const leaving = directory.state.regions.filter(({ phase }) => phase === 'leaving');
     for (const { name } of leaving) {
       const removal = this.remove(name, { isForced: false });

@@ -1,5 +1,5 @@
 /** What happened to an account, in sentences for its operator. */
-import { type AccountState, rangesOf, userContainers } from '../account/index.ts';
+import { type AccountState, findRegion, rangesOf, roleOf, userContainers } from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { Documents } from './files.ts';
 import { namesOf } from './sampler.ts';
@@ -107,13 +107,27 @@ function rangeChanges(before: AccountState, after: AccountState): Happening[] {
   });
 }
 
+function writeModeOf({ multipleWriteRegions, regions }: AccountState): string {
+  if (!multipleWriteRegions) return 'One region accepts writes.';
+  const isForAll = regions.every(({ role }) => role !== 'read');
+  return isForAll ? 'All regions accept writes.' : 'Several regions can accept writes.';
+}
+
+function roleChanges(before: AccountState, after: AccountState): string[] {
+  return after.regions.flatMap((region) => {
+    const earlier = findRegion(before, region.name);
+    const isChanged = earlier !== undefined && earlier.role !== region.role;
+    return isChanged ? `The role of ${region.name} changed to ${roleOf(after, region)}.` : [];
+  });
+}
+
 function settingChanges(before: AccountState, after: AccountState): Happening[] {
   const messages: string[] = [];
   if (before.consistency.level !== after.consistency.level)
     messages.push(
       `The consistency level changed from ${before.consistency.level} to ${after.consistency.level}.`,
     );
-  if (before.multipleWriteRegions !== after.multipleWriteRegions)
-    messages.push(after.multipleWriteRegions ? 'All regions accept writes.' : 'One region accepts writes.');
+  if (before.multipleWriteRegions !== after.multipleWriteRegions) messages.push(writeModeOf(after));
+  else if (after.regions !== before.regions) messages.push(...roleChanges(before, after));
   return messages.map((message) => ({ kind: 'setting', message }));
 }

@@ -1,5 +1,5 @@
 /** The four SLAs of an account and its regions, with staleness, throughput by partition and storage. */
-import { type AccountState, servingRegions } from '../account/index.ts';
+import { type AccountState, servingRegions, writeRegions } from '../account/index.ts';
 import { type Aggregation, METRICS, type MetricName } from './catalogue.ts';
 import {
   DAY_MS,
@@ -105,7 +105,7 @@ function targetsOf(state: AccountState) {
   const isReplicated = servingRegions(state).length > 1;
   return {
     readAvailability: isReplicated ? 99.999 : 99.99,
-    writeAvailability: isReplicated && state.multipleWriteRegions ? 99.999 : 99.99,
+    writeAvailability: writeRegions(state).length > 1 ? 99.999 : 99.99,
     throughput: 99.99,
     consistency: 100,
     latencyMs: 10,

@@ -29,8 +29,12 @@ export function neighboursOf(state: AccountState, region: string): ReadonlySet<s
 export function levelDemand(state: AccountState): LevelDemand {
   const { level, stalenessOperations, stalenessSeconds } = state.consistency;
   const members = servingRegions(state).map(({ origin }) => origin);
-  // These may have writes that nobody else has: until they are gone, reads need their leases.
-  const interrupted = state.regions.filter((one) => one.isInterrupted).map(({ origin }) => origin);
+  // A region counts from the beginning of its promotion to the end of its demotion.
+  const mayWrite = state.regions.filter(
+    ({ role, nextRole = 'read' }) => role !== 'read' || nextRole !== 'read',
+  );
+  // An interrupted region may have writes that nobody else has: until it is gone, reads need its lease.
+  const writers = mayWrite.filter(({ phase, isInterrupted }) => phase === undefined || isInterrupted);
   return {
     kind: level === 'Strong' ? 'strong' : level === 'BoundedStaleness' ? 'bounded' : 'none',
     operationsMax: stalenessOperations,
@@ -39,7 +43,7 @@ export function levelDemand(state: AccountState): LevelDemand {
     everybody: state.regions.map(({ origin }) => origin),
     offline: state.regions.filter(({ phase }) => phase === 'offline').map(({ origin }) => origin),
     retired: state.retiredOrigins,
-    writers: state.multipleWriteRegions ? [...members, ...interrupted] : members.slice(0, 1),
+    writers: state.multipleWriteRegions ? writers.map(({ origin }) => origin) : members.slice(0, 1),
     quorum: state.quorum,
     isFenceDue: state.fencing.isDue,
   };

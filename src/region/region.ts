@@ -10,6 +10,7 @@ import {
   demandWriteRole,
   hubOf,
   isSealed,
+  shownRole,
   takesWrites,
 } from '../account/index.ts';
 import { assert } from '../base/index.ts';
@@ -411,7 +412,7 @@ class RegionNode implements Region {
     return {
       region: this.name,
       origin: this.origin,
-      role: takesWrites(directory.state, this.name) ? 'readWrite' : 'read',
+      role: shownRole(directory.state, this.name),
       revision: directory.state.revision,
       isSettled: !isWriting(this.#host, this.origin),
       isIdle: this.#replication?.isIdle() === true && !this.#parts.isDeciding() && !isOwing,

@@ -17,6 +17,7 @@ import type {
   MergeRecord,
   OfferRecord,
   RegionRecord,
+  RegionRole,
   ScriptRecord,
   Topology,
 } from '../state.ts';
@@ -26,6 +27,7 @@ import type { FailoverReport } from './failover-reports.ts';
 import type { FormerNameCommand } from './former-names.ts';
 import type { MergeReport } from './merges.ts';
 import type { PolicyCommand } from './policies.ts';
+import type { RoleCommand } from './role-commands.ts';
 import type { TrimCommand } from './trims.ts';
 
 /**
@@ -212,12 +214,15 @@ export type Command =
 
 /** Commands that change region membership or the write region. They identify regions by name. */
 export type RegionCommand =
+  | RoleCommand
   | {
       /** Adds a region under a new origin. It must catch up before it is admitted. */
       readonly kind: 'addRegion';
       readonly region: string;
       /** The maximum number of regions. */
       readonly placesMax?: number;
+      /** By default, the role that the account's write mode implies. */
+      readonly role?: RegionRole | undefined;
     }
   | {
       /** Admits a joining region that has caught up. */
@@ -341,6 +346,9 @@ export interface CommandResults {
   readonly takeOffline: RegionRecord;
   readonly bringOnline: RegionRecord;
   readonly changeAutomaticFailover: undefined;
+  readonly beginRoleChange: undefined;
+  readonly completeRoleChange: undefined;
+  readonly cancelRoleChange: undefined;
 }
 
 export type CommandResult<C extends Command> = CommandResults[C['kind']];

@@ -5,7 +5,9 @@ import type { AccountChange } from '../directory/account-change.ts';
 import type { GeoFence } from '../security/geo-fence.ts';
 import { type Security, securityOf } from '../security/security.ts';
 import type { AccountState } from '../state.ts';
+import { roleOf, withRole } from '../topology/region-roles.ts';
 import { type Decision, step } from './decision.ts';
+import { demandRoleSupport } from './role-commands.ts';
 
 export type PolicyCommand =
   /** Replaces the given settings; of `keys`, only the given kinds. */
@@ -15,7 +17,8 @@ export type PolicyCommand =
   | { readonly kind: 'changeThroughputLimit'; readonly limit: number }
   /** Pauses writes by a handover from the first region to itself. `cancelHandover` resumes them. */
   | { readonly kind: 'beginWriteModeChange'; readonly isMultiple: boolean }
-  | { readonly kind: 'changeWriteMode'; readonly isMultiple: boolean };
+  /** Every region gets the role that the new mode implies, unless the command `keepsRoles`. */
+  | { readonly kind: 'changeWriteMode'; readonly isMultiple: boolean; readonly keepsRoles?: boolean };
 
 export function decidePolicy(state: AccountState, command: PolicyCommand): Decision<undefined> {
   return { change: { ...step(state), fields: fieldsOf(state, command) }, result: undefined };
@@ -42,5 +45,10 @@ function fieldsOf(state: AccountState, command: PolicyCommand): NonNullable<Acco
   if (regions.some(({ phase }) => phase !== undefined) || isBeginning !== (handover === null))
     throw new DatabaseError('Conflict', 'To change the write mode, every region must be online.');
   const first = regions[0]?.name ?? '';
-  return isBeginning ? { handover: { from: first, to: first } } : { multipleWriteRegions };
+  if (isBeginning) return { handover: { from: first, to: first } };
+  if (command.keepsRoles) demandRoleSupport(state);
+  return {
+    multipleWriteRegions,
+    regions: regions.map((one) => withRole(one, command.keepsRoles ? roleOf(state, one) : 'read-write')),
+  };
 }

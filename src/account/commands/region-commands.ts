@@ -29,11 +29,19 @@ import { demandWithinFences } from '../security/geo-fence.ts';
 import type { AccountState, Handover, RegionPhase, RegionRecord } from '../state.ts';
 import { holdAllCommits } from '../topology/quorum.ts';
 import { displayedRegionName, foldedRegionName, regionNameProblem } from '../topology/region-name.ts';
-import { findRegion, hasAllAnswered, inOrder, servingRegions } from '../topology/region-roles.ts';
+import {
+  findRegion,
+  hasAllAnswered,
+  inOrder,
+  servingRegions,
+  withRole,
+  writeRegions,
+} from '../topology/region-roles.ts';
 import { withWriter } from '../topology/writer-terms.ts';
 import type { RegionCommand } from './command.ts';
 import { allot, type Decision, step } from './decision.ts';
 import { afterWriterLoss, takeOver } from './fencing.ts';
+import { decideRole, demandRoleSupport } from './role-commands.ts';
 
 type Of<K extends RegionCommand['kind']> = Extract<RegionCommand, { kind: K }>;
 
@@ -63,6 +71,10 @@ export function decideRegions(state: AccountState, command: RegionCommand): Deci
       return takeOffline(state, command);
     case 'bringOnline':
       return bringOnline(state, command);
+    case 'beginRoleChange':
+    case 'completeRoleChange':
+    case 'cancelRoleChange':
+      return decideRole(state, command);
     case 'changeAutomaticFailover':
       return decision(state, { automaticFailover: command.isOn }, undefined);
     default:
@@ -72,7 +84,10 @@ export function decideRegions(state: AccountState, command: RegionCommand): Deci
 
 // --- which regions there are ---------------------------------------------------------------------------
 
-function addRegion(state: AccountState, { region, placesMax }: Of<'addRegion'>): Decision<RegionRecord> {
+function addRegion(
+  state: AccountState,
+  { region, placesMax, role }: Of<'addRegion'>,
+): Decision<RegionRecord> {
   const name = displayedRegionName(region);
   const problem = regionNameProblem(name);
   if (problem !== undefined) throw new DatabaseError('BadRequest', `${problem}.`);
@@ -92,13 +107,22 @@ function addRegion(state: AccountState, { region, placesMax }: Of<'addRegion'>):
     throw new DatabaseError('BadRequest', `The account has reached its limit of ${placesMax} regions.`);
   }
   const origin = allot(state.next.origin, ORIGIN_MAX);
-  const result: RegionRecord = { name, origin, place, phase: 'joining' };
+  const result: RegionRecord = { name, origin, place, phase: 'joining', ...markOf(state, role) };
   const fields = {
     epoch: state.epoch + 1,
     regions: [...state.regions, result],
     next: { ...state.next, origin: origin + 1 },
   };
   return decision(state, fields, result);
+}
+
+/** What the record of a new region says of its role. */
+function markOf(state: AccountState, role: RegionRecord['nextRole']): Pick<RegionRecord, 'role'> {
+  if (role === undefined || role === (state.multipleWriteRegions ? 'read-write' : 'read')) return {};
+  if (role === 'read-write' || !state.multipleWriteRegions)
+    throw new DatabaseError('BadRequest', 'The account has a single write region.');
+  demandRoleSupport(state);
+  return { role };
 }
 
 /** Bounds that one region can keep are less than what several need; whoever chose even smaller ones knows. */
@@ -147,6 +171,12 @@ function beginRemoval(state: AccountState, { region }: Of<'beginRemoval'>): Deci
       `Cannot remove the write region '${region}'; fail over to another region first.`,
     );
   }
+  if (isLastWriter(state, record)) {
+    throw new DatabaseError(
+      'BadRequest',
+      `Cannot remove '${region}', the last write region; give another region that role first.`,
+    );
+  }
   return moved(state, record, 'leaving');
 }
 
@@ -179,6 +209,12 @@ function changePriorities(state: AccountState, { regions }: Of<'changePriorities
   const isMoved = ordered[0] !== state.regions[0];
   if (isMoved && !state.multipleWriteRegions) {
     throw new DatabaseError('BadRequest', 'The write region must stay first. To change it, fail over.');
+  }
+  if (inOrder(ordered, state).some((one, place) => one !== ordered[place])) {
+    throw new DatabaseError(
+      'BadRequest',
+      'Failover priorities must list the read-write regions first, and the read regions last.',
+    );
   }
   const others = state.regions.filter(({ phase }) => phase !== undefined);
   // Between two hubs the epoch rises.
@@ -218,7 +254,11 @@ function passHandover(state: AccountState, { drained = [] }: Of<'passHandover'>)
   const others = state.regions.filter((one) => one !== successor);
   const writerTerms = withWriter(state, successor.origin, drained);
   // What the old write region may still have under way is refused by whoever knows the new epoch.
-  return decision(state, { regions: [successor, ...others], writerTerms, epoch: state.epoch + 1 }, undefined);
+  return decision(
+    state,
+    { regions: [withRole(successor, 'read-write'), ...others], writerTerms, epoch: state.epoch + 1 },
+    undefined,
+  );
 }
 
 function completeHandover(state: AccountState): Decision<undefined> {
@@ -243,16 +283,32 @@ function takeOffline(state: AccountState, command: Of<'takeOffline'>): Decision<
   const record = demandPhase(state, command.region, isWaitedFor ? ['joining'] : [undefined, 'leaving']);
   demandOthers(state, record, 'taken offline');
   const isFirst = record === state.regions[0];
-  if (!isFirst || state.multipleWriteRegions) return moved(state, record, 'offline');
+  if (state.multipleWriteRegions) return moved(withSuccessor(state, record, command), record, 'offline');
+  if (!isFirst) return moved(state, record, 'offline');
   const successor = demandPhase(state, command.successor ?? '', [undefined]);
   if (successor === record) throw new DatabaseError('BadRequest', 'A region cannot succeed itself.');
   const joined = withCaughtUp(state, successor, command.caughtUpWith);
   demandKnowing(joined, successor);
   const { result, change } = moved(joined, record, 'offline');
-  const regions = [successor, ...(change.fields?.regions ?? []).filter((one) => one !== successor)];
+  const others = (change.fields?.regions ?? []).filter((one) => one !== successor);
+  const regions = [withRole(successor, 'read-write'), ...others];
   const handover = { from: record.name, to: successor.name };
   const fields = { ...change.fields, regions, handover, fencing: afterWriterLoss(state) };
   return { result, change: { ...change, fields } };
+}
+
+function isLastWriter(state: AccountState, region: RegionRecord): boolean {
+  return writeRegions(state).every((one) => one === region);
+}
+
+/** A multi-write account that loses its last write region gives the role to a read region. */
+function withSuccessor(state: AccountState, lost: RegionRecord, command: Of<'takeOffline'>): AccountState {
+  if (!isLastWriter(state, lost)) return state;
+  const next = servingRegions(state).find((one) => one !== lost);
+  const successor = demandPhase(state, command.successor ?? next?.name ?? '', [undefined]);
+  if (successor === lost) throw new DatabaseError('BadRequest', 'A region cannot succeed itself.');
+  const regions = state.regions.map((one) => (one === successor ? withRole(one, 'read-write') : one));
+  return { ...state, regions };
 }
 
 /** Adds the successor to the quorum set, if it has caught up with a member since commits stopped. */
@@ -360,7 +416,10 @@ function moved(
   const { phase: before, isInterrupted = before === undefined, ...bare } = record;
   const mark = isInterrupted && phase !== 'offline' ? { isInterrupted } : {};
   const result: RegionRecord = phase === undefined ? bare : { ...bare, phase, ...mark };
-  const regions = inOrder(state.regions.map((one) => (one === record ? result : one)));
+  const regions = inOrder(
+    state.regions.map((one) => (one === record ? result : one)),
+    state,
+  );
   const { quorum } = state;
   const isLeaving = phase !== undefined && quorum.origins.includes(record.origin);
   const origins = quorum.origins.filter((origin) => origin !== record.origin);

@@ -7,7 +7,7 @@ import { type Decision, step } from '../commands/decision.ts';
 import { NO_FENCING } from '../commands/fencing.ts';
 import type { AccountState } from '../state.ts';
 import { wholeQuorum } from '../topology/quorum.ts';
-import { findRegion, hasAllAnswered, servingRegions } from '../topology/region-roles.ts';
+import { findRegion, hasAllAnswered, servingRegions, writeRegions } from '../topology/region-roles.ts';
 import { DEFAULT_LOG_GROUP, demandRoomInGroups, logGroupsOf } from './log-groups.ts';
 import { SHARDS_MAX, shardNumbers, shardRecord, shardState } from './shard-state.ts';
 
@@ -83,7 +83,21 @@ export function decideInShard(
       'Conflict',
       `This is the last shard of '${command.region}'; take the region offline.`,
     );
-  return { change: { ...step(state), fields: fieldsOf(state, seen) }, result };
+  const fields = fieldsOf(state, seen);
+  demandWriters({ ...state, ...fields });
+  return { change: { ...step(state), fields }, result };
+}
+
+/** Roles belong to the account, so a shard that is offline in all write regions could not name another. */
+function demandWriters(state: AccountState): void {
+  if (!state.multipleWriteRegions) return;
+  const writers = writeRegions(state).filter(({ nextRole }) => nextRole !== 'read');
+  const shard = state.shards?.findIndex(({ phases }) => writers.every(({ origin }) => phases[origin])) ?? -1;
+  if (shard < 0) return;
+  throw new DatabaseError(
+    'Conflict',
+    `Shard ${shard} would have no write region; give another region that role first.`,
+  );
 }
 
 /** Applies a command to the account, and to every shard if it changes what shards have of their own. */
@@ -95,6 +109,7 @@ export function decideInAllShards(view: AccountView, command: Command, decide: D
   const { change, result } = decide(view, command);
   const { fields = {} } = change;
   const isLeaving = command.kind === 'takeOffline' || command.kind === 'beginRemoval';
+  if (isLeaving || command.kind === 'beginRoleChange') demandWriters({ ...state, ...fields });
   const isShared = ['quorum', 'fencing', 'handover', 'consistency'].some((name) => name in fields);
   if ('shards' in fields || !(isLeaving || isShared)) return { change, result };
   const seen = shardNumbers(state).map((shard) => {

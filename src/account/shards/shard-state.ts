@@ -65,7 +65,7 @@ export function shardState(state: AccountState, shard: number): AccountState {
     ...own,
     shard,
     shardCount: shards.length,
-    regions: inOrder(regions),
+    regions: inOrder(regions, state),
     containers: containersIn(state.containers, shard),
   };
 }

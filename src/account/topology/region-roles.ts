@@ -1,5 +1,5 @@
 import { DatabaseError } from '../../errors/index.ts';
-import type { AccountState, RegionRecord } from '../state.ts';
+import type { AccountState, RegionRecord, RegionRole } from '../state.ts';
 
 /** Who does what among an account's regions. Pure, and cheap enough for each write. */
 
@@ -16,6 +16,42 @@ export function findRegion(
   return undefined;
 }
 
+export const REGION_ROLES: readonly RegionRole[] = ['read-write', 'write', 'read'];
+
+type Roles = Pick<AccountState, 'regions' | 'multipleWriteRegions'>;
+
+/** The region's role, whatever its phase. In a single-write account only the first region writes. */
+export function roleOf({ regions, multipleWriteRegions }: Roles, region: RegionRecord): RegionRole {
+  return multipleWriteRegions || region.name === regions[0]?.name ? (region.role ?? 'read-write') : 'read';
+}
+
+export function withRole({ role: _role, ...region }: RegionRecord, role: RegionRole): RegionRecord {
+  return role === 'read-write' ? region : { ...region, role };
+}
+
+/** Whether the region has a write role. Unlike `takesWrites`, this holds while writes pause. */
+export function isWriteRegion(state: Roles, name: string): boolean {
+  const region = findRegion(state, name);
+  return region !== undefined && roleOf(state, region) !== 'read';
+}
+
+/** The serving regions that have a write role, by priority. */
+export function writeRegions(state: Roles): RegionRecord[] {
+  return servingRegions(state).filter((region) => roleOf(state, region) !== 'read');
+}
+
+/** The regions that clients are told to read from. Write regions stand in when no other serves. */
+export function readRegions(state: Roles): RegionRecord[] {
+  const serving = servingRegions(state);
+  const readers = serving.filter((region) => roleOf(state, region) !== 'write');
+  return readers.length > 0 ? readers : serving;
+}
+
+/** Whether the region has stopped writing, and becomes a read region once others have its writes. */
+export function isDraining(state: Roles, name: string): boolean {
+  return findRegion(state, name)?.nextRole === 'read';
+}
+
 /** Whether the region may begin to write at this moment. */
 export function takesWrites(state: AccountState, name: string): boolean {
   if (state.handover !== null) return false;
@@ -24,12 +60,22 @@ export function takesWrites(state: AccountState, name: string): boolean {
     return writer?.name === name && writer.phase === undefined;
   }
   const region = findRegion(state, name);
-  return region !== undefined && region.phase === undefined;
+  if (region === undefined || region.phase !== undefined) return false;
+  return region.role !== 'read' && region.nextRole !== 'read';
+}
+
+/** A role as status routes spell it. */
+export type ShownRole = 'readWrite' | 'write' | 'read';
+
+/** What the region does at this moment: one that is offline, or whose writes pause, shows as `read`. */
+export function shownRole(state: AccountState, name: string): ShownRole {
+  if (!takesWrites(state, name)) return 'read';
+  return findRegion(state, name)?.role === 'write' ? 'write' : 'readWrite';
 }
 
 /** The region to which `name` forwards writes. A write region names itself, and so does one that is gone. */
 export function writeRegionFor(state: AccountState, name: string): string {
-  return state.multipleWriteRegions || isGone(state, name) ? name : (state.regions[0]?.name ?? name);
+  return isWriteRegion(state, name) || isGone(state, name) ? name : (state.regions[0]?.name ?? name);
 }
 
 /**
@@ -61,10 +107,19 @@ export function hasAllAnswered({ consistency, quorum }: AccountState, { origin }
   return consistency.level !== 'Strong' || quorum.origins.includes(origin);
 }
 
-/** Those that do their part first; the order within stays. */
-export function inOrder(regions: readonly RegionRecord[]): RegionRecord[] {
-  return [
-    ...regions.filter(({ phase }) => phase === undefined),
-    ...regions.filter(({ phase }) => phase !== undefined),
-  ];
+/**
+ * Serving regions first, and in a multi-write account by `REGION_ROLES`; otherwise the order stays. So the
+ * global endpoints, which lead to the first region that runs, lead to one that can do the most.
+ */
+export function inOrder(
+  regions: readonly RegionRecord[],
+  { multipleWriteRegions }: Pick<AccountState, 'multipleWriteRegions'>,
+): RegionRecord[] {
+  const rank = ({ phase, role }: RegionRecord) =>
+    phase !== undefined
+      ? REGION_ROLES.length
+      : multipleWriteRegions
+        ? REGION_ROLES.indexOf(role ?? 'read-write')
+        : 0;
+  return regions.toSorted((one, other) => rank(one) - rank(other));
 }

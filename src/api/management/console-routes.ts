@@ -1,5 +1,5 @@
 /** What a browser needs from the management listener: the console's files, the topology and the SQL API. */
-import { coordinatesOf, isKnownRegion, takesWrites } from '../../account/index.ts';
+import { coordinatesOf, isKnownRegion, shownRole } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
@@ -80,7 +80,7 @@ export async function topologyBody(deployment: Deployment, allowFaults: boolean)
     return {
       name,
       status: phase ?? 'online',
-      role: takesWrites(state, name) ? 'readWrite' : 'read',
+      role: shownRole(state, name),
       isRunning: metrics !== undefined,
       ...(seeding && { seeding }),
       coordinates: isKnownRegion(name) ? [...coordinatesOf(name)] : null,

@@ -1,4 +1,4 @@
-import type { Directory } from '../../account/index.ts';
+import type { Directory, RegionRole, ShownRole } from '../../account/index.ts';
 import type { HistogramSnapshot } from '../../base/index.ts';
 import type { ClockSkew, Origin } from '../../causality/index.ts';
 import type { OperationCounts, RegionUsage, UnservedCounts } from '../../engine/index.ts';
@@ -53,7 +53,7 @@ export interface Deployment {
  */
 export interface RegionChanges {
   /** Resolves with the region's name once it serves, or once it is running if catching up will take long. */
-  add(region: string): Promise<string>;
+  add(region: string, role?: RegionRole): Promise<string>;
   /**
    * Resolves once the region is removed. `isForced` removes it even if its last writes cannot be replicated;
    * `isDrained` reports whether they were.
@@ -65,6 +65,8 @@ export interface RegionChanges {
   takeOffline(region: string): Promise<void>;
   /** Like `add`, for an offline region. */
   bringOnline(region: string): Promise<void>;
+  /** Changes what a region is for without losing writes. */
+  changeRole(region: string, role: RegionRole): Promise<void>;
   /** Switches between one and several write regions without losing writes. */
   changeWriteMode(isMultiple: boolean): Promise<void>;
   /** Makes the reports of forced failovers exact, where the lost region answers again. */
@@ -111,7 +113,7 @@ export type ClockFault =
 export interface RegionStatus {
   readonly region: string;
   readonly origin: Origin;
-  readonly role: 'readWrite' | 'read';
+  readonly role: ShownRole;
   /** Whether the region serves clients; false while it catches up under a new origin. */
   readonly isServing: boolean;
   /** The revision of the account state that the region has applied. */

@@ -10,13 +10,7 @@ import {
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Monitor, oneOf } from '../../monitor/index.ts';
-import {
-  type HttpHandler,
-  type HttpRequest,
-  type HttpResponse,
-  type Runtime,
-  sleep,
-} from '../../runtime/index.ts';
+import { type HttpHandler, type HttpRequest, type HttpResponse, sleep } from '../../runtime/index.ts';
 import { accountBody, accountCommands, nameOfOrigin } from './account-body.ts';
 import { type BackupEndpoint, backupRoute } from './backup-route.ts';
 import {
@@ -42,12 +36,17 @@ import {
 import { awaitPropagation } from './propagation.ts';
 import { differences } from './quiescence.ts';
 import { containerNamed, mergeRanges, moveRange, splitRange } from './range-routes.ts';
-import { changeRegion, failoverRows, regionRows, shardRows, statuses } from './region-routes.ts';
+import {
+  changeRegion,
+  failoverRows,
+  type RegionRouteOptions,
+  regionRows,
+  shardRows,
+  statuses,
+} from './region-routes.ts';
 import { addShards } from './shard-routes.ts';
 
-export interface ManagementOptions {
-  readonly runtime: Runtime;
-  readonly deployment: Deployment;
+export interface ManagementOptions extends RegionRouteOptions {
   readonly allowFaults: boolean;
   readonly webConsole?: ConsoleBackend;
   readonly monitor?: Monitor;
@@ -96,7 +95,7 @@ export const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/log-groups$/, isFault: false, run: listLogGroups },
   {
     method: 'POST',
-    pattern: /^\/regions\/(add|remove|offline|online|failover)$/,
+    pattern: /^\/regions\/(add|remove|role|offline|online|failover)$/,
     isFault: false,
     run: actOnRegion,
   },
@@ -307,11 +306,11 @@ async function grow(options: ManagementOptions, request: HttpRequest): Promise<H
 }
 
 async function actOnRegion(
-  { deployment }: ManagementOptions,
+  options: ManagementOptions,
   request: HttpRequest,
   action: string,
 ): Promise<HttpResponse> {
-  return json(200, await changeRegion(deployment, action, bodyOf(request)));
+  return json(200, await changeRegion(options, action, bodyOf(request)));
 }
 
 function monitored(method: string, pattern: RegExp, answer: (call: MonitorCall) => Promise<object>): Route {

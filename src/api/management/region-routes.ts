@@ -9,17 +9,35 @@ import {
   isHiddenDatabase,
   isInShard,
   moveOf,
+  REGION_ROLES,
+  type RegionRole,
   rangeIdOf,
   rangesOf,
   servingRegions,
   shardNumbers,
   shardState,
-  takesWrites,
+  shownRole,
   userContainers,
 } from '../../account/index.ts';
-import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { isJsonObject, type Json, type JsonObject, type Logger, type Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
 import type { Deployment, RegionStatus } from './deployment.ts';
+import { awaitPropagation } from './propagation.ts';
+
+export interface RegionRouteOptions {
+  readonly runtime: Runtime;
+  readonly deployment: Deployment;
+  readonly settings?: Settings | undefined;
+  readonly logger?: Logger;
+}
+
+/** The fields of each action's body besides `region` and `shard`. */
+const FIELDS: Readonly<Record<string, readonly string[]>> = {
+  add: ['role'],
+  role: ['role'],
+  remove: ['force'],
+};
 
 /** All regions of the account: those that do their part first, by failover priority. */
 export async function regionRows(deployment: Deployment): Promise<JsonObject[]> {
@@ -31,7 +49,7 @@ export async function regionRows(deployment: Deployment): Promise<JsonObject[]> 
       return {
         region: name,
         status: phase ?? 'online',
-        role: takesWrites(state, name) ? 'readWrite' : 'read',
+        role: shownRole(state, name),
         ...(priority < 0 ? {} : { failoverPriority: priority }),
         isRunning: (await deployment.status(name)) !== undefined,
       };
@@ -53,16 +71,46 @@ export async function statuses(deployment: Deployment): Promise<RegionStatus[]> 
 
 /** Does what `action` says to the region of the body; gives what there is to tell. */
 export async function changeRegion(
-  account: Deployment,
+  options: RegionRouteOptions,
   action: string,
   body: Json | undefined,
 ): Promise<JsonObject> {
-  const deployment = scopeOf(account, action, body);
+  const warning = checkFields(options, action, body);
+  return { ...(await act(options, action, body)), ...(warning !== undefined && { warning }) };
+}
+
+/**
+ * Released versions ignored unknown fields, so their routes refuse them only under `--strict`, and otherwise
+ * return this warning. @throws DatabaseError `BadRequest`
+ */
+function checkFields(
+  { settings, logger }: RegionRouteOptions,
+  action: string,
+  body: Json | undefined,
+): string | undefined {
+  const known = ['region', 'shard', ...(FIELDS[action] ?? [])];
+  const unknown = Object.keys(isJsonObject(body) ? body : {}).filter((name) => !known.includes(name));
+  if (unknown.length === 0) return undefined;
+  const names = unknown.map((name) => JSON.stringify(name)).join(', ');
+  const problem = `POST /regions/${action} has no field ${names}`;
+  if (action === 'role' || settings?.strict) throw new DatabaseError('BadRequest', `${problem}.`);
+  const warning = `${problem}; --strict refuses such a request.`;
+  logger?.warn(warning);
+  return warning;
+}
+
+async function act(options: RegionRouteOptions, action: string, body: Json | undefined): Promise<JsonObject> {
+  const deployment = scopeOf(options.deployment, action, body);
+  const asked = isJsonObject(body) ? body.role : undefined;
   const { revision } = deployment.directory.state;
   const region = regionOf(deployment, body);
   switch (action) {
     case 'add':
-      await deployment.changes.add(region);
+      await deployment.changes.add(region, asked === undefined ? undefined : roleNamed(asked));
+      break;
+    case 'role':
+      await deployment.changes.changeRole(region, roleNamed(asked));
+      await awaitPropagation(options);
       break;
     case 'remove': {
       const isForced = isJsonObject(body) && body.force === true;
@@ -84,7 +132,15 @@ export async function changeRegion(
   const report = deployment.directory.state.failovers?.findLast(
     (one) => one.id > revision && one.region === region,
   );
-  return { region, status, ...(report && { atRisk: riskOf(report) }) };
+  const role = action === 'role' && { role: shownRole(deployment.directory.state, region) };
+  return { region, status, ...role, ...(report && { atRisk: riskOf(report) }) };
+}
+
+/** Also takes `readWrite`, which is how `GET /regions` spells it. @throws DatabaseError `BadRequest` */
+function roleNamed(name: Json | undefined): RegionRole {
+  const role = REGION_ROLES.find((one) => one === (name === 'readWrite' ? 'read-write' : name));
+  if (role !== undefined) return role;
+  throw new DatabaseError('BadRequest', 'role must be read, write or read-write.');
 }
 
 /** The latest forced failovers, oldest first. */
@@ -121,7 +177,7 @@ export function shardRows({ directory: { state }, growth }: Deployment): JsonObj
     const regions = seen.regions.map(({ name, phase = 'online' }) => ({
       region: name,
       status: phase,
-      role: takesWrites(seen, name) ? 'readWrite' : 'read',
+      role: shownRole(seen, name),
     }));
     return {
       shard,
@@ -147,6 +203,8 @@ function scopeOf(account: Deployment, action: string, body: Json | undefined): D
     throw new DatabaseError('BadRequest', 'A shard fails over alone only in a cluster with several shards.');
   if (action === 'add' || action === 'remove')
     throw new DatabaseError('BadRequest', 'A region is added or removed with all of its shards.');
+  if (action === 'role')
+    throw new DatabaseError('BadRequest', 'A region has one role for all of its shards.');
   const shard = typeof number === 'number' ? shards[number] : undefined;
   if (shard !== undefined) return shard;
   throw new DatabaseError('BadRequest', `shard must be a number from 0 to ${shards.length - 1}.`);

@@ -6,13 +6,14 @@
 import {
   type AccountState,
   type Directory,
+  isDraining,
   serialRegionOf,
   takesWrites,
   writeRegionFor,
 } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { Runtime } from '../../runtime/index.ts';
+import { type Runtime, sleep } from '../../runtime/index.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -49,6 +50,7 @@ type Body = (transaction: ItemTransaction) => void;
 /** A transaction starts new attempts during this share of its timeout. */
 const RETRY_SHARE = 0.8;
 const RETRY_AFTER_MS = 50;
+const DRAIN_POLL_MS = 20;
 
 /** The region that commits a transaction of a client of `region`. */
 function committerOf(
@@ -65,15 +67,29 @@ export function withForwardedWrites(inner: Items, options: ForwardedWritesOption
   const { region, directory } = options;
   const contended = new ContendedItems();
   const isForwarded = (scope: PartitionScope) => committerOf(directory.state, region, scope) !== region;
-  const run = (scope: PartitionScope, body: Body) => forward(options, contended, scope, body);
+  const isLocal = (scope: PartitionScope) =>
+    !isForwarded(scope) && !(scope.isForwardable === true && isDraining(directory.state, region));
+  const run = async (scope: PartitionScope, body: Body) => {
+    if (scope.isForwardable === true) await awaitDrain(options, scope);
+    return isForwarded(scope) ? forward(options, contended, scope, body) : inner.transact(scope, body);
+  };
   return {
     ...inner,
-    transact: (scope, body) => (isForwarded(scope) ? run(scope, body) : inner.transact(scope, body)),
+    transact: (scope, body) => (isLocal(scope) ? inner.transact(scope, body) : run(scope, body)),
     modify: (target, change) =>
-      isForwarded(target)
-        ? modifyBy((body) => run(target, body), target, change)
-        : inner.modify(target, change),
+      isLocal(target) ? inner.modify(target, change) : modifyBy((body) => run(target, body), target, change),
   };
+}
+
+/** Holds a write while its write region hands over: the next one may still lack the client's last write. */
+async function awaitDrain(options: ForwardedWritesOptions, scope: PartitionScope): Promise<void> {
+  const { runtime, directory, region, operationTimeoutMs } = options;
+  const endMs = (scope.requestedAtMs ?? runtime.monotonicMs()) + operationTimeoutMs * RETRY_SHARE;
+  while (isDraining(directory.state, writeRegionFor(directory.state, region))) {
+    if (runtime.monotonicMs() >= endMs)
+      throw new DatabaseError('ServiceUnavailable', 'The write region is handing over its role.');
+    await sleep(runtime, DRAIN_POLL_MS);
+  }
 }
 
 async function forward(

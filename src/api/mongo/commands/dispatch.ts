@@ -1,6 +1,6 @@
 /** The command table, and the checks and reply fields that all commands share. */
 
-import { findRegion, servingRegions } from '../../../account/index.ts';
+import { findRegion, isWriteRegion, servingRegions } from '../../../account/index.ts';
 import {
   Binary,
   type Doc,
@@ -188,7 +188,7 @@ function isSnapshotRead(operation: Operation): boolean {
 }
 
 export function isSecondary({ engine: { account, region } }: Services): boolean {
-  return !account.multipleWriteRegions && account.regions[0]?.name !== region;
+  return !isWriteRegion(account, region);
 }
 
 /** These errors tell a driver that its view of the replica set is stale. */

@@ -1,5 +1,5 @@
 /** Discovery and authentication. The regions appear as the members of one replica set. */
-import { foldedRegionName, takesWrites } from '../../../account/index.ts';
+import { foldedRegionName, readRegions, takesWrites, writeRegions } from '../../../account/index.ts';
 import { Binary, DateTime, type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
 import type { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
@@ -15,20 +15,24 @@ interface Member {
   readonly address: string;
   readonly isPrimary: boolean;
   readonly isSelf: boolean;
+  /** A write-only region is hidden from every client but those whose primary it is. */
+  readonly isHidden: boolean;
 }
 
 /** The primary is the write region at the end of `appName`, or else the first. A handover has none. */
 function membersOf({ services, client }: Operation): Member[] {
   const { account, region } = services.engine;
   const addresses = services.addresses(client);
-  const writable = addresses.filter(({ name }) => takesWrites(account, name));
+  const writers = writeRegions(account).filter(({ name }) => addresses.some((one) => one.name === name));
+  const readers = readRegions(account);
   const preferred = foldedRegionName(client.appName?.split('@').slice(1).at(-1) ?? '');
-  const primary = writable.find(({ name }) => foldedRegionName(name) === preferred) ?? writable[0];
+  const chosen = (writers.find(({ name }) => foldedRegionName(name) === preferred) ?? writers[0])?.name;
   return addresses.map(({ name, host, port }) => ({
     region: name,
     address: `${host}:${port}`,
-    isPrimary: name === primary?.name,
+    isPrimary: name === chosen && takesWrites(account, name),
     isSelf: name === region,
+    isHidden: name !== chosen && !readers.some((one) => one.name === name),
   }));
 }
 
@@ -54,7 +58,8 @@ async function hello(operation: Operation): Promise<Doc> {
     setName: SET_NAME,
     setVersion: 1,
     electionId: self?.isPrimary ? new ObjectId(account.epoch.toString(16).padStart(24, '0')) : undefined,
-    hosts: members.map(({ address }) => address),
+    hidden: self?.isHidden || undefined,
+    hosts: members.filter(({ isHidden }) => !isHidden).map(({ address }) => address),
     primary: members.find(({ isPrimary }) => isPrimary)?.address,
     me: self?.address,
     tags: { region },
@@ -150,9 +155,10 @@ function replSetGetStatus(operation: Operation): Doc {
 }
 
 function replSetGetConfig(operation: Operation): Doc {
-  const members = membersOf(operation).map(({ address, region }, _id) => ({
+  const members = membersOf(operation).map(({ address, region, isHidden }, _id) => ({
     _id,
     host: address,
+    ...(isHidden && { hidden: true }),
     tags: { region },
   }));
   return doc({ config: { _id: SET_NAME, version: 1, members } });

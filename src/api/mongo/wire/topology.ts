@@ -2,6 +2,7 @@
  * The topology version, with which drivers stream `hello` instead of polling it. Without one, the Node.js
  * driver keeps its monitor's socket after a network error, and can wait on that closed socket for ever.
  */
+import { isDraining } from '../../../account/index.ts';
 import { type Cancel, sleep } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { CODES, type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
@@ -72,14 +73,14 @@ export class Topology {
 
   /**
    * Gives a state change error a new version, so that the driver's monitor hears from the server soon.
-   * During a planned failover it holds the error back: a driver retries once, and no region takes writes yet.
+   * While the region hands over it holds the error back: a driver retries once, and has no new primary yet.
    */
   async announce(reply: Doc, hasSteppedDown: boolean): Promise<Doc> {
     const { engine, runtime } = this.#context;
     const endMs = runtime.monotonicMs() + HANDOVER_WAIT_MS;
-    const isFailover = hasSteppedDown || engine.account.handover !== null;
-    while (engine.account.handover !== null && !this.#isClosed && runtime.monotonicMs() < endMs)
-      await sleep(runtime, CHECK_MS);
+    const isPaused = () => engine.account.handover !== null || isDraining(engine.account, engine.region);
+    const isFailover = hasSteppedDown || isPaused();
+    while (isPaused() && !this.#isClosed && runtime.monotonicMs() < endMs) await sleep(runtime, CHECK_MS);
     // The retry needs a new connection, because the global port leads to another region now.
     return isFailover && reply.has('errorLabels') ? this.asShutdown(reply) : this.#withNewVersion(reply);
   }

@@ -1,5 +1,5 @@
 /** An account as the provider shows it. */
-import { foldedRegionName, securityOf } from '../../../account/index.ts';
+import { foldedRegionName, readRegions, securityOf, writeRegions } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import { accountResourceId } from '../../protocol/index.ts';
 import type { HostedAccount } from '../hosted-account.ts';
@@ -62,13 +62,14 @@ function distribution({ url }: Call, record: AccountRecord, hosted: HostedAccoun
     provisioningState: phase === undefined ? 'Succeeded' : REGION_STATES[phase],
     isZoneRedundant: record.zoneRedundantRegions?.includes(name) ?? false,
   }));
-  const readLocations = locations.filter(({ provisioningState }) => provisioningState === 'Succeeded');
+  const among = (chosen: readonly { name: string }[]) =>
+    locations.filter(({ locationName }) => chosen.some(({ name }) => name === locationName));
   return {
     documentEndpoint: urlOf(endpoints.global),
     ...Object.fromEntries(Object.entries(endpoints.apis).map(([api, at]) => [`${api}Endpoint`, urlOf(at)])),
     locations,
-    readLocations,
-    writeLocations: multipleWriteRegions ? readLocations : readLocations.slice(0, 1),
+    readLocations: among(readRegions(hosted.directory.state)),
+    writeLocations: among(writeRegions(hosted.directory.state)),
     failoverPolicies,
     enableMultipleWriteLocations: multipleWriteRegions,
     enableAutomaticFailover: automaticFailover,

@@ -4,10 +4,7 @@ import { TableClient } from '@azure/data-tables';
 import { Client } from 'cassandra-driver';
 import { MongoClient } from 'mongodb';
 import { expect, vi } from 'vitest';
-import { connect, createGraph, KEY, submit } from '../harness/gremlin.mjs';
-
-/** The mean time between two writes of one client. */
-const PAUSE_MS = 400;
+import { connect, createGraph, KEY, submit } from './gremlin.mjs';
 
 /** A client of each API with its default options, for one endpoint of the ready line. */
 function writersOf({ endpoint, apis }) {
@@ -87,10 +84,11 @@ export class FiveApiLoad {
     for (const { writer } of this.#clients.slice(0, 5)) await writer.create();
   }
 
-  async during(work: () => Promise<void>): Promise<void> {
+  /** `pauseMs` is the mean time between two writes of one client. */
+  async during(work: () => Promise<void>, pauseMs = 400): Promise<void> {
     let isOver = false;
     const loops = this.#clients.map(async (client) => {
-      for (let lastMs = performance.now(); !isOver; await sleep(2 * PAUSE_MS * Math.random())) {
+      for (let lastMs = performance.now(); !isOver; await sleep(2 * pauseMs * Math.random())) {
         const id = `w${this.#serial++}`;
         try {
           await client.writer.write(id);
@@ -126,6 +124,13 @@ export class FiveApiLoad {
         `lost writes of ${name}`,
       ).toEqual([]);
     }
+  }
+
+  /** The errors that reached the applications of these APIs. */
+  errorsOf(...apis: string[]): string[] {
+    return this.#clients.flatMap(({ name, api, errors }) =>
+      apis.includes(api) ? errors.map((error) => `${name}: ${error}`) : [],
+    );
   }
 
   /** One line for each client. */
