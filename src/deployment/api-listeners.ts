@@ -42,8 +42,11 @@ export interface ApiListeners {
 }
 
 const TRANSPORTS = { mongo: 'stream', cassandra: 'stream', gremlin: 'websocket', table: 'http' } as const;
-/** A proxy cannot answer the MongoDB writes under way, so it waits this long for their retries. */
-const MONGO_GRACE_MS = 5_000;
+/**
+ * How long a proxy leaves the requests under way to their former region. A MongoDB write is retried only
+ * after its error, and a Table client would repeat a write that lost its response.
+ */
+const GRACE_MS: Partial<Record<ApiName, number>> = { mongo: 5_000, table: 5_000 };
 
 /** `cassandra-driver` for Node.js overlooks a FIN during its handshake, and waits 12 s for the response. */
 const needsResets = (api: ApiName): boolean => api === 'cassandra';
@@ -118,7 +121,7 @@ export async function proxyApis(
     return proxy;
   });
   const dropStale = () => {
-    for (const [api, proxy] of proxies) proxy.dropStale(api === 'mongo' ? MONGO_GRACE_MS : 0);
+    for (const [api, proxy] of proxies) proxy.dropStale(GRACE_MS[api]);
   };
   return { ...listeners, dropStale };
 }

@@ -44,6 +44,8 @@ export function levelDemand(state: AccountState): LevelDemand {
     offline: state.regions.filter(({ phase }) => phase === 'offline').map(({ origin }) => origin),
     retired: state.retiredOrigins,
     writers: state.multipleWriteRegions ? writers.map(({ origin }) => origin) : members.slice(0, 1),
+    // An offline region that is cut off may not know it, and a joining one will write without further notice.
+    sharers: state.multipleWriteRegions ? mayWrite.map(({ origin }) => origin) : [],
     quorum: state.quorum,
     isFenceDue: state.fencing.isDue,
   };
@@ -85,10 +87,11 @@ export function boundReached(
   backlog: { readonly origin: Origin; readonly operations: number; readonly ms: number },
 ): DatabaseError {
   const slowest = regions.find(({ origin }) => origin === backlog.origin)?.name;
+  const lag = Number.isFinite(backlog.ms) ? `${Math.round(backlog.ms)} ms` : 'an unknown time';
   return new DatabaseError(
     'StalenessBoundReached',
-    `The region '${slowest}' lacks ${backlog.operations} operations, the oldest for ` +
-      `${Math.round(backlog.ms)} ms: more would break the account's staleness bound.`,
+    `The region '${slowest}' lacks ${backlog.operations} operations of this partition, and lags by ` +
+      `${lag}: more would break the account's staleness bound.`,
     { retryAfterMs: BOUND_RETRY_MS },
   );
 }

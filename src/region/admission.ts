@@ -3,6 +3,7 @@ import {
   type Directory,
   findRegion,
   hasAllAnswered,
+  isWriteRegion,
   type RegionRecord,
 } from '../account/index.ts';
 import type { RegionStatus } from '../api/management/index.ts';
@@ -50,10 +51,11 @@ export async function awaitAdmission(
   const isJoining = () => findRegion(directory.state, region)?.phase === 'joining';
   if (!isJoining() && !(await isIgnorant(options, region))) return;
   const { origin } = findRegion(directory.state, region) ?? {};
+  const { revision } = directory.state;
   await catchUp({
     runtime,
     own: () => latest(region),
-    others: () => hearOthers(options, region),
+    others: () => hearOthers(options, region, revision),
     epoch: () => directory.state.epoch,
     isWanted,
   });
@@ -66,7 +68,11 @@ export async function awaitAdmission(
  * What the region has to catch up with; undefined while somebody is silent who has to be heard. That is a
  * witness, which has everything, or else all that have anything: any may be the last to have a write.
  */
-async function hearOthers(options: AdmissionOptions, region: string): Promise<RegionStatus[] | undefined> {
+async function hearOthers(
+  options: AdmissionOptions,
+  region: string,
+  revision: number,
+): Promise<RegionStatus[] | undefined> {
   const { state } = options.directory;
   const others = await Promise.all(
     state.regions
@@ -77,6 +83,10 @@ async function hearOthers(options: AdmissionOptions, region: string): Promise<Re
         status: await options.ask(record.name),
       })),
   );
+  const isUninformed = others.some(
+    ({ record, status }) => record.phase === undefined && (status?.revision ?? -1) < revision,
+  );
+  if (isUninformed && takesNewShare(state, region) && (await isIgnorant(options, region))) return undefined;
   const hasWitness = others.some(
     ({ record, isElder, status }) => isElder && isKnowing(state, record) && status !== undefined,
   );
@@ -95,6 +105,12 @@ async function hearOthers(options: AdmissionOptions, region: string): Promise<Re
 function vouchesAlone({ consistency, multipleWriteRegions, regions }: AccountState, region: string): boolean {
   const needsLeases = consistency.level === 'Strong' || consistency.level === 'BoundedStaleness';
   return needsLeases && !multipleWriteRegions && regions[0]?.name === region;
+}
+
+/** Whether the region joins the write regions that share K. Every reader must know that first. */
+function takesNewShare(state: AccountState, region: string): boolean {
+  const isJoining = findRegion(state, region)?.phase === 'joining';
+  return isJoining && state.consistency.level === 'BoundedStaleness' && isWriteRegion(state, region);
 }
 
 /** Whether another region can catch up with this one alone. */

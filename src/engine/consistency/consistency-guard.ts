@@ -15,7 +15,7 @@ import {
 import { parseSessionTokens, type VersionVector } from '../../causality/index.ts';
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type { Runtime } from '../../runtime/index.ts';
+import { type Runtime, sleep } from '../../runtime/index.ts';
 import type { FeedResult, ItemResult, RequestContext, ResultHead } from '../engine.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { JointResult } from '../transaction-operations.ts';
@@ -39,6 +39,7 @@ export interface ConsistencyGuardOptions {
 
 /** A read at these levels asks two replicas where weaker ones ask one. */
 const QUORUM_READ_FACTOR = 2;
+const LEASE_POLL_MS = 20;
 
 /** Refusals that tell nothing of what is stored; all others wait like answers do. */
 const TELLING_NOTHING: readonly ErrorCode[] = [
@@ -76,6 +77,7 @@ export class ConsistencyGuard {
     const factor = this.#options.forwarder === undefined ? 1 : QUORUM_READ_FACTOR;
     const rollback = this.#options.rolledBack?.();
     if (rollback !== undefined) await rollback;
+    while (needsLease && gate.isLeaseDue()) await sleep(this.#options.runtime, LEASE_POLL_MS);
     const { generation } = directory.state.fencing;
     try {
       let answering: Promise<A>;
@@ -124,9 +126,10 @@ export class ConsistencyGuard {
 
   /** A transaction that reads. One of several write regions needs a lease for that, and cannot pass it on. */
   withLease<A extends ResultHead>(run: () => Promise<A>, context: RequestContext): Promise<A> {
-    const { gate, directory, region } = this.#options;
+    const { gate, directory, region, runtime } = this.#options;
     const needsLease = this.#levelOf(context) === 'BoundedStaleness' && takesWrites(directory.state, region);
     if (gate.kind !== 'bounded' || !needsLease || gate.holdsLease()) return this.afterCommit(run(), context);
+    if (gate.isLeaseDue()) return sleep(runtime, LEASE_POLL_MS).then(() => this.withLease(run, context));
     return Promise.reject(
       new DatabaseError('ServiceUnavailable', `The region '${region}' holds no read lease.`),
     );

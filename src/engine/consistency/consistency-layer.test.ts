@@ -66,7 +66,11 @@ class Regions {
 
   #gate(region: string): LevelGate {
     const kind = this.#level === 'Strong' ? 'strong' : 'bounded';
-    return { kind, holdsLease: () => this.holders.has(region) } as unknown as LevelGate;
+    return {
+      kind,
+      holdsLease: () => this.holders.has(region),
+      isLeaseDue: () => false,
+    } as unknown as LevelGate;
   }
 }
 

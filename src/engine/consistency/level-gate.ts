@@ -7,6 +7,8 @@ export interface LevelGate {
   readonly kind: 'none' | 'bounded' | 'strong';
   /** Reads of the account's level may be answered from this region's own data. */
   holdsLease(): boolean;
+  /** The region holds no lease, but one that covers a new write region is on its way. */
+  isLeaseDue(): boolean;
   /**
    * No region has all of `demand`, and none ever will: writes of a storage life that ended were lost
    * with it.

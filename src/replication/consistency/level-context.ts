@@ -17,6 +17,8 @@ export interface LevelDemand {
   readonly retired: readonly Origin[];
   /** Origins of the regions that take writes; of several, also those that did until their removal began. */
   readonly writers: readonly Origin[];
+  /** Of several write regions: all that share K, also those that are joining or offline. */
+  readonly sharers?: readonly Origin[];
   readonly quorum: { readonly epoch: number; readonly origins: readonly Origin[] };
   /** The write region has yet to fence its predecessor: a write committed now might be fenced then. */
   readonly isFenceDue?: boolean;

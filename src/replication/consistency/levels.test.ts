@@ -21,7 +21,7 @@ class Writer {
   constructor(before = 0) {
     this.vector.advance(1, before);
     this.levels = new Levels({
-      runtime: { monotonicMs: () => this.nowMs },
+      runtime: { monotonicMs: () => this.nowMs, nowMs: () => this.nowMs },
       self: 1,
       table: this.#table(),
       demand: () => this.demand,
@@ -34,7 +34,8 @@ class Writer {
 
   #table(): PartitionTable {
     const knownOf = (origin: Origin) => (origin === 3 ? this.restedOn : undefined);
-    const partition = { number: PARTITION, vector: this.vector, tail: () => this.#written, knownOf };
+    const log = { coveredLsn: () => 0, read: async () => [] };
+    const partition = { number: PARTITION, vector: this.vector, tail: () => this.#written, knownOf, ...log };
     const none = () => () => undefined;
     return {
       get: (number) => (number === PARTITION ? (partition as unknown as ReplicatedPartition) : undefined),
@@ -102,8 +103,29 @@ test('after a restart a region has at least what merge state was dropped on', ()
   writer.hear(2);
   expect(writer.backlog()).toMatchObject({ origin: 3, operations: 1_000 });
   writer.restedOn = new VersionVector([[1, 990]]);
+  expect(writer.backlog(), 'nobody knows how old the ten are that it lacks').toMatchObject({
+    operations: 10,
+  });
+  expect(writer.levels.leases.grant(3)).toBe(0);
+  writer.restedOn = new VersionVector([[1, 1_000]]);
   expect(writer.backlog()).toBeUndefined();
-  expect(writer.levels.leases.grant(3), 'nobody knows how old the ten are that it lacks').toBe(0);
+});
+
+test('a former write region keeps its share of K until its leases have run out', () => {
+  const writer = new Writer();
+  for (const sharers of [
+    [1, 2, 3],
+    [1, 3],
+  ]) {
+    writer.demand = { ...DEMAND, writers: sharers, sharers };
+    writer.levels.configure();
+  }
+  writer.nowMs = BOUND.lagMsMax - 1;
+  writer.write(BOUND.operationsMax / 2);
+  writer.hear(2);
+  expect(writer.backlog()).toMatchObject({ origin: 3 });
+  writer.nowMs += 1;
+  expect(writer.backlog()).toBeUndefined();
 });
 
 test('what is on record of a region counts until it says what it has, and never for its lease', () => {
@@ -128,6 +150,7 @@ test('a region that fell behind by more than K while it did not count gets no le
 
 test.each([
   { what: 'its holder did not count', change: { members: [2, 3] } },
+  { what: 'another region shared K', change: { sharers: [2, 3] } },
   { what: 'K was lower', change: { operationsMax: 10 } },
 ])('a lease does not outlast a time in which $what', ({ change }) => {
   const region = new Writer();

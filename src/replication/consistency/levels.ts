@@ -10,7 +10,6 @@
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { PartitionTable } from '../../partition/index.ts';
-import type { Runtime } from '../../runtime/index.ts';
 import { leftOf } from '../pull/lost-writes.ts';
 import { Reports } from '../pull/reports.ts';
 import type { CommitWait } from './commit-positions.ts';
@@ -20,8 +19,7 @@ import { ReadLeases } from './read-leases.ts';
 import { type AgeListener, ReplicationLag, type ReplicationLagOptions } from './replication-lag.ts';
 import { StalenessBound } from './staleness-bound.ts';
 
-export interface LevelsOptions extends Pick<ReplicationLagOptions, 'heardBefore'> {
-  readonly runtime: Pick<Runtime, 'monotonicMs'>;
+export interface LevelsOptions extends Pick<ReplicationLagOptions, 'runtime' | 'heardBefore'> {
   readonly self: Origin;
   readonly table: PartitionTable;
   readonly demand: () => LevelDemand;
@@ -66,6 +64,7 @@ export class Levels {
     };
     this.#replicationLag = new ReplicationLag({
       ...context,
+      runtime,
       heardBefore,
       writers: () => this.#demand.writers,
     });
@@ -82,6 +81,7 @@ export class Levels {
     this.#demand = this.#options.demand();
     const { kind } = this.#demand;
     this.leases.configure(before);
+    this.staleness.configure(before);
     this.commits.configure(this.#isWriter && !wasWriter);
     if (before.kind !== kind) this.commits.reset();
     else if (wasWriter !== this.#isWriter) this.commits.changeRole();
@@ -109,6 +109,7 @@ export class Levels {
     if (vector === undefined) return;
     if (parent !== undefined) this.reports.inherit(number, parent);
     this.#replicationLag.opened(number, vector.get(this.#options.self), parent);
+    this.staleness.opened(number);
     this.commits.opened(number, parent);
   }
 
@@ -169,6 +170,11 @@ export class Levels {
   /** Reads of the account's level may be answered from this region's own data. */
   holdsLease(): boolean {
     return this.#options.isRollingBack?.() !== true && this.#hasBegun && this.leases.isHeld;
+  }
+
+  /** See ReadLeases. */
+  isLeaseDue(): boolean {
+    return this.leases.isDue;
   }
 
   /**

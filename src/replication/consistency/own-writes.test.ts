@@ -4,7 +4,7 @@ import { runs } from '../../../test/kit/properties.ts';
 import { OwnWrites } from './own-writes.ts';
 
 test('the oldest write that somebody lacks', () => {
-  const own = new OwnWrites(5, 0);
+  const own = new OwnWrites(5);
   own.note(6, 100);
   own.note(7, 100.5);
   own.note(9, 300);
@@ -13,13 +13,12 @@ test('the oldest write that somebody lacks', () => {
   // Shares a mark with the sixth: seems older, never younger.
   expect(own.ageAfter(6, 1_000)).toBe(900);
   expect(own.ageAfter(4, 1_000)).toBe(Number.POSITIVE_INFINITY);
-  expect(own.waitingMs(4, 1_000)).toBe(1_000);
   own.prune(7);
   expect(own.ageAfter(7, 1_000)).toBe(700);
 });
 
 test('how many writes became durable when', () => {
-  const own = new OwnWrites(5, 0);
+  const own = new OwnWrites(5);
   const told = (before: number, until = Number.POSITIVE_INFINITY) => {
     const told: [number, number][] = [];
     own.each(before, until, (atMs, count) => told.push([atMs, count]));
@@ -54,7 +53,7 @@ test('ages are never younger than the truth nor much older, however many writes 
   const gap = fc.oneof(fc.nat(40), fc.constant(10), fc.nat(100_000));
   fc.assert(
     fc.property(fc.array(gap, { minLength: 2_200, maxLength: 3_000 }), fc.nat(), (gapsMs, pick) => {
-      const own = new OwnWrites(0, 0);
+      const own = new OwnWrites(0);
       const atMs: number[] = [];
       let nowMs = 0;
       for (const gapMs of gapsMs) {
@@ -73,7 +72,7 @@ test('ages are never younger than the truth nor much older, however many writes 
 });
 
 test('somebody who is always three seconds behind does not seem to fall back further and further', () => {
-  const own = new OwnWrites(0, 0);
+  const own = new OwnWrites(0);
   for (let n = 1; n <= 60_000; n++) {
     own.note(n, n * 10);
     own.prune(n - 300);

@@ -20,19 +20,17 @@ export class OwnWrites {
   #marks: Mark[] = [];
   /** Writes up to here were there before anybody took notes; their age is not known. */
   readonly #since: number;
-  readonly #sinceMs: number;
   /** Writes up to here have no mark: they were there before, or everybody has them. */
   #unmarked: number;
 
-  constructor(since: number, nowMs: number) {
+  constructor(since: number) {
     this.#since = since;
-    this.#sinceMs = nowMs;
     this.#unmarked = since;
   }
 
   /** The same notes, for a partition whose log begins with this one's. */
   copy(): OwnWrites {
-    const copy = new OwnWrites(this.#since, this.#sinceMs);
+    const copy = new OwnWrites(this.#since);
     copy.#marks = this.#marks.map((mark) => ({ ...mark }));
     copy.#unmarked = this.#unmarked;
     return copy;
@@ -87,11 +85,6 @@ export class OwnWrites {
       else from = middle + 1;
     }
     return from;
-  }
-
-  /** The same, counted from when notes began for what was before. */
-  waitingMs(acknowledged: number, nowMs: number): number {
-    return acknowledged < this.#since ? nowMs - this.#sinceMs : this.ageAfter(acknowledged, nowMs);
   }
 
   /** Forgets what everybody has. */

@@ -11,11 +11,15 @@ export interface LeaseStatus {
 /** For each level that has leases, the part that decides their length in milliseconds. */
 type Grantors = Readonly<Record<'strong' | 'bounded', { grantLease(origin: Origin): number }>>;
 
+/** Leases are renewed four times a second, and the answer needs a round trip. */
+const RENEWAL_MS_MAX = 1_000;
+
 /** The read leases that this region holds from write regions, and those that it grants as one. */
 export class ReadLeases {
   readonly #context: LevelContext;
   readonly #grantors: Grantors;
   readonly #holder = new LeaseHolder();
+  #dueUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: LevelContext, grantors: Grantors) {
     this.#context = context;
@@ -24,9 +28,18 @@ export class ReadLeases {
 
   /** Adopts the account's terms. At the start there is no `before`: they may have changed a moment ago. */
   configure(before?: LevelDemand): void {
-    const { kind, operationsMax, lagMsMax, writers } = this.#context.demand();
+    const { kind, operationsMax, lagMsMax, writers, sharers = [] } = this.#context.demand();
+    const isNew = (origin: Origin, known: readonly Origin[] = []) => !known.includes(origin);
+    // Leases that were granted so far leave no share of K to a new write region.
+    const hasNewSharer = sharers.some((origin) => isNew(origin, before?.sharers));
+    const hasNewWriter = sharers.length > 0 && writers.some((origin) => isNew(origin, before?.writers));
+    if (before !== undefined && (hasNewSharer || hasNewWriter))
+      this.#dueUntilMs = this.#context.nowMs() + RENEWAL_MS_MAX;
     const areTermsKept =
-      kind === before?.kind && operationsMax >= before.operationsMax && lagMsMax >= before.lagMsMax;
+      kind === before?.kind &&
+      operationsMax >= before.operationsMax &&
+      lagMsMax >= before.lagMsMax &&
+      !hasNewSharer;
     // Write regions hold back no writes for a region that is not a member.
     if (!areTermsKept || !this.#isMember) this.#holder.renounce(this.revision);
     const givers = kind === 'none' ? [] : writers.filter((origin) => origin !== this.#context.self);
@@ -48,6 +61,11 @@ export class ReadLeases {
 
   get isHeld(): boolean {
     return this.#context.mayVouch() && this.#isMember && this.#context.nowMs() < this.#holder.untilMs;
+  }
+
+  /** Whether a lease is worth waiting for: a new write region has just cost every region its own. */
+  get isDue(): boolean {
+    return !this.isHeld && this.#context.nowMs() < this.#dueUntilMs;
   }
 
   /** The length in milliseconds of a lease for another region; 0 refuses it. */

@@ -2,10 +2,13 @@ import { assert } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { PartitionTable } from '../../partition/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
 import type { Reports } from '../pull/reports.ts';
+import { EarlierWrites } from './earlier-writes.ts';
 import { OwnWrites } from './own-writes.ts';
 
 export interface ReplicationLagOptions {
+  readonly runtime: Pick<Runtime, 'monotonicMs' | 'nowMs'>;
   readonly self: Origin;
   readonly table: PartitionTable;
   readonly reports: Reports;
@@ -24,6 +27,7 @@ export interface ReplicationLagOptions {
 export interface Backlog {
   readonly origin: Origin;
   readonly operations: number;
+  /** Infinite while the age of a write from before this region started is unknown. */
   readonly ms: number;
 }
 
@@ -37,6 +41,7 @@ export type AgeListener = (ms: number, count: number) => void;
 export class ReplicationLag {
   readonly #options: ReplicationLagOptions;
   readonly #own = new Map<PartitionNumber, OwnWrites>();
+  readonly #earlier = new Map<PartitionNumber, EarlierWrites>();
 
   constructor(options: ReplicationLagOptions) {
     this.#options = options;
@@ -45,7 +50,10 @@ export class ReplicationLag {
   /** A partition was opened with `count` writes of ours. `parent`: see OpenedListener. */
   opened(partition: PartitionNumber, count: number, parent: PartitionNumber | undefined): void {
     const own = parent === undefined ? undefined : this.#own.get(parent)?.copy();
-    this.#own.set(partition, own ?? new OwnWrites(count, this.#options.nowMs()));
+    this.#own.set(partition, own ?? new OwnWrites(count));
+    const { runtime, self, table } = this.#options;
+    const opened = table.get(partition);
+    if (opened !== undefined) this.#earlier.set(partition, new EarlierWrites(runtime, self, opened));
   }
 
   /** `count` writes of ours are durable by now. */
@@ -55,6 +63,7 @@ export class ReplicationLag {
 
   dropped(partition: PartitionNumber): void {
     this.#own.delete(partition);
+    this.#earlier.delete(partition);
   }
 
   /**
@@ -115,14 +124,33 @@ export class ReplicationLag {
 
   /** `head`: own writes so far, durable or not. */
   backlog(partition: PartitionNumber, origin: Origin, head: number): Backlog {
-    const { self, heardBefore, nowMs } = this.#options;
+    const has = (writer: Origin) => this.#heard(partition, origin, writer);
+    const acknowledged = has(this.#options.self);
+    const operations = head - acknowledged + this.#inheritedLacking(partition, origin, has);
+    return { origin, operations, ms: this.waitMs(partition, origin) };
+  }
+
+  /** For how long the oldest of our writes that `origin` lacks has waited for it. */
+  waitMs(partition: PartitionNumber, origin: Origin): number {
+    const { self, nowMs } = this.#options;
     const own = this.#own.get(partition);
     assert(own !== undefined, 'partitions are known before they are written to');
-    const has = (writer: Origin) =>
-      this.acknowledged(partition, origin, writer) || heardBefore(partition, origin, writer);
-    const acknowledged = has(self);
-    const operations = head - acknowledged + this.#inheritedLacking(partition, origin, has);
-    return { origin, operations, ms: own.waitingMs(acknowledged, nowMs()) };
+    const heard = this.#heard(partition, origin, self);
+    const ms = own.ageAfter(heard, nowMs());
+    return Number.isFinite(ms) ? ms : (this.#earlier.get(partition)?.ageMs(heard + 1) ?? ms);
+  }
+
+  /** The same over all partitions. */
+  longestWaitMs(origin: Origin): number {
+    let longest = 0;
+    for (const partition of this.#own.keys()) longest = Math.max(longest, this.waitMs(partition, origin));
+    return longest;
+  }
+
+  #heard(partition: PartitionNumber, origin: Origin, writer: Origin): number {
+    return (
+      this.acknowledged(partition, origin, writer) || this.#options.heardBefore(partition, origin, writer)
+    );
   }
 
   #inheritedLacking(partition: PartitionNumber, origin: Origin, has: (writer: Origin) => number): number {

@@ -1,36 +1,85 @@
 import type { Origin } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { boundedLeaseMs } from './lease-terms.ts';
-import type { LevelContext } from './level-context.ts';
+import type { LevelContext, LevelDemand } from './level-context.ts';
 import type { Backlog, ReplicationLag } from './replication-lag.ts';
 
-/** At BoundedStaleness, keeps every region within K operations and T seconds of this region's writes. */
+/**
+ * At BoundedStaleness, keeps every region within T seconds of this region's writes, and within this region's
+ * share of K operations in each partition.
+ */
 export class StalenessBound {
   readonly #context: LevelContext;
   readonly #lag: ReplicationLag;
+  /** Origins that shared K until lately, and until when a region may still read under their leases. */
+  readonly #departed = new Map<Origin, number>();
+  /** By region: it lacks no write, of any partition, that became durable before this moment. */
+  readonly #completeAtMs = new Map<Origin, number>();
 
   constructor(context: LevelContext, lag: ReplicationLag) {
     this.#context = context;
     this.#lag = lag;
   }
 
+  /** Adopts a change of the account. */
+  configure(before: LevelDemand): void {
+    const { sharers = [], members } = this.#context.demand();
+    // A lease lasts at most T/2. The other half is for a giver that hears of its departure late.
+    const untilMs = this.#context.nowMs() + before.lagMsMax;
+    if (before.kind === 'bounded')
+      for (const origin of before.sharers ?? []) this.#departed.set(origin, untilMs);
+    for (const origin of sharers) this.#departed.delete(origin);
+    for (const origin of this.#completeAtMs.keys())
+      if (!members.includes(origin)) this.#completeAtMs.delete(origin);
+  }
+
+  /** Has the ages of earlier writes looked up, so that the first write need not wait for that. */
+  opened(partition: PartitionNumber): void {
+    const { kind, members } = this.#context.demand();
+    if (kind !== 'bounded') return;
+    for (const origin of members) if (origin !== this.#context.self) this.#lag.waitMs(partition, origin);
+  }
+
   /** The backlog that refuses this region's next write, if any. `head` counts its writes so far. */
   backlog(partition: PartitionNumber, head: number): Backlog | undefined {
-    const { kind, members, operationsMax, lagMsMax } = this.#context.demand();
+    const { kind, members, lagMsMax } = this.#context.demand();
     if (kind !== 'bounded') return undefined;
     for (const origin of members) {
       if (origin === this.#context.self) continue;
       const backlog = this.#lag.backlog(partition, origin, head);
-      if (backlog.operations >= operationsMax || backlog.ms >= lagMsMax) return backlog;
+      if (backlog.operations >= this.#shareFor(origin) || backlog.ms >= lagMsMax) return backlog;
+      // A failover loses what any partition lacks, so an idle one must not begin T seconds of its own.
+      const ms = this.#lagMsAtMost(origin, lagMsMax);
+      if (ms >= lagMsMax) return { ...backlog, ms };
     }
     return undefined;
   }
 
   /** For how many milliseconds `origin` is sure to stay within the bound. */
   grantLease(origin: Origin): number {
-    const { operationsMax, lagMsMax } = this.#context.demand();
-    // The region has only just become a member, or the bound was lowered.
-    if (this.#lag.mostOperations(origin) > operationsMax) return 0;
-    return boundedLeaseMs(this.#lag.oldestMs(origin), lagMsMax);
+    // The region has only just become a member, or the bound was lowered, or more regions share it.
+    if (this.#lag.mostOperations(origin) > this.#shareFor(origin)) return 0;
+    return boundedLeaseMs(this.#lag.oldestMs(origin), this.#context.demand().lagMsMax);
+  }
+
+  /** How many of this region's writes `reader` may lack. The reader itself takes no share. */
+  #shareFor(reader: Origin): number {
+    const { sharers = [], operationsMax } = this.#context.demand();
+    let count = sharers.length - Number(sharers.includes(reader));
+    for (const [origin, untilMs] of this.#departed) {
+      if (this.#context.nowMs() >= untilMs) this.#departed.delete(origin);
+      else if (origin !== reader) count++;
+    }
+    return Math.max(1, Math.floor(operationsMax / Math.max(1, count)));
+  }
+
+  /** The age of the oldest write that `origin` lacks. It looks at all partitions only near `limitMs`. */
+  #lagMsAtMost(origin: Origin, limitMs: number): number {
+    const nowMs = this.#context.nowMs();
+    const knownMs = nowMs - (this.#completeAtMs.get(origin) ?? Number.NEGATIVE_INFINITY);
+    if (knownMs < limitMs) return knownMs;
+    const ms = this.#lag.longestWaitMs(origin);
+    this.#completeAtMs.set(origin, nowMs - ms);
+    return ms;
   }
 }

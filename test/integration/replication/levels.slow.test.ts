@@ -317,14 +317,14 @@ describe('BoundedStaleness', () => {
   });
 
   test('with several write regions each is held back by the slowest of the others', async () => {
-    await open({ consistency: bounded(3, 300), multipleWriteRegions: true });
+    await open({ consistency: bounded(6, 300), multipleWriteRegions: true });
     deployment.isolate('C');
     for (const name of deployment.names) {
       for (let value = 1; value <= 3; value++)
         await deployment.until(deployment.write(name, `${name}${value}`, value));
       expect(await deployment.refusal(deployment.write(name, 'more', 4))).toBe('StalenessBoundReached');
     }
-    // K counts for each write region: C reads on without three writes of A and three of B.
+    // The write regions share K: C reads on without three writes of A and three of B.
     for (const id of ['A1', 'B1']) expect(await deployment.until(deployment.read('C', id))).toBeUndefined();
     deployment.heal();
     await deployment.run(5_000);

@@ -7,6 +7,7 @@ import type { ClientRequest } from '../environment/region-under-test.ts';
 import { ANY_RANGE } from './cells.ts';
 import { itemValue } from './item-value.ts';
 import type { Ledger } from './ledger.ts';
+import type { Owed } from './level-demands.ts';
 import { nameOf } from './model-item.ts';
 import { fateOf, type ModelPut } from './reference.ts';
 import type { LoggedChange, RegionLog } from './region-log.ts';
@@ -92,7 +93,7 @@ export interface HistoryJudgement {
   /** Whether any read may have been: regions without a read lease ask others. */
   readonly needsLeases: boolean;
   /** What the account's level demands of a read, beside its token; nothing unless given. */
-  readonly levelDemand?: ((read: OperationRecord) => VersionVector | undefined) | undefined;
+  readonly levelDemand?: ((read: OperationRecord) => Owed | undefined) | undefined;
 }
 
 /** Judges all that clients were told, at the end, when every region has everything. */
@@ -287,21 +288,23 @@ function judgeRead(record: OperationRecord, judgement: HistoryJudgement, asked: 
   const value = outcome.kind === 'ok' ? outcome.value : undefined;
   const { sessionToken } = request;
   const ofToken = sessionToken === undefined ? undefined : demandOf(sessionToken, record.rangeId);
-  const demand = judgement.levelDemand?.(record) ?? new VersionVector();
+  const owed = judgement.levelDemand?.(record);
+  const demand = owed?.all.clone() ?? new VersionVector();
   if (ofToken !== undefined) demand.join(ofToken);
   const isLate = record.completedAtMs - record.invokedAtMs >= judgement.forwardedAfterMs;
   const isLeased = judgement.needsLeases && request.level === undefined;
   const read = { record, value, isForwarded: isLeased || (ofToken !== undefined && isLate) };
-  if (wasShown(read, demand, judgement.ledger)) return;
+  if (wasShown(read, { ...owed, all: demand }, judgement.ledger)) return;
   // Or by one that lost its disk before anybody had read what it showed.
   const during = { fromMs: record.invokedAtMs, toMs: record.completedAtMs };
   const isKnown = value === undefined || asked.has(value) || isMade(value);
   if (read.isForwarded && isKnown && judgement.ledger.hasUntold(record.partition, during)) return;
   let invariant: Invariant = 'a read shows what the region had';
-  if (wasShown(read, new VersionVector(), judgement.ledger)) invariant = 'I11 session token promise';
-  if (wasShown(read, ofToken ?? new VersionVector(), judgement.ledger))
+  if (wasShown(read, { all: new VersionVector() }, judgement.ledger)) invariant = 'I11 session token promise';
+  if (wasShown(read, { all: ofToken ?? new VersionVector() }, judgement.ledger))
     invariant = 'I16 what the level promises';
-  const state = `LSN ${tailBefore} to ${tailAfter}, owed [${demand}]`;
+  const bound = owed?.spare ? ` and all but ${owed.spare} of [${owed.most}]` : '';
+  const state = `LSN ${tailBefore} to ${tailAfter}, owed [${demand}]${bound}`;
   judgement.violations.report(invariant, `${describe(record)} gave ${value ?? 'nothing'} (${state})`);
 }
 
@@ -313,10 +316,10 @@ interface AnsweredRead {
   readonly isForwarded: boolean;
 }
 
-/** Whether who may have answered had the value in a state that covers `demand`. */
+/** Whether who may have answered had the value in a state that has what is owed. */
 function wasShown(
   { record, value, isForwarded }: AnsweredRead,
-  demand: VersionVector,
+  { all, most, spare = 0 }: Owed,
   ledger: Ledger,
 ): boolean {
   const { lifetimes } = ledger;
@@ -325,12 +328,10 @@ function wasShown(
     return shownValue(put) === value && !lifetimes.isOver(put, record.invokedAtMs);
   };
   const isShown = (log: RegionLog, from: Lsn, to: Lsn) => {
-    const covering = log.firstCovering(demand);
-    return (
-      covering !== undefined &&
-      covering <= to &&
-      log.shown(record.key, Math.max(from, covering), to).some(matches)
-    );
+    const [whole, within] = [log.firstCovering(all), most === undefined ? 0 : log.firstWithin(most, spare)];
+    if (whole === undefined || within === undefined) return false;
+    const covering = Math.max(whole, within);
+    return covering <= to && log.shown(record.key, Math.max(from, covering), to).some(matches);
   };
   // Only a read that asks for less than Strong may show a write that is fenced later.
   const earlier = record.request.level === undefined ? [] : ledger.earlierFences;

@@ -3,9 +3,17 @@ import { demandOf, type OperationRecord } from './client-history.ts';
 
 /** By how much a read may be behind what was acknowledged before it began; nothing for Strong. */
 export interface Staleness {
-  /** Writes of each region. */
+  /** Writes of all regions together. */
   readonly operations: number;
   readonly ms: number;
+}
+
+/** What the state that a read shows must have. */
+export interface Owed {
+  readonly all: VersionVector;
+  /** It may lack at most `spare` of the writes of `most`, whichever regions made them. */
+  readonly most?: VersionVector;
+  readonly spare?: number;
 }
 
 /** All that answers up to a moment had told of. */
@@ -23,16 +31,16 @@ export function levelDemands(
   records: readonly OperationRecord[],
   { operations, ms }: Staleness,
   untilMs: number,
-): (read: OperationRecord) => VersionVector | undefined {
+): (read: OperationRecord) => Owed | undefined {
   const histories = toldBy(records);
   return ({ request, partition, invokedAtMs, completedAtMs, isVoid }) => {
     if (request.level !== undefined || isVoid || completedAtMs > untilMs) return undefined;
     const history = histories.get(partition) ?? [];
-    const demand = toldBefore(history, invokedAtMs - ms).clone();
-    for (const [origin, n] of toldBefore(history, invokedAtMs).entries()) {
-      demand.advance(origin, Math.max(0, n - operations));
-    }
-    return demand;
+    return {
+      all: toldBefore(history, invokedAtMs - ms),
+      most: toldBefore(history, invokedAtMs),
+      spare: operations,
+    };
   };
 }
 

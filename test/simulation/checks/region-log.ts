@@ -127,6 +127,16 @@ export class RegionLog {
     return first;
   }
 
+  /** The first LSN at which at most `spare` of the writes of `most` were missing; undefined if never. */
+  firstWithin(most: VersionVector, spare: number): Lsn | undefined {
+    const arrivals: Lsn[] = [];
+    for (const [origin, last] of most.entries())
+      for (let n = Math.max(1, last - spare); n <= last; n++)
+        arrivals.push(this.#since.get(origin)?.[n - 1] ?? Number.MAX_SAFE_INTEGER);
+    const first = arrivals.sort((a, b) => b - a)[spare] ?? 0;
+    return first === Number.MAX_SAFE_INTEGER ? undefined : first;
+  }
+
   #noteSince({ dot, lsn }: LoggedEntry): void {
     let since = this.#since.get(dot.origin);
     if (since === undefined) {

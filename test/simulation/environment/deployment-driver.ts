@@ -427,6 +427,10 @@ export class DeploymentDriver {
     this.#of(name).isResting = true;
   }
 
+  isReadRegion(name: string): boolean {
+    return this.#options.deployment.isReadRegion?.(name) === true;
+  }
+
   isResting(name: string): boolean {
     return this.#of(name).isResting;
   }

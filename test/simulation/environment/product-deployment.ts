@@ -5,6 +5,7 @@ import {
   familyOf,
   findRegion,
   initialAccountState,
+  isWriteRegion,
   openEmbeddedDirectory,
 } from '../../../src/account/index.ts';
 import { createMemoryLog, type Log } from '../../../src/log/index.ts';
@@ -128,6 +129,7 @@ export async function makeProductDeployment(
       return directory.state.regions.map((region) => region.name);
     },
     ...phasesIn(directory, present),
+    isReadRegion: (name) => !isWriteRegion(directory.state, name),
     isQuorumAlone: (name) => roster.isQuorumAlone(name),
     successions: roster.successions,
     changes: (power) => roster.changes(power),

@@ -135,6 +135,8 @@ export interface DeploymentUnderTest {
   readonly regions: readonly string[];
   /** Whether clients are told of the region; they are of all unless given. */
   serves?(region: string): boolean;
+  /** Whether the region has the role `read`; none has unless given. */
+  isReadRegion?(region: string): boolean;
   /** Whether the region was given up, though it may come back; none is unless given. */
   isOffline?(region: string): boolean;
   /** The fences that failovers at Strong have set; none unless given. */

@@ -1,4 +1,4 @@
-import { REGION_NAMES } from '../../../src/account/index.ts';
+import { REGION_NAMES, type RegionRole } from '../../../src/account/index.ts';
 import type { RegionChanges } from '../../../src/deployment/index.ts';
 import { DatabaseError } from '../../../src/errors/index.ts';
 import type { Violations } from '../checks/violations.ts';
@@ -72,6 +72,10 @@ export class Churn {
 
   failOver(name: string): boolean {
     return this.#attempt('write regions moved', (changes) => changes.failOver(name));
+  }
+
+  changeRole(name: string, role: RegionRole): boolean {
+    return this.#attempt(`regions given the role ${role}`, (changes) => changes.changeRole(name, role));
   }
 
   /** Gives a region up; what it returns lets it come back. */

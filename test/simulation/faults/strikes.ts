@@ -1,3 +1,4 @@
+import type { RegionRole } from '../../../src/account/index.ts';
 import type { DeploymentDriver } from '../environment/deployment-driver.ts';
 import type { SeededRandom } from '../environment/seeded-random.ts';
 import type { SimulatedDisk } from '../environment/simulated-disk.ts';
@@ -83,6 +84,10 @@ export function strike(fault: Fault, context: StrikeContext, chance: SeededRando
       return !context.oldDisks.areNumbersReused && driver.churn.add() ? () => undefined : undefined;
     case 'removeRegion':
       return driver.churn.remove(one) ? () => undefined : undefined;
+    case 'changeRole': {
+      const role = chance.weighted<RegionRole>({ read: 3, 'read-write': 2, write: 1 });
+      return driver.churn.changeRole(one, role) ? () => undefined : undefined;
+    }
     case 'failOver':
       return driver.churn.failOver(one) ? () => undefined : undefined;
     case 'takeOffline':

@@ -43,6 +43,19 @@ test('one of several write regions reads without a lease', async () => {
   await expectFound('I16 what the level promises', {}, boundedEverywhere);
 });
 
+test('each write region takes all of K', async () => {
+  plant('region/account-facts.ts', async (original) => {
+    const facts = await original();
+    return { ...facts, levelDemand: (state) => ({ ...facts.levelDemand(state), sharers: [] }) };
+  });
+  const busy = (swarm: Swarm): Swarm => ({
+    ...boundedEverywhere(swarm),
+    ...{ requests: 1_200, thinkMs: 15 * swarm.clients, throughput: 400, hasFileLogs: false },
+    faults: new Map([['isolate', 300]]),
+  });
+  await expectFound('I16 what the level promises', {}, busy);
+});
+
 test('deletes at Strong do not wait for other regions', async () => {
   plant('engine/consistency/consistency-layer.ts', async (original) => {
     const { withConsistency } = await original();

@@ -73,10 +73,10 @@ export class People {
   /** Somebody takes away whatever any region shows now. */
   async dealWithAll(): Promise<void> {
     if (!this.#hasFeed) return;
-    const { driver, swarm } = this.#options;
+    const { driver } = this.#options;
     const open = driver.open();
     // Entries are dealt with where writes are made.
-    const writing = swarm.account === 'multi' ? open : open.filter(({ name }) => name === driver.names[0]);
+    const writing = open.filter(({ name }) => !driver.isReadRegion(name));
     for (const { region } of writing) {
       for (const entry of (await region.conflicts?.()) ?? []) await this.#settle(region, entry);
     }

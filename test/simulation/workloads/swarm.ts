@@ -34,6 +34,7 @@ export const FAULTS = [
   'restartServer',
   'cutAll',
   'relink',
+  'changeRole',
 ] as const;
 
 export const TOPOLOGIES = ['auto', 'mesh', 'star', 'chain', 'tree'] as const;
@@ -205,6 +206,9 @@ const MERGES = 8;
 /** What an account's regions go through, in some worlds. */
 const CHURN: readonly Fault[] = ['addRegion', 'removeRegion', 'failOver', 'takeOffline', 'restartServer'];
 const CHURN_SHARE = 0.3;
+/** Of the worlds with several write regions. */
+const ROLE_SHARE = 0.25;
+const ROLE_CHANGES = 10;
 /** Needs quiet times and full segments: where it may strike, it tries often. */
 const BIT_FLIP_SHARE = 0.3;
 const LATER_FAULT_SHARE = 0.2;
@@ -376,7 +380,7 @@ interface FaultDraw {
 function drawFaults(random: SeededRandom, draw: FaultDraw): Map<Fault, number> {
   const isThere = (fault: Fault) => draw.hasFileLogs || !DISK_FAULTS.includes(fault);
   const isLater = (fault: Fault) =>
-    ['split', 'merge', ...LATER_FAULTS, ...CHURN, ...REWIRINGS].includes(fault);
+    ['split', 'merge', ...LATER_FAULTS, 'changeRole', ...CHURN, ...REWIRINGS].includes(fault);
   const possible = FAULTS.filter((fault) => isThere(fault) && !isLater(fault));
   const { strikesMin, isPaced } = draw.scale;
   const fewest = strikesMin > 0 ? 2 : 0;
@@ -402,6 +406,8 @@ function drawFaults(random: SeededRandom, draw: FaultDraw): Map<Fault, number> {
   for (const fault of REWIRINGS) if (rewiring.chance(REWIRING_SHARE)) faults.set(fault, draw.durationMs / 6);
   const churn = random.split('churn');
   if (churn.chance(CHURN_SHARE)) addChurn(faults, draw, churn);
+  if (draw.account === 'multi' && random.split('roles').chance(ROLE_SHARE))
+    faults.set('changeRole', draw.durationMs / ROLE_CHANGES);
   return faults;
 }
 
@@ -425,7 +431,15 @@ export function isTimeCausal(swarm: Swarm): boolean {
 }
 
 /** After these nothing is as it was: rare mistakes hide where several of them meet. */
-const UPHEAVALS: readonly Fault[] = [...CHURN, ...LATER_FAULTS, 'wipe', 'bitFlip', 'split', 'merge'];
+const UPHEAVALS: readonly Fault[] = [
+  ...CHURN,
+  ...LATER_FAULTS,
+  'changeRole',
+  'wipe',
+  'bitFlip',
+  'split',
+  'merge',
+];
 
 /** A guess at how likely a world is to find what others have not; only for comparing. */
 export function hardshipOf(swarm: Swarm): number {

@@ -222,8 +222,11 @@ export class Workload {
       const isOutdated = driver.churn.moves > 0 && chance.chance(OUTDATED_SHARE);
       return isOutdated ? life : this.#writing();
     }
-    if (!driver.isResting(life.name)) return life;
-    return driver.serving().find(({ name }) => !driver.isResting(name)) ?? life;
+    const isFit = ({ name }: RegionLife) => !driver.isResting(name) && !driver.isReadRegion(name);
+    if (isFit(life)) return life;
+    const isOutdated = random.split(`outdated ${this.records.length}`).chance(OUTDATED_SHARE);
+    if (isOutdated && !driver.isResting(life.name)) return life;
+    return driver.serving().find(isFit) ?? life;
   }
 
   /** The only region that takes writes, unless it is down. */
