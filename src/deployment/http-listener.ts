@@ -1,5 +1,5 @@
 /** What every HTTP listener of a server or node has in common: limits, sign-in and `--require-tls`. */
-import { jsonResponse, odataError } from '../api/protocol/index.ts';
+import { jsonResponse, odataError, SIGNED_IN_HEADER } from '../api/protocol/index.ts';
 import {
   type HttpHandler,
   type HttpListener,
@@ -50,11 +50,11 @@ function requiringTls(api: HttpApiName, handler: HttpHandler): HttpHandler {
 }
 
 /**
- * Only an authenticated request gets a charge for a success, or a partition's session token. Probes,
- * preflights and the console's files get neither. The listener judges by the response, because another
- * process or node may have checked the signature.
+ * Only an authenticated request gets a charge for a success, a partition's session token, or the management
+ * API's mark. Probes, preflights and the console's files get none. The listener judges by the response,
+ * because another process or node may have checked the signature.
  */
-function provesSignIn({ status, headers }: HttpResponse): boolean {
+export function provesSignIn({ status, headers }: HttpResponse): boolean {
   const proof = status < 400 ? 'x-ms-request-charge' : 'x-ms-session-token';
-  return headers.some((text, place) => place % 2 === 0 && text === proof);
+  return headers.some((text, place) => place % 2 === 0 && (text === proof || text === SIGNED_IN_HEADER));
 }

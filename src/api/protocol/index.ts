@@ -11,6 +11,7 @@ export {
   isDirectFromLoopback,
   isForwarded,
   jsonResponse,
+  SIGNED_IN_HEADER,
   SUBSCRIPTION_ID,
   urlOf,
 } from './management-http.ts';

@@ -6,6 +6,9 @@ import { type AccessControl, firewallMessage } from './access.ts';
 
 const PROXY_HEADER = /^(forwarded|via|x-real-ip|x-forwarded-.*)$/;
 
+/** The response header by which the management API tells its listener that the caller has signed in. */
+export const SIGNED_IN_HEADER = 'x-orrery-signed-in';
+
 /** The server's one subscription, and the resource group of its default account. */
 export const SUBSCRIPTION_ID = '00000000-0000-0000-0000-000000000000';
 export const DEFAULT_GROUP = 'orrery';

@@ -1,5 +1,5 @@
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
-import { BODY_BYTES_MAX } from '../../deployment/index.ts';
+import { BODY_BYTES_MAX, provesSignIn } from '../../deployment/index.ts';
 import {
   type CertificateWithKey,
   type HttpHandler,
@@ -77,7 +77,8 @@ export class LoadBalancer {
       return jsonResponse(200, { ...endpoints, resourceId });
     };
     const port = this.#portAt(MANAGEMENT_OFFSET);
-    const management = await listenHttp({ host: LOOPBACK, port, tls, handler, bodyBytesMax: BODY_BYTES_MAX });
+    const limits = { bodyBytesMax: BODY_BYTES_MAX, provesSignIn };
+    const management = await listenHttp({ host: LOOPBACK, port, tls, handler, ...limits });
     this.#listeners.push(management);
     return `http://${LOOPBACK}:${management.port}/`;
   }

@@ -1,7 +1,7 @@
 /** The front of the management listener: sign-in, the audit log, and the choice of API. */
 import { unescape as unescapePath } from 'node:querystring';
-import { CONSOLE_FILE_PATH, refuseForeignPage } from '../../api/management/index.ts';
-import { type Caller, isForwarded, jsonResponse, urlOf } from '../../api/protocol/index.ts';
+import { BACKUP_SIGNER_HEADER, CONSOLE_FILE_PATH, refuseForeignPage } from '../../api/management/index.ts';
+import { type Caller, isForwarded, jsonResponse, SIGNED_IN_HEADER, urlOf } from '../../api/protocol/index.ts';
 import type { ProviderOptions } from '../../api/provider/index.ts';
 import { refuseReboundPage } from '../../api/sql/index.ts';
 import type { Json, Settings } from '../../base/index.ts';
@@ -62,7 +62,9 @@ export function withSignIn(
     }
     const entry = audit.entryOf(request, response, caller);
     if (entry !== undefined) await options.audit(entry);
-    return response;
+    const isSignedIn = (caller?.rights.length ?? 0) > 0 || response.headers.includes(BACKUP_SIGNER_HEADER);
+    if (!isSignedIn || response.status >= 400) return response;
+    return { ...response, headers: [...response.headers, SIGNED_IN_HEADER, 'true'] };
   };
 }
 

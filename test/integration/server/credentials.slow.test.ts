@@ -13,6 +13,7 @@ import { PROVIDER_ROUTES } from '../../../src/api/provider/index.ts';
 import { backUpToFolder, restoreFromFolder, signBackupRequest } from '../../../src/backup/index.ts';
 import { loggerOf } from '../../../src/base/index.ts';
 import { readOptions, WELL_KNOWN_KEY } from '../../../src/config/index.ts';
+import { provesSignIn } from '../../../src/deployment/index.ts';
 import { listenHttp } from '../../../src/runtime/index.ts';
 import { type RunningServer, startServer } from '../../../src/server/index.ts';
 
@@ -417,4 +418,22 @@ test.each([
   socket.terminate();
   await on.close();
   expect(outcome).toBe(expected);
+});
+
+test('a management connection leaves the budget of anonymous ones only by a credential', async () => {
+  const signsIn = async (method, target, authorization, body = '') => {
+    const headers = { host: 'localhost', authorization, 'content-type': 'application/json' };
+    const request = { method, target, headers, body: Buffer.from(body), secure: false, peer: REMOTE };
+    return provesSignIn(await server.manage(request));
+  };
+  const list = JSON.stringify({ id: 'x', kind: 'list', tails: {}, revision: -1 });
+  const backUp = (key) => signsIn('POST', '/backup', signBackupRequest(key, list, Date.now()), list);
+  expect([await signsIn('GET', '/account', `Bearer ${KEY}`), await backUp(KEY)]).toEqual([true, true]);
+  expect([
+    await signsIn('GET', '/account', undefined),
+    await signsIn('GET', '/account', `Bearer ${keys.revoked}`),
+    await signsIn('GET', '/healthz', undefined),
+    await signsIn('GET', '/', undefined),
+    await backUp(keys.revoked),
+  ]).not.toContain(true);
 });
