@@ -69,12 +69,15 @@ export class ConsistencyGuard {
     const context = call.request;
     const { gate, directory } = this.#options;
     const level = this.#levelOf(context);
-    if (!isStronger(level, 'Session')) return ask();
+    // A change feed could not take back a write that is fenced later, so it waits at every level.
+    const awaitsCommit = level === 'Strong' || (gate.kind === 'strong' && call.kind === 'changes');
+    const isQuorumRead = isStronger(level, 'Session');
+    if (!isQuorumRead && !awaitsCommit) return ask();
     // Check the lease before reading: it covers only the state at that time. As in Azure, BoundedStaleness
     // on a Strong account promises no bound of its own.
     const needsLease = (gate.kind === 'bounded' || level === 'Strong') && !readsOpenSnapshot(call);
     // Whoever forwarded the request charges for the answer, and may have done so for its session token only.
-    const factor = this.#options.forwarder === undefined ? 1 : QUORUM_READ_FACTOR;
+    const factor = this.#options.forwarder === undefined || !isQuorumRead ? 1 : QUORUM_READ_FACTOR;
     const rollback = this.#options.rolledBack?.();
     if (rollback !== undefined) await rollback;
     while (needsLease && gate.isLeaseDue()) await sleep(this.#options.runtime, LEASE_POLL_MS);
@@ -82,7 +85,7 @@ export class ConsistencyGuard {
     try {
       let answering: Promise<A>;
       if (needsLease && !gate.holdsLease()) answering = this.#askOthers<A>(call);
-      else if (level === 'Strong')
+      else if (awaitsCommit)
         answering = this.#unlessFenced(this.#onceCommitted(ask(), context, NO_EFFECT), generation, NO_EFFECT);
       else answering = ask();
       const answer = await answering;

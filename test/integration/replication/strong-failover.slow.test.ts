@@ -168,6 +168,23 @@ test('a fenced write holds no unique value and is in no change feed', async () =
   await expectDurably({ x: 2 }, ['create y']);
 });
 
+test('a change feed at a weaker level shows no write that is fenced later', async () => {
+  await open();
+  const read = () =>
+    deployment
+      .items('A')
+      .changes({ path: PATH, mode: 'latest', start: { kind: 'beginning' }, consistency: 'Eventual' });
+  deployment.isolate('A');
+  await deployment.run(5_000);
+  const values = async () => rowsOf(await deployment.until(read())).map(({ value }) => value);
+  expect(await values(), 'needs no lease').toEqual([1]);
+  await timesOut(deployment.write('A', 'x', 9));
+  await timesOut(read());
+  await deployment.until(deployment.changes.takeOffline('A'));
+  await bringBack('A');
+  expect(await values()).toEqual([1]);
+});
+
 test('below Strong an acknowledged write of the former write region still takes effect', async () => {
   await open({ consistency: { ...STRONG, level: 'Session' } });
   deployment.isolate('A');
