@@ -126,6 +126,24 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       }
     });
 
+    test('a MongoDB update that changes nothing in its region keeps its turn, and causes no event', async () => {
+      const [west, east] = collections('idle');
+      await west.insertOne({ _id: 1, x: 1, y: 0 });
+      const stream = west.watch();
+      await stream.tryNext();
+      await duringCut(async () => {
+        await east.updateOne({ _id: 1 }, { $set: { x: 2 } });
+        await east.updateOne({ _id: 1 }, { $set: { y: 2 } });
+        await west.updateOne({ _id: 1 }, { $set: { y: 1 } });
+        expect(await west.updateOne({ _id: 1 }, { $set: { x: 1 } })).toMatchObject({ modifiedCount: 0 });
+        await west.insertOne({ _id: 2 });
+        const events = [await stream.next(), await stream.next()];
+        expect(events.map(({ operationType }) => operationType)).toEqual(['update', 'insert']);
+        await stream.close();
+      });
+      for (const side of [west, east]) expect(await side.findOne({ _id: 1 })).toEqual({ _id: 1, x: 1, y: 1 });
+    });
+
     test('a renewal beats the sweep of a TTL index', async () => {
       const [west, east] = collections('sessions');
       await west.createIndex({ at: 1 }, { expireAfterSeconds: 4 });

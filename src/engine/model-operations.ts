@@ -59,8 +59,14 @@ interface DeleteChange extends Write {
   readonly isExpiry?: boolean | undefined;
 }
 
+interface KeepChange {
+  readonly kind: 'keep';
+  /** An update that changed nothing here. It may still change what a concurrent update makes of the item. */
+  readonly program?: UpdateProgram | undefined;
+}
+
 /** What to do with an item. Deleting a missing item does nothing. */
-export type Change = { readonly kind: 'keep' } | DeleteChange | PutChange;
+export type Change = KeepChange | DeleteChange | PutChange;
 
 /** A logical partition. In a container without a partition key, the key is `[undefined]`. */
 export interface PartitionScope extends RequestContext {

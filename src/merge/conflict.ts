@@ -11,7 +11,7 @@
  * is *buried*, and like a sibling it stays for as long as no write covers it, and is carried along by who
  * does.
  */
-import { compareDots, type Dot, sameDot } from '../causality/index.ts';
+import { compareDots, type Dot, type Origin, sameDot } from '../causality/index.ts';
 import { applyWrite, withdraw } from './apply-write.ts';
 import {
   hasConflictBook,
@@ -46,6 +46,19 @@ export function losersOf(state: ItemState, isSuppressed = false): readonly Loser
   const { siblings, buried, referred } = state;
   if (!isSuppressed && siblings.length < 2 && buried === undefined) return NONE;
   return withReferred([...(buried ?? NONE), ...losingSiblings(state, isSuppressed)], referred);
+}
+
+/**
+ * Whether `operation` would take the item's last version, after the region `origin` has concurrently settled
+ * the others. Both regions meant to keep a version, so `origin` then has to write its own again.
+ */
+export function losesLastVersion(state: ItemState, operation: ItemOperation, origin: Origin): boolean {
+  if (operation.kind !== 'settle' || state.siblings.length === 0) return false;
+  const isOwnAndUnseen = (dot: Dot) => dot.origin === origin && !operation.context.covers(dot);
+  return (
+    state.settled?.some(({ settles }) => settles.some(isOwnAndUnseen)) === true &&
+    state.siblings.every((put) => operation.conflicts.some((conflict) => sameDot(conflict, put.dot)))
+  );
 }
 
 /** Every conflict of the item that nobody has settled, by origin and n. */

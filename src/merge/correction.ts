@@ -1,7 +1,15 @@
 /** Patches that a region derives from merged writes, without a client. */
-import { doubleOf, type JsonObject, stringifyJson } from '../base/index.ts';
+import { asBuffer, doubleOf, type JsonObject, stringifyJson } from '../base/index.ts';
 import { sameDot } from '../causality/index.ts';
-import { type PathEdit, SYSTEM_PROPERTIES, setAt, type UpdateProgram, valueAt } from '../resource/index.ts';
+import {
+  type PathEdit,
+  SYSTEM_PROPERTIES,
+  setAt,
+  type UpdateProgram,
+  valueAt,
+  withoutSystemProperties,
+} from '../resource/index.ts';
+import { valueInBody } from './body-value.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import { type ItemState, isInLineage, parseItem, type StoredPut, visiblePut } from './item-state.ts';
 import type { Patch } from './operation.ts';
@@ -16,6 +24,14 @@ export interface Correction {
   readonly program?: UpdateProgram;
   /** The write number of this region's update that the correction takes back. */
   readonly cancels?: number;
+  /** Asks for a compaction of the item's history; see replay/compaction.ts. */
+  readonly isCompaction?: true;
+}
+
+/** A patch that writes `put` again, byte for byte. */
+export function rewriteOf({ body }: StoredPut): Correction {
+  const [rid, self] = [String(valueInBody(body, ['_rid'])), String(valueInBody(body, ['_self']))];
+  return { text: withoutSystemProperties(asBuffer(body)), rid, self, edits: [] };
 }
 
 type DraftCorrection = Pick<Correction, 'rid' | 'self' | 'edits'> & { readonly item: JsonObject };

@@ -3,6 +3,7 @@ import { sameDot } from '../causality/index.ts';
 import { CELLS_PRIORITY } from '../resource/index.ts';
 import { type ItemState, isDeleted, isRival, parseItem, registerOf, type StoredPut } from './item-state.ts';
 import type { ItemOperation } from './operation.ts';
+import { wasCompaction } from './replay/compaction.ts';
 import { changedPaths } from './replay/value-changes.ts';
 
 export const DISCARD_CAUSES = ['fullWrite', 'delete', 'operatorFailed', 'uniqueKey', 'failover'] as const;
@@ -38,8 +39,9 @@ export function reportDiscards(
   if (operation.update !== undefined || winner === undefined || second === undefined) return;
   const loserDot = sameDot(winner.dot, operation.dot) ? siblings[0]?.dot : operation.dot;
   const loser = loserDot && register.siblings.find(({ dot }) => sameDot(dot, loserDot));
-  if (loser !== undefined && isRival(winner, loser) && !hasSameContent(winner, loser))
-    onDiscard('fullWrite', 1);
+  // A region writes again what a competition with a compaction would lose.
+  if (loser === undefined || wasCompaction(after, winner) || wasCompaction(after, loser)) return;
+  if (isRival(winner, loser) && !hasSameContent(winner, loser)) onDiscard('fullWrite', 1);
 }
 
 function hasSameContent(a: StoredPut, b: StoredPut): boolean {

@@ -2,8 +2,10 @@
 
 export { absorb, uniqueUpsertOf } from './absorption.ts';
 export { isUnmarked, marksOf, type PutMarks } from './apply-write.ts';
-export { type Correction, withoutIncrementsOf } from './correction.ts';
+export { losesLastVersion } from './conflict.ts';
+export { type Correction, rewriteOf, withoutIncrementsOf } from './correction.ts';
 export { DISCARD_CAUSES, type DiscardCause, type OnDiscard, reportDiscards } from './discards.ts';
+export { editsBetween } from './edits-between.ts';
 export { exactSum } from './exact-sum.ts';
 export { applyFenced, type Fence, isFenced } from './fence.ts';
 export {
@@ -56,6 +58,7 @@ export type {
   UpdateRole,
 } from './operation.ts';
 export { decodeOverwrite, decodeUpdate, encodeOverwrite, encodeUpdate } from './replay/codec.ts';
+export { compactionOf, isCompaction, isHistoryFull, outlivesCompaction } from './replay/compaction.ts';
 export { withoutRepeat } from './replay/corrections.ts';
 export { derive } from './replay/derive.ts';
 export { bytesOfSteps } from './replay/history.ts';

@@ -2,7 +2,14 @@
  * Physical partitions: the write path, log application, recovery and reads. Independent of wire formats and
  * of other regions.
  */
-export { DISCARD_CAUSES, type DiscardCause, etagOf, registerOf, type StoredPut } from '../merge/index.ts';
+export {
+  DISCARD_CAUSES,
+  type DiscardCause,
+  editsBetween,
+  etagOf,
+  registerOf,
+  type StoredPut,
+} from '../merge/index.ts';
 export type { HeldItem } from './cache/item-cache.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
 export { extendChangeIndex, indexedLsn, latestTimeIn } from './changes/change-index.ts';
@@ -56,4 +63,5 @@ export type { Intent, PutIntent, Stamp } from './write/intent.ts';
 export { JointCommit } from './write/joint-commit.ts';
 export { draftedChanges } from './write/put-operation.ts';
 export type { EarlierOutcome } from './write/retry-table.ts';
+export { logIdleUpdate } from './write/rewrites.ts';
 export { Transaction, type TransactionOutcome, type TransactionOverlay } from './write/transaction.ts';

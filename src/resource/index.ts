@@ -72,6 +72,7 @@ export {
   TAIL_ETAG_OFFSET,
   type WantedMembers,
   wantedMembers,
+  withoutSystemProperties,
   withSystemProperties,
   withVersionOf,
 } from './item-text.ts';

@@ -202,6 +202,11 @@ export function withSystemProperties(text: Buffer, { rid, self, etag, ts }: Syst
   return complete;
 }
 
+/** The text from which `withSystemProperties` made a complete item. Every item has an id before them. */
+export function withoutSystemProperties(complete: Buffer): string {
+  return `${complete.toString('utf8', 0, complete.lastIndexOf(',"_rid":"'))}}`;
+}
+
 /** A complete item with the `_etag` and `_ts` of another: both as `withSystemProperties` made them. */
 export function withVersionOf(complete: Buffer, other: Buffer): Buffer {
   const at = (item: Buffer) => item.lastIndexOf('"_etag":');

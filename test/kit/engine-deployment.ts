@@ -224,6 +224,14 @@ export class EngineRegion {
     }
   }
 
+  /** Takes over the first entry that this region lacks. */
+  async pullOne(other: EngineRegion): Promise<void> {
+    const [number] = this.host.numbers();
+    const [mine, theirs] = [this.host.get(number), other.host.get(number)];
+    const tail = mine.tail();
+    for (const entry of await theirs.read(1, 1 << 24)) if (mine.tail() === tail) await mine.receive([entry]);
+  }
+
   /** Resolves when what the account no longer has is gone here too. */
   async settleDrops(): Promise<void> {
     await Promise.all(this.#drops);

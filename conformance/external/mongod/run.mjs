@@ -1,10 +1,11 @@
 // Sends the same random filters, updates, pipelines, indexes, collations and transactions to Orrery and
-// mongod 7, and compares the answers and change events.
+// mongod 7, and compares the answers and change events. mongod also judges how regions merge updates.
 import { parseArgs } from 'node:util';
 import { BSON } from 'mongodb';
 import { canonical, run, startOrrery, startReplicaSet } from '../../harness/mongo-servers.mjs';
 import { randomCommand, randomDocument, setSeed } from './random-commands.mjs';
 import { indexRound } from './random-indexes.mjs';
+import { compareSerialOrders } from './serial-orders.mjs';
 import { compareTransaction } from './transactions.mjs';
 import { eventRound } from './update-events.mjs';
 
@@ -112,5 +113,9 @@ const transactions = { commands: 0, different: 0, committed: 0, aborted: 0, conf
 // These transactions write to two databases, which `--workers` places in different shards.
 const transactionRounds = isSharded ? 0 : Number(options.rounds);
 for (let round = 0; round < transactionRounds; round++) await compareTransaction(clients, transactions);
-console.log(`seed ${options.seed}:`, totals, 'transactions:', transactions);
-process.exit(totals.different + transactions.different > 0 ? 1 : 0);
+const merges = await compareSerialOrders(clients[0], {
+  count: 5 * Number(options.rounds),
+  workers: options.workers,
+});
+console.log(`seed ${options.seed}:`, totals, 'transactions:', transactions, 'merges:', merges);
+process.exit(totals.different + transactions.different + merges.different > 0 ? 1 : 0);

@@ -77,7 +77,7 @@ export async function runMergeProcedure(
   const { handle, key, loser, partition } = conflict;
   const transaction = new ScriptTransaction(options, scopeOf(conflict));
   transaction.incoming = loser.body;
-  transaction.writesWholeItems = true;
+  transaction.logsDifferences = true;
   let outcome: ScriptOutcome;
   try {
     outcome = await options.runner.run(

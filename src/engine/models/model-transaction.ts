@@ -5,6 +5,7 @@ import { LARGE_ENTRY_BYTES_MAX } from '../../log/index.ts';
 import {
   etagOf,
   itemKey,
+  logIdleUpdate,
   type PutIntent,
   type StoredPut,
   type Transaction,
@@ -99,7 +100,9 @@ export class ModelTransaction implements ItemTransaction {
     const key = itemKey(this.#inner.epk, id);
     const old = this.#inner.get(key);
     const status = statusOf(change, old !== undefined);
-    if (status === 304) return itemOf(old);
+    if (change.kind === 'keep' && change.program !== undefined)
+      logIdleUpdate(this.#inner, key, change.program);
+    if (status === 304) return itemOf(this.#inner.get(key));
     const put = this.#inner.write(
       key,
       change.kind === 'put'

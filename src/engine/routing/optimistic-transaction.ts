@@ -149,7 +149,11 @@ export class OptimisticTransaction implements ItemTransaction {
   }
 
   write(id: string, change: Change): Item | undefined {
-    if (change.kind === 'keep') return this.get(id);
+    if (change.kind === 'keep') {
+      const kept = this.get(id);
+      if (change.program !== undefined) this.#record(`keep ${id}`, { id, change }, undefined);
+      return kept;
+    }
     const count = (this.#writeCounts.get(id) ?? 0) + 1;
     this.#writeCounts.set(id, count);
     // The commit fills in the etag, the time and the system properties.

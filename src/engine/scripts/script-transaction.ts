@@ -4,18 +4,12 @@
  */
 
 import type { PartitionRecord } from '../../account/index.ts';
-import {
-  asBuffer,
-  assert,
-  isJsonObject,
-  type Json,
-  type JsonObject,
-  stringifyJson,
-} from '../../base/index.ts';
+import { asBuffer, isJsonObject, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
 import {
+  editsBetween,
   etagOf,
   type ItemKey,
   itemKey,
@@ -98,8 +92,8 @@ export class ScriptTransaction {
   readonly waits: ThreadWaits;
   /** The item that the script is called about: the request of a trigger, or the loser of a conflict. */
   incoming: Uint8Array | undefined;
-  /** Whether patches are logged as whole items, which other regions do not merge by property. */
-  writesWholeItems = false;
+  /** Whether a replace is logged as a patch, so that it merges with the patches of other regions. */
+  logsDifferences = false;
   readonly #options: ScriptTransactionOptions;
   readonly #scope: ScriptScope;
   readonly #transaction: Transaction;
@@ -228,11 +222,9 @@ export class ScriptTransaction {
     const decide = decidePatch(handle, patch, conditionsIn(options), condition);
     for (;;) {
       try {
-        const { status, intent } = decide(this.get(key));
-        assert(intent.kind === 'put', 'a patch leaves an item');
-        const { edits, ...whole } = intent;
+        const decision = decide(this.get(key));
         this.#countWritten(this.get(key)?.body.length ?? 0);
-        return this.#apply(key, { status, intent: this.writesWholeItems ? whole : intent });
+        return this.#apply(key, decision);
       } catch (error) {
         if (!(error instanceof ConditionPostponed)) throw error;
         await error.settle(this.#pauses(endMs));
@@ -256,7 +248,14 @@ export class ScriptTransaction {
     const { item, key } = this.#item(makesId ? { id: this.#options.runtime.uuid(), ...rest } : given);
     const terms = conditionsIn(options);
     const decide = op === 'create' ? decideCreate(handle, item, terms) : decideUpsert(handle, item, terms);
-    return this.#apply(key, decide(this.get(key)));
+    return this.#put(key, item, decide(this.get(key)));
+  }
+
+  #put(key: ItemKey, item: ReadItem, decision: ItemDecision): Json | undefined {
+    const old = this.logsDifferences ? this.get(key) : undefined;
+    if (old === undefined || decision.intent.kind !== 'put') return this.#apply(key, decision);
+    const intent = { ...decision.intent, edits: editsBetween(old.body, item.text) };
+    return this.#apply(key, { ...decision, intent });
   }
 
   /** With another id, deletes the item and creates a new one. @throws DatabaseError as replaces do. */
@@ -264,7 +263,7 @@ export class ScriptTransaction {
     const { handle } = this.#scope;
     const { item, key: named } = this.#item(itemIn(body), key);
     const terms = conditionsIn(options);
-    if (named === key) return this.#apply(key, decideReplace(handle, item, terms)(this.get(key)));
+    if (named === key) return this.#put(key, item, decideReplace(handle, item, terms)(this.get(key)));
     const old = this.get(key);
     const removal = decideDelete(terms)(old);
     const creation = decideRenamed(handle, item, terms, requireVisible(old))(this.get(named));

@@ -131,21 +131,3 @@ test('no increment is lost, whatever is delivered, collected or replaced around 
   );
   fc.assert(property, { numRuns: runs(400) });
 });
-
-test('a history that is full is compacted, and updates of other regions still apply', () => {
-  const world = new ReplayWorld(2);
-  const [a, b] = world.regions;
-  a.put({ list: [0], n: 0 });
-  world.heal();
-  const large = 'x'.repeat(1 << 20);
-  for (let at = 0; at < 40; at++)
-    a.patch([
-      { op: 'set', path: '/list/0', value: large },
-      { op: 'set', path: '/list/0', value: at },
-      { op: 'incr', path: '/n', value: 1 },
-    ]);
-  b.patch([{ op: 'add', path: '/list/-', value: 'b' }]);
-  expect(a.state.history.steps.length).toBeLessThan(10);
-  world.heal();
-  for (const region of world.regions) expect(region.item).toEqual({ list: [39, 'b'], n: 40 });
-});

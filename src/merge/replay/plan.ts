@@ -20,8 +20,6 @@ import { changedPaths, hashOfValue } from './value-changes.ts';
 /** Below both figures every update is a step of its own, and is ordered exactly by its turn. */
 const RUNS_FROM = { steps: 128, bytes: 1 << 20 };
 const RUNS_MAX = 4096;
-/** At either figure the next update is logged as a compaction. */
-const HISTORY_MAX = { steps: 32_768, bytes: 32 << 20 };
 
 /** A write that its origin is about to log. */
 export interface PlannedWrite {
@@ -33,9 +31,6 @@ export interface PlannedWrite {
   readonly isStable: IsStable;
 }
 
-/**
- * Undefined if the history is full: the caller then logs a full write with `planOverwrite`, as a compaction.
- */
 export function planUpdate(
   write: PlannedWrite,
   {
@@ -43,14 +38,12 @@ export function planUpdate(
     assigned,
     role: given,
   }: Pick<Update, 'program' | 'assigned'> & { readonly role: UpdateRole | undefined },
-): Update | undefined {
+): Update {
   const { time, state, shown } = write;
   const steps = state.history?.steps ?? [];
-  const bytes = bytesOfSteps(steps);
-  if (given === undefined && (steps.length >= HISTORY_MAX.steps || bytes >= HISTORY_MAX.bytes))
-    return undefined;
+  const isLong = steps.length >= RUNS_FROM.steps || bytesOfSteps(steps) >= RUNS_FROM.bytes;
   const turn = Math.max(time, (state.history?.lastTurn ?? 0) + 1, (visiblePut(state)?.time ?? 0) + 1);
-  const role = given ?? roleOf(write, program, steps.length >= RUNS_FROM.steps || bytes >= RUNS_FROM.bytes);
+  const role = given ?? roleOf(write, program, isLong);
   const isContinuation = role.kind === 'run' && role.first !== write.dot.n;
   const foundHashes: number[] = [];
   if (shown !== undefined && !isContinuation)
@@ -107,7 +100,7 @@ export function planOverwrite(
     shown,
     state: { history },
   } = write;
-  if (history === undefined || history.steps.length === 0) return undefined;
+  if (history === undefined || (history.steps.length === 0 && !isCompaction)) return undefined;
   const runs = history.steps
     .filter(({ run }) => run !== undefined)
     .map((step) => ({

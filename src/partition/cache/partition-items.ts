@@ -11,6 +11,7 @@ import {
   type ItemOperation,
   type ItemState,
   isFenced,
+  isHistoryFull,
   reportDiscards,
   type StoredPut,
   visiblePut,
@@ -40,7 +41,7 @@ type Counts = { -readonly [K in 'itemCount' | 'itemBytes' | 'unsettled']: Positi
 >;
 
 export interface PartitionItemsOptions
-  extends Pick<PartitionOptions, 'number' | 'store' | 'cache' | 'uniqueKeys' | 'interpreters'> {
+  extends Pick<PartitionOptions, 'number' | 'origin' | 'store' | 'cache' | 'uniqueKeys' | 'interpreters'> {
   /** Where memory is; what items count is kept in it. */
   readonly applied: Counts;
   readonly fences: () => readonly Fence[];
@@ -158,6 +159,7 @@ export class PartitionItems {
     let put: StoredPut | undefined;
     if (operation.kind === 'put')
       put = state.siblings.find((sibling) => sibling.dot.origin === dot.origin && sibling.dot.n === dot.n);
+    if (dot.origin === this.#options.origin && isHistoryFull(state)) this.unsettled.overgrown.add(key);
     this.#setState(key, before, state);
     return put;
   }

@@ -8,6 +8,7 @@ import { documentKey } from '../codec/store-key.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
 import { DuplicateUpserts } from '../unique/duplicate-upserts.ts';
 import { isLostForGood } from '../write/cascaded-deletes.ts';
+import { compactHistories } from '../write/rewrites.ts';
 import type { Horizon } from './horizon.ts';
 import type { Leftovers } from './leftovers.ts';
 import { storedLeftovers } from './unsettled-items.ts';
@@ -62,6 +63,7 @@ export class GarbageCollector {
       // A region that is still catching up must not write, and has nothing stable until it has caught up.
       if (partition.unique !== undefined && stableIn(partition).total() > 0)
         await reportVisibility(partition, isOurs);
+      if (partition.unsettled.overgrown.size > 0 && !partition.isEnded) await compactHistories(partition);
       if (partition.isEnded) continue;
       const { expiry } = partition;
       const hasTtl = expiry.hides && expiry.building === undefined;

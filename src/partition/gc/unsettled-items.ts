@@ -29,6 +29,8 @@ export type Discards = Record<DiscardCause, number>;
 export class UnsettledItems {
   /** Counted since the partition was opened. */
   readonly discards = Object.fromEntries(DISCARD_CAUSES.map((cause) => [cause, 0])) as Discards;
+  /** The items whose history was full after an update of this region. */
+  readonly overgrown = new Set<ItemKey>();
   #size: number;
   readonly #counts: Record<Count, number> = { siblings: 0, tombstones: 0, conflicts: 0, undecided: 0 };
   readonly #conflicted = new Set<ItemKey>();

@@ -5,7 +5,7 @@ import type { PutIntent, Stamp } from './intent.ts';
 
 /** The patch that applies a correction to the visible version of an item. */
 export function correctionIntent(visible: StoredPut, correction: Correction): PutIntent {
-  const { rid, self, edits, program, cancels } = correction;
+  const { rid, self, edits, program, cancels, isCompaction } = correction;
   const text = Buffer.from(correction.text);
   const render = (stamp: Stamp): Buffer =>
     withSystemProperties(text, {
@@ -24,6 +24,6 @@ export function correctionIntent(visible: StoredPut, correction: Correction): Pu
     contestsDeletes,
     isUnindexed,
     edits,
-    update: program && { program, cancels },
+    update: program && { program, cancels, isCompaction },
   };
 }

@@ -41,6 +41,8 @@ export interface UpdateIntent {
   readonly uniqueKey?: string | undefined;
   /** See merge's UpdateRole: the write number of the update that this one takes back. */
   readonly cancels?: number | undefined;
+  /** Logs the item as a compaction of its history. The program is then empty. */
+  readonly isCompaction?: true | undefined;
 }
 
 /** With `isExpiry`, a concurrent write of another region survives: see merge's Expiry. */

@@ -84,15 +84,11 @@ function putOperation(
     shown,
     isStable: replay.isStable,
   };
-  const planned =
-    isReplayed && update !== undefined
-      ? planUpdate(write, {
-          program: update.program,
-          assigned: isWhole || shown === undefined ? WHOLE_ITEM : assignedPaths(edits),
-          role: roleOf(update, shown),
-        })
-      : undefined;
-  if (planned !== undefined) return Object.assign(put, { update: planned });
+  if (isReplayed && update !== undefined && update.isCompaction !== true) {
+    const assigned = isWhole || shown === undefined ? WHOLE_ITEM : assignedPaths(edits);
+    const role = roleOf(update, shown);
+    return Object.assign(put, { update: planUpdate(write, { program: update.program, assigned, role }) });
+  }
   const overwrite = planOverwrite(write, body, isReplayed);
   return Object.assign(put, { overwrite }, edits && !isWhole ? { isUpdate: true as const } : undefined);
 }

@@ -3,6 +3,7 @@ import type { Lsn } from '../../log/index.ts';
 import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
 import { type Delivery, deliverable } from './delivery.ts';
 import { repeatOf, undoRepeat } from './repeated-writes.ts';
+import { applyKeepingVersion, threatensVersion } from './rewrites.ts';
 import type { Rollback } from './rollback.ts';
 
 /** After a cut thousands of entries arrive at once: others get their turn every few milliseconds. */
@@ -70,12 +71,14 @@ function apply(partition: Receiver, fresh: readonly Delivery[]): Promise<void> |
   };
   let start = 0;
   for (const [at, entry] of fresh.entries()) {
-    if (repeatOf(partition, entry) === undefined) continue;
+    const isThreat = threatensVersion(entry);
+    if (!isThreat && repeatOf(partition, entry) === undefined) continue;
     commit(fresh.slice(start, at));
     start = at + 1;
-    // The correction needs the item as it is just before this entry.
+    // Both corrections need the item as it is just before this entry.
     const repeat = repeatOf(partition, entry);
-    commit([entry]);
+    if (isThreat) applyKeepingVersion(partition, entry, () => commit([entry]));
+    else commit([entry]);
     if (repeat !== undefined) undoRepeat(partition, repeat);
   }
   commit(fresh.slice(start));

@@ -211,6 +211,11 @@ export class Transaction {
     return [...keys, ...this.#ownValues.keys()];
   }
 
+  /** Whether the item has updates that a concurrent one may still be ordered before. */
+  hasSteps(key: ItemKey): boolean {
+    return (this.#touch(key).before?.state.history?.steps.length ?? 0) > 0;
+  }
+
   /** Ends conflicts of an item, whatever becomes of the item itself. */
   settle(key: ItemKey, conflicts: readonly Dot[]): void {
     this.#touch(key).verdict = { kind: 'settle', conflicts };

@@ -231,6 +231,29 @@ describe('a procedure that writes the item while others do', () => {
   });
 });
 
+test.each([
+  ['keeps the higher number', 'Math.max(incoming.value, item.value)', 0],
+  ['adds to the number', 'item.value + 1000', 1000],
+])('a procedure that %s loses no increment of a busy counter', async (_, value, added) => {
+  const body = noting(`var item = existing || conflicting[0];
+    __.replaceDocument(item._self, { id: 'i', pk: 'p', value: ${value}, mergedBy: incoming._etag });`);
+  await begin(body, { link: { delayMs: 80 }, scriptCallMs: 4 });
+  await write('B', 'i', 0);
+  await write('C', 'i', 0);
+  await deployment.run(100);
+  const increment = Buffer.from(JSON.stringify({ operations: [{ op: 'incr', path: '/value', value: 1 }] }));
+  for (let round = 0; round < 100; round++) {
+    for (const name of deployment.names)
+      await deployment.until(
+        deployment.items(name).patch({ path: PATH, partitionKey: ['p'], id: 'i' }, increment),
+      );
+    await deployment.run(20);
+  }
+  await deployment.run(5_000);
+  expect(await valuesOf('i')).toEqual(deployment.names.map(() => 300 + added));
+  expect([await decided(), await feed()]).toEqual([[0], []]);
+});
+
 describe('a procedure that queries while another item of the partition key is written', () => {
   const QUERYING = noting(`if (incoming.value === 'asks')
     __.queryDocuments(__.getSelfLink(), 'SELECT * FROM c WHERE c.id = "settings"', function () {});`);

@@ -1,5 +1,13 @@
 import type { JsonObject } from '../../../base/index.ts';
-import { type Binary, DateTime, type Doc, decodeDocument, doc, fromItem } from '../bson/index.ts';
+import {
+  type Binary,
+  DateTime,
+  type Doc,
+  decodeDocument,
+  doc,
+  fromItem,
+  isIdentical,
+} from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { DefinitionChange } from '../catalog/definition-history.ts';
 import { timestampAt } from '../session/cluster-time.ts';
@@ -68,18 +76,20 @@ export function definitionEvent(
   return new Map([...eventHead(token, type, timeMs, subject), ...details]);
 }
 
+/** Undefined for an update that changed nothing, which a region may log for replay. */
 export function changeEvent(
   collection: Collection,
   named: Subject,
   { current, previous, metadata }: ChangeRow,
   token: Doc,
   images: Shown,
-): Doc {
+): Doc | undefined {
   const before = previous && fromItem(previous);
   const after = metadata.operationType === 'delete' ? undefined : fromItem(current);
   const kind = { isPipeline: metadata.assigned?.length === 0, assigned: metadata.assigned ?? [] };
   const update =
     metadata.isPatch && before && after ? describeUpdate(before, after, kind, images.isExpanded) : undefined;
+  if (update && before && after && isIdentical(before, after)) return undefined;
   const type = metadata.operationType === 'create' ? 'insert' : update ? 'update' : metadata.operationType;
   const subject = after ?? before ?? fromItem({ id: metadata.id ?? '' });
   const shardKey =

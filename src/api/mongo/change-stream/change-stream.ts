@@ -388,10 +388,11 @@ class ChangeStream implements CursorSource {
     // The watched name may be one that the collection got later.
     const isWatched = watched === undefined || (watched === name && watched === feed.name);
     feed.deliver(pending);
-    if (pending.kind === 'write')
-      return isWatched
-        ? [changeEvent(collection as Collection, subject, pending.row, this.resumeToken(), shown)]
-        : [];
+    if (pending.kind === 'write') {
+      const event =
+        isWatched && changeEvent(collection as Collection, subject, pending.row, this.resumeToken(), shown);
+      return event ? [event] : [];
+    }
     const { change } = pending;
     if (change.type === 'drop') {
       this.#feeds.delete(feed.rid);

@@ -37,7 +37,12 @@ export interface NewVersion {
   readonly isUpdate?: boolean | undefined;
 }
 
-export type Decision = NewVersion | 'keep' | 'delete' | 'expire';
+/** An update that leaves the document as it is. */
+interface IdleUpdate {
+  readonly idle: UpdateProgram | undefined;
+}
+
+export type Decision = NewVersion | IdleUpdate | 'keep' | 'delete' | 'expire';
 
 /** A validated document that is ready to be inserted. */
 export interface Insertion {
@@ -165,6 +170,7 @@ export async function modifyDocument(
     written = undefined;
     if (decision === 'expire') return { kind: 'delete', isExpiry: true };
     if (typeof decision === 'string') return { kind: decision };
+    if ('idle' in decision) return { kind: 'keep', program: decision.idle };
     written = decision.document;
     if (
       collection.shardKey !== undefined &&

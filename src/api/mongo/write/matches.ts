@@ -46,9 +46,9 @@ export async function writeMatches(
       if (before === undefined) return 'keep';
       if (typeof updater === 'string') return updater;
       update = updater.apply(before);
-      if (!update.isModified) return 'keep';
       const { edits, isUpdate } = update;
       const program = operation.services.engine.account.multipleWriteRegions ? update.program?.() : undefined;
+      if (!update.isModified) return { idle: program };
       return { document: checkStorable(update.doc), edits, program, isUpdate };
     };
     await modifyDocument(operation, collection, key, decide, { retry, decoder });

@@ -1,0 +1,44 @@
+/**
+ * While a region is away, no step can be folded. A *compaction* bounds such a history: it is a full write of
+ * the visible item that makes every region drop the steps that it has seen.
+ *
+ * Of two concurrent full writes only one stands, and the loser's dropped steps would be lost with it. But a
+ * region receives those steps before the compaction that drops them, so at that moment it shows the updates
+ * of both sides. It keeps that version by writing it as one more compaction, which has seen both.
+ */
+import { type Origin, sameDot } from '../../causality/index.ts';
+import { type Correction, rewriteOf } from '../correction.ts';
+import type { ItemState, StoredPut } from '../item-state.ts';
+import type { ItemOperation } from '../operation.ts';
+import { bytesOfSteps } from './history.ts';
+
+const HISTORY_MAX = { steps: 32_768, bytes: 32 << 20 };
+
+export function isHistoryFull({ history }: ItemState): boolean {
+  if (history === undefined) return false;
+  return history.steps.length >= HISTORY_MAX.steps || bytesOfSteps(history.steps) >= HISTORY_MAX.bytes;
+}
+
+export function compactionOf(visible: StoredPut): Correction {
+  return { ...rewriteOf(visible), program: { language: 'patch', instructions: [] }, isCompaction: true };
+}
+
+export function isCompaction(operation: ItemOperation): boolean {
+  return operation.kind === 'put' && operation.overwrite?.isCompaction === true;
+}
+
+/** Whether `put`, which is in the register of `state`, was a compaction. */
+export function wasCompaction({ history }: ItemState, put: StoredPut): boolean {
+  return history?.overwrites.some((one) => one.isCompaction && sameDot(one.dot, put.dot)) === true;
+}
+
+/**
+ * Whether the region `origin` must keep what it shows across another region's compaction, because that
+ * competes with the region's own full write. Between two compactions only the lower origin acts: if both did,
+ * their new compactions would compete in turn.
+ */
+export function outlivesCompaction(state: ItemState, compaction: ItemOperation, origin: Origin): boolean {
+  const own = (state.history?.register ?? state).siblings.find(({ dot }) => dot.origin === origin);
+  if (own === undefined || compaction.context.covers(own.dot)) return false;
+  return !wasCompaction(state, own) || origin < compaction.dot.origin;
+}

@@ -1,0 +1,97 @@
+/** A region writes an item again, unchanged, to bound its history or to keep a merge from losing it. */
+import { DatabaseError } from '../../errors/index.ts';
+import {
+  type Correction,
+  compactionOf,
+  isCompaction,
+  isHistoryFull,
+  losesLastVersion,
+  outlivesCompaction,
+  registerOf,
+  rewriteOf,
+  type StoredPut,
+} from '../../merge/index.ts';
+import type { UpdateProgram } from '../../resource/index.ts';
+import type { Entry } from '../codec/entry.ts';
+import { epkOf, type ItemKey } from '../codec/item-key.ts';
+import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
+import { correctionIntent } from './correction-intent.ts';
+import type { Transaction } from './transaction.ts';
+
+type Host = Pick<FlushablePartition, 'lookup' | 'shown' | 'unsettled' | 'begin'>;
+type Receiver = Host & Pick<PartitionWriter, 'commitPoint'>;
+
+/** Compacts the histories that this region has filled. After a refusal, the next update asks again. */
+export async function compactHistories(partition: Host): Promise<void> {
+  const keys = [...partition.unsettled.overgrown];
+  partition.unsettled.overgrown.clear();
+  const compactions = keys.flatMap((key) => {
+    const item = partition.lookup(key);
+    const visible = item && isHistoryFull(item.state) ? partition.shown(item) : undefined;
+    return visible === undefined ? [] : rewrite(partition, key, visible, compactionOf(visible));
+  });
+  await Promise.all(compactions);
+}
+
+/**
+ * Logs an update that changed nothing, if the item has steps: replay may then run it on another version.
+ * Without steps, the update counts as run before all concurrent ones, where it changes nothing.
+ */
+export function logIdleUpdate(transaction: Transaction, key: ItemKey, program: UpdateProgram): void {
+  const visible = transaction.get(key);
+  if (visible !== undefined && program.instructions.length > 0 && transaction.hasSteps(key))
+    transaction.write(key, correctionIntent(visible, { ...rewriteOf(visible), program }));
+}
+
+/** Whether `applyKeepingVersion` has to apply this entry of another region. */
+export function threatensVersion({ changes: [change, other] }: Entry): boolean {
+  if (change === undefined || other !== undefined) return false;
+  const { operation } = change;
+  return isCompaction(operation) || (operation.kind === 'settle' && operation.conflicts.length > 0);
+}
+
+/** Applies the entry by `apply`. In the same step, writes the item again if the entry would lose it. */
+export function applyKeepingVersion(
+  partition: Receiver,
+  { changes: [change] }: Entry,
+  apply: () => void,
+): void {
+  const item = change && partition.lookup(change.itemKey);
+  const before = partition.shown(item);
+  if (change === undefined || item === undefined || before === undefined) {
+    apply();
+    return;
+  }
+  const { itemKey: key, operation } = change;
+  const { origin } = partition.commitPoint().stamp;
+  const keep = (correction: Correction): void => {
+    const countLoss = () => partition.unsettled.discards.fullWrite++;
+    // A failed append reaches the partition's owner by `onBroken`.
+    rewrite(partition, key, before, correction).then((isWritten) => isWritten || countLoss(), countLoss);
+  };
+  if (losesLastVersion(registerOf(item.state), operation, origin)) keep(rewriteOf(before));
+  apply();
+  if (!isCompaction(operation) || !outlivesCompaction(item.state, operation, origin)) return;
+  const after = partition.shown(partition.lookup(key));
+  const compaction = compactionOf(before);
+  if (after?.incarnation === before.incarnation && rewriteOf(after).text !== compaction.text)
+    keep(compaction);
+}
+
+/** Applies the write before it returns. Resolves to false if this region may not write now. */
+async function rewrite(
+  partition: Host,
+  key: ItemKey,
+  visible: StoredPut,
+  correction: Correction,
+): Promise<boolean> {
+  try {
+    const transaction = partition.begin(epkOf(key));
+    transaction.write(key, correctionIntent(visible, correction));
+    await transaction.commit();
+    return true;
+  } catch (error) {
+    if (error instanceof DatabaseError) return false;
+    throw error;
+  }
+}
