@@ -23,13 +23,17 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       await server.faults.quiesce();
     }
 
-    test('NoSQL increments survive equal creates and a replace, and a losing write is counted', async () => {
+    test('NoSQL increments survive equal creates and a replace, and a losing write raises an alert', async () => {
       const clients = [0, 1].map((at) =>
         connect(SDKS[0].sdk, { endpoint: server.region(at).endpoint, isPinned: true }),
       );
       const { id, database } = await makeContainer(await makeDatabase(clients[0]), { throughput: 10_000 });
       const containers = clients.map((client) => client.database(database.id).container(id));
       const [west, east] = containers.map((container) => container.item('meter', 'p'));
+      const conditions = [{ metric: 'DiscardedWrites', operator: 'GreaterThan', threshold: 0 }];
+      const manage = async (path, init?) => (await fetch(`${server.management}${path}`, init)).json();
+      const rule = await manage('/alerts/losers', { method: 'PUT', body: JSON.stringify({ conditions }) });
+      expect(rule).toMatchObject({ state: 'ok' });
       await duringCut(async () => {
         for (const container of containers)
           await container.items.create({ id: 'meter', pk: 'p', n: 0, plan: 'free' });
@@ -46,6 +50,9 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
         expect((await item.read()).resource).toMatchObject({ n: 300, plan: 'paid' });
       const counted = new RegExp(`^orrery_discarded_writes_total.*container="${id}".*cause="fullWrite"`, 'm');
       await expect.poll(async () => (await fetch(`${server.management}/metrics`)).text()).toMatch(counted);
+      await expect
+        .poll(async () => (await manage('/alerts')).rules, { timeout: 40_000, interval: 500 })
+        .toMatchObject([{ state: 'firing' }]);
     });
 
     test('MongoDB operators on decimals, longs, doubles and arrays all count', async () => {
