@@ -394,6 +394,16 @@ describe('pages', () => {
     expect(broken).toEqual([]);
   });
 
+  test('each guarantee names a test that exists', () => {
+    const rows = readFileSync(join(ROOT, 'docs/guarantees.md'), 'utf8').match(/^\| (?!Event).*/gm) ?? [];
+    const untested = rows.filter((row) => {
+      const [, title = '', path] = /\| \[([^\]]+)\]\(\.\.\/(\S+)\) \|$/.exec(row) ?? [];
+      return path === undefined || !readFileSync(join(ROOT, path), 'utf8').includes(title);
+    });
+    expect(rows.length).toBeGreaterThan(30);
+    expect(untested).toEqual([]);
+  });
+
   test('docs/decisions/README.md lists every decision', async () => {
     const titles = pages.flatMap(({ path, text }) => {
       const [, name, number] = /^docs\/decisions\/((\d{3})-[a-z0-9-]+\.md)$/.exec(path) ?? [];

@@ -199,6 +199,11 @@ describe('writes that lose to later ones', () => {
   });
   afterAll(stopServer);
 
+  test('are counted by container and cause', async () => {
+    await visit('mongo');
+    await see('sample_mongo / planets: 3 writes lost to a concurrent create or replace');
+  });
+
   test.each(apis)('%s versions are shown, kept, restored and merged with their types', resolveAll);
 
   test('an edge is restored, but not over a winner that has changed', async () => {
