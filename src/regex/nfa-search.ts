@@ -7,6 +7,7 @@ import type { Steps } from '../base/index.ts';
 import { widthOf } from './character-class.ts';
 import { ASCII_SIZE, type DfaState, LazyDfa } from './lazy-dfa.ts';
 import { Nfa, NO_CHARACTER, type Thread } from './nfa.ts';
+import { sourceOf } from './outlines.ts';
 import { placeSteps } from './substring-search.ts';
 
 /** Steps of the NFA, or characters that the DFA reads, between two yields. */
@@ -37,7 +38,7 @@ export class NfaSearch {
 
   /** `groups`: the last one that will be asked for. */
   constructor(regex: RE2JS, text: string, groups = 0) {
-    this.#dfa = automata.get(regex) ?? new LazyDfa(new Nfa(regex));
+    this.#dfa = automata.get(regex) ?? new LazyDfa(new Nfa(sourceOf(regex)));
     automata.set(regex, this.#dfa);
     this.#nfa = this.#dfa.nfa;
     this.#text = text;

@@ -2,10 +2,17 @@
  * A pattern as a nondeterministic automaton that reads one character at a time (Thompson's construction, with
  * Pike's threads). It prefers the same matches as RE2, so the length of a text does not change an answer.
  */
-import type { RE2JS } from 're2js';
 import { cachedClass } from './character-class.ts';
-import { re2 } from './re2.ts';
-import { type Anchor, parseRe2, type Re2Node, type Repetition } from './re2-syntax.ts';
+import { type CharacterTest, testsOf } from './large-classes.ts';
+import {
+  type Anchor,
+  nameOf,
+  parseRe2,
+  type Re2Class,
+  type Re2Node,
+  type Re2Source,
+  type Repetition,
+} from './re2-syntax.ts';
 
 /** Stands for the character before the start of a text, and for that behind its end. */
 export const NO_CHARACTER = -1;
@@ -70,9 +77,9 @@ export class Nfa {
   #size = 0;
   #visit = 0;
 
-  constructor(regex: RE2JS) {
-    const { root, lookbehinds } = parseRe2(regex);
-    const anything: Re2Node = { kind: 'character', source: '(?s:.)' };
+  constructor(pattern: Re2Source) {
+    const { root, lookbehinds } = parseRe2(pattern);
+    const anything: Re2Node = { kind: 'character', classes: [{ source: '.', flags: 's' }] };
     this.initial = lookbehinds.map((part) => {
       const end = this.#add('end');
       this.#lookbehindEnds.push(end);
@@ -174,7 +181,7 @@ export class Nfa {
     switch (node.kind) {
       case 'character': {
         const only = node.literal?.codePointAt(0);
-        const test = only === undefined ? this.#classOf(node.source) : (code: number) => code === only;
+        const test = only === undefined ? this.#classOf(node.classes) : (code: number) => code === only;
         return this.#add('character', { test, next });
       }
       case 'anchor':
@@ -220,14 +227,15 @@ export class Nfa {
   }
 
   /** The library decides which characters a class has. It compiles the class when a thread first needs it. */
-  #classOf(source: string): (code: number) => boolean {
-    let regex: RE2JS | undefined;
+  #classOf(classes: readonly Re2Class[]): (code: number) => boolean {
+    const source = nameOf(classes);
+    let tests: CharacterTest[] | undefined;
     const test =
       this.#classes.get(source) ??
       cachedClass((character) => {
-        this.steps += regex === undefined ? STEPS_OF_COMPILING : STEPS_OF_TESTING;
-        regex ??= re2().RE2JS.compile(source);
-        return regex.testExact(character);
+        this.steps += tests === undefined ? STEPS_OF_COMPILING : STEPS_OF_TESTING;
+        tests ??= testsOf(classes);
+        return tests.some((has) => has(character));
       });
     this.#classes.set(source, test);
     return test;

@@ -2,7 +2,6 @@ import fc from 'fast-check';
 import { RE2JS, RE2JSException } from 're2js';
 import { expect, test } from 'vitest';
 import { estimatedSize, workOfClasses } from './pattern-size.ts';
-import { compileRegex } from './regex.ts';
 
 const atom = fc.constantFrom(
   'a',
@@ -57,14 +56,6 @@ test('what repeats hundreds of thousands of times is told at once', () => {
   expect(estimatedSize('.{1000}'.repeat(500))).toBe(500_000);
   expect(estimatedSize('((a{10}){10}){10}')).toBeGreaterThan(1_000);
   expect(estimatedSize('a{2,}b')).toBe(4);
-});
-
-test.each([
-  ['[B-\u{1e900}]'.repeat(500), 'i'],
-  [`(?i)(?=a)[${'\\x42-\\x{ffff}'.repeat(100)}]`, ''],
-  [`[${'\\pL'.repeat(1_300)}]`, ''],
-])('classes that take seconds to compile are refused at once: %#', (source, modifiers) => {
-  expect(() => compileRegex(source, modifiers, true)).toThrow('too many large character classes');
 });
 
 test('ranges cost only in brackets, and only when case is ignored', () => {

@@ -43,7 +43,7 @@ export function estimatedSize(source: string): number {
 }
 
 /** Behind the character, the class or the escape that begins at `at`. */
-function endOfAtom(source: string, at: number): number {
+export function endOfAtom(source: string, at: number): number {
   if (source.charAt(at) === '\\') return endOfEscape(source, at);
   if (source.charAt(at) !== '[') return at + 1;
   let end = source.charAt(at + 1) === '^' ? at + 2 : at + 1;
@@ -58,6 +58,7 @@ function endOfAtom(source: string, at: number): number {
 
 function endOfEscape(source: string, at: number): number {
   const hasBraces = 'pPx'.includes(source.charAt(at + 1)) && source.charAt(at + 2) === '{';
+  if (!hasBraces && /[pP]/.test(source.charAt(at + 1))) return at + 3;
   const close = hasBraces ? source.indexOf('}', at) : -1;
   return close < 0 ? at + 2 : close + 1;
 }

@@ -3,8 +3,8 @@
  * give nothing back. What has to be known of single characters is asked of the library that searches for all
  * other patterns, so that `\w` or `[[:alpha:]]` mean the same in both.
  */
-import type { RE2JS } from 're2js';
 import { cachedClass } from './character-class.ts';
+import { testsOf } from './large-classes.ts';
 import { translatePattern } from './pcre-pattern.ts';
 import { re2 } from './re2.ts';
 
@@ -267,14 +267,13 @@ function lineEnd(): PatternNode {
 function classOf(source: string, ignoresCase: boolean, hasLineFeeds: boolean): (code: number) => boolean {
   const translated = translatePattern(source, { isExtended: false, isMultiline: false, isTest: true });
   if (translated === undefined) throw new InvalidPattern(`'${source}' is no character`);
-  let regex: RE2JS;
   try {
-    const { CASE_INSENSITIVE, DOTALL } = re2().RE2JS;
-    const flags = (ignoresCase ? CASE_INSENSITIVE : 0) | (hasLineFeeds ? DOTALL : 0);
-    regex = re2().RE2JS.compile(translated, flags);
+    const tests = testsOf([
+      { source: translated, flags: `${ignoresCase ? 'i' : ''}${hasLineFeeds ? 's' : ''}` },
+    ]);
+    return cachedClass((character) => tests.some((has) => has(character)));
   } catch (error) {
     if (error instanceof re2().RE2JSException) throw new InvalidPattern(error.message);
     throw error;
   }
-  return cachedClass((character) => regex.test(character));
 }

@@ -2,21 +2,32 @@
  * Reads the structure of a pattern in RE2's syntax. The library has accepted the pattern, so nothing is
  * checked here, and whatever stands for one character stays text for the library to interpret.
  */
-import type { RE2JS } from 're2js';
 import { assert } from '../base/index.ts';
-import { re2 } from './re2.ts';
 
 /** The start and end of the text and of a line, a word boundary, and its opposite. */
 export type Anchor = '\\A' | '\\z' | '^' | '$' | '\\b' | '\\B';
 
 export type Re2Node =
-  /** `source` is a pattern with its own flags. `literal` is set if it matches that character only. */
-  | { readonly kind: 'character'; readonly source: string; readonly literal?: string }
+  /** Any of `classes`. `literal` is set if it matches that character only. */
+  | { readonly kind: 'character'; readonly classes: readonly Re2Class[]; readonly literal?: string }
   | { readonly kind: 'anchor'; readonly anchor: Anchor }
   | { readonly kind: 'sequence' | 'choice'; readonly parts: readonly Re2Node[] }
   | { readonly kind: 'group'; readonly part: Re2Node; readonly number: number }
   | { readonly kind: 'lookbehind'; readonly index: number; readonly isNot: boolean }
   | Repetition;
+
+/** What stands for one character, and which of the flags `i` and `s` apply to it. */
+export interface Re2Class {
+  readonly source: string;
+  readonly flags: string;
+}
+
+/** A pattern that the library has accepted, and its flags of `ims`. */
+export interface Re2Source {
+  readonly source: string;
+  readonly flags: string;
+  readonly groupCount: number;
+}
 
 export interface Repetition {
   readonly kind: 'repetition';
@@ -33,9 +44,10 @@ export interface Re2Tree {
 }
 
 const ESCAPE = String.raw`\\(?:[xpP]\{[^}]*\}|x..|[0-7]{1,3}|[pP]?.)`;
-const MEMBER = String.raw`(?:${ESCAPE}|[^\]\\])`;
-const NAMED_CLASS = String.raw`\[:\^?[a-z]+:\]|\\[dDsSwW]|\\[pP](?:\{[^}]*\}|.)`;
-const BRACKETS = String.raw`\[\^?(?:\](?:-${MEMBER})?)?(?:${NAMED_CLASS}|${MEMBER}(?:-${MEMBER})?)*\]`;
+export const CLASS_MEMBER = String.raw`(?:${ESCAPE}|[^\]\\])`;
+export const NAMED_CLASS = String.raw`\[:\^?[a-z]+:\]|\\[dDsSwW]|\\[pP](?:\{[^}]*\}|.)`;
+const RANGE_END = `(?:-${CLASS_MEMBER})?`;
+const BRACKETS = String.raw`\[\^?(?:\]${RANGE_END})?(?:${NAMED_CLASS}|${CLASS_MEMBER}${RANGE_END})*\]`;
 const NUMBER = String.raw`0|[1-9]\d*`;
 const TOKEN = new RegExp(
   [
@@ -60,12 +72,10 @@ interface Frame {
   flags: string;
 }
 
-export function parseRe2(regex: RE2JS): Re2Tree {
-  const { CASE_INSENSITIVE: i, MULTILINE: m, DOTALL: s } = re2().RE2JS;
-  const given = Object.entries({ i, m, s }).filter(([, bit]) => (regex.flags() & bit) !== 0);
+export function parseRe2(pattern: Re2Source): Re2Tree {
   const lookbehinds: Re2Node[] = [];
   const outer: Frame[] = [];
-  let frame: Frame = { options: [[]], wrap: (part) => part, flags: given.map(([flag]) => flag).join('') };
+  let frame: Frame = { options: [[]], wrap: (part) => part, flags: pattern.flags };
   let groupCount = 0;
   const wrapperOf = ({ flags, look }: Token): Frame['wrap'] => {
     if (flags !== undefined) return (part) => part;
@@ -74,7 +84,7 @@ export function parseRe2(regex: RE2JS): Re2Tree {
     const number = ++groupCount;
     return (part) => ({ kind: 'group', part, number });
   };
-  for (const { 0: text, groups: token = {} } of regex.pattern().matchAll(TOKEN)) {
+  for (const { 0: text, groups: token = {} } of pattern.source.matchAll(TOKEN)) {
     if (token.flagsEnd === ')') frame.flags = changed(frame.flags, token.flags);
     else if (token.open !== undefined) {
       outer.push(frame);
@@ -86,7 +96,7 @@ export function parseRe2(regex: RE2JS): Re2Tree {
     } else if (text === '|') frame.options.push([]);
     else append(frame.options.at(-1) as Re2Node[], text, token, frame.flags);
   }
-  assert(outer.length === 0 && groupCount === regex.groupCount(), 'the library reads the same groups');
+  assert(outer.length === 0 && groupCount === pattern.groupCount, 'the library reads the same groups');
   return { root: choiceOf(frame.options), lookbehinds };
 }
 
@@ -99,7 +109,7 @@ function append(parts: Re2Node[], text: string, token: Token, flags: string): vo
   const { count, min, max = min, anchor } = token;
   const character = (source: string): Re2Node => ({
     kind: 'character',
-    source: `(?${flags.replace(/[mU]/g, '')}:${source})`,
+    classes: [{ source, flags: flags.replace(/[mU]/g, '') }],
   });
   if (count !== undefined) {
     parts.push({
@@ -117,7 +127,9 @@ function append(parts: Re2Node[], text: string, token: Token, flags: string): vo
     for (const literal of token.quoted ?? token.escaped ?? text) {
       const source = `\\x{${literal.codePointAt(0)?.toString(16)}}`;
       const mayFold = flags.includes('i') && !/[ -@]/.test(literal);
-      parts.push(mayFold ? character(source) : { kind: 'character', source, literal });
+      parts.push(
+        mayFold ? character(source) : { kind: 'character', classes: [{ source, flags: '' }], literal },
+      );
     }
   }
 }
@@ -146,7 +158,7 @@ function choiceOf(options: readonly (readonly Re2Node[])[]): Re2Node {
   for (const part of runs.map(factored)) {
     const last = parts.at(-1);
     if (last?.kind !== 'character' || part.kind !== 'character') parts.push(part);
-    else parts[parts.length - 1] = { kind: 'character', source: `${last.source}|${part.source}` };
+    else parts[parts.length - 1] = { kind: 'character', classes: [...last.classes, ...part.classes] };
   }
   return joined('choice', parts);
 }
@@ -160,5 +172,12 @@ function factored(run: readonly (readonly Re2Node[])[]): Re2Node {
 }
 
 function isSameCharacter(one: Re2Node | undefined, other: Re2Node | undefined): boolean {
-  return one?.kind === 'character' && other?.kind === 'character' && one.source === other.source;
+  return (
+    one?.kind === 'character' && other?.kind === 'character' && nameOf(one.classes) === nameOf(other.classes)
+  );
+}
+
+/** A text that only the same classes have. */
+export function nameOf(classes: readonly Re2Class[]): string {
+  return classes.map(({ source, flags }) => `(?${flags}:${source})`).join('|');
 }

@@ -3,6 +3,7 @@
 import type { RE2JS } from 're2js';
 import { BacktrackingMatcher } from './backtracking-matcher.ts';
 import { NfaSearch } from './nfa-search.ts';
+import { compileOutline, isOutline } from './outlines.ts';
 import { estimatedSize, workOfClasses } from './pattern-size.ts';
 import { InvalidPattern, UnknownConstruct } from './pattern-tree.ts';
 import { refusePattern, translatePattern } from './pcre-pattern.ts';
@@ -24,8 +25,8 @@ const SIZE_MARGIN = 4;
  * A query has to end some time.
  */
 const STEPS_MAX = 20_000_000;
-/** Compiling does not yield, and this much takes about 0.4 s. See `workOfClasses`. */
-const CLASS_WORK_MAX = 2_000_000;
+/** The library compiles a pattern with this much work in about 10 ms. See `workOfClasses`. */
+const CLASS_WORK_MAX = 50_000;
 
 /** The names of RE2's flags. The translation of the pattern applies `x`. */
 const MODIFIERS: Readonly<Record<string, 'MULTILINE' | 'DOTALL' | 'CASE_INSENSITIVE' | undefined>> = {
@@ -55,8 +56,6 @@ export function compileRegex(
     const name = MODIFIERS[modifier];
     if (name !== undefined) flags |= re2().RE2JS[name];
   }
-  if (workOfClasses(pattern, modifiers) > CLASS_WORK_MAX)
-    throw refusePattern(pattern, 'it has too many large character classes');
   const translated = translatePattern(pattern, {
     isExtended: modifiers.includes('x'),
     isMultiline: modifiers.includes('m'),
@@ -67,15 +66,20 @@ export function compileRegex(
   // Those that would be far too large are not even made.
   if (estimatedSize(translated) > SIZE_MARGIN * limits.programSize)
     throw refusePattern(pattern, 'it repeats too much');
-  const regex = compileTranslated(pattern, translated, flags);
+  const regex = compileTranslated(pattern, translated, flags, workOfClasses(translated, modifiers));
   if (regex !== undefined && regex.programSize() > limits.programSize)
     throw refusePattern(pattern, 'it is too large');
   return regex;
 }
 
-function compileTranslated(pattern: string, source: string, flags: number): RE2JS | undefined {
+function compileTranslated(
+  pattern: string,
+  source: string,
+  flags: number,
+  classWork: number,
+): RE2JS | undefined {
   try {
-    return re2().RE2JS.compile(source, flags);
+    return classWork > CLASS_WORK_MAX ? compileOutline(source, flags) : re2().RE2JS.compile(source, flags);
   } catch (error) {
     if (!(error instanceof re2().RE2JSException)) throw error;
     if (/repeat|too large|too deep|nest/.test(error.message))
@@ -125,7 +129,7 @@ export function effortOf(regex: RE2JS, text: string, group: number): number {
 
 /** Whether the library can search for it at one go. */
 export function isShort(regex: Regex, text: string, group = 0): regex is RE2JS {
-  return isAutomaton(regex) && effortOf(regex, text, group) <= UNINTERRUPTED_EFFORT_MAX;
+  return isAutomaton(regex) && !isOutline(regex) && effortOf(regex, text, group) <= UNINTERRUPTED_EFFORT_MAX;
 }
 
 /** Instructions times characters times matches; the library takes some milliseconds for them at the worst. */
