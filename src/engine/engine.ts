@@ -234,8 +234,9 @@ export interface ChangeRequest extends FeedScope {
   /**
    * `number`: the client parses the etag as a 64-bit integer (decision 112). `checked`: the client does not
    * name the container's rid, so an LSN must tell the container from a later one of the same name.
+   * `bounding`: the client names a merged range without bounds, so the etag must tell which part it reads.
    */
-  readonly etagForm?: 'number' | 'checked' | undefined;
+  readonly etagForm?: 'number' | 'checked' | 'bounding' | undefined;
   /** Long polling: how long to wait for a change if there is none. Ends before the request's deadline. */
   readonly waitMs?: number;
   /** Set by a shard that reads one partition for its own page. With no room, it asks for the etag alone. */
@@ -328,6 +329,8 @@ export interface Resources {
   /** Puts off the deletion of such a collection. A read region may ask too. */
   keepDropped(containerRid: string): Promise<void>;
   listPartitionKeyRanges(path: ContainerPath): JsonObject[];
+  /** The account's cluster version. A token that needs a higher one could reach a node that refuses it. */
+  clusterVersion(): number;
   listOffers(): JsonObject[];
   readOffer(rid: string): JsonObject;
   replaceOffer(rid: string, body: JsonObject, ifMatch?: string): Promise<JsonObject>;

@@ -152,7 +152,6 @@ func changes() {
 	for _, feedRange := range must(container.ReadFeedRanges(ctx, nil)) {
 		readers = append(readers, &azcosmos.ChangeFeedOptions{FeedRange: &feedRange, MaxItemCount: 3})
 	}
-	// After a merge the client sends no bounds, so each reader also gets all changes of the other's keys.
 	read := func() (numbers []int) {
 		for _, reader := range readers {
 			for count := 1; count > 0; {
@@ -162,7 +161,7 @@ func changes() {
 			}
 		}
 		slices.Sort(numbers)
-		return slices.Compact(numbers)
+		return numbers
 	}
 	write(span(0, 10))
 	check(read(), span(0, 10))
@@ -171,11 +170,7 @@ func changes() {
 		write(span(first, first+10))
 		ask(change + " " + path)
 		write(span(first+10, first+20))
-		numbers := read()
-		if change == "merge" {
-			numbers = slices.DeleteFunc(numbers, func(n int) bool { return n < first })
-		}
-		check(numbers, span(first, first+20))
+		check(read(), span(first, first+20))
 	}
 }
 

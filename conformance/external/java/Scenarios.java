@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.stream.IntStream;
 import reactor.core.publisher.Flux;
 
@@ -46,6 +47,7 @@ public class Scenarios {
                 case "trust" -> trust();
                 case "search" -> search();
                 case "paging" -> paging();
+                case "session" -> session();
                 case "changes" -> changes();
                 case "processors" -> processors();
                 case "outage" -> outage();
@@ -118,7 +120,9 @@ public class Scenarios {
 
     static void search() {
         write(container, 0, 20);
-        Suite.check(rows("SELECT TOP 0 * FROM c", Item.class), List.of());
+        for (var none : List.of("TOP 0 * FROM c", "TOP 0 * FROM c ORDER BY c.n", "* FROM c OFFSET 0 LIMIT 0"))
+            Suite.check(rows("SELECT " + none, Item.class), List.of());
+        Suite.check(rows("SELECT VALUE c.n FROM c GROUP BY c.n ORDER BY c.n", Integer.class), numbers(0, 20));
         var groups = "SELECT VALUE COUNT(1) FROM (SELECT c.pk FROM c GROUP BY c.pk) x";
         Suite.check(rows(groups, Integer.class), List.of(20));
         var keys = numbers(0, 5).stream().map(Item::of).map(item -> new CosmosItemIdentity(item.key(), item.id));
@@ -154,6 +158,27 @@ public class Scenarios {
         // A session that began before the merges reads its writes without a wait.
         var item = Item.of(7);
         Suite.check(container.readItem(item.id, item.key(), Item.class).block(Duration.ofSeconds(5)).getItem(), item);
+    }
+
+    /** The second region lags, and must wait for the writes of a token, also of one from before a change of ranges. */
+    static void session() {
+        var remote = through(SECOND);
+        var keys = numbers(0, 8).stream().map(Item::of).toList();
+        var version = new int[] {0};
+        Function<Item, String> overwrite = key -> container.upsertItem(new Item(key.id, key.pk, version[0])).block().getSessionToken();
+        Consumer<List<String>> checkRemote = tokens -> Flux.range(0, keys.size()).flatMap(n -> {
+            var options = new CosmosItemRequestOptions().setSessionToken(tokens.get(n));
+            return remote.readItem(keys.get(n).id, keys.get(n).key(), options, Item.class);
+        }).doOnNext(read -> Suite.check(read.getItem().n, version[0])).blockLast();
+        Suite.ask("quiesce");
+        for (var change : RANGE_CHANGES) {
+            version[0]++;
+            var before = keys.stream().map(overwrite).toList();
+            Suite.ask(change + " " + path);
+            checkRemote.accept(before);
+            version[0]++;
+            checkRemote.accept(keys.stream().map(overwrite).toList());
+        }
     }
 
     /** Reads to the end, and returns the continuation. */
@@ -232,7 +257,7 @@ public class Scenarios {
         var remote = through(SECOND);
         checkProcessors(List.of("latest", "all", "plain"), remote, 100);
         Suite.ask("merge " + path);
-        checkProcessors(List.of("latest", "plain"), remote, 200);
+        checkProcessors(List.of("latest", "all", "plain"), remote, 200);
     }
 
     /** Each processor delivers the writes of two regions; once it has stopped, it lags by the later ones. */

@@ -17,6 +17,7 @@ const MULTI_WRITE = ['concurrency', 'search', 'paging', 'changes', 'processors',
 const DEPLOYMENTS = {
   default: { options: {}, scenarios: ['first', 'table', 'trust', ...MULTI_WRITE] },
   single: { options: { write: 'single' }, scenarios: ['failover'] },
+  distant: { options: { latency: 100 }, scenarios: ['session'] },
   workers: { options: { workers: 2 }, scenarios: MULTI_WRITE },
   'single-workers': { options: { write: 'single', workers: 2 }, scenarios: ['failover'] },
   cluster: { clusterFlags: [], scenarios: MULTI_WRITE },

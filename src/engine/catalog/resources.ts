@@ -6,6 +6,7 @@ import {
   type Command,
   type CommandResult,
   type ContainerRecord,
+  clusterVersionOf,
   type DatabaseRecord,
   type Directory,
   demandWriteRole,
@@ -225,6 +226,10 @@ class AccountResources implements Resources {
 
   keepDropped(containerRid: string): Promise<void> {
     return this.#directory.execute({ kind: 'keepDropped', containerRid, timeMs: this.#runtime.nowMs() });
+  }
+
+  clusterVersion(): number {
+    return clusterVersionOf(this.#state);
   }
 
   listPartitionKeyRanges(path: ContainerPath): JsonObject[] {

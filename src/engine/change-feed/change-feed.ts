@@ -2,7 +2,7 @@
  * The change feed: readers come again and again, each time with the place at which their last answer ended,
  * in whichever region they like. What they are promised: decision 110.
  */
-import { type Directory, isInShard, type PartitionRecord } from '../../account/index.ts';
+import { type Directory, isInShard, type PartitionRecord, rangeById } from '../../account/index.ts';
 import { assert, murmur3x86Hash32 } from '../../base/index.ts';
 import { hybridTime, type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -32,6 +32,7 @@ import {
   advanced,
   type ChangePosition,
   placeFinder,
+  placeTest,
   positionAfter,
   regained,
   seenOf,
@@ -135,7 +136,7 @@ export class ChangeFeed {
         `The changes of more than ${RANGES_MAX} ranges are read by range.`,
       );
     const token = await this.#decode(handle, records, request);
-    const steps = await this.#steps(handle, records, request, token);
+    const steps = await this.#steps(handle, partOfReader(handle, records, request, token), request, token);
     const page = this.#begin(request, intersectRanges(confine, asked) ?? NO_KEYS);
     const read: (Step | RemoteStep)[] = [];
     for (const step of steps) {
@@ -415,6 +416,20 @@ export class ChangeFeed {
     const sessionToken = heads.map((head) => head.sessionToken).join(',');
     return { ...last, charge, chargedElsewhere: Math.min(paid, charge), sessionToken };
   }
+}
+
+/** The partitions that the reader follows; see `etagForm`. */
+function partOfReader(
+  { record }: ContainerHandle,
+  records: readonly PartitionRecord[],
+  { etagForm, rangeId }: ChangeRequest,
+  token: ChangeToken | undefined,
+): readonly PartitionRecord[] {
+  if (etagForm !== 'bounding' || token === undefined || rangeId === undefined) return records;
+  const hasPlace = placeTest(token.places);
+  // The request's partition key may lie in another reader's part, and then this one gets no rows.
+  const part = [records, rangeById(record, rangeId).partitions].find((some) => some.some(hasPlace));
+  return part?.filter(hasPlace) ?? records;
 }
 
 function seenCount(steps: readonly Pick<Step, 'place'>[]): number {

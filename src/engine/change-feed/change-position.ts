@@ -101,17 +101,22 @@ export function placeFinder(places: readonly ChangePosition[]): (record: Partiti
 
 /**
  * Adds a position at the beginning for each partition that was merged into a range which the ETag covers in
- * part. The Go client resumes a whole merged range with the ETag of one former range.
+ * part.
  */
 export function withMergedParts(
   places: readonly ChangePosition[],
   records: readonly PartitionRecord[],
 ): readonly ChangePosition[] {
-  const ids = new Set(places.map(({ rangeId }) => rangeId));
-  const hasPlace = ({ id, parents }: PartitionRecord) => ids.has(id) || parents.some((one) => ids.has(one));
+  const hasPlace = placeTest(places);
   const begun = new Set(records.filter(hasPlace).map(rangeIdOf));
   const added = records.filter((record) => !hasPlace(record) && begun.has(rangeIdOf(record)));
   return [...places, ...added.map(({ id }) => positionAfter(new VersionVector(), { rangeId: id }))];
+}
+
+/** Tells whether an ETag has a place for a partition, or for one that it came from. */
+export function placeTest(places: readonly ChangePosition[]): (record: PartitionRecord) => boolean {
+  const ids = new Set(places.map(({ rangeId }) => rangeId));
+  return ({ id, parents }) => ids.has(id) || parents.some((one) => ids.has(one));
 }
 
 /** See `ChangeResult.seen`. */

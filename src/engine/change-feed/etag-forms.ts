@@ -21,7 +21,7 @@ import {
   parseLsnEtag,
   positionsAtLsn,
 } from './lsn-etag.ts';
-import { isSum, parseNumericEtag } from './numeric-etag.ts';
+import { isSum, longEtagIn, parseNumericEtag, withLongEtag } from './numeric-etag.ts';
 import {
   type NumericFeed,
   NumericPositions,
@@ -52,11 +52,16 @@ export class EtagForms {
   /** `steps`: in the order in which the next page is to read them. */
   format(handle: ContainerHandle, request: ChangeRequest, steps: readonly Reached[], end: PageEnd): string {
     const { runtime, seal } = this.#options;
-    const short = request.roomBytes === undefined ? this.#short(handle, request, steps, end) : undefined;
+    const form = formOf(this.#options.directory.state, request);
+    const mayBeShort = request.roomBytes === undefined && form !== 'bounding';
+    const short = mayBeShort ? this.#short(handle, request, steps, end) : undefined;
     if (short !== undefined) return short;
     const token = { madeMs: runtime.nowMs(), places: steps.map(({ place }) => place) };
     const encode = request.rangeIds ? encodeWideToken : encodeChangeToken;
-    return encode(seal, { container: handle.record.rid, mode: request.mode }, token);
+    const long = encode(seal, { container: handle.record.rid, mode: request.mode }, token);
+    if (!mayBeShort || form !== 'number' || request.mode !== 'all' || steps.length === 1) return long;
+    const count = token.places.reduce((sum, { seen }) => sum + seen.total(), 0);
+    return withLongEtag(count, long) ?? long;
   }
 
   #short(handle: ContainerHandle, request: ChangeRequest, steps: readonly Reached[], end: PageEnd) {
@@ -87,8 +92,8 @@ export class EtagForms {
       return { ...(await this.#numeric.resume(feed, numeric)), madeMs: await this.#age(feed, numeric.count) };
     }
     const lsn = parseLsnEtag(etag);
-    if (lsn === undefined)
-      return decodeChangeToken(seal, { container: handle.record.rid, mode }, etag, request.isWide);
+    const identity = { container: handle.record.rid, mode };
+    if (lsn === undefined) return decodeChangeToken(seal, identity, longEtagIn(etag) ?? etag, request.isWide);
     checkSameContainer(etag, generationOf(handle.record));
     return { places: await this.#atLsn(feed, request, lsn), madeMs: await this.#age(feed, lsn) };
   }

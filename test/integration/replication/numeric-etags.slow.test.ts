@@ -17,7 +17,7 @@ async function open(options = {}) {
 }
 
 const container = () => Object.values(deployment.directory.state.containers)[0];
-const numberOf = (etag) => BigInt(etag.slice(1, -1).replace('+', ''));
+const numberOf = (etag) => BigInt(etag.replaceAll('"', '').replace('+', ''));
 const sessionLsnOf = ({ sessionToken }) => BigInt(sessionToken.split(',')[0].split('#')[1]);
 
 async function change(kind, rangeId) {
@@ -113,6 +113,35 @@ test('a merged range has a lag and an end, as a whole and in its former parts', 
   expect((await drain('A', etag, whole)).items).toHaveLength(10);
   expect(await readCurrent('A', whole)).toHaveLength(30);
   expect([...(await readCurrent('A', halves[0])), ...(await readCurrent('A', halves[1]))]).toHaveLength(30);
+});
+
+test('in mode all, a whole merged range has a lag, and its ETag is exact in every region', async () => {
+  await open();
+  await change('beginSplit', '0');
+  await change('beginMerge', '1');
+  const whole = { rangeId: '3', mode: 'all' };
+  const { etag: first } = await page('A', 'now', whole);
+  await writeAll(['A', 'B'], 'new', 10);
+  expect(await lagOf('A', first, whole)).toBe(10);
+  const { etag } = await page('A', first, { ...whole, itemCountMax: 3 });
+  expect(await lagOf('B', etag, whole)).toBe(7);
+  expect((await drain('B', etag, whole)).items).toHaveLength(7);
+});
+
+test('a reader that names a merged range without bounds, as Go does, keeps to its former range', async () => {
+  await open({ multipleWriteRegions: false });
+  await change('beginSplit', '0');
+  await writeAll(['A'], 'old', 10);
+  const read = (start, rangeId, more) => drain('A', start, { rangeId, etagForm: 'bounding', ...more });
+  const etags = [(await read('beginning', '1')).etag, (await read('beginning', '2')).etag];
+  await change('beginMerge', '1');
+  await writeAll(['A'], 'new', 10);
+  const idsOf = async (more) => {
+    const parts = [await read(etags[0], '3', more), await read(etags[1], '3', more)];
+    return parts.flatMap(({ items }) => items.map(({ id }) => id)).sort();
+  };
+  expect(await idsOf({ itemCountMax: 2 })).toEqual(Array.from({ length: 10 }, (_, n) => `new${n}`));
+  expect(await idsOf({ partitionKey: ['new3'] })).toEqual(['new3']);
 });
 
 test('after a forced failover the ETag is still a number', async () => {

@@ -12,7 +12,7 @@ const MODES: ReadonlyMap<string, ChangeRequest['mode']> = new Map([
 ]);
 
 /** These keep a reader's position when its container is deleted and created again. */
-const CHECKED_CLIENTS = ['javascript', 'python', 'go', 'rust'] as const;
+const CHECKED_CLIENTS = ['javascript', 'python', 'rust'] as const;
 
 /** `GET …/docs` with the header `A-IM`: what has changed, instead of what is there. */
 export async function handleChangeFeed(exchange: Exchange): Promise<Awaited<Reply>> {
@@ -43,6 +43,7 @@ function isWrapped(request: HttpRequest): boolean {
 
 function etagFormOf(request: HttpRequest): ChangeRequest['etagForm'] {
   if (isFrom(request, 'java')) return 'number';
+  if (isFrom(request, 'go')) return 'bounding';
   return CHECKED_CLIENTS.some((client) => isFrom(request, client)) ? 'checked' : undefined;
 }
 
