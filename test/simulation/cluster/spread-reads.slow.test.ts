@@ -153,6 +153,20 @@ test('queries over three shards outlast the operation timeout', () =>
     await cluster.until(() => counts.openSources === 0);
   }));
 
+test('a sum of long integers over three shards is exact', () =>
+  play('Session', 3, async (_, { items }) => {
+    for (let id = 0; id < 40; id++) {
+      const body = Buffer.from(`{"id":"${id}","pk":"${id}","n":${2n ** 53n + BigInt(2 * id + 1)}}`);
+      await items.upsert({ path, partitionKey: [`${id}`], body });
+    }
+    const spec = { query: 'SELECT VALUE SUM(c.n) FROM c WHERE c.id != "0"', parameters: [] };
+    // With a plan's metrics the first shard reads all items; without, each shard sums its own.
+    for (const metrics of [undefined, 'plan']) {
+      const { rows } = await items.query({ path, spec, mergesRanges: true, metrics });
+      expect(rows.map(String)).toEqual([`${39n * 2n ** 53n + 1_599n}`]);
+    }
+  }));
+
 test('three shards return the same pages as one', async () => {
   const expected = await readEverything(1);
   expect([expected.latest.flat().length, expected.all.flat().length]).toEqual([60, 20]);
