@@ -119,31 +119,80 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     expect(outcomes).toEqual(new Set(['answered', 'refused']));
   });
 
-  test.each(['', 'ORDER BY c.g'])(
-    'get the rest from a token of query control after a merge, or are refused %s',
-    async (order) => {
-      const made = await makeContainer(await makeDatabase(client), { throughput: 18_000 });
-      await fill(made, 27);
-      const read = async (container: Container, continuationToken?: string) => {
-        const options = { enableQueryControl: true, maxItemCount: 4, continuationToken };
-        const iterator = container.items.query<string>(`SELECT VALUE c.id FROM c ${order}`, options);
-        const pages = [];
-        while (iterator.hasMoreResults()) pages.push(await iterator.fetchNext());
-        return pages;
-      };
-      const rowsOf = (pages) => sorted(pages.flatMap(({ resources }) => resources ?? []));
-      const tokens = (await read(made)).flatMap(({ continuationToken }) => continuationToken ?? []);
-      const before = await Promise.all(tokens.map((token) => read(made, token).then(rowsOf)));
+  /** With a new iterator for each page, as a web application reads, or with one for all. */
+  async function controlledPages(container: Container, query: string, from?: string, isRenewed = false) {
+    const iterate = (continuationToken?: string) =>
+      container.items.query<string>(query, { enableQueryControl: true, maxItemCount: 3, continuationToken });
+    const pages = [];
+    for (let iterator = iterate(from); iterator.hasMoreResults(); ) {
+      const { resources = [], continuationToken } = await iterator.fetchNext();
+      pages.push({ resources, continuationToken });
+      if (!isRenewed) continue;
+      if (continuationToken === undefined) break;
+      iterator = iterate(continuationToken);
+    }
+    return pages;
+  }
+  const rowsOf = (pages) => pages.flatMap(({ resources }) => resources);
+
+  test.each([
+    ['ranges that never were one', 18_000, ['merge']],
+    ['the children of one range', 400, ['split', 'split', 'merge', 'merge']],
+  ] as const)(
+    'get the rest of an order from a token of query control after a merge of %s',
+    async (_, throughput, changes) => {
+      const made = await makeContainer(await makeDatabase(client), { throughput });
+      await Promise.all(
+        Array.from({ length: 18 }, (_, n) => made.items.create({ id: `${n}`, pk: `${n}`, n, g: n % 2 })),
+      );
+      for (const kind of changes.filter((one) => one === 'split'))
+        await change(kind, server.management, made);
+      const anew = () =>
+        connect(sdk, { endpoint: server.endpoint }).database(made.database.id).container(made.id);
+      const queries = ['c.g', 'c.g DESC', 'c.n DESC'].map(
+        (key) => `SELECT c.id, ${key.slice(0, 3)} AS k FROM c ORDER BY ${key}`,
+      );
+      const former = anew();
+      const before = await Promise.all(queries.map((query) => controlledPages(former, query)));
       await provide(client, made, 400);
-      await change('merge', server.management, made);
-      const newcomer = connect(sdk, { endpoint: server.endpoint });
-      const container = newcomer.database(made.database.id).container(made.id);
-      for (const [place, continuationToken] of tokens.entries()) {
-        const outcome = await read(container, continuationToken).then(rowsOf, ({ code }) => code);
-        expect([400, before[place]], continuationToken).toContainEqual(outcome);
-      }
+      for (const kind of changes.filter((one) => one === 'merge'))
+        await change(kind, server.management, made);
+      const newcomer = anew();
+      const check = async (query, pages, place) => {
+        const expected = rowsOf(pages.slice(place + 1));
+        for (const [container, isRenewed] of [
+          [former, false],
+          [newcomer, false],
+          [newcomer, true],
+        ] as const) {
+          const rest = rowsOf(
+            await controlledPages(container, query, pages[place].continuationToken, isRenewed),
+          );
+          expect(
+            rest.map(({ k }) => k),
+            `${query}, page ${place}`,
+          ).toEqual(expected.map(({ k }) => k));
+          expect(sorted(rest), `${query}, page ${place}`).toEqual(sorted(expected));
+        }
+      };
+      for (const [at, pages] of before.entries())
+        await Promise.all(
+          pages.map((page, place) => page.continuationToken && check(queries[at], pages, place)),
+        );
     },
   );
+
+  test('get the rest of an unsorted query after a merge if they know the former ranges', async () => {
+    const made = await makeContainer(await makeDatabase(client), { throughput: 18_000 });
+    await fill(made, 8);
+    const query = 'SELECT VALUE c.id FROM c';
+    const tokens = (await controlledPages(made, query)).flatMap((page) => page.continuationToken ?? []);
+    const rests = () => Promise.all(tokens.map((token) => controlledPages(made, query, token).then(rowsOf)));
+    const before = await rests();
+    await provide(client, made, 400);
+    for (let left = 2; left > 0; left--) await change('merge', server.management, made);
+    expect(await rests()).toEqual(before);
+  });
 
   test('find the same in ranges that were made one as in those that they were', async () => {
     const made = await makeContainer(await makeDatabase(client), { throughput: 18_000 });

@@ -274,7 +274,8 @@ export class LocalRegion {
     });
     apis.watchTtlIndexes();
     const provider = { engine, runStatement: apis.runProviderStatement.bind(apis, engine) };
-    return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement, provider }) };
+    const warn = (line: string) => this.#options.logger.warn(line, { region: this.name });
+    return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement, provider, warn }) };
   }
 
   /** Closes and opens the region: a failed store recovers so, a failed log cannot. */

@@ -8,12 +8,16 @@ export const DOCS = '/dbs/d/colls/c/docs';
 export const KEY_P = { 'x-ms-documentdb-partitionkey': '["p"]' };
 const QUERY = { 'x-ms-documentdb-isquery': 'true', 'x-ms-documentdb-query-enablecrosspartition': 'true' };
 
-export function sqlClient(deployment: EngineDeployment, { region = 0, settings = undefined } = {}) {
+export function sqlClient(
+  deployment: EngineDeployment,
+  { region = 0, settings = undefined, warn = undefined } = {},
+) {
   const { runtime } = deployment;
   const { handler } = createSqlApi({
     engine: deployment.region(region).engine,
     runtime,
     settings,
+    warn,
     keys: () => KEYS,
     endpoints: () => [],
     onFault: (error) => {

@@ -40,6 +40,8 @@ export interface SqlApiOptions {
   /** Replacements for the resource provider's requests, which may always change definitions. */
   readonly provider?: Pick<Service, 'engine' | 'runStatement'>;
   readonly slowLog?: Service['slowLog'];
+  /** Told of a request that `--strict` would refuse because it may give a wrong result. */
+  readonly warn?: Service['warn'];
   /** Asked on each request: give another object when a key changes, the same one otherwise. */
   readonly keys: () => AccountKeys;
   /** Absent: only keys and resource tokens are accepted, from any address. */
@@ -62,8 +64,8 @@ export interface SqlApi {
 /** The NoSQL protocol over HTTP; a failure of any kind is an answer with the protocol's status and body. */
 export function createSqlApi(options: SqlApiOptions): SqlApi {
   const { engine, runtime, keys, access, isKeyPublic = false, endpoints, onFault } = options;
-  const { runStatement, slowLog } = options;
-  const service: Service = { engine, runtime, runStatement, slowLog, endpoints };
+  const { runStatement, slowLog, warn = () => undefined } = options;
+  const service: Service = { engine, runtime, runStatement, slowLog, warn, endpoints };
   const providerService: Service = { ...service, ...options.provider };
   const authentication = new Authentication(runtime, keys);
   const activityIds = new ActivityIds(runtime);

@@ -5,6 +5,8 @@ import type { Exchange } from '../http/exchange.ts';
 
 /** The continuation of an empty last page. */
 const END = 'end';
+/** A node of an earlier cluster version refuses that continuation. */
+const END_VERSION = 2;
 const NO_ROWS = { query: 'SELECT * FROM c WHERE false', parameters: [] };
 
 /**
@@ -25,6 +27,7 @@ export async function pythonPage({ service }: Exchange, query: QueryRequest): Pr
     resources
       .containerOf(query.path)
       .partitions.some((one) => one.range.min === epkRange?.max && rangeIdOf(one) === rangeId);
-  const needsEnd = page.continuation === undefined && page.rows.length > 0 && endsInside();
+  const isLast = page.continuation === undefined && page.rows.length > 0;
+  const needsEnd = isLast && endsInside() && resources.clusterVersion() >= END_VERSION;
   return { ...page, rangeId, continuation: needsEnd ? END : page.continuation };
 }

@@ -1,42 +1,34 @@
 /**
  * With `enableQueryControl`, the JavaScript client makes tokens that list ranges by their bounds. After a
- * merge it applies what a token says of a former range to the whole merged one. If that entry holds none of
- * the server's continuations, no later request shows the mistake. But the client sends the token with its
- * request for the plan.
+ * merge it applies what a token says of a former range to the whole merged one. It sends the token only with
+ * its request for the plan, and a client that still knows the former ranges sends the same request.
  */
 import { type ContainerRecord, rangesOf } from '../../../account/index.ts';
 import { isJsonObject, type Json } from '../../../base/index.ts';
-import { DatabaseError } from '../../../errors/index.ts';
+import type { HttpRequest } from '../../../runtime/index.ts';
+import { isFrom } from '../http/client-kind.ts';
+import { headerOf } from '../http/request-headers.ts';
 
 interface Entry {
   readonly min: string;
   readonly max: string;
-  readonly continuation: Json | undefined;
+  readonly isDone: boolean;
 }
 
-/** @throws DatabaseError `BadRequest` if the client would lose or repeat rows from this token on. */
-export function checkQueryControlToken(token: string | undefined, container: ContainerRecord): void {
-  const { entries = [], isSorted = false } = parseToken(token) ?? {};
-  for (const { range, partitions } of rangesOf(container)) {
-    const inside = entries.filter(({ min, max }) => min >= range.min && max <= range.max);
-    if (partitions.length === 1 || inside.length === 0) continue;
-    const open = inside.flatMap(({ continuation }) => continuation || []);
-    // Without a sort, the client takes all keys up to the end of the last listed range for done.
-    const isCovered = isSorted
-      ? inside.some(({ min, max }) => min === range.min && max === range.max)
-      : entries.some(({ max }) => max >= range.max);
-    if ((open.length > 0 || isCovered) && new Set(open).size === open.length) continue;
-    throw new DatabaseError(
-      'BadRequest',
-      'Invalid Continuation Token: its partition key range was merged since, and this client would lose or ' +
-        'repeat rows. Begin the query again.',
-    );
-  }
+export interface QueryControlToken {
+  readonly entries: readonly Entry[];
+  /** Of a sorted query: the sort values and the rid of the last row that the application has had. */
+  readonly last: { readonly values: Json[]; readonly rid: string } | undefined;
 }
 
-/** Undefined for any other text, which the client or a later request refuses. */
-function parseToken(token: string | undefined): { entries: Entry[]; isSorted: boolean } | undefined {
-  if (token?.startsWith('{') !== true) return undefined;
+export const MAY_LOSE_ROWS =
+  'the continuation token of an unsorted query is from before a merge of partition key ranges. A ' +
+  'JavaScript client that knows of the merge skips the rest of the merged range. Begin the query again.';
+
+/** Undefined for any other token, which the client or a later request refuses. */
+export function queryControlTokenOf(request: HttpRequest): QueryControlToken | undefined {
+  const token = headerOf(request, 'x-ms-continuation');
+  if (token?.startsWith('{') !== true || !isFrom(request, 'javascript')) return undefined;
   let parsed: Json;
   try {
     parsed = JSON.parse(token) as Json;
@@ -46,9 +38,31 @@ function parseToken(token: string | undefined): { entries: Entry[]; isSorted: bo
   if (!isJsonObject(parsed) || !Array.isArray(parsed.rangeMappings)) return undefined;
   const entries = parsed.rangeMappings.filter(isJsonObject).flatMap(({ queryRange, continuationToken }) => {
     const { min, max } = isJsonObject(queryRange) ? queryRange : {};
-    return typeof min === 'string' && typeof max === 'string'
-      ? { min, max, continuation: continuationToken }
-      : [];
+    return typeof min === 'string' && typeof max === 'string' ? { min, max, isDone: !continuationToken } : [];
   });
-  return { entries, isSorted: parsed.orderByItems !== undefined };
+  const { orderByItems: values, documentRid: rid } = parsed;
+  return { entries, last: Array.isArray(values) && typeof rid === 'string' ? { values, rid } : undefined };
+}
+
+/** Whether the token lists a range that has since become a part of another. */
+export function namesMergedPart({ entries }: QueryControlToken, container: ContainerRecord): boolean {
+  return rangesOf(container).some(({ range }) =>
+    entries.some(
+      ({ min, max }) => min >= range.min && max <= range.max && (min > range.min || max < range.max),
+    ),
+  );
+}
+
+/**
+ * Without a sort, the client takes all keys up to the end of the last listed range for done. If that range is
+ * now the lower part of another, the client sends no request for the upper part.
+ */
+export function mayLoseRows({ entries, last }: QueryControlToken, container: ContainerRecord): boolean {
+  if (last !== undefined) return false;
+  return rangesOf(container).some(({ range }) => {
+    const inside = entries.filter(({ min, max }) => min >= range.min && max <= range.max);
+    return (
+      inside.length > 0 && inside.every(({ isDone }) => isDone) && entries.every(({ max }) => max < range.max)
+    );
+  });
 }

@@ -1,4 +1,4 @@
-import type { QueryMetrics, QueryRequest } from '../../../engine/index.ts';
+import type { FeedResult, QueryMetrics, QueryRequest } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { searchPolicies } from '../../../resource/index.ts';
 import { CooperativeScheduler, type HttpResponse } from '../../../runtime/index.ts';
@@ -17,8 +17,9 @@ import { longQuerySpecOf, querySpecOf } from '../http/query-request.ts';
 import { containerPath, feedScope, headerOf, isSet, type Mutable } from '../http/request-headers.ts';
 import { commonHeaders, feedResponse } from '../http/response.ts';
 import { queryPage } from './empty-pages.ts';
+import { javaScriptPage, withLastRow } from './merged-order.ts';
 import { pythonPage } from './python-pages.ts';
-import { checkQueryControlToken } from './query-control-tokens.ts';
+import { MAY_LOSE_ROWS, mayLoseRows, namesMergedPart, queryControlTokenOf } from './query-control-tokens.ts';
 
 /** Plans are free. */
 const PLAN_CHARGE = 0;
@@ -27,15 +28,16 @@ const PLAN_CHARGE = 0;
 export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse> {
   const { request, route, service } = exchange;
   const container = service.engine.resources.containerOf(containerPath(route));
-  if (isFrom(request, 'javascript'))
-    checkQueryControlToken(headerOf(request, 'x-ms-continuation'), container);
+  const token = queryControlTokenOf(request);
+  if (token && mayLoseRows(token, container))
+    service.warn(`container ${container.definition.id}: ${MAY_LOSE_ROWS}`);
   const features = headerOf(request, 'x-ms-cosmos-supported-query-features');
   const { runtime } = service;
   const spec = (await longQuerySpecOf(request, runtime)) ?? querySpecOf(request);
   const turn = new CooperativeScheduler(runtime).begin();
   await prepareQuery(spec.query, turn, spec.parameters);
   const { definition } = container;
-  const body = await planTextInTurns(
+  const plan = await planTextInTurns(
     spec,
     {
       partitionKey: definition.partitionKey,
@@ -46,6 +48,7 @@ export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse>
     features === undefined ? undefined : parseFeatures(features),
     turn,
   );
+  const body = token && namesMergedPart(token, container) ? withLastRow(plan, token) : plan;
   return { status: 200, headers: commonHeaders(exchange, PLAN_CHARGE), body };
 }
 
@@ -80,8 +83,7 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   else if (wantsIndexes || wantsFirstForm) query.metrics = 'indexes';
   else if (wantsMetrics) query.metrics = 'times';
   if (!isSet(request, 'x-ms-documentdb-query-enablecrosspartition')) query.staysInOneKey = true;
-  const readPage = isFrom(request, 'python') ? pythonPage : queryPage;
-  return readPage(exchange, query).then((answer) => {
+  return pageFor(exchange, query).then((answer) => {
     const { metrics } = answer;
     const headers: string[] = [];
     if (wantsAdvice) headers.push('x-ms-cosmos-query-advice', adviceText(spec));
@@ -95,6 +97,13 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
     if (wantsPlan) headers.push(EXPLAIN, explanationText(answer, metrics));
     return feedResponse(exchange, answer, headers);
   });
+}
+
+function pageFor(exchange: Exchange, query: QueryRequest): Promise<FeedResult> {
+  if (isFrom(exchange.request, 'python')) return pythonPage(exchange, query);
+  return isFrom(exchange.request, 'javascript')
+    ? javaScriptPage(exchange, query)
+    : queryPage(exchange, query);
 }
 
 /** The service confines a query to a partition key through that key's index, and reports it as used. */

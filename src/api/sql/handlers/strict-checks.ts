@@ -13,6 +13,7 @@ import {
   partitionKeyOf,
   rangeIdOf,
 } from '../http/request-headers.ts';
+import { MAY_LOSE_ROWS, mayLoseRows, queryControlTokenOf } from './query-control-tokens.ts';
 
 /** Under `--strict`. @throws DatabaseError `BadRequest` for a request that only Orrery would accept. */
 export function checkStrictly(exchange: Exchange): void {
@@ -21,6 +22,7 @@ export function checkStrictly(exchange: Exchange): void {
   if (isQuery(request) || isQueryPlan(request)) {
     refuseReservedNames(querySpecOf(request).query);
     if (route.kind === 'items' && !isQueryPlan(request)) checkEmptyKey(exchange);
+    if (route.kind === 'items' && isQueryPlan(request)) checkQueryControlToken(exchange);
     if (route.kind === 'conflicts') checkConflictsScope(exchange);
   } else if (
     route.kind === 'containers'
@@ -43,6 +45,13 @@ function checkEncryptionKept({ request, route, service }: Exchange): void {
   if (clientEncryptionPolicy === undefined || objectBody(request).clientEncryptionPolicy) return;
   const message = "'clientEncryptionPolicy' cannot be changed as part of collection replace operation.";
   throw new DatabaseError('BadRequest', message);
+}
+
+/** Without `--strict` this is a warning, because a client that knows the former ranges gets every row. */
+function checkQueryControlToken({ request, route, service }: Exchange): void {
+  const token = queryControlTokenOf(request);
+  if (token && mayLoseRows(token, service.engine.resources.containerOf(containerPath(route))))
+    throw new DatabaseError('BadRequest', `Invalid Continuation Token: ${MAY_LOSE_ROWS}`);
 }
 
 /** RFC 9112, sections 3.2 and 6.1. */

@@ -17,6 +17,7 @@ export interface Service {
   readonly engine: Engine;
   readonly runtime: Runtime;
   readonly slowLog?: SlowLog | undefined;
+  readonly warn: (line: string) => void;
   /** Runs a statement in the language of another API. */
   readonly runStatement?: ((api: string, statement: Statement) => Promise<StatementResult>) | undefined;
   readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
