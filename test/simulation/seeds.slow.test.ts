@@ -85,3 +85,26 @@ test('Strong stays linearizable through forced failovers', async () => {
   }
   expect(fenced).toBeGreaterThan(0);
 });
+
+/** BoundedStaleness with several write regions, whose roles change while regions come and go. */
+const changingRoles = (swarm: Swarm): Swarm => ({
+  ...swarm,
+  ...{ account: 'multi', level: 'BoundedStaleness', withToken: 0, tokens: 'anybody', withLists: 0 },
+  faults: new Map([
+    ...[...swarm.faults].filter(([fault]) => fault !== 'failOver'),
+    ['changeRole', 500],
+    ['isolate', 5_000],
+    ['addRegion', 8_000],
+    ['removeRegion', 8_000],
+  ]),
+});
+
+test('BoundedStaleness keeps K and loses no write while roles and regions change', async () => {
+  let demotions = 0;
+  for (let seed = 0; seed < runs(16); seed++) {
+    const { violations, counts } = await play({ seed, scale: SCALES.brief, adjust: changingRoles });
+    expect.soft(violations, `seed ${seed}`).toEqual([]);
+    demotions += counts.get('regions given the role read') ?? 0;
+  }
+  expect(demotions).toBeGreaterThan(0);
+});

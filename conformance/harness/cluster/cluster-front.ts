@@ -56,8 +56,8 @@ export class ClusterFront {
   }
 
   /**
-   * The first region by priority that is ready. NoSQL clients keep their connections to any that answers, and
-   * nodes end those of Cassandra clients themselves.
+   * The first region by priority that is ready. As behind a DNS name, clients keep their connections to any
+   * region that answers. Nodes end those that must move.
    */
   async #foremost(): Promise<Site> {
     const { sites } = this.#layout;
@@ -66,11 +66,7 @@ export class ClusterFront {
     const unready: string[] = [];
     for (const site of ranked) {
       if (await this.#isReady(site)) {
-        this.#global.drop((host, port) =>
-          port === PORTS.sql
-            ? unready.includes(host)
-            : port !== GLOBAL_CASSANDRA_PORT && !site.nodes.includes(host),
-        );
+        this.#global.drop((host, port) => port !== GLOBAL_CASSANDRA_PORT && unready.includes(host));
         return site;
       }
       unready.push(...site.nodes);

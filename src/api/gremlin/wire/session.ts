@@ -1,4 +1,5 @@
 /** One WebSocket connection: framing, SASL authentication and concurrent requests. */
+import { isWriteRegion } from '../../../account/index.ts';
 import { sameSecret } from '../../../base/index.ts';
 import type { ContainerPath } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -76,6 +77,9 @@ export class Session implements ConnectionHandler {
   #unauthenticatedBytes = 0;
   #credentials: Credentials | undefined;
   #isPaused = false;
+  #hasSeenWriteRegion = false;
+  /** The region has lost its write role, and refused a write. The connection ends once it is idle. */
+  #hasSteppedDown = false;
 
   constructor(context: ApiContext, connection: Connection, createExecution: () => Execution) {
     this.#context = context;
@@ -175,6 +179,7 @@ export class Session implements ConnectionHandler {
     const execution = this.#createExecution();
     reply.execution = execution;
     this.#running.add(execution);
+    this.#hasSeenWriteRegion ||= this.#isWriteRegion;
     try {
       if (undecoded !== undefined) reply.format.decode(undecoded, request);
       execution.budget.reserveUntilClosed(request.decodedBytes);
@@ -190,9 +195,18 @@ export class Session implements ConnectionHandler {
     } catch (error) {
       reply.fail(error);
       execution.noteIfSlow(true);
+      const isRefused = error instanceof DatabaseError && error.code === 'WriteForbidden';
+      this.#hasSteppedDown ||= isRefused && this.#hasSeenWriteRegion && !this.#isWriteRegion;
     } finally {
       execution.budget.close();
       this.#running.delete(execution);
     }
+    // The protocol has no discovery. A client of a cluster's global name moves only by connecting anew.
+    if (this.#hasSteppedDown && this.#running.size + this.#waiting.length === 0) this.#connection.close();
+  }
+
+  get #isWriteRegion(): boolean {
+    const { account, region } = this.#context.engine;
+    return isWriteRegion(account, region);
   }
 }
