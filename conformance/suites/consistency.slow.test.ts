@@ -93,7 +93,7 @@ describe('Strong', () => {
 });
 
 describe('BoundedStaleness', () => {
-  const bounds = ['--consistency', 'BoundedStaleness', '--staleness', '5,60', '--unsafe-bounds'];
+  const bounds = ['--consistency', 'BoundedStaleness', '--staleness', '10,60', '--unsafe-bounds'];
   const server = TestedServer.during({ flags: bounds });
 
   test.each(SDKS)('@azure/cosmos $version: each region is held back by the slowest', async ({ sdk }) => {
@@ -104,6 +104,7 @@ describe('BoundedStaleness', () => {
       for (let round = 1; round <= 5; round++)
         await view.items.upsert({ id: `r${place}`, pk: 'p', value: round });
     }
+    // The two have used their shares of K.
     // The client repeats throttled writes by itself; once the region is back, they succeed.
     const writing = first.items.upsert({ id: 'r0', pk: 'p', value: 6 });
     const isWaiting = await Promise.race([

@@ -143,7 +143,10 @@ export class ConsistencyGuard {
    * be a write which is not committed yet.
    */
   afterCommit<A extends ResultHead>(answering: Promise<A>, context: RequestContext): Promise<A> {
-    if (this.#options.gate.kind !== 'strong') return answering;
+    const { gate } = this.#options;
+    if (gate.isSynchronous)
+      return answering.then((answer) => this.#committed(answer, UNKNOWN).then(() => answer));
+    if (gate.kind !== 'strong') return answering;
     const { generation, isDue } = this.#options.directory.state.fencing;
     // A write waits for a fence that is due before it looks at any item.
     return this.#unlessFenced(this.#onceCommitted(answering, context), generation + (isDue ? 1 : 0));

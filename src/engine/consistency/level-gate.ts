@@ -5,6 +5,8 @@ import type { Lsn, PartitionNumber } from '../../log/index.ts';
 export interface LevelGate {
   /** `none`: the level asks nothing of the kind. */
   readonly kind: 'none' | 'bounded' | 'strong';
+  /** At BoundedStaleness: this region's share of K is zero, so its writes wait until they are `committed`. */
+  readonly isSynchronous: boolean;
   /** Reads of the account's level may be answered from this region's own data. */
   holdsLease(): boolean;
   /** The region holds no lease, but one that covers a new write region is on its way. */

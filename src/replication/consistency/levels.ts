@@ -148,6 +148,7 @@ export class Levels {
       this.#replicationLag.prune(partition, this.#demand.everybody);
     }
     this.commits.recompute(partition);
+    this.staleness.reported();
     return true;
   }
 
@@ -172,6 +173,11 @@ export class Levels {
     return this.#options.isRollingBack?.() !== true && this.#hasBegun && this.leases.isHeld;
   }
 
+  /** See StalenessBound. */
+  get isSynchronous(): boolean {
+    return this.staleness.isSynchronous;
+  }
+
   /** See ReadLeases. */
   isLeaseDue(): boolean {
     return this.leases.isDue;
@@ -182,6 +188,7 @@ export class Levels {
    * it is, or need not be.
    */
   committed(partition: PartitionNumber, lsn?: Lsn): CommitWait | undefined {
+    if (this.#demand.kind === 'bounded') return this.staleness.confirmed(partition);
     const upTo = lsn ?? this.#options.table.get(partition)?.tail() ?? 0;
     return this.commits.wait(partition, upTo);
   }

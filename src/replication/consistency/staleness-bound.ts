@@ -1,5 +1,6 @@
 import type { Origin } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
+import type { CommitWait } from './commit-positions.ts';
 import { boundedLeaseMs } from './lease-terms.ts';
 import type { LevelContext, LevelDemand } from './level-context.ts';
 import type { Backlog, ReplicationLag } from './replication-lag.ts';
@@ -15,6 +16,8 @@ export class StalenessBound {
   readonly #departed = new Map<Origin, number>();
   /** By region: it lacks no write, of any partition, that became durable before this moment. */
   readonly #completeAtMs = new Map<Origin, number>();
+  /** The waits of `confirmed`. Each resolves its promise if it can. */
+  readonly #waits = new Set<() => void>();
 
   constructor(context: LevelContext, lag: ReplicationLag) {
     this.#context = context;
@@ -31,6 +34,7 @@ export class StalenessBound {
     for (const origin of sharers) this.#departed.delete(origin);
     for (const origin of this.#completeAtMs.keys())
       if (!members.includes(origin)) this.#completeAtMs.delete(origin);
+    this.reported();
   }
 
   /** Has the ages of earlier writes looked up, so that the first write need not wait for that. */
@@ -47,7 +51,7 @@ export class StalenessBound {
     for (const origin of members) {
       if (origin === this.#context.self) continue;
       const backlog = this.#lag.backlog(partition, origin, head);
-      if (backlog.operations >= this.#shareFor(origin) || backlog.ms >= lagMsMax) return backlog;
+      if (backlog.operations >= Math.max(1, this.#shareFor(origin)) || backlog.ms >= lagMsMax) return backlog;
       // A failover loses what any partition lacks, so an idle one must not begin T seconds of its own.
       const ms = this.#lagMsAtMost(origin, lagMsMax);
       if (ms >= lagMsMax) return { ...backlog, ms };
@@ -55,10 +59,46 @@ export class StalenessBound {
     return undefined;
   }
 
+  /** Whether K is too small to give each write region a share, so that some region may lack no write. */
+  get isSynchronous(): boolean {
+    const { kind, members } = this.#context.demand();
+    return kind === 'bounded' && members.some((origin) => this.#mustHaveAll(origin));
+  }
+
+  /** Resolves when those regions have what this one has written to the partition; undefined if they have. */
+  confirmed(partition: PartitionNumber): CommitWait | undefined {
+    const written = this.#context.table.get(partition)?.vector.get(this.#context.self) ?? 0;
+    const isConfirmed = () =>
+      this.#context
+        .demand()
+        .members.every((one) => !this.#mustHaveAll(one) || this.#lag.acknowledged(partition, one) >= written);
+    if (isConfirmed()) return undefined;
+    let check = (): void => undefined;
+    const cancel = () => void this.#waits.delete(check);
+    const promise = new Promise<void>((resolve) => {
+      check = () => {
+        if (!isConfirmed()) return;
+        cancel();
+        resolve();
+      };
+    });
+    this.#waits.add(check);
+    return { promise, cancel };
+  }
+
+  /** Another region has reported its position. */
+  reported(): void {
+    for (const check of this.#waits) check();
+  }
+
+  #mustHaveAll(reader: Origin): boolean {
+    return reader !== this.#context.self && this.#shareFor(reader) === 0;
+  }
+
   /** For how many milliseconds `origin` is sure to stay within the bound. */
   grantLease(origin: Origin): number {
     // The region has only just become a member, or the bound was lowered, or more regions share it.
-    if (this.#lag.mostOperations(origin) > this.#shareFor(origin)) return 0;
+    if (this.#lag.mostOperations(origin) > Math.max(1, this.#shareFor(origin))) return 0;
     return boundedLeaseMs(this.#lag.oldestMs(origin), this.#context.demand().lagMsMax);
   }
 
@@ -70,7 +110,7 @@ export class StalenessBound {
       if (this.#context.nowMs() >= untilMs) this.#departed.delete(origin);
       else if (origin !== reader) count++;
     }
-    return Math.max(1, Math.floor(operationsMax / Math.max(1, count)));
+    return Math.floor(operationsMax / Math.max(1, count));
   }
 
   /** The age of the oldest write that `origin` lacks. It looks at all partitions only near `limitMs`. */

@@ -43,6 +43,18 @@ test.each([2, 3, 4, 5])(
   },
 );
 
+test('with K below the number of write regions, a write waits for the other regions', async () => {
+  const tiny = { ...consistency, stalenessOperations: 1 };
+  deployment = await RegionDeployment.open({ consistency: tiny, multipleWriteRegions: true });
+  for (const value of [1, 2, 3]) {
+    await deployment.until(deployment.write('A', 'x', value));
+    expect(await deployment.until(deployment.read('C', 'x'))).toBe(value);
+  }
+  deployment.isolate('C');
+  for (const region of ['A', 'B'])
+    expect(await deployment.refusal(deployment.write(region, 'y', 1))).toBe('RequestTimeout');
+});
+
 test('a read region takes no share of K', async () => {
   await open(['A', 'B', 'C', 'D']);
   await assign('C', 'read');
