@@ -12,7 +12,7 @@ import { createConflictFeed } from './conflicts/conflict-feed.ts';
 import { ConflictHub } from './conflicts/conflict-hub.ts';
 import { ConflictRetention } from './conflicts/conflict-retention.ts';
 import { commitForwarded } from './consistency/forwarded-writes.ts';
-import type { CommitForwarded } from './consistency/forwarding.ts';
+import type { ServeForwarded } from './consistency/forwarding.ts';
 import { Prober } from './consistency/prober.ts';
 import { createItems, type SharedParts } from './create-items.ts';
 import type { Engine, Items } from './engine.ts';
@@ -35,7 +35,7 @@ export interface EngineParts {
   readonly engine: Engine;
   /** The same items for requests that other regions forwarded: these are never forwarded again. */
   readonly localItems: Items;
-  readonly commitForwarded: CommitForwarded;
+  readonly serveForwarded: ServeForwarded;
   /** What operations of clients came to; those that other regions forwarded are counted there. */
   readonly meter: Meter;
   usage(): RegionUsage;
@@ -82,7 +82,7 @@ export function createEngine(options: EngineOptions): EngineParts {
     },
     region,
     items: withDeadlines(items, runner),
-    resources: createResources({ runtime, region, directory, containers, partitions }),
+    resources: createResources({ ...options, containers, partitions }),
     keyProposals,
     access: new AccessResources({ runtime, region, directory, seal }),
     conflicts: timedConflicts(runner, createConflictFeed({ directory, containers, items: scripts.items })),
@@ -98,7 +98,8 @@ export function createEngine(options: EngineOptions): EngineParts {
   return {
     engine,
     localItems,
-    commitForwarded: (write) => commitForwarded(options, localItems, write),
+    serveForwarded: (request) =>
+      request.kind === 'keys' ? keyProposals.answer(request) : commitForwarded(options, localItems, request),
     meter,
     usage: () => ({ ...governor.snapshot(), probes: prober.snapshot() }),
     probe: () => prober.tick(),

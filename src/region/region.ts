@@ -269,7 +269,7 @@ class RegionNode implements Region {
         network,
         listenAddresses.forwarding,
         this.#parts.localItems,
-        this.#parts.commitForwarded,
+        this.#parts.serveForwarded,
       );
     } catch (error) {
       await this.abandon();

@@ -203,7 +203,7 @@ export class EngineRegion {
   /** Answers the other regions from here on; again after `deafen`. */
   async listen(): Promise<void> {
     const { network, name } = this.#given;
-    const listener = await serveForwarding(network, name, this.parts.localItems, this.parts.commitForwarded);
+    const listener = await serveForwarding(network, name, this.parts.localItems, this.parts.serveForwarded);
     this.#stopListening = () => listener.close();
   }
 

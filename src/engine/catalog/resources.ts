@@ -42,9 +42,9 @@ import { computedPropertiesOf } from './container-handle.ts';
 import type { Containers } from './containers.ts';
 import { missingIndexes } from './missing-indexes.ts';
 import { ownerNotFound, type RegionPartitions } from './region-partitions.ts';
-import { withUniqueKeys } from './unique-key-proposal.ts';
+import { type ProposalOptions, withUniqueKeys } from './unique-key-proposal.ts';
 
-export interface ResourcesOptions {
+export interface ResourcesOptions extends ProposalOptions {
   readonly runtime: Runtime;
   /** The one that this face belongs to. */
   readonly region: string;
@@ -63,6 +63,7 @@ class AccountResources implements Resources {
   readonly #directory: Directory;
   readonly #containers: Containers;
   readonly #partitions: ResourcesOptions['partitions'];
+  readonly #proposing: ProposalOptions;
 
   constructor(options: ResourcesOptions) {
     this.#runtime = options.runtime;
@@ -70,6 +71,7 @@ class AccountResources implements Resources {
     this.#directory = options.directory;
     this.#containers = options.containers;
     this.#partitions = options.partitions;
+    this.#proposing = options;
   }
 
   get #state(): AccountState {
@@ -198,8 +200,7 @@ class AccountResources implements Resources {
     computedPropertiesOf(definition);
     const timeMs = this.#runtime.nowMs();
     demandWriteRole(this.#state, this.#region);
-    const shard = { directory: this.#directory, containers: this.#containers };
-    return withUniqueKeys(shard, old, model?.uniqueKeys ?? [], async () => {
+    return withUniqueKeys(this.#proposing, old, model?.uniqueKeys ?? [], async () => {
       const record = await this.#execute({
         kind: 'replaceContainer',
         rid: old.rid,

@@ -1,60 +1,39 @@
-/** A new unique key is checked against this region's items, and enforced, before the account gets it. */
-import type { ContainerRecord, Directory, PartitionRecord } from '../../account/index.ts';
+/** A new unique key is checked against the items, and enforced, before the account gets it. */
+import { isDeepStrictEqual } from 'node:util';
+import type { ContainerRecord, Directory, PartitionRecord, Positions } from '../../account/index.ts';
 import { isInShard } from '../../account/index.ts';
+import { VersionVector } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionWriter } from '../../partition/index.ts';
 import type { ModelUniqueKey } from '../../resource/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 import type { ContainerPath } from '../engine.ts';
 import { ownRecords } from '../feeds/feed-sources.ts';
+import { awaitRevision } from '../routing/shard-server.ts';
+import { encodeError } from '../routing/wire-error.ts';
 import type { Containers } from './containers.ts';
-import { type RegionPartitions, throughSplits } from './region-partitions.ts';
+import {
+  type AgreementOptions,
+  buildTimedOut,
+  KeyAgreement,
+  type KeyAnswer,
+  type KeyCheck,
+  type KeyReport,
+  type KeyRequest,
+  POLL_MS,
+  PROPOSAL_MS,
+  REGION_WAIT_MS,
+  regionsToAsk,
+} from './key-agreement.ts';
+import { ownerNotFound, type RegionPartitions, throughSplits } from './region-partitions.ts';
 
-/** A shard withdraws a proposal that its router has not renewed for this long. */
-export const PROPOSAL_MS = 30_000;
-
-interface ProposalOptions {
-  readonly directory: Pick<Directory, 'state'>;
+export interface ProposalOptions extends Omit<AgreementOptions, 'forwarder'> {
   readonly containers: Containers;
+  /** Undefined: no other region is asked. */
+  readonly forwarder?: AgreementOptions['forwarder'] | undefined;
 }
 
-/** Unique keys that some partitions of one shard enforce. */
-class Proposal {
-  /** Partitions tell proposals apart by identity. */
-  readonly #keys: readonly ModelUniqueKey[];
-  readonly #asked = new Set<PartitionWriter>();
-  #isWithdrawn = false;
-
-  constructor(keys: readonly ModelUniqueKey[]) {
-    this.#keys = [...keys];
-  }
-
-  /** @throws UniqueViolation if two existing items share a value. */
-  extend(
-    containers: Containers,
-    container: ContainerRecord,
-    choose: (present: ContainerRecord) => readonly PartitionRecord[],
-  ): Promise<EnforcedKeys> {
-    const owner = containers.handle(container);
-    const before = new Set(this.#asked);
-    return throughSplits(async () => {
-      const handle = containers.present(owner);
-      const records = choose(handle.record);
-      for (const record of records) {
-        const partition = await containers.partition(handle, record);
-        if (this.#isWithdrawn) return { partitionIds: [], isUnchanged: false };
-        this.#asked.add(partition);
-        await partition.modelKeys.propose(this.#keys);
-        partition.demandOpen();
-      }
-      return { partitionIds: records.map(({ id }) => id), isUnchanged: before.size === this.#asked.size };
-    });
-  }
-
-  async withdraw(): Promise<void> {
-    this.#isWithdrawn = true;
-    await Promise.all([...this.#asked].map((partition) => partition.modelKeys.withdraw(this.#keys)));
-  }
-}
+type Choose = (present: ContainerRecord) => readonly PartitionRecord[];
 
 export interface EnforcedKeys {
   readonly partitionIds: readonly string[];
@@ -62,24 +41,127 @@ export interface EnforcedKeys {
   readonly isUnchanged: boolean;
 }
 
+export function hasNewKey({ definition }: ContainerRecord, keys: readonly ModelUniqueKey[]): boolean {
+  const present = definition.model?.uniqueKeys ?? [];
+  return keys.some((key) => !present.some((one) => isDeepStrictEqual(one, key)));
+}
+
+/** Undefined if `work` has not ended in time. */
+function within<T>(runtime: Runtime, ms: number, work: Promise<T>): Promise<{ value: T } | undefined> {
+  return new Promise((resolve, reject) => {
+    const cancel = runtime.after(ms, () => resolve(undefined));
+    work.then((value) => resolve({ value }), reject).finally(cancel);
+  });
+}
+
+/** Unique keys that some partitions of one shard enforce. */
+class Proposal {
+  readonly container: ContainerRecord;
+  readonly #options: ProposalOptions;
+  /** Partitions tell proposals apart by identity. */
+  readonly #keys: readonly ModelUniqueKey[];
+  readonly #choose: Choose;
+  readonly #asked = new Set<PartitionWriter>();
+  #agreement: KeyAgreement | undefined;
+  #isAgreed = false;
+  #isWithdrawn = false;
+
+  constructor(
+    options: ProposalOptions,
+    container: ContainerRecord,
+    keys: readonly ModelUniqueKey[],
+    choose: Choose,
+  ) {
+    this.#options = options;
+    this.container = container;
+    this.#keys = [...keys];
+    this.#choose = choose;
+  }
+
+  /** Enforces the keys in all write regions. @throws UniqueViolation if two items share a value. */
+  async establish(): Promise<EnforcedKeys> {
+    const { directory, region, forwarder } = this.#options;
+    const enforced = ({ positions }: KeyReport, isUnchanged: boolean) => ({
+      partitionIds: Object.keys(positions),
+      isUnchanged,
+    });
+    const isAlone = forwarder === undefined || regionsToAsk(directory.state, region).length === 0;
+    if (isAlone || this.#isAgreed) {
+      const report = await this.check({ demand: {}, isEnforcing: true });
+      if (isAlone || report.isUnchanged) return enforced(report, report.isUnchanged);
+    }
+    this.#isAgreed = false;
+    this.#agreement ??= new KeyAgreement({ ...this.#options, forwarder }, this.container.rid, this.#keys);
+    const report = await this.#agreement.reach((check) => this.check(check));
+    this.#isAgreed = true;
+    return enforced(report, false);
+  }
+
+  /** One step in this region. @throws UniqueViolation if two items share a value. */
+  check({ demand, isEnforcing }: KeyCheck): Promise<KeyReport> {
+    const { containers } = this.#options;
+    const owner = containers.handle(this.container);
+    const askedCount = this.#asked.size;
+    return throughSplits(async () => {
+      const handle = containers.present(owner);
+      const positions: Record<string, Positions[string]> = {};
+      for (const record of this.#choose(handle.record)) {
+        const partition = await containers.partition(handle, record);
+        await this.#catchUp(partition, demand[record.id]);
+        if (this.#isWithdrawn) return { positions: {}, isUnchanged: false };
+        if (isEnforcing) {
+          this.#asked.add(partition);
+          await partition.modelKeys.propose(this.#keys);
+        }
+        partition.demandOpen();
+        positions[record.id] = [...partition.applied.vector.entries()];
+        await partition.settled(partition.applied.lsn);
+      }
+      return { positions, isUnchanged: askedCount === this.#asked.size };
+    });
+  }
+
+  async #catchUp(partition: PartitionWriter, demand: Positions[string] = []): Promise<void> {
+    const { runtime, region } = this.#options;
+    const covering = partition.covering(new VersionVector(demand));
+    if (covering === undefined) return;
+    const outcome = await within(runtime, REGION_WAIT_MS, covering.promise).finally(covering.cancel);
+    partition.demandOpen();
+    if (outcome === undefined) throw buildTimedOut(`the region '${region}' lacks writes of another`);
+  }
+
+  async withdraw(): Promise<void> {
+    this.#isWithdrawn = true;
+    const partitions = [...this.#asked].map((partition) => partition.modelKeys.withdraw(this.#keys));
+    await Promise.all([...partitions, this.#agreement?.withdraw()]);
+  }
+
+  stop(): void {
+    this.#agreement?.stop();
+  }
+}
+
 /**
  * Runs `commit` once this shard's items are known to satisfy the keys, and enforces them meanwhile.
- * Other regions learn nothing of a key that fails.
  *
  * @throws UniqueViolation if two existing items share a value.
  */
 export async function withUniqueKeys<R>(
-  { directory, containers }: ProposalOptions,
+  options: ProposalOptions,
   container: ContainerRecord,
   keys: readonly ModelUniqueKey[],
   commit: () => Promise<R>,
 ): Promise<R> {
   if (keys.length === 0) return commit();
-  const proposal = new Proposal(keys);
+  const { directory, containers } = options;
+  // With several shards, the router has had each of them ask the other regions.
+  const asksRegions = hasNewKey(container, keys) && directory.state.shard === undefined;
+  const forwarder = asksRegions ? options.forwarder : undefined;
+  const proposal = new Proposal({ ...options, forwarder }, container, keys, (now) =>
+    ownRecords(directory.state, containers.handle(now), now.partitions),
+  );
   try {
-    await proposal.extend(containers, container, (now) =>
-      ownRecords(directory.state, containers.handle(now), now.partitions),
-    );
+    await proposal.establish();
     return await commit();
   } finally {
     await proposal.withdraw();
@@ -87,18 +169,19 @@ export async function withUniqueKeys<R>(
 }
 
 export interface KeyProposalsOptions extends ProposalOptions {
-  readonly runtime: Pick<Runtime, 'after'>;
+  readonly directory: Directory;
   readonly partitions: Pick<RegionPartitions, 'openAll'>;
   readonly onFailed: (reason: unknown) => void;
 }
 
 interface Held {
   readonly proposal: Proposal;
-  readonly container: ContainerRecord;
+  /** The last check that another region has asked for. */
+  running?: { readonly number: number; readonly report: Promise<KeyReport> };
   cancelExpiry?: Cancel;
 }
 
-/** The proposals that one shard holds for routers, by id; see routing/unique-keys.ts. */
+/** The proposals that one shard holds, by id: for routers (routing/unique-keys.ts) and for other regions. */
 export class KeyProposals {
   readonly #options: KeyProposalsOptions;
   readonly #held = new Map<string, Held>();
@@ -109,16 +192,38 @@ export class KeyProposals {
 
   /** Idempotent. @throws UniqueViolation if two existing items share a value. */
   propose(path: ContainerPath, id: string, keys: readonly ModelUniqueKey[]): Promise<EnforcedKeys> {
-    const { directory, containers } = this.#options;
-    const held = this.#held.get(id) ?? {
-      proposal: new Proposal(keys),
-      container: containers.container(path),
-    };
+    return this.#hold(id, keys, () => this.#options.containers.container(path)).proposal.establish();
+  }
+
+  /** Serves another region's `KeyAgreement`. A check that is still running has no report yet. */
+  async answer({ id, containerRid, keys, revision, step }: KeyRequest): Promise<KeyAnswer> {
+    const { runtime, directory, region } = this.#options;
+    await awaitRevision(runtime, directory, revision);
+    if (directory.state.revision < revision)
+      throw new DatabaseError('ServiceUnavailable', `The region '${region}' has an outdated account.`);
+    if (step === 'renew') this.renew(id);
+    if (step === 'withdraw') await this.withdraw(id);
+    if (typeof step === 'string') return {};
+    try {
+      const container = directory.state.containers[containerRid];
+      if (container === undefined) throw ownerNotFound();
+      const held = this.#hold(id, keys, () => container);
+      if (held.running?.number !== step.number)
+        held.running = { number: step.number, report: held.proposal.check(step) };
+      return { report: (await within(runtime, POLL_MS, held.running.report))?.value };
+    } catch (error) {
+      if (error instanceof DatabaseError) return { error: encodeError(error) };
+      throw error;
+    }
+  }
+
+  #hold(id: string, keys: readonly ModelUniqueKey[], container: () => ContainerRecord): Held {
+    const { directory } = this.#options;
+    const inShard: Choose = (now) => now.partitions.filter((one) => isInShard(directory.state, now, one));
+    const held = this.#held.get(id) ?? { proposal: new Proposal(this.#options, container(), keys, inShard) };
     this.#held.set(id, held);
     this.renew(id);
-    return held.proposal.extend(containers, held.container, (now) =>
-      now.partitions.filter((record) => isInShard(directory.state, now, record)),
-    );
+    return held;
   }
 
   renew(id: string): void {
@@ -136,12 +241,16 @@ export class KeyProposals {
     if (held === undefined) return;
     this.#held.delete(id);
     held.cancelExpiry?.();
-    await partitions.openAll(held.container, () => containers.policiesNow(held.container));
+    const { container } = held.proposal;
+    await partitions.openAll(container, () => containers.policiesNow(container));
     await held.proposal.withdraw();
   }
 
   stop(): void {
-    for (const { cancelExpiry } of this.#held.values()) cancelExpiry?.();
+    for (const { cancelExpiry, proposal } of this.#held.values()) {
+      cancelExpiry?.();
+      proposal.stop();
+    }
     this.#held.clear();
   }
 }

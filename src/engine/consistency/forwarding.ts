@@ -14,6 +14,7 @@ import {
   NoResponseError,
   type Runtime,
 } from '../../runtime/index.ts';
+import type { KeyAnswer, KeyRequest } from '../catalog/key-agreement.ts';
 import type { FeedResult, ItemResult, Items, ResultHead } from '../engine.ts';
 import type { PartitionScope } from '../model-operations.ts';
 import { OPERATIONS, operationOf, type ReadName } from '../operations.ts';
@@ -34,7 +35,10 @@ export interface ForwardedWrite {
 }
 
 export type WriteOutcome = { readonly verdict: Verdict } | { readonly error: WireError };
-export type CommitForwarded = (write: ForwardedWrite) => Promise<WriteOutcome>;
+/** Answers what is not a read of items. */
+export type ServeForwarded = (request: ForwardedWrite | KeyRequest) => Promise<WriteOutcome | KeyAnswer>;
+
+type Question = ForwardedCall | ForwardedWrite | KeyRequest;
 
 type Outcome =
   | { readonly answer: unknown }
@@ -54,6 +58,7 @@ export interface Forwarder {
   call(region: string, call: ForwardedCall, timeoutMs?: number): Promise<ItemResult | FeedResult>;
   /** Rejects with `RequestTimeout` instead if the write was sent, since its outcome is then unknown. */
   write(region: string, write: ForwardedWrite, timeoutMs: number): Promise<WriteOutcome>;
+  keys(region: string, request: KeyRequest, timeoutMs: number): Promise<KeyAnswer>;
   close(): void;
 }
 
@@ -95,7 +100,7 @@ export function createForwarder(options: ForwarderOptions): Forwarder {
       () => undefined,
     );
   };
-  const ask = async (region: string, call: ForwardedCall | ForwardedWrite, timeoutMs: number) => {
+  const ask = async (region: string, call: Question, timeoutMs: number) => {
     if (isClosed) throw unavailable(region);
     const connecting = callers.get(region) ?? connect(region);
     const startMs = runtime.monotonicMs();
@@ -116,6 +121,7 @@ export function createForwarder(options: ForwarderOptions): Forwarder {
     call: async (region, call, timeoutMs = options.timeoutMs) =>
       adopted((await ask(region, call, timeoutMs)) as ItemResult | FeedResult),
     write: (region, write, timeoutMs) => ask(region, write, timeoutMs) as Promise<WriteOutcome>,
+    keys: (region, request, timeoutMs) => ask(region, request, timeoutMs) as Promise<KeyAnswer>,
     close() {
       isClosed = true;
       for (const [region, connecting] of [...callers]) giveUp(region, connecting);
@@ -162,13 +168,13 @@ export async function serveForwarding(
   network: Network,
   address: string,
   items: Items,
-  commit: CommitForwarded,
+  serve: ServeForwarded,
 ): Promise<NetworkListener> {
   const channels = new Set<Channel>();
   const listener = await network.listen(address, (channel) => {
     channels.add(channel);
     const respond = (question: unknown): Promise<Outcome> =>
-      answer(items, commit, question as ForwardedCall | ForwardedWrite).then(
+      answer(items, serve, question as Question).then(
         (given) => ({ answer: given }),
         (error: unknown) => ({ error: describe(error) }),
       );
@@ -184,12 +190,8 @@ export async function serveForwarding(
   };
 }
 
-async function answer(
-  items: Items,
-  commit: CommitForwarded,
-  call: ForwardedCall | ForwardedWrite,
-): Promise<unknown> {
-  if (call.kind === 'write') return commit(call);
+async function answer(items: Items, serve: ServeForwarded, call: Question): Promise<unknown> {
+  if (call.kind === 'write' || call.kind === 'keys') return serve(call);
   assert(OPERATIONS[call.kind].isRead, 'regions forward no other operation that writes');
   return operationOf<ItemResult | FeedResult>(items, call.kind)(call.request);
 }

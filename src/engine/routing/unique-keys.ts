@@ -2,19 +2,18 @@
  * A unique key holds within each logical partition, so writes need no other shard. Only a new key does: every
  * shard checks its items, and enforces the key until the account has it.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { demandWriteRole, shardsOf } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { ModelUniqueKey } from '../../resource/index.ts';
 import { sleep } from '../../runtime/index.ts';
+import { RENEWAL_MS } from '../catalog/key-agreement.ts';
 import { isGone } from '../catalog/region-partitions.ts';
-import { type EnforcedKeys, PROPOSAL_MS } from '../catalog/unique-key-proposal.ts';
+import { type EnforcedKeys, hasNewKey } from '../catalog/unique-key-proposal.ts';
 import type { ContainerPath } from '../engine.ts';
 import type { ShardRouter, ShardRouterOptions } from './shard-router.ts';
 
 const ROUNDS_MAX = 64;
 const ROUND_PAUSE_MS = 50;
-const RENEWAL_MS = PROPOSAL_MS / 6;
 
 /** `withUniqueKeys` for all shards of a container. */
 export async function withKeysInAllShards<R>(
@@ -23,9 +22,7 @@ export async function withKeysInAllShards<R>(
   keys: readonly ModelUniqueKey[],
   commit: () => Promise<R>,
 ): Promise<R> {
-  const present = router.containerOf(path).definition.model?.uniqueKeys ?? [];
-  const hasNewKey = keys.some((key) => !present.some((one) => isDeepStrictEqual(one, key)));
-  if (!hasNewKey) return commit();
+  if (!hasNewKey(router.containerOf(path), keys)) return commit();
   demandWriteRole(directory.state, region);
   const id = runtime.uuid();
   const asked = new Set<number>();

@@ -40,10 +40,20 @@ export class UniqueKeyChanges {
     return this.#enqueue(() => this.#reconcile());
   }
 
-  /** Enforces the keys until `withdraw`. @throws UniqueViolation if existing items violate one of them. */
+  /**
+   * Refuses duplicates in this region's writes until `withdraw`. Those of other regions stay visible, and
+   * make the next call fail. @throws UniqueViolation if existing items violate one of the keys.
+   */
   propose(keys: readonly ModelUniqueKey[]): Promise<void> {
     this.#proposals.add(keys);
-    return this.#enqueue(() => this.#add(keys, { refusesDuplicates: true }));
+    return this.#enqueue(async () => {
+      await this.#add(keys, { isProposal: true });
+      const index = this.#items.unique;
+      for (const key of keys) {
+        const contested = index?.proposed.get(new ModelKey(key).id);
+        if (index !== undefined && contested !== undefined) this.#refuseDuplicates(index, contested);
+      }
+    });
   }
 
   /** Ends a proposal: its keys stay only if they have been declared since. */
@@ -67,21 +77,24 @@ export class UniqueKeyChanges {
 
   async #reconcile(): Promise<void> {
     const index = this.#items.unique;
-    const wanted = new Set([this.#declared, ...this.#proposals].flat().map((key) => new ModelKey(key).id));
-    if (index?.modelKeys.some(({ id }) => !wanted.has(id)) === true) {
-      this.#enforce(
-        index,
-        index.modelKeys.filter(({ id }) => wanted.has(id)),
+    if (index !== undefined) {
+      const idsOf = (keys: readonly ModelUniqueKey[]) => keys.map((key) => new ModelKey(key).id);
+      const declared = idsOf(this.#declared);
+      const wanted = [...declared, ...idsOf([...this.#proposals].flat())];
+      const kept = index.modelKeys.filter(({ id }) => wanted.includes(id));
+      const proposed = [...index.proposed.keys()].filter(
+        (id) => wanted.includes(id) && !declared.includes(id),
       );
-      await this.#sweep(index);
+      const hasDropped = kept.length < index.modelKeys.length;
+      const contested = declared.flatMap((id) => [...(index.proposed.get(id) ?? [])]);
+      if (hasDropped || proposed.length < index.proposed.size)
+        this.#enforce(index, kept, proposed, contested);
+      if (hasDropped) await this.#sweep(index);
     }
-    await this.#add(this.#declared, { refusesDuplicates: false });
+    await this.#add(this.#declared, { isProposal: false });
   }
 
-  async #add(
-    keys: readonly ModelUniqueKey[],
-    { refusesDuplicates }: { refusesDuplicates: boolean },
-  ): Promise<void> {
+  async #add(keys: readonly ModelUniqueKey[], { isProposal }: { isProposal: boolean }): Promise<void> {
     const present = this.#items.unique?.modelKeys ?? [];
     const added = keys
       .map((key) => new ModelKey(key))
@@ -94,11 +107,12 @@ export class UniqueKeyChanges {
       for await (const batch of scanKeys(this.#partition, this.#options.store, ALL_KEYS)) {
         this.#partition.demandOpen();
         for (const { key } of batch) index.build(key, undefined, candidateOf(this.#items.lookup(key)));
-        if (refusesDuplicates) this.#refuseDuplicates(index, contested);
+        if (isProposal) this.#refuseDuplicates(index, contested);
         await this.#yieldToFlusher();
       }
-      if (refusesDuplicates) this.#refuseDuplicates(index, contested);
-      this.#enforce(index, [...present, ...added], contested);
+      if (isProposal) this.#refuseDuplicates(index, contested);
+      const proposed = [...index.proposed.keys(), ...(isProposal ? added.map(({ id }) => id) : [])];
+      this.#enforce(index, [...present, ...added], proposed, contested);
     } finally {
       index.endBuild();
     }
@@ -117,9 +131,14 @@ export class UniqueKeyChanges {
   }
 
   /** Synchronous, so that the keys and the visibility that follows from them reach the store in one batch. */
-  #enforce(index: UniqueIndex, keys: readonly ModelKey[], contested: Iterable<UniqueValue> = []): void {
+  #enforce(
+    index: UniqueIndex,
+    keys: readonly ModelKey[],
+    proposedIds: readonly string[],
+    contested: Iterable<UniqueValue>,
+  ): void {
     this.#partition.demandOpen();
-    index.setModelKeys(keys);
+    index.setModelKeys(keys, proposedIds);
     const rivals = [...contested].flatMap((value) => index.claimants(value));
     this.#items.judge([...this.#items.unsettled.suppressed(), ...rivals]);
     this.#options.onBehind(this.#partition);

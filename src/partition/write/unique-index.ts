@@ -59,6 +59,11 @@ export class UniqueIndex {
   /** Values whose claimants have changed since the last verdict. */
   #unjudged = new Set<UniqueValue>();
   #modelKeys: readonly ModelKey[];
+  /**
+   * By id, the model keys that the container does not have yet, with their values that have had several
+   * claimants. Such a key refuses this region's writes, but hides no item and does not outlive the process.
+   */
+  #proposed: ReadonlyMap<string, Set<UniqueValue>> = new Map();
   /** Keys whose claims are being built, and their values that have had several claimants. */
   #building: { readonly keys: readonly ModelKey[]; readonly contested: Set<UniqueValue> } | undefined;
 
@@ -90,13 +95,19 @@ export class UniqueIndex {
     return this.#modelKeys;
   }
 
-  /** Puts these keys in force. Their claims must be complete. */
-  setModelKeys(keys: readonly ModelKey[]): void {
+  get proposed(): ReadonlyMap<string, ReadonlySet<UniqueValue>> {
+    return this.#proposed;
+  }
+
+  /** Puts these keys in force, some of them only as proposals. Their claims must be complete. */
+  setModelKeys(keys: readonly ModelKey[], proposedIds: readonly string[] = []): void {
     this.#modelKeys = keys;
+    this.#proposed = new Map(proposedIds.map((id) => [id, this.#proposed.get(id) ?? new Set()]));
+    for (const value of this.#building?.contested ?? []) this.#proposed.get(keyIdOf(value))?.add(value);
     this.#known = new WeakMap();
     this.#changes.set(
       MODEL_KEYS_RECORD,
-      keys.map(({ definition }) => JSON.stringify(definition)),
+      keys.flatMap(({ id, definition }) => (this.#proposed.has(id) ? [] : JSON.stringify(definition))),
     );
   }
 
@@ -192,7 +203,7 @@ export class UniqueIndex {
     }
     for (const value of now) {
       this.#unjudged.add(value);
-      if (!old.has(value)) this.#claim(value, key);
+      if (!old.has(value) && this.#claim(value, key) > 1) this.#proposed.get(keyIdOf(value))?.add(value);
     }
   }
 
@@ -221,7 +232,8 @@ export class UniqueIndex {
     const include = (key: ItemKey) => {
       const put = claims.has(key) ? undefined : this.#candidateOf(key);
       if (put === undefined) return;
-      const values = this.valuesOf(key, put.body);
+      const all = this.valuesOf(key, put.body);
+      const values = this.#proposed.size === 0 ? all : all.filter((one) => !this.#proposed.has(keyIdOf(one)));
       claims.set(key, { key, put, values });
       for (const other of values) this.#unjudged.add(other);
     };
