@@ -48,3 +48,12 @@ export function hashOfEtag(quoted: string): number {
 export function originOfEtag(quoted: string): number {
   return Number.parseInt(quoted.slice(15, 19), 16) & 0x7ff;
 }
+
+/** The origin and number of the write that has this etag; undefined where patches were merged. */
+export function dotOfEtag(quoted: string): readonly [origin: number, n: number] | undefined {
+  const origin = originOfEtag(quoted);
+  const high = (Number.parseInt(quoted.slice(15, 19), 16) >>> 11).toString(16);
+  return origin > 0
+    ? [origin, Number.parseInt(high + quoted.slice(10, 14) + quoted.slice(1, 9), 16)]
+    : undefined;
+}

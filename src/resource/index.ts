@@ -10,6 +10,7 @@ export {
   permissionScope,
 } from './access-definition.ts';
 export { ANNOTATION } from './annotation.ts';
+export { formatBirth, isBornAfter, markOf } from './birth.ts';
 export {
   type Cell,
   type CellGroup,
@@ -81,6 +82,7 @@ export {
   CELLS_PRIORITY,
   type CollationTable,
   type ContainerModel,
+  type EqualCharacters,
   type KeyCondition,
   type KeyInterval,
   type Model,

@@ -77,6 +77,8 @@ export interface CollationTable {
   /** Ranges, as in a regular expression, of further characters that equal only themselves. */
   readonly distinct: string;
   readonly unlisted?: UnlistedCharacters;
+  /** Only in a unique key, from cluster version 2 on. It decides which values are duplicates. */
+  readonly equals?: EqualCharacters;
   /** Whether forms of a letter differ, such as a circled and a plain one. */
   readonly hasVariants: boolean;
   readonly isNumeric: boolean;
@@ -84,7 +86,17 @@ export interface CollationTable {
   readonly isBackwards: boolean;
 }
 
-/** What the characters outside a collation table equal, so that a unique index finds their duplicates. */
+/** What every character beyond ASCII equals, so that a unique index finds all duplicates. */
+export interface EqualCharacters extends UnlistedCharacters {
+  /** Ranges of the characters that Unicode had assigned, and whose normal forms are therefore stable. */
+  readonly assigned: string;
+  /** Decompositions that do not equal the sum of their parts, each with the character that it equals. */
+  readonly contractions: readonly (readonly [text: string, character: string])[];
+  /** Characters that equal a text other than their decomposition. */
+  readonly spellings: readonly (readonly [character: string, text: string])[];
+}
+
+/** What the letters and digits outside a collation table equal. */
 export interface UnlistedCharacters {
   /** Ranges, as in a regular expression, of those that equal their compatibility decomposition. */
   readonly decomposed: string;

@@ -123,6 +123,11 @@ export class CollationKeys {
     return contractions;
   }
 
+  /** Whether the table has weights for the character. */
+  lists(character: string): boolean {
+    return this.#weights.has(character);
+  }
+
   keyOf(text: string): CollationKey {
     const plain = this.#asciiKeyOf(text);
     if (plain !== undefined) return { key: plain, fit: 'exact' };

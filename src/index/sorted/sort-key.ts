@@ -67,9 +67,9 @@ const scratch = Buffer.alloc(8);
 /** Encodes values, and collects their traits. */
 export class SortKeyEncoder {
   traits = 0;
-  readonly #collation: CollationKeys | undefined;
+  readonly #collation: Pick<CollationKeys, 'keyOf'> | undefined;
 
-  constructor(collation?: CollationKeys) {
+  constructor(collation?: Pick<CollationKeys, 'keyOf'>) {
     this.#collation = collation;
   }
 

@@ -14,6 +14,7 @@ import {
 } from '../../resource/index.ts';
 import { pathId, SORT_KEYS } from '../path-id.ts';
 import { type CollationKeys, collationKeys } from './collation-keys.ts';
+import { EqualityKeys } from './equality-keys.ts';
 import { holdsKey, type KeyIntervals, textAfter } from './key-intervals.ts';
 import { keyTuplesOf } from './key-tuples.ts';
 import { type Annotated, flipped, KEY_TAGS, SortKeyEncoder, TRAITS } from './sort-key.ts';
@@ -47,6 +48,7 @@ export class SortedIndex {
   /** A key of this length is cut, and stands for all that start with it. */
   readonly partBytesMax: number;
   readonly collation: CollationKeys | undefined;
+  readonly #equality: EqualityKeys | undefined;
   readonly #paths: readonly (readonly string[])[];
   /** For each part that is a top-level property: its name and that of its annotation. */
   readonly #topNames: readonly (readonly [string, string] | undefined)[];
@@ -59,6 +61,8 @@ export class SortedIndex {
     this.id = pathId([this.name, SORT_KEYS]);
     this.partBytesMax = Math.min(PART_BYTES_MAX, Math.floor(KEY_BYTES_MAX / parts.length));
     this.collation = collation && collationKeys(collation);
+    this.#equality =
+      this.collation && collation?.equals && new EqualityKeys(this.collation, collation.equals);
     this.#paths = parts.map(({ path }) => path);
     this.#topNames = this.#paths.map(([name = '', next]) =>
       next === undefined ? [name, name + ANNOTATION] : undefined,
@@ -119,7 +123,7 @@ export class SortedIndex {
   uniqueKeysOf(item: JsonObject): Map<string, readonly Annotated[]> {
     const { isSparse, where } = this.definition;
     if (where !== undefined && !this.#satisfies(item, where)) return new Map();
-    const encoder = new SortKeyEncoder(this.collation);
+    const encoder = new SortKeyEncoder(this.#equality ?? this.collation);
     return new Map(
       keyTuplesOf(item, this.#paths, true)
         .tuples.filter((tuple) => !isSparse || tuple.some(({ value }) => value !== undefined))

@@ -1,5 +1,6 @@
 import type { CollationTable } from '../../../resource/index.ts';
 import { deriveTable } from './collation-table.ts';
+import { deriveEquals } from './equal-characters.ts';
 import { fail, unsupported } from './mongo-error.ts';
 import { type Doc, doc, isDoc, type MaybeValue, type Value, wholeNumber } from './values.ts';
 
@@ -26,6 +27,7 @@ interface Locale {
   readonly options: Intl.CollatorOptions;
   readonly compare: (a: string, b: string) => number;
   table?: CollationTable;
+  uniqueTable?: CollationTable;
 }
 
 const locales = new Map<string, Locale>();
@@ -55,6 +57,14 @@ export class Collation {
   get table(): CollationTable {
     this.#locale.table ??= deriveTable(this.name, this.#locale.tag, this.#locale.options);
     return this.#locale.table;
+  }
+
+  /** The same with the equals of every character. The first call takes about a second, between `turn`s. */
+  async uniqueTable(turn: () => Promise<void>): Promise<CollationTable> {
+    const { tag, options } = this.#locale;
+    const { table } = this;
+    this.#locale.uniqueTable ??= { ...table, equals: await deriveEquals(table, tag, options, turn) };
+    return this.#locale.uniqueTable;
   }
 
   /** The first string seen that equals this one. `Intl` offers no sort keys. */

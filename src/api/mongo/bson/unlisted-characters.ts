@@ -46,7 +46,7 @@ export function deriveUnlisted(
   return { decomposed: rangesOf(decomposed), ignored: rangesOf(ignored), runs: runsOf(pairs) };
 }
 
-function runsOf(pairs: [point: number, offset: number][], strideMax = 2): Run[] {
+export function runsOf(pairs: [point: number, offset: number][], strideMax = 2): Run[] {
   const runs: Run[] = [];
   for (const [point, offset] of pairs.sort(([a], [b]) => a - b)) {
     const run = runs.at(-1);
@@ -57,8 +57,8 @@ function runsOf(pairs: [point: number, offset: number][], strideMax = 2): Run[] 
   return runs;
 }
 
-/** No character of `BLOCKS` has a meaning in a regular expression. */
-function rangesOf(characters: readonly string[]): string {
+/** For characters beyond ASCII, none of which has a meaning in a regular expression. */
+export function rangesOf(characters: readonly string[]): string {
   const runs = runsOf(
     characters.map((character) => [pointOf(character), 0]),
     1,

@@ -1,7 +1,7 @@
 import { type DatabaseRecord, DROPPED_KEEP_MS } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import type { ErrorCode } from '../../../errors/index.ts';
-import type { Throughput } from '../../../resource/index.ts';
+import type { ContainerModel, Throughput } from '../../../resource/index.ts';
 import type { Runtime } from '../../../runtime/index.ts';
 import { MongoError } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
@@ -18,6 +18,7 @@ import { containerBodyOf, containerModelOf, type ModelOptions } from './containe
 import { changeOfRename, changesBetween, changesOfCreation, extended } from './definition-history.ts';
 import { checkNewName, collectionNameOf, containerIdOf } from './namespace.ts';
 import { completeSchema } from './option-indexes.ts';
+import { withUniqueTables } from './unique-tables.ts';
 
 const ALTER_ATTEMPTS_MAX = 64;
 
@@ -172,7 +173,7 @@ export class Catalog {
     const creation = this.#creator?.creation;
     const schema = completeSchema({ ...given, createdMs, history, creation });
     const body = containerBodyOf(id, schema);
-    const model = containerModelOf(schema);
+    const model = await this.#modelOf(schema);
     const { resources } = this.#engine;
     for (let attempt = 0; attempt < ALTER_ATTEMPTS_MAX; attempt++) {
       const holder = this.#holder(namespace);
@@ -194,6 +195,11 @@ export class Catalog {
       if (created === undefined) this.#refuseOtherApi(database, id);
     }
     throw changedConcurrently(namespace);
+  }
+
+  #modelOf(schema: Schema, options: ModelOptions = {}): Promise<ContainerModel> {
+    const context = { runtime: this.#runtime, account: this.#engine.account };
+    return withUniqueTables(context, containerModelOf(schema, options), schema, options.present);
   }
 
   #refuseOtherApi(database: string, container: string): void {
@@ -224,12 +230,8 @@ export class Catalog {
       const schema = { ...changed, history: extended(history, changes, this.#runtime.nowMs()) };
       const present = current.record.definition.model?.uniqueKeys ?? [];
       const body = containerBodyOf(current.path.container, schema);
-      const replacement = resources.replaceContainer(
-        current.path,
-        body,
-        current.record.etag,
-        containerModelOf(schema, { present, collatesIds }),
-      );
+      const model = await this.#modelOf(schema, { present, collatesIds });
+      const replacement = resources.replaceContainer(current.path, body, current.record.etag, model);
       if (await succeeds(replacement, 'PreconditionFailed')) return;
     }
     throw changedConcurrently(namespace);

@@ -130,6 +130,9 @@ test.each([
   ['extended Latin', 2, 'ꞌɫ', 'ꞋⱢ'],
   ['Bengali digits', 2, 'a1', 'a১'],
   ['a Bengali vowel in two parts', 3, 'ক\u09cb', 'ক\u09c7\u09be'],
+  ['two mathematical alphabets', 3, '𝐚𝐛', '𝑎𝑏'],
+  ['circled digits', 3, '⑩', '①⓪'],
+  ['Hangul in parts', 3, '가', '\u1100\u1161'],
   ['a variation selector', 3, 'a', 'a\ufe00'],
 ])('a collated unique index finds the duplicate in %s', async (_, strength, first, second) => {
   const { insert, index } = await open();

@@ -1,0 +1,31 @@
+import { type AccountState, clusterVersionOf } from '../../../account/index.ts';
+import type { ContainerModel, ModelUniqueKey } from '../../../resource/index.ts';
+import { CooperativeScheduler, type Runtime } from '../../../runtime/index.ts';
+import type { Schema } from './collection.ts';
+import { ID_INDEX } from './index-definition.ts';
+import { collationOf } from './sorted-definition.ts';
+
+/** The first cluster version whose nodes read `CollationTable.equals`. */
+const EQUALS_VERSION = 2;
+
+/** Gives each collated unique key of `model` that is not `present` the equals of all characters. */
+export async function withUniqueTables(
+  {
+    runtime,
+    account,
+  }: { readonly runtime: Pick<Runtime, 'soon' | 'monotonicMs'>; readonly account: AccountState },
+  model: ContainerModel,
+  schema: Schema,
+  present: readonly ModelUniqueKey[] = [],
+): Promise<ContainerModel> {
+  if (clusterVersionOf(account) < EQUALS_VERSION) return model;
+  const turn = new CooperativeScheduler(runtime).begin();
+  const uniqueKeys: ModelUniqueKey[] = [];
+  for (const key of model.uniqueKeys ?? []) {
+    const { name, sorted } = key;
+    const index = schema.indexes.find((one) => one.name === name) ?? ID_INDEX;
+    const collation = present.includes(key) ? undefined : await collationOf(index, schema)?.uniqueTable(turn);
+    uniqueKeys.push(sorted && collation ? { ...key, sorted: { ...sorted, collation } } : key);
+  }
+  return { ...model, uniqueKeys };
+}
