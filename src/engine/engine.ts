@@ -138,6 +138,8 @@ export interface ItemWrite extends RequestContext, Preconditions, IndexingChoice
   readonly partitionKey: PartitionKey | undefined;
   /** JSON text as received. */
   readonly body: Buffer;
+  /** A `create` adds a member of this name, with the item's birth; see resource/birth.ts. */
+  readonly birthName?: string | undefined;
   /** Omitted if there are none, which is the common case. */
   readonly triggers?: TriggerNames;
 }

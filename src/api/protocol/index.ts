@@ -31,6 +31,7 @@ export {
   type StatementResult,
   StatementWriteError,
 } from './protocol.ts';
+export { PartialWriteError, RequestSteps } from './request-steps.ts';
 export { scanPages } from './scan-pages.ts';
 export { listShape, policyAdditions, withShortLists } from './slow-reports.ts';
 export { TABLE_LAYOUT } from './table-layout.ts';

@@ -3,7 +3,7 @@
  * partition a decision to take atomically against the newest state.
  */
 
-import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
+import { demandWriteRole, findRegion, type PartitionRecord } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import type { Dot, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -18,6 +18,7 @@ import {
 } from '../../partition/index.ts';
 import {
   effectivePartitionKey,
+  formatBirth,
   matchPartitionKey,
   type Patch,
   parsePatch,
@@ -85,6 +86,8 @@ interface ItemLocation {
   readonly partition: PartitionWriter;
   readonly key: string;
 }
+
+type DecideIn = (visible: Parameters<Decide>[0], partition: PartitionWriter) => ReturnType<Decide>;
 
 const NOT_THERE = 'Entity with the specified id does not exist in the system.';
 
@@ -184,7 +187,18 @@ export class ItemOperations {
   // --- writes ------------------------------------------------------------------------------------------
 
   create(write: ItemWrite): Promise<ItemResult> {
-    return this.#writeBody(write, (handle, item) => decideCreate(handle, item, write));
+    const { birthName } = write;
+    if (birthName === undefined)
+      return this.#writeBody(write, (handle, item) => decideCreate(handle, item, write));
+    const { directory, region } = this.#options;
+    return this.#writeBody(write, (handle) => (visible, { applied }) => {
+      const birth = formatBirth(findRegion(directory.state, region)?.origin ?? 0, [
+        ...applied.vector.entries(),
+      ]);
+      const members = write.body.subarray(0, write.body.lastIndexOf('}'));
+      const body = Buffer.concat([members, Buffer.from(`,${JSON.stringify(birthName)}:"${birth}"}`)]);
+      return decideCreate(handle, readItem(body, handle.wanted, handle.idBytesMax), write)(visible);
+    });
   }
 
   upsert(write: ItemWrite): Promise<ItemResult> {
@@ -245,7 +259,7 @@ export class ItemOperations {
   /** Not an async function: mostly nothing has to be waited for, and an await costs turns and memory. */
   #writeBody(
     write: ItemWrite,
-    decide: (handle: ContainerHandle, item: ReadItem) => Decide,
+    decide: (handle: ContainerHandle, item: ReadItem) => DecideIn,
   ): Promise<ItemResult> {
     try {
       const handle = this.owner(write.path, write);
@@ -263,7 +277,7 @@ export class ItemOperations {
     }
   }
 
-  async #commit(place: ItemLocation, decide: Decide): Promise<ItemResult> {
+  async #commit(place: ItemLocation, decide: DecideIn): Promise<ItemResult> {
     const { handle, record, partition } = place;
     let oldBytes = 0;
     let status: ItemResult['status'] = 200;
@@ -271,7 +285,7 @@ export class ItemOperations {
       this.#options.containers.requireOpen(handle, record, partition);
       const outcome = await partition.write(place.key, (visible) => {
         oldBytes = visible?.body.length ?? 0;
-        const decision = decide(visible);
+        const decision = decide(visible, partition);
         status = decision.status;
         return decision.intent;
       });

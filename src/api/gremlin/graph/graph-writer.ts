@@ -2,6 +2,7 @@
  * Writes vertices, edges and properties. Each write is one atomic item operation, which checks the
  * traversal's reads of that element against the stored version.
  */
+import { clusterVersionOf } from '../../../account/index.ts';
 import {
   isNumeric,
   isSharedDouble,
@@ -22,7 +23,7 @@ import { Edge, type Element, elementKey, isScalar, stringOf, Vertex } from '../l
 import type { Budget } from '../traversal/budget.ts';
 import { type Assignment, type Edit, Editor, storedValue } from './edits.ts';
 import type { Graph } from './graph.ts';
-import type { ItemKey } from './layout.ts';
+import { BIRTH, type ItemKey } from './layout.ts';
 import type { Locks } from './locks.ts';
 import { changedAfterRead, WriteConflict } from './read-set.ts';
 
@@ -87,7 +88,9 @@ export class GraphWriter {
       id: this.#context.runtime.uuid(),
       label: ends ? 'edge' : 'vertex',
     };
-    if (ends) layout.addEdgeFields(item, ...ends);
+    // A node of an earlier version would show births and marks as properties.
+    const hasBirths = clusterVersionOf(this.#context.engine.account) >= 2;
+    if (ends) layout.addEdgeFields(item, ...ends, hasBirths);
     const all = [...this.defaults, ...assignments];
     const isIdentity = ({ name }: Assignment): boolean =>
       name === 'id' || name === 'label' || (layout.keyNames.includes(name) && !(ends && layout.isColocated));
@@ -103,7 +106,9 @@ export class GraphWriter {
       fail('runtime', "Cannot add a vertex where the partition key property has value 'null'.");
     checkItemId(item.id, MODEL_ID_BYTES_MAX);
     const body = this.#encode(item);
-    const result = await graph.items.create({ path, partitionKey, body }).catch((error: unknown) => {
+    const birthName = hasBirths && !ends ? BIRTH : undefined;
+    const creating = graph.steps.write(() => graph.items.create({ path, partitionKey, body, birthName }));
+    const result = await creating.catch((error: unknown) => {
       if (error instanceof DatabaseError && error.code === 'Conflict')
         throw new WriteConflict(error.code, error.message, elementKey(partitionKey, String(item.id)));
       this.hasWritten = true;
@@ -281,7 +286,9 @@ export class GraphWriter {
     change: (current: Item | undefined) => Change,
   ): Promise<Buffer | undefined> {
     try {
-      const result = await this.#graph.items.modify({ path: this.#graph.path, id, partitionKey }, change);
+      const { steps, items, path } = this.#graph;
+      const modify = () => items.modify({ path, id, partitionKey }, change);
+      const result = await steps.write(modify, ({ status }) => status !== 304);
       this.#graph.charge += result.charge;
       if (result.status !== 304) this.hasWritten = true;
       return result.body;

@@ -10,14 +10,14 @@ import {
   type ScanResult,
 } from '../../../engine/index.ts';
 import { type Filter, type PartitionKey, samePartitionKey } from '../../../resource/index.ts';
-import { scanPages } from '../../protocol/index.ts';
+import { type RequestSteps, scanPages } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
 import { Edge, type Element, elementKey, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
 import { GROWTH } from '../traversal/demand.ts';
 import { type Condition, filtersOf, isLoose, pinnedPartitions, pinnedValues } from './conditions.ts';
-import { type ItemKey, Layout } from './layout.ts';
+import { type ItemKey, isReborn, Layout } from './layout.ts';
 import { fieldExtractor, partialElement } from './partial-elements.ts';
 import { ReadSet } from './read-set.ts';
 import type { ScanScheduler } from './scan-scheduler.ts';
@@ -44,6 +44,8 @@ export interface StoreOperation {
 export class Graph {
   readonly layout: Layout;
   readonly items: Items;
+  /** Those of the whole request, which can have several graphs. */
+  readonly steps: RequestSteps;
   readonly path: ContainerPath;
   /** The conditions of a `PartitionStrategy`, which every visible element meets. */
   readonly scope: Condition[] = [];
@@ -64,7 +66,14 @@ export class Graph {
   readonly #expectedIds: string[] = [];
   readonly #early = new Map<string, ReturnType<ScanScheduler['findById']>>();
 
-  constructor(engine: Engine, path: ContainerPath, budget: Budget, scans: ScanScheduler) {
+  constructor(
+    engine: Engine,
+    path: ContainerPath,
+    budget: Budget,
+    scans: ScanScheduler,
+    steps: RequestSteps,
+  ) {
+    this.steps = steps;
     this.#scans = scans;
     this.layout = new Layout(engine.resources.containerOf(path).definition.partitionKey);
     this.items = engine.items;
@@ -125,7 +134,7 @@ export class Graph {
     }
     const early = mayBeEarly ? this.#early.get(id) : undefined;
     this.#early.delete(id);
-    const found = await (early ?? this.#scans.findById(this.path, id));
+    const found = await (early ?? this.steps.read(() => this.#scans.findById(this.path, id)));
     if (found === undefined) return undefined;
     await this.#account(found, startMs, true);
     return this.#elements(isEdge, found.rows);
@@ -222,7 +231,7 @@ export class Graph {
 
   async #readRows(keys: readonly ItemKey[]): Promise<{ rows: readonly Buffer[]; bytes: number }> {
     const startMs = this.#budget.elapsedMs;
-    const result = await this.items.readMany({ path: this.path, keys });
+    const result = await this.steps.read(() => this.items.readMany({ path: this.path, keys }));
     return { rows: result.rows, bytes: await this.#account(result, startMs, false) };
   }
 
@@ -313,7 +322,8 @@ export class Graph {
     const nextSize = (size = wanted): number =>
       options.countOnly ? wanted : Math.min(GROWTH * size, PAGE_ITEMS);
     let startMs = this.#budget.elapsedMs;
-    for await (const page of scanPages(this.#scans, request, { nextSize })) {
+    const scan = (one: ScanRequest) => this.steps.read(() => this.#scans.scan(one));
+    for await (const page of scanPages({ scan }, request, { nextSize })) {
       await this.#account(page, startMs, partitionKey === undefined);
       yield page;
       startMs = this.#budget.elapsedMs;
@@ -373,6 +383,11 @@ export class Graph {
     for (const { item, partitionKey, endKeys, bytes } of stored) {
       const [source, sink] = endKeys.map((key) => ends.get(key));
       if (!(source instanceof Vertex && sink instanceof Vertex)) continue;
+      if (
+        isReborn(source, item._vertexRid, item._vertexMark) ||
+        isReborn(sink, item._sinkRid, item._sinkMark)
+      )
+        continue;
       this.#noteReplacedEnd(source, item._vertexRid, tombstones);
       this.#noteReplacedEnd(sink, item._sinkRid, tombstones);
       const edge = new Edge(item, partitionKey, source, sink);
@@ -383,7 +398,7 @@ export class Graph {
   }
 
   /**
-   * An end with another rid than the edge recorded was dropped and created again only if it has a tombstone.
+   * Unless its birth tells, an end with another rid was dropped and created again only if it has a tombstone.
    * An import, or a concurrent create in two regions, also changes rids, and must keep the edges.
    */
   #noteReplacedEnd(end: Vertex, rid: unknown, tombstones: Map<string, ItemKey>): void {

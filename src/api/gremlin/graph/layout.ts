@@ -2,6 +2,8 @@
 import { isJsonObject, isLong, type Json, type JsonObject } from '../../../base/index.ts';
 import {
   extractPartitionKey,
+  isBornAfter,
+  markOf,
   type PartitionKey,
   type PartitionKeyDefinition,
   SYSTEM_PROPERTIES,
@@ -18,10 +20,14 @@ import {
   VertexProperty,
 } from '../language/values.ts';
 
+/** The field with which `addV()` tells a vertex from earlier ones with its id. */
+export const BIRTH = '_birth';
+
 /** Item fields that are not properties. */
 export const RESERVED: ReadonlySet<string> = new Set([
   ...SYSTEM_PROPERTIES,
   ...['id', 'label', '_isEdge', '_isPkEdgeProperty', '_vertexRid', '_sinkRid', '__proto__'],
+  ...[BIRTH, '_vertexMark', '_sinkMark'],
   ...['_vertexId', '_vertexLabel', '_vertexPartition', '_sink', '_sinkLabel', '_sinkPartition'],
 ]);
 
@@ -44,6 +50,16 @@ export function entriesOf(item: JsonObject, name: string): JsonObject[] {
   return Array.isArray(field) && field.every(isEntry)
     ? (field as JsonObject[])
     : [{ id: `${item.id}|${name}`, _value: field }];
+}
+
+/**
+ * Whether `addV()` created this end of an edge after the vertex with the edge's rid and mark had gone.
+ * An edge without a mark is older than any birth.
+ */
+export function isReborn({ item }: Vertex, rid: Json | undefined, mark: Json | undefined): boolean {
+  const birth = item[BIRTH];
+  if (typeof birth !== 'string' || typeof rid !== 'string' || rid === item._rid) return false;
+  return typeof mark !== 'string' || isBornAfter(birth, mark);
 }
 
 function storedKey(key: PartitionKey): Json | undefined {
@@ -79,7 +95,7 @@ export class Layout {
   }
 
   /** Adds the fields that make an item an edge between two vertices. */
-  addEdgeFields(item: JsonObject, source: Vertex, sink: Vertex): void {
+  addEdgeFields(item: JsonObject, source: Vertex, sink: Vertex, hasMarks: boolean): void {
     const fields: Record<string, Json | undefined> = item;
     if (this.isColocated) {
       for (const [at, name] of this.keyNames.entries())
@@ -93,6 +109,9 @@ export class Layout {
     fields._sinkRid = sink.item._rid;
     fields._sinkLabel = sink.label;
     fields._sinkPartition = storedKey(sink.partitionKey);
+    if (!hasMarks) return;
+    fields._vertexMark = markOf(source.item[BIRTH], String(source.item._etag));
+    fields._sinkMark = markOf(sink.item[BIRTH], String(sink.item._etag));
   }
 
   /**

@@ -1,7 +1,7 @@
 /** Runs the traversals of one request. */
 
 import type { ContainerPath } from '../../../engine/index.ts';
-import { type ApiContext, policyAdditions } from '../../protocol/index.ts';
+import { type ApiContext, policyAdditions, RequestSteps } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Graph } from '../graph/graph.ts';
 import { GraphWriter } from '../graph/graph-writer.ts';
@@ -64,11 +64,13 @@ export class Execution {
   readonly #graphs: Graph[] = [];
   readonly #writers: GraphWriter[] = [];
   readonly #locks: Locks;
+  readonly #steps: RequestSteps;
   /** The request units of earlier attempts. */
   #earlierCharge = 0;
 
   constructor(context: ApiContext, pool: MemoryPool, scans: ScanScheduler, locks: Locks) {
     this.#locks = locks;
+    this.#steps = new RequestSteps(context.runtime);
     this.#scans = scans;
     this.budget = new Budget(context.runtime, pool);
     this.#context = context;
@@ -149,7 +151,7 @@ export class Execution {
   }
 
   #open({ path }: Grant): Graph {
-    const graph = new Graph(this.#context.engine, path, this.budget, this.#scans);
+    const graph = new Graph(this.#context.engine, path, this.budget, this.#scans, this.#steps);
     this.#graphs.push(graph);
     return graph;
   }

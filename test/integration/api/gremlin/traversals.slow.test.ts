@@ -184,6 +184,52 @@ test.each(['pk', 'id'])('a vertex created again gets no old edges, partitioned b
   }
 });
 
+test.each(['A', 'B'])(
+  'a vertex that %s adds after a delete through SQL gets no old edges',
+  async (region) => {
+    const graph = `reborn-${region}`;
+    const [a, b] = [await towns(graph), runner(graph, 'B')];
+    const { items } = endpoint('A').engine;
+    const target = { path: { database: 'db', container: graph }, partitionKey: ['n'] };
+    const put = (item) => regions.until(items.upsert({ ...target, body: Buffer.from(JSON.stringify(item)) }));
+    await put({ id: 'loaded', pk: 'n', label: 'town' });
+    await a("g.V('loaded').addE('stale').to(V('a'))");
+    await regions.run(2_000);
+    regions.isolate('C');
+    await runner(graph, 'C')("g.V('a').addE('stale').to(V('b'))");
+    for (const id of ['b', 'loaded']) await regions.until(items.delete({ ...target, id }));
+    await regions.run(2_000);
+    for (const id of ['b', 'loaded'])
+      await runner(
+        graph,
+        region,
+      )(`g.addV().property(id, '${id}').property('pk', 'n').addE('fresh').to(V('a'))`);
+    regions.heal();
+    await regions.run(10_000);
+    const labels = "g.V('a').bothE().label().order()";
+    for (const run of [a, b]) expect(await run(labels)).toEqual(['fresh', 'fresh', 'rail']);
+
+    // An import gives a vertex another rid, and keeps its edges.
+    const { body } = await regions.until((async () => items.read({ ...target, id: 'b' }))());
+    await regions.until(items.delete({ ...target, id: 'b' }));
+    await put(JSON.parse(body));
+    expect(await a(labels)).toEqual(['fresh', 'fresh', 'rail']);
+    expect(await a("g.V('b').properties().key()")).toEqual(['pk']);
+  },
+);
+
+test('a vertex added after the expiry of another with its id gets no old edges', async () => {
+  const partitionKey = { paths: ['/pk'], kind: 'Hash', version: 2 };
+  const { resources } = endpoint('A').engine;
+  await regions.until(resources.createContainer('db', { id: 'expiring', partitionKey, defaultTtl: -1 }));
+  const run = runner('expiring');
+  const add = "addV().property(id, 'v').property('pk', 1)";
+  await run(`g.${add}.property('ttl', 1).addE('stale').to(addV().property('pk', 1))`);
+  expect(await run('g.E().label()')).toEqual(['stale']);
+  await regions.run(3_000);
+  expect(await run(`g.${add}.bothE()`)).toEqual([]);
+});
+
 test('has() through the index equals has() on every element', async () => {
   const run = await towns('index');
   const value = fc.constantFrom(-1, 0, 2.5, 7, '', 'n', 'no', '\uffff', '😀', true, false, [0]);

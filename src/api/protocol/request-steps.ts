@@ -1,0 +1,114 @@
+/**
+ * Clients repeat a request after some errors, because those mean that it had no effect. That holds for each
+ * operation of the engine, but not for a request of several: an earlier one may have taken effect.
+ */
+import { DatabaseError } from '../../errors/index.ts';
+import { type Runtime, sleep } from '../../runtime/index.ts';
+
+/** The errors after which a client is advised, or known, to send its request again. */
+const RETRIED_STATUSES = [410, 429, 449, 500, 503];
+const RETRIED_CODES = ['WriteForbidden', 'RegionGone', 'ReadSessionNotAvailable'];
+/** How long a request that has begun waits for throughput without completing a step. */
+const WAIT_MS_MAX = 10_000;
+const WAIT_MS_MIN = 10;
+
+/** A request has failed after a part of it took effect. Its status, 408, means an unknown outcome. */
+export class PartialWriteError extends DatabaseError {
+  constructor(cause: Error) {
+    super(
+      'RequestTimeout',
+      `Some writes of the request may have taken effect. Then it failed: ${cause.message}`,
+      {
+        cause,
+      },
+    );
+  }
+}
+
+function isRetried(error: unknown): error is DatabaseError {
+  return (
+    error instanceof DatabaseError &&
+    (RETRIED_STATUSES.includes(error.kind.status) || RETRIED_CODES.includes(error.code))
+  );
+}
+
+/** The engine operations of one request, which may run concurrently. */
+export class RequestSteps {
+  readonly #runtime: Runtime;
+  readonly #writing = new Set<Promise<unknown>>();
+  #hasEffect = false;
+  /** Once the request is refused as a whole, it begins no further write. */
+  #refusal: DatabaseError | undefined;
+  #progressMs = 0;
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime;
+  }
+
+  /** Whether a write has taken effect, or may have. */
+  get hasEffect(): boolean {
+    return this.#hasEffect;
+  }
+
+  /** After the first effect, waits for throughput and never rejects with an error that clients retry. */
+  async write<T>(step: () => Promise<T>, isEffect: (result: T) => boolean = () => true): Promise<T> {
+    for (;;) {
+      if (this.#refusal !== undefined) throw this.#refusal;
+      const writing = this.#track(step(), isEffect);
+      this.#writing.add(writing);
+      let failure: unknown;
+      try {
+        return await writing;
+      } catch (error) {
+        failure = error;
+      } finally {
+        this.#writing.delete(writing);
+      }
+      await this.#outwait(failure);
+    }
+  }
+
+  /** The same for a read between or after writes. */
+  async read<T>(step: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        const result = await step();
+        this.#progressMs = this.#runtime.monotonicMs();
+        return result;
+      } catch (error) {
+        await this.#outwait(error);
+      }
+    }
+  }
+
+  /** The error for the client, if the request ends with `error` outside its steps while none is running. */
+  errorFor(error: unknown): unknown {
+    return this.#hasEffect && isRetried(error) ? new PartialWriteError(error) : error;
+  }
+
+  async #track<T>(writing: Promise<T>, isEffect: (result: T) => boolean): Promise<T> {
+    try {
+      const result = await writing;
+      this.#hasEffect ||= isEffect(result);
+      this.#progressMs = this.#runtime.monotonicMs();
+      return result;
+    } catch (error) {
+      if (error instanceof DatabaseError && error.code === 'RequestTimeout') this.#hasEffect = true;
+      throw error;
+    }
+  }
+
+  /** Resolves if the step is to be repeated, and otherwise rejects with the error for the client. */
+  async #outwait(error: unknown): Promise<void> {
+    if (!isRetried(error)) throw error;
+    while (!this.#hasEffect && this.#writing.size > 0) await Promise.allSettled([...this.#writing]);
+    if (!this.#hasEffect) {
+      this.#refusal ??= error;
+      throw error;
+    }
+    const waitMs = Math.max(WAIT_MS_MIN, error.retryAfterMs ?? 0);
+    const isLate = this.#runtime.monotonicMs() + waitMs > this.#progressMs + WAIT_MS_MAX;
+    if (error.kind.status !== 429 || isLate) throw new PartialWriteError(error);
+    await sleep(this.#runtime, waitMs);
+  }
+}
