@@ -162,6 +162,20 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       for (const side of [west, east]) expect(await side.countDocuments()).toBe(1);
     });
 
+    test('a unique index is built only once the other region has no duplicate, and holds there at once', async () => {
+      const [west, east] = collections('users');
+      await west.insertOne({ _id: 1, email: 'x' });
+      await server.faults.quiesce();
+      await server.faults.add({ kind: 'delay', from: 'East US', to: 'West US', ms: 300 });
+      const build = () => west.createIndex({ email: 1 }, { unique: true });
+      await east.insertOne({ _id: 2, email: 'x' });
+      await expect(build()).rejects.toMatchObject({ code: 11000 });
+      for (const side of [west, east]) expect(await side.countDocuments()).toBe(2);
+      await east.deleteOne({ _id: 2 });
+      await build();
+      await expect(east.insertOne({ _id: 3, email: 'x' })).rejects.toMatchObject({ code: 11000 });
+    });
+
     test('Table merges keep the properties of both, under an ETag that neither had', async () => {
       const tables = [0, 1].map((at) =>
         TableClient.fromConnectionString(server.region(at).apis.table, 'merged', {

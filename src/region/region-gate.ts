@@ -4,6 +4,7 @@ import {
   createInterruptedRefusal,
   createRefusal,
   createRegionDownRefusal,
+  isBatch,
   type Refusal,
   type SqlApi,
   sqlRequestKind,
@@ -105,7 +106,9 @@ export class RegionGate {
     this.#target?.api.refuse(status) ?? this.#refuseMalformed(status);
 
   #retryable(request: HttpRequest, target: Target, response: HttpResponse): HttpResponse {
-    return response.status === 500 && target.hasStoreFailed ? this.#fail(request) : response;
+    if (response.status !== 500 || !target.hasStoreFailed) return response;
+    // One write reads the store before it is logged. In a bulk request, others may have been logged by then.
+    return this.#fail(request, isBatch(request) ? this.#interrupted : this.#down);
   }
 
   /**

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { WeightedCache } from '../../base/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
-import type { ApiContext } from '../protocol/index.ts';
+import { type ApiContext, RequestSteps } from '../protocol/index.ts';
 import { parseCql } from './cql/parse.ts';
 import { CqlError, refuse } from './errors.ts';
 import { compilePlan, type Plan } from './plan/plan.ts';
@@ -126,6 +126,7 @@ export class CqlNode implements Node {
       options,
       values,
       nowSeconds: Math.floor(this.context.runtime.nowMs() / 1000),
+      steps: new RequestSteps(this.context.runtime),
       charge: 0,
       examined: 0,
       arrivedMs: this.context.runtime.monotonicMs(),

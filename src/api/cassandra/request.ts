@@ -1,7 +1,7 @@
 /** What a statement runs with, and what it gives. */
 import type { Json } from '../../base/index.ts';
 import type { CellTime } from '../../resource/index.ts';
-import type { ApiContext } from '../protocol/index.ts';
+import type { ApiContext, RequestSteps } from '../protocol/index.ts';
 import type { Catalog, SchemaChange } from './schema/catalog.ts';
 import type { Table } from './schema/table.ts';
 import type { CqlType } from './types/cql-type.ts';
@@ -60,6 +60,8 @@ export interface Request {
   /** By bind marker; undefined where unset. */
   readonly values: readonly (Json | undefined)[];
   readonly nowSeconds: number;
+  /** Every write, and every read that can follow one, runs as one of these. */
+  readonly steps: RequestSteps;
   /** The request units spent so far. */
   charge: number;
   /** The items that were loaded so far. */

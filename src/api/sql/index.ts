@@ -1,5 +1,6 @@
 /** The SQL (NoSQL) API: translates HTTP requests into engine calls, and results into HTTP responses. */
 export { directMode } from './direct/direct-connection.ts';
+export { isBatch } from './handlers/batch-handler.ts';
 export type { AccountKeys } from './http/authentication.ts';
 export type { ClientOrigin } from './http/exchange.ts';
 export {

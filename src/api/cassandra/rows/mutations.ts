@@ -57,7 +57,7 @@ async function transact(
   isSerial = false,
 ): Promise<void> {
   const scope = { path, partitionKey: [key], isSerial };
-  const { charge } = await request.node.context.engine.items.transact(scope, body);
+  const { charge } = await request.steps.write(() => request.node.context.engine.items.transact(scope, body));
   request.charge += charge;
 }
 
@@ -137,7 +137,8 @@ async function commitByShard(
       // The parts of one commit have the same schema, and the same table to pay for them.
       const lane = `${node.catalog.version} ${keyspace.name}.${name} ${shardOf(first)}`;
       const partitions = ofShard.map(([mutation]) => partitionOf(mutation));
-      if (!(await commits.submit(lane, { request, groups: ofShard, time, partitions }))) return ofShard;
+      const submit = () => commits.submit(lane, { request, groups: ofShard, time, partitions });
+      if (!(await request.steps.write(submit, (isCommitted) => isCommitted))) return ofShard;
       for (const group of ofShard) await sweepAll(request, group);
       return [];
     }),

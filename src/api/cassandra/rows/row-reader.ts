@@ -76,7 +76,12 @@ export async function scanTable(
   take: (bodies: readonly Buffer[]) => boolean | Promise<boolean>,
 ): Promise<void> {
   const nextSize = (size = BATCH_MAX): number => Math.min(BATCH_MAX, 4 * size);
-  const pages = scanPages(request.node.context.engine.items, scan, { payer: request, nextSize });
+  const { steps, node } = request;
+  const { items } = node.context.engine;
+  const reads = {
+    scan: (one: ScanRequest) => (steps.hasEffect ? steps.read(() => items.scan(one)) : items.scan(one)),
+  };
+  const pages = scanPages(reads, scan, { payer: request, nextSize });
   for await (const { rows } of pages) if (!(await take(rows))) return;
 }
 

@@ -1,7 +1,9 @@
 /** The messages of one connection: handshake, authentication, statements and events. */
 
 import { sameSecret } from '../../../base/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
 import type { Cancel } from '../../../runtime/index.ts';
+import { PartialWriteError } from '../../protocol/index.ts';
 import type { CqlNode } from '../cql-node.ts';
 import { CqlError, refuse } from '../errors.ts';
 import { type Plan, runBatch } from '../plan/plan.ts';
@@ -213,7 +215,11 @@ function resultOf(request: Request, plans: readonly Plan[], running: Promise<Res
     },
     (error: unknown) => {
       noteIfSlow(request, plans, undefined);
-      throw error;
+      if (!request.steps.hasEffect || error instanceof CqlError || error instanceof DatabaseError)
+        throw error;
+      // Drivers repeat a request after a server error.
+      request.node.context.onFault(error);
+      throw new PartialWriteError(new CqlError('server', 'Internal server error'));
     },
   );
 }

@@ -1,5 +1,6 @@
 /** Updates and deletes: find candidates, then test the filter again inside each atomic write. */
 
+import { RequestSteps } from '../../protocol/index.ts';
 import { CODES, checkStorable, type Doc, MongoError } from '../bson/index.ts';
 import type { DocumentKey } from '../catalog/collection.ts';
 import { ordered, sliced } from '../query/ordering.ts';
@@ -66,12 +67,29 @@ export async function writeMatches(
     await writeFirst(query, sort, async (document) => write(collection.keyOf(document)));
     if (outcome.matched === 0) await retry?.requireFirstAttempt(collection);
   } else {
-    for await (const keys of query.keys()) {
-      for (let at = 0; at < keys.length; at += WRITES_AT_ONCE)
-        await settleAll(keys.slice(at, at + WRITES_AT_ONCE).map(write));
-    }
+    await writeAll(query, write);
   }
   return outcome;
+}
+
+/** `write` resolves with whether the document still matched. */
+async function writeAll(query: Query, write: (key: DocumentKey) => Promise<boolean>): Promise<void> {
+  const { transaction, services } = query.operation;
+  // A transaction's writes take effect only with its commit.
+  const steps = transaction === undefined ? new RequestSteps(services.runtime) : undefined;
+  const step = (key: DocumentKey) =>
+    steps?.write(
+      () => write(key),
+      (hasMatched) => hasMatched,
+    ) ?? write(key);
+  try {
+    for await (const keys of query.keys()) {
+      for (let at = 0; at < keys.length; at += WRITES_AT_ONCE)
+        await settleAll(keys.slice(at, at + WRITES_AT_ONCE).map(step));
+    }
+  } catch (error) {
+    throw steps?.errorFor(error) ?? error;
+  }
 }
 
 /** If concurrent writers take all candidates first, searches again for more. */

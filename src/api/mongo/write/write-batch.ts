@@ -1,3 +1,4 @@
+import { PartialWriteError } from '../../protocol/index.ts';
 import { bsonSize, type Doc, MongoError } from '../bson/index.ts';
 import { isCommandError, isEngineError, toMongoError, writeError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
@@ -40,7 +41,8 @@ export class WriteBatch<Result> {
     // The next primary of a planned failover has the retry records, so the driver can send the command again.
     if (error.codeName === 'NotWritablePrimary' && this.#operation.retry !== undefined) throw error;
     if (isStepDown && this.#operation.transaction === undefined) this.#stepDown = error;
-    else if (isCommandError(error)) throw isEngineError(reason, 'RequestTimeout') ? reason : error;
+    else if (isCommandError(error) && !(reason instanceof PartialWriteError))
+      throw isEngineError(reason, 'RequestTimeout') ? reason : error;
     const entry = writeError(
       position,
       this.#errorBytes < ERROR_BYTES_MAX ? error : new MongoError(error.code, ''),
