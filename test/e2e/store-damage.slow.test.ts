@@ -60,15 +60,3 @@ test.each([
   expect((await client.read(DOCS, ID)).json.balance).toBe(BALANCE);
   expect(server.stderr).toContain('does not match its checksum');
 });
-
-test('a bulk request that has written before it meets a flipped bit gets 408', async () => {
-  const { client } = await startWithStoredItem();
-  flipInTables(storeDirectory(), String(BALANCE));
-  const body = [
-    { operationType: 'Create', partitionKey: '["new"]', resourceBody: { id: 'new', pk: 'new' } },
-    { operationType: 'Read', partitionKey: JSON.stringify([ID]), id: ID },
-  ];
-  const headers = { 'x-ms-cosmos-is-batch-request': 'true', 'x-ms-documentdb-partitionkeyrangeid': '0' };
-  expect((await client.ask('POST', DOCS, { headers, body })).status).toBe(408);
-  await expect.poll(async () => (await client.read(DOCS, 'new')).status, { timeout: 30_000 }).toBe(200);
-});

@@ -32,6 +32,12 @@ const SCENARIOS = {
       await serves();
     }
     await restart(B, post, serves);
+    for (const role of ['read', 'read-write']) {
+      await post('/regions/role', { region: B, role });
+      await serves();
+    }
+    await post('/account', { regions: [B, ...regions.filter((name) => name !== B)] }, 'PATCH');
+    await serves();
     await post('/regions/remove', { region: B });
   },
   async handovers({ post, serves }) {

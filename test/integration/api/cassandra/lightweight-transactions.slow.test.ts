@@ -85,6 +85,16 @@ test('a removal hands transactions over', async () => {
   await regions.until(removal);
 });
 
+test('a region that becomes read-only hands transactions over', async () => {
+  const { regions, claim } = await open();
+  await claim('A');
+  const demotion = regions.changes.changeRole('A', 'read');
+  await regions.run(1);
+  expect(await claim('B')).toEqual([[false, 1, 'A']]);
+  await regions.until(demotion);
+  await expect(claim('A', 2)).rejects.toThrow('not allowed');
+});
+
 test('a forced failover moves transactions, and they stay when the lost region returns', async () => {
   const { regions, crash, claim } = await open();
   regions.cut('A', 'B');
