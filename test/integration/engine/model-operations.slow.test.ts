@@ -198,12 +198,14 @@ describe('a unique key of a model', () => {
       expect(await a.put({ id: 'new', n: 7 })).toMatchObject({ status: 201 });
     }));
 
-  test('loses nothing in a region that has not yet seen the duplicates removed', () =>
+  test('loses nothing in an offline region that has not yet seen the duplicates removed', () =>
     scenario(async (a, b) => {
       for (const id of ['kept', 'removed']) await b.put({ id, n: 1 });
       await wait(5_000);
       deployment.isolate('B');
       await a.modify('removed', () => ({ kind: 'delete' }));
+      // Otherwise the build would wait for B.
+      await deployment.directory.execute({ kind: 'takeOffline', region: 'B' });
       await a.setModel(UNIQUE);
       await wait(10_000);
       deployment.heal();
