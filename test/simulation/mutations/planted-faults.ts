@@ -51,7 +51,7 @@ export function knownSeed(testName: string): number {
 }
 
 function noteNewSeed(testName: string, seed: number): void {
-  if (import.meta.env.MODE !== 'refresh') {
+  if (process.env.ORRERY_SIM_REFRESH !== '1') {
     console.log(`The known seed of '${testName}' is stale. Run npm run sim:refresh to spare the search.`);
     return;
   }
