@@ -7,7 +7,7 @@ import { type PathEdit, removeAt, setAt, valueAt } from './path-edit.ts';
 const KEYS = [['pk'], ['deep', 'key']];
 
 function patched(item: JsonObject, ...operations: JsonObject[]): JsonObject {
-  const { item: after, edits } = applyPatch(item, parsePatch(operations, KEYS).operations);
+  const { item: after, edits } = applyPatch(structuredClone(item), parsePatch(operations, KEYS).operations);
   expect(replayed(item, edits), 'the edits alone do the same').toEqual(after);
   return after;
 }
@@ -181,7 +181,7 @@ describe('refused', () => {
 
 describe('the edits that replicate', () => {
   const editsOf = (item: JsonObject, ...operations: JsonObject[]) =>
-    applyPatch(item, parsePatch(operations, KEYS).operations).edits;
+    applyPatch(structuredClone(item), parsePatch(operations, KEYS).operations).edits;
 
   test('increments stay increments', () => {
     const edits = editsOf(

@@ -127,17 +127,16 @@ function checkTarget(path: readonly string[], keyPaths: readonly (readonly strin
 }
 
 /**
- * A changed copy of `item`, and what was done to it; `item` and `operations` stay as they are.
- * @throws DatabaseError `BadRequest` when an operation does not fit the item.
+ * Changes `item` itself, and returns it with what was done to it. `operations` stay as they are.
+ * @throws DatabaseError `BadRequest` when an operation does not fit. The earlier ones have then been applied.
  */
 export function applyPatch(
   item: JsonObject,
   operations: readonly PatchOperation[],
 ): { readonly item: JsonObject; readonly edits: PathEdit[] } {
-  const copy = cloneJson(item) as JsonObject;
   const edits: PathEdit[] = [];
-  for (const operation of operations) applyOne(copy, operation, edits);
-  return { item: copy, edits };
+  for (const operation of operations) applyOne(item, operation, edits);
+  return { item, edits };
 }
 
 function applyOne(item: JsonObject, operation: PatchOperation, edits: PathEdit[]): void {

@@ -1,4 +1,4 @@
-import { parseExact } from '../../src/base/index.ts';
+import { cloneJson, parseExact } from '../../src/base/index.ts';
 import { sameDot, VersionVector } from '../../src/causality/index.ts';
 import { hashOfValue, type ItemOperation, type Put } from '../../src/merge/index.ts';
 import { applyPatch, ownTtl, valueAt } from '../../src/resource/index.ts';
@@ -99,7 +99,7 @@ function replay({ put: base, merged }: ReferenceItem, updates: readonly Put[]) {
         return { op, path, value, from: op === 'move' ? value : undefined };
       });
     try {
-      item = applyPatch(item, operations).item;
+      item = applyPatch(cloneJson(item), operations).item;
     } catch {
       // An update that fails in its turn is dropped whole.
     }

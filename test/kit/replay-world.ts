@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, parseExact, stringifyJson } from '../../src/base/index.ts';
+import { ByteReader, ByteWriter, cloneJson, parseExact, stringifyJson } from '../../src/base/index.ts';
 import { VersionVector } from '../../src/causality/index.ts';
 import {
   collect,
@@ -172,7 +172,7 @@ export class ReplayRegion {
 
 function tryPatch(item, operations) {
   try {
-    return applyPatch(item, operations);
+    return applyPatch(cloneJson(item), operations);
   } catch {
     return undefined;
   }

@@ -108,8 +108,8 @@ export function decidePatch(
     const text = asBuffer(current.body).toString();
     condition?.require(parseWithLongs(text) as JsonObject, etagOf(current));
     const item = parseExact(text) as JsonObject;
-    const { item: changed, edits } = applyPatch(item, patch.operations);
     const update = handle.mayReplay ? { program: programOfPatch(item, patch.operations) } : undefined;
+    const { item: changed, edits } = applyPatch(item, patch.operations);
     const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted, handle.idBytesMax);
     // Increments of several regions may have added up to what is no time to live: not this patch's fault.
     const ttlOf = edits.some(({ path }) => path[0] === 'ttl') ? itemTtl : ownTtl;

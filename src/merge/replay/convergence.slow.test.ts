@@ -28,7 +28,7 @@ function serialOutcome(patches) {
   let item = START;
   for (const operations of patches) {
     try {
-      item = applyPatch(item, parsePatch(operations, []).operations).item;
+      item = applyPatch(structuredClone(item), parsePatch(operations, []).operations).item;
     } catch {
       // A server refuses a patch that does not fit.
     }

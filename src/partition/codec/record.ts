@@ -103,7 +103,9 @@ export function encodeState(item: Pick<HeldItem, 'state' | 'visible'>): Buffer {
   const [only] = state.siblings;
   if (isSettled(state) && only !== undefined)
     return new ByteWriter(12).u8(STATE_SETTLED).uint(only.incarnation).finish();
-  const writer = new ByteWriter(128).u8(STATE_WHOLE);
+  // A history holds its base, which is about as large as the visible version.
+  const bytes = state.history === undefined ? 128 : 512 + (only?.body.length ?? 0);
+  const writer = new ByteWriter(bytes).u8(STATE_WHOLE);
   // What several patches make together is in the document, and none of their own bodies is.
   encodeItemState(writer, state, { withoutVisibleBody: !isMerged(state) });
   return writer.finish();
