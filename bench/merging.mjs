@@ -20,6 +20,8 @@ const ITEMS = 2000;
 const CALLERS = 32;
 const ROUNDS = 3;
 const IDLE_SECONDS = 2;
+/** The cost of plain replication does not depend on the backlog, so a part of it is enough. */
+const PLAIN_MAX = 100_000;
 const INCREMENT = { op: 'incr', path: '/n', value: 1 };
 const APPEND = { op: 'add', path: '/list/-', value: 1 };
 
@@ -97,7 +99,8 @@ try {
   }).entries()) {
     const count = Number(values[name]);
     if (count === 0) continue;
-    const plain = await healing(sides[0], { item: 2 * at, operation, count, writers: 1 });
+    const part = Math.min(count, PLAIN_MAX);
+    const plain = await healing(sides[0], { item: 2 * at, operation, count: part, writers: 1 });
     const merged = await healing(sides[0], { item: 2 * at + 1, operation, count, writers: 2 });
     console.log(
       `${count} ${name}: healing ${number(merged, 0)} µs each, plain replication ${number(plain, 0)} µs`,
