@@ -1,4 +1,4 @@
-/** Faults of clauses that parse, each by itself, and do not go together. */
+/** Errors for clauses that each parse, but are not allowed together or in their position. */
 import type { Query, Source } from './syntax.ts';
 import type { Location, QueryFault } from './syntax-error.ts';
 
@@ -10,7 +10,7 @@ const SUBQUERY_FAULTS = {
   OFFSET: { code: 'SC2204', message: "'OFFSET LIMIT' clause is not supported in subqueries." },
 };
 
-/** Where the clauses of a query stand; undefined for those that it does not have. */
+/** The locations of a query's clauses in the text; undefined for a clause that is absent. */
 export interface ClauseLocations {
   readonly query: Location;
   readonly top: Location | undefined;
@@ -26,7 +26,7 @@ export function subqueryFaults({ isRanked }: Query, { top, order, offset }: Clau
   ];
 }
 
-/** Of a query that is none in another one. */
+/** The clause errors of a top-level query. */
 export function queryFaults(
   { isRanked, from }: Query,
   { query, top, offset }: ClauseLocations,
@@ -37,7 +37,7 @@ export function queryFaults(
   return [{ code: 'SC2205', message, location: query }, ...faults];
 }
 
-/** Of sources that ranks cannot be made of. */
+/** The errors for FROM sources that ORDER BY RANK does not allow. */
 function rankedSourceFaults(from: readonly Source[]): QueryFault[] {
   const faults: QueryFault[] = [];
   const last = from.at(-1);
@@ -60,7 +60,7 @@ function rankedSourceFaults(from: readonly Source[]): QueryFault[] {
   return faults;
 }
 
-/** Of a `*` with nothing to select from. */
+/** The error for `SELECT *` without FROM. */
 export function missingFrom(location: Location): QueryFault {
   const message = "Syntax error, 'SELECT *' is not valid if FROM clause is omitted.";
   return { code: 'SC1021', message, location };

@@ -1,3 +1,5 @@
+/** Parses expressions. `parser.ts` parses the clauses around them. */
+
 import { assert, finish, type Steps } from '../../base/index.ts';
 import type { NameParameters } from './name-parameters.ts';
 import {
@@ -13,16 +15,16 @@ import type { TokenStream } from './token-stream.ts';
 import { acceptValue, type ValueRun } from './value-runs.ts';
 
 /**
- * Top-down operator precedence (Pratt 1973): an operator takes what stands left of it while it binds
- * tighter than whoever is waiting. Strengths follow the reference grammar of the dialect, where NOT is an
- * ordinary unary operator: `NOT a = b` is `(NOT a) = b`.
+ * Precedence levels for top-down operator precedence parsing (Pratt 1973); a higher one binds tighter. They
+ * follow the dialect's reference grammar, where NOT is an ordinary unary operator: `NOT a = b` is `(NOT a) =
+ * b`.
  */
 export const STRENGTH = {
   conditional: 1,
   coalesce: 2,
   or: 3,
   and: 4,
-  /** IN, BETWEEN, LIKE: they take whole binary expressions and are not taken by binary operators. */
+  /** IN, BETWEEN, LIKE: their operands may be binary expressions, but they cannot be an operand of one. */
   membership: 5,
   unary: 15,
   postfix: 16,
@@ -40,7 +42,7 @@ export const BINARY_STRENGTH: Readonly<Record<BinaryOperator, number>> = {
   '>': 11,
   '<=': 11,
   '>=': 11,
-  // The grammar lacks them, the documentation has them: as in other languages.
+  // Shifts are documented but missing from the grammar, so they bind as in other languages.
   '<<': 12,
   '>>': 12,
   '>>>': 12,
@@ -51,23 +53,23 @@ export const BINARY_STRENGTH: Readonly<Record<BinaryOperator, number>> = {
   '%': 14,
 };
 
-/** Of the operators in what AND and OR join. */
+/** The lowest precedence of an operator inside a term of AND or OR. */
 const TERM_STRENGTH = { AND: STRENGTH.and + 1, OR: STRENGTH.or + 1 } as const;
 
-/** Trees are walked by recursion, in the parser and everywhere after it; these two keep the stack safe. */
+/** The parser and all later stages recurse over trees; these two limits prevent a stack overflow. */
 const NESTING_MAX = 200;
 const HEIGHT_MAX = 1_000;
 
 /**
- * A tree is made and walked at one go, while others wait: so it has a size. Long lists of values are what
- * queries are long for; those cost little, and no literal is counted.
+ * Limits the nodes of a tree, because building and walking it can block the event loop. Number and string
+ * literals are not counted: they are cheap, and most long queries are lists of them.
  */
 const PARTS_MAX = 40_000;
-/** What a subquery counts as, beside its expressions. */
+/** The nodes that a subquery counts as, in addition to its expressions. */
 const SUBQUERY_PARTS = 50;
 /** The service publishes this limit. */
 const IN_VALUES_MAX = 16_000;
-/** They lie on the stack, several times over when one function hands them to the next. */
+/** Arguments are spread onto the call stack, once more for each function that passes them on. */
 const ARGUMENTS_MAX = 16_000;
 
 const SUBQUERY_WORDS = ['ARRAY', 'ALL', 'FIRST', 'LAST'] as const;
@@ -76,17 +78,17 @@ function isBinaryOperator(text: string): text is BinaryOperator {
   return Object.hasOwn(BINARY_STRENGTH, text);
 }
 
-/** Operators and their operands, as far as they are read. */
+/** A sequence of operators and operands, as far as it has been parsed. */
 interface Chain {
   left: Expression;
-  /** What an operator yields cannot be taken by a tighter one: `a IN (1) + 2` is an error, not a sum. */
+  /** The tightest operator that may follow: `a IN (1) + 2` is an error, not a sum. */
   strengthMax: number;
 }
 
-/** Parts of a long clause that are read before others may have their turn. */
+/** The nodes of a long clause that are parsed between two yields. */
 export const PARTS_PER_STEP = 256;
 
-/** Of a value that is read as one: an array with a negative number is the highest. */
+/** The greatest tree height of a value from `acceptValue`: an array that holds a negative number. */
 const VALUE_HEIGHT = 3;
 
 export class ExpressionParser {
@@ -98,10 +100,10 @@ export class ExpressionParser {
   #parts = 0;
   /** Height of the tree parsed last. */
   #height = 0;
-  /** Of all trees in the query that is being parsed: how high it is as a part of an expression. */
+  /** The greatest height of any expression in the current query, which determines a subquery's height. */
   #tallest = 0;
 
-  /** `runs`: values that were read before, by their places. */
+  /** `runs`: lists of literals that were parsed in advance, by the position of their first token. */
   constructor(
     tokens: TokenStream,
     parseQuery: () => Query,
@@ -122,7 +124,7 @@ export class ExpressionParser {
     return this.#end(chain);
   }
 
-  /** The same with any operators, a long chain of them or an object of many members in pieces. */
+  /** Like `parse()`, but yields within a long chain of operators or an object with many members. */
   *parseSteps(): Steps<Expression> {
     this.#enter();
     const isObject = this.#tokens.acceptSymbol('{');
@@ -136,7 +138,7 @@ export class ExpressionParser {
     return this.#end(chain);
   }
 
-  /** With the terms that follow, when there were more than are read at once. */
+  /** Parses the remaining terms of a long AND or OR, and returns the node with all its terms. */
   *#allTerms(logical: LogicalNode): Steps<LogicalNode> {
     const { operator } = logical;
     const terms = [...logical.terms];
@@ -160,8 +162,8 @@ export class ExpressionParser {
   }
 
   /**
-   * Takes one more operator; false when none follows that belongs to the chain. Of a long AND or OR it takes
-   * terms until they have `partsMax` parts.
+   * Parses one more operator and its operand; false if no operator of this chain follows. In a long AND or OR
+   * it stops once the terms have `partsMax` nodes.
    */
   #extend(chain: Chain, strengthMin: number, partsMax = Number.POSITIVE_INFINITY): boolean {
     const strength = this.#infixStrength();
@@ -462,7 +464,7 @@ export class ExpressionParser {
     return { kind: 'array', elements };
   }
 
-  /** Behind its opening brace. */
+  /** Parses an object literal whose opening brace has been consumed. */
   *#objectSteps(): Steps<Expression> {
     const tokens = this.#tokens;
     const { start } = tokens.peek(-1);

@@ -18,8 +18,8 @@ export interface Token {
 const QUERY_LENGTH_MAX = 524_288;
 
 /**
- * Words that are never identifiers by themselves; after a dot, and as names of members, they are plain names.
- * Other words of the grammar (RANK, ARRAY, FIRST, ESCAPE …) mean something only where they stand.
+ * Reserved keywords. They count as plain names only after a dot and as names of object members. Other words
+ * of the grammar (RANK, ARRAY, FIRST, ESCAPE …) are contextual keywords.
  */
 export const KEYWORDS: ReadonlyMap<string, string> = new Map(
   `SELECT DISTINCT TOP VALUE FROM JOIN IN AS WHERE GROUP ORDER BY ASC DESC OFFSET LIMIT AND OR NOT BETWEEN
@@ -30,7 +30,7 @@ export const KEYWORDS: ReadonlyMap<string, string> = new Map(
 const KEYWORD_LENGTH_MIN = 2;
 const KEYWORD_LENGTH_MAX = 9;
 
-/** By the code of their first character, longer ones first. */
+/** Symbols, indexed by the code of their first character; longer ones come first. */
 const SYMBOLS: (readonly string[])[] = [];
 for (const symbol of '>>> <= >= != <> ?? || << >> ( ) [ ] { } , . : ? = < > + - * / % & | ^ ~'.split(' ')) {
   const code = symbol.charCodeAt(0);
@@ -63,18 +63,18 @@ CLASSES[95] = LETTER;
 const UNICODE_LETTER = /^[\p{L}\p{Nl}\p{Mn}\p{Mc}]$/u;
 
 function classAt(text: string, position: number): number {
-  // Once asked for a character behind the end, V8 no longer compiles `charCodeAt` into its callers.
+  // After one out-of-bounds read, V8 no longer inlines `charCodeAt`.
   if (position >= text.length) return 0;
   const code = text.charCodeAt(position);
   if (code < 128) return CLASSES[code] ?? 0;
   if (code === 0xa0 || code === 0xfeff || code === 0x2028 || code === 0x2029) return SPACE;
-  // Astral letters are left out: no identifier of the service has them, and `c["…"]` takes anything.
+  // Astral letters are not supported: the service's identifiers have none, and `c["…"]` accepts any name.
   return UNICODE_LETTER.test(text.charAt(position)) ? LETTER : 0;
 }
 
-/** Reads the tokens of a query, as many at a time as wanted. */
+/** Tokenizes a query incrementally, so that the caller can yield between batches. */
 export class Lexer {
-  /** Closed by one of kind `end` once all are read. */
+  /** The tokens read so far. Once the text is exhausted, the last one is of kind `end`. */
   readonly tokens: Token[] = [];
   readonly #text: string;
   #position = 0;
@@ -88,7 +88,10 @@ export class Lexer {
     this.#text = text;
   }
 
-  /** Whether that were all. @throws DatabaseError `BadRequest` with its place. */
+  /**
+   * Reads up to `count` tokens; returns true at the end of the text.
+   * @throws DatabaseError `BadRequest` with the location of an invalid token.
+   */
   read(count: number): boolean {
     const text = this.#text;
     for (let read = 0; read < count; read++) {
@@ -105,7 +108,7 @@ export class Lexer {
   }
 }
 
-/** All tokens of a query. @throws DatabaseError `BadRequest` with its place. */
+/** All tokens of a query. @throws DatabaseError `BadRequest` with the location of an invalid token. */
 export function tokenize(text: string): Token[] {
   const lexer = new Lexer(text);
   lexer.read(Number.POSITIVE_INFINITY);
@@ -172,15 +175,14 @@ function readWord(text: string, start: number): Token {
   return { kind: 'identifier', text: word, start, end };
 }
 
-/** Sticky: the place behind a number is where it stops. */
+/** Sticky, so after a match `lastIndex` is the end of the number. */
 const NUMBER = /0[xX][\da-fA-F]+|(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?/y;
 
 function readNumber(text: string, start: number): Token {
   NUMBER.lastIndex = start;
   const end = NUMBER.test(text) ? NUMBER.lastIndex : start;
   const digits = text.slice(start, end);
-  // `1abc` is a slip, not a number with a neighbour; a number beyond the doubles has no value to compare
-  // with.
+  // Rejects `1abc`, which is a typo and not two tokens, and numbers that overflow a double.
   if ((classAt(text, end) & (LETTER | DIGIT)) !== 0 || !Number.isFinite(Number(digits))) {
     throw tokenError('SC1011', 'numeric value token', text, { start, end: wordEnd(text, end) });
   }

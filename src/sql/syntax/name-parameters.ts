@@ -9,9 +9,9 @@ export type NameParameters = ReadonlyMap<string, string>;
 
 export const NO_NAMES: NameParameters = new Map();
 
-/** A parameter in brackets behind an operand. It may also match in a string literal, which does no harm. */
+/** A parameter in brackets after an operand. It may also match in a string literal, which does no harm. */
 const SUBSCRIPT = /[\w\])}]\s*\[\s*(@\w+)\s*\]/g;
-/** Every mention hashes the name, so a longer one is looked up for each row instead. */
+/** Compiling hashes the name at every mention, so a longer name is looked up for each row instead. */
 const NAME_LENGTH_MAX = 255;
 
 export function nameParametersOf(text: string, parameters: QuerySpec['parameters']): NameParameters {
@@ -32,7 +32,7 @@ export function nameParametersOf(text: string, parameters: QuerySpec['parameters
   return names;
 }
 
-/** The key under which a cache keeps what was compiled from the text with these names. */
+/** The cache key of the query that is compiled from `text` with these property names. */
 export function cacheKeyOf(text: string, names: NameParameters): string {
   return names.size === 0 ? text : `${JSON.stringify([...names])}\0${text}`;
 }

@@ -25,7 +25,7 @@ import {
 import { TokenStream } from './token-stream.ts';
 import { readValueRuns, type ValueRun } from './value-runs.ts';
 
-/** Subqueries inside subqueries; their clauses are parsed by recursion. */
+/** Limits the nesting of subqueries, which are parsed by recursion. */
 const SUBQUERY_DEPTH_MAX = 32;
 /** The service publishes 10. */
 const JOINS_MAX = 10;
@@ -38,13 +38,13 @@ export function parseQuery(text: string, names = NO_NAMES): Query {
   return finish(new QueryParser(text, names).wholeSteps());
 }
 
-/** Texts up to this length are read at one go, in UTF-16 units: some milliseconds. */
+/** Texts up to this length, in UTF-16 units, are parsed without yielding: a few milliseconds. */
 export const TEXT_AT_ONCE = 16_384;
 const TOKENS_PER_TURN = 512;
 
 /**
- * As `parseQuery`; of a long text, others have their turn in between and once more at the end. Undefined for
- * a short one, with which nobody needs to wait.
+ * Like `parseQuery` for a long text, but awaits `turn` between steps and once at the end. Returns undefined
+ * for a short text, which the caller can parse synchronously.
  */
 export function parseInTurns(
   text: string,
@@ -79,7 +79,7 @@ class QueryParser {
   readonly #tokens: TokenStream;
   readonly #expressions: ExpressionParser;
   #depth = 0;
-  /** Of what was parsed and makes no sense: all of it is told at the end. */
+  /** Semantic errors found so far. They are reported together when parsing ends. */
   readonly #faults: QueryFault[] = [];
 
   readonly #whole: Location;
@@ -118,7 +118,7 @@ class QueryParser {
     return finish(this.#querySteps());
   }
 
-  /** Clauses are read in pieces, what is nested in them at one go. */
+  /** Yields within the top level of a clause; nested expressions are parsed without yielding. */
   *#querySteps(): Steps<Query> {
     const tokens = this.#tokens;
     this.#depth++;
@@ -126,7 +126,7 @@ class QueryParser {
       throw queryError('SC1001', 'Syntax error, subqueries are nested too deeply.', tokens.peek());
     }
     const { start } = tokens.peek();
-    // Outer queries are told of before the ones in them.
+    // An outer query's errors are listed before those of its subqueries.
     const outerFaults = this.#faults.length;
     tokens.expectKeyword('SELECT');
     const isDistinct = tokens.acceptKeyword('DISTINCT');
@@ -167,8 +167,8 @@ class QueryParser {
   }
 
   /**
-   * Whether the word before `ahead` stands for itself, as in `ORDER BY rank.x`, and does not announce a
-   * function.
+   * Whether the word before `ahead` is a plain name, as in `ORDER BY rank.x`, and no function call follows
+   * it.
    */
   #isNameAlone(ahead: number): boolean {
     return this.#tokens.peek(ahead).kind !== 'identifier';
@@ -180,12 +180,12 @@ class QueryParser {
     return true;
   }
 
-  /** From there to the end of what was read last. */
+  /** The span from `start` to the end of the last token consumed. */
   #spanFrom(start: number): Location {
     return { start, end: this.#tokens.peek(-1).end };
   }
 
-  /** Of the name read last, or the text in brackets that is one. */
+  /** The location of the last name consumed; for `["name"]`, that of the string in the brackets. */
   #lastName(): Location {
     const last = this.#tokens.peek(-1);
     return locationOf(last.text === ']' ? this.#tokens.peek(-2) : last);
@@ -210,7 +210,7 @@ class QueryParser {
     const items: SelectItem[] = [];
     do {
       const { expression, location } = this.#parseLocated();
-      // Behind AS every word is a plain name; it never has to be told apart from a clause again.
+      // After AS even a keyword is a plain name, because it cannot be the start of a clause.
       const alias = tokens.acceptKeyword('AS') ? tokens.expectName() : this.#parseAlias();
       items.push({ expression, alias, location, nameLocation: this.#lastName() });
       if (items.length % PARTS_PER_STEP === 0) yield;

@@ -3,12 +3,12 @@ import { BINARY_STRENGTH, STRENGTH } from './expression-parser.ts';
 import { isReservedWord } from './reserved-words.ts';
 import type { ConstantNode, CountNode, Expression, OrderItem, Query, Selection, Source } from './syntax.ts';
 
-/** How all placeholders begin that clients know. */
+/** The prefix of every placeholder that clients substitute in a query plan. */
 const PLACEHOLDER_START = '{documentdb-formattable';
 
 /**
- * Back from trees to text, with the parentheses that the grammar needs and no others. Parsing the result
- * gives the same tree again.
+ * Prints a tree as text, with only the parentheses that the grammar needs. Parsing the result gives the same
+ * tree again.
  */
 export function printExpression(expression: Expression): string {
   return print(expression, 0);
@@ -86,8 +86,8 @@ function printList(expressions: readonly Expression[]): string {
 }
 
 /**
- * A text as it is written in a query. Clients fill in their placeholders wherever these stand in the text of
- * a plan, so no literal may look like one.
+ * Quotes a string literal. Clients substitute placeholders anywhere in the text of a plan, so a literal that
+ * looks like one is escaped.
  */
 export function quote(text: string): string {
   // JSON's escapes are the dialect's escapes.

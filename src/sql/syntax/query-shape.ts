@@ -31,7 +31,7 @@ function isSymbol(token: Token | undefined, ...symbols: string[]): boolean {
   return token?.kind === 'symbol' && symbols.includes(token.text);
 }
 
-/** None if the text is not made of tokens: the lexer cannot tell its literals from its names. */
+/** Empty if the text has a lexical error, since its literals then cannot be told from its names. */
 function leadingTokens(text: string): Token[] {
   try {
     const lexer = new Lexer(text);

@@ -1,21 +1,21 @@
 import { DatabaseError } from '../../errors/index.ts';
 
-/** Where in the query text something stands: offsets in UTF-16 units, `end` exclusive. */
+/** A span of the query text: offsets in UTF-16 units, `end` exclusive. */
 export interface Location {
   readonly start: number;
   readonly end: number;
 }
 
-/** One fault of the query text. */
+/** One error in the query text. */
 export interface QueryFault {
   /** `SC` and four digits; the service has one code that is a number. */
   readonly code: string | number;
   readonly message: string;
-  /** Undefined for the one whose place the service does not tell. */
+  /** Undefined for the one error that the service reports without a location. */
   readonly location: Location | undefined;
 }
 
-/** Faults of the query text in the published body form: a list of coded errors with their places. */
+/** Reports errors in the service's published format: a JSON list of codes, messages and locations. */
 export function queryErrors(faults: readonly QueryFault[]): DatabaseError {
   const errors = faults.map(({ code, message, location }) => ({
     severity: 'Error',
@@ -29,7 +29,7 @@ export function queryError(code: string, message: string, location: Location): D
   return queryErrors([{ code, message, location }]);
 }
 
-/** Of an order by what no index holds. */
+/** The error for an ORDER BY term that is not a property path, so that no index can serve it. */
 export function orderError(): DatabaseError {
   const message =
     'Unsupported ORDER BY clause. ORDER BY item expression could not be mapped to a document path.';
@@ -44,7 +44,7 @@ export type CountClause = 'TOP' | 'OFFSET' | 'LIMIT';
 
 const COUNT_CODES = { TOP: 'SC2060', LIMIT: 'SC2061', OFFSET: 'SC2062' } as const;
 
-/** Of a count that is no integer, or none from 0 to `COUNT_MAX`. */
+/** The error for a count that is not an integer from 0 to `COUNT_MAX`. */
 export function countError(clause: CountClause, value: unknown, location: Location): DatabaseError {
   const isTooLarge = clause !== 'TOP' && Number.isInteger(value) && Number(value) > 0;
   const message = isTooLarge
@@ -53,7 +53,7 @@ export function countError(clause: CountClause, value: unknown, location: Locati
   return queryError(COUNT_CODES[clause], message, location);
 }
 
-/** What parses but cannot be executed: refused by name, because wrong rows would be worse than none. */
+/** The error for a construct that parses but cannot be executed: an error is better than wrong rows. */
 export function unsupported(construct: string): DatabaseError {
   return new DatabaseError('BadRequest', `This query cannot be executed: ${construct} is not supported.`);
 }

@@ -1,7 +1,7 @@
 import { unreachable } from '../../base/index.ts';
 import type { Expression } from './syntax.ts';
 
-/** The same expression with each of its direct parts changed; a query inside it is no part. */
+/** Copies an expression with `change` applied to each direct child. Does not enter subqueries. */
 export function mapParts(expression: Expression, change: (part: Expression) => Expression): Expression {
   switch (expression.kind) {
     case 'constant':

@@ -9,8 +9,8 @@ import {
 import type { Location } from './syntax-error.ts';
 
 /**
- * The syntax tree: immutable nodes told apart by `kind`. Only nodes that a later stage may have to complain
- * about carry their place in the text.
+ * The syntax tree: immutable nodes, discriminated by `kind`. A node carries its location in the text only if
+ * a later stage may report an error about it.
  */
 export type Expression =
   | ConstantNode
@@ -39,7 +39,7 @@ export interface ConstantNode {
 /** `text`: decimal or hexadecimal, without a sign. */
 export function numberLiteral(text: string): ConstantNode {
   const value = Number(text);
-  // Most numbers are short: the rest is for the others.
+  // Only an integer beyond 53 bits needs the slower, exact conversion.
   const isRounded = value > Number.MAX_SAFE_INTEGER && /^(?:\d+|0x[\da-f]+)$/i.test(text);
   return { kind: 'constant', value: isRounded ? numberOfInteger(BigInt(text)) : value };
 }
@@ -72,7 +72,7 @@ export interface ElementNode {
   readonly kind: 'element';
   readonly object: Expression;
   readonly index: Expression;
-  /** From the beginning of the object. */
+  /** Starts where `object` starts. */
   readonly span: Location;
 }
 
@@ -154,12 +154,12 @@ export interface CallNode {
   readonly kind: 'call';
   /** As written. */
   readonly name: string;
-  /** Whether it stood behind `udf.`. */
+  /** Whether the name had the prefix `udf.`. */
   readonly isUserDefined: boolean;
   readonly operands: readonly Expression[];
-  /** Of the name. */
+  /** The location of the name. */
   readonly location: Location;
-  /** Of the whole call. */
+  /** The location of the whole call. */
   readonly span: Location;
 }
 
@@ -190,7 +190,7 @@ export interface SelectItem {
   readonly expression: Expression;
   readonly alias: string | undefined;
   readonly location: Location;
-  /** Of the alias, else of what ends the expression: the name, if it has one. */
+  /** The location of the alias or, without one, of the expression's last name or token. */
   readonly nameLocation: Location;
 }
 
@@ -199,9 +199,9 @@ export interface Source {
   readonly collection: Collection;
   readonly alias: string | undefined;
   readonly iterates: boolean;
-  /** With its alias. */
+  /** Includes the alias. */
   readonly location: Location;
-  /** Of the alias, else of what ends the path. */
+  /** The location of the alias or, without one, of the last step of the path. */
   readonly nameLocation: Location;
 }
 
@@ -220,14 +220,14 @@ export interface OrderItem {
   readonly isDescending: boolean;
   /** Whether ASC or DESC was written. */
   readonly isExplicit: boolean;
-  /** The computed property that `expression` took the place of. */
+  /** The name of the computed property whose definition was inlined as `expression`. */
   readonly computed?: string;
 }
 
 /** A count of TOP, OFFSET or LIMIT: a number literal or a parameter. */
 export type CountNode = (ConstantNode & { readonly location: Location }) | ParameterNode;
 
-/** Clients take no count above 2,147,483,647, but plans ask ranges for `LIMIT` and `OFFSET` together. */
+/** Clients accept no count above 2,147,483,647, but a plan asks each range for OFFSET plus LIMIT rows. */
 export const COUNT_MAX = 4_294_967_295;
 
 export interface Query {
@@ -242,13 +242,13 @@ export interface Query {
   readonly orderBy: readonly OrderItem[] | undefined;
   /** `ORDER BY RANK`. */
   readonly isRanked: boolean;
-  /** Of the clause ORDER BY. */
+  /** The location of the ORDER BY clause. */
   readonly orderLocation: Location | undefined;
   readonly offset: CountNode | undefined;
   readonly limit: CountNode | undefined;
 }
 
-/** The direct parts of an expression, from left to right; queries inside it are not parts. */
+/** The direct children of an expression, from left to right. A subquery has none. */
 export function partsOf(expression: Expression): readonly Expression[] {
   switch (expression.kind) {
     case 'constant':
@@ -285,7 +285,7 @@ export function partsOf(expression: Expression): readonly Expression[] {
   }
 }
 
-/** The expressions that stand directly in a query's clauses; subqueries of FROM are no expressions. */
+/** The top-level expressions of a query's clauses. Subqueries in FROM are not included. */
 export function expressionsOf(query: Query): readonly Expression[] {
   const { selection, where, groupBy, orderBy } = query;
   const selected =
@@ -300,7 +300,7 @@ export function expressionsOf(query: Query): readonly Expression[] {
 
 type Node = Expression | Collection;
 
-/** What stands directly in a query: in FROM, then in its other clauses. */
+/** The top-level nodes of a query: those of FROM, then those of the other clauses. */
 function nodesOf(query: Query): readonly Node[] {
   return [...(query.from ?? []).map(({ collection }) => collection), ...expressionsOf(query)];
 }
@@ -310,32 +310,32 @@ function partsOfNode(node: Node): readonly Node[] {
   return node.kind === 'path' ? [] : partsOf(node);
 }
 
-/** Subqueries of FROM, and the expressions of the query's clauses, with the queries inside them. */
+/** Visits every collection and expression of the query, including those in subqueries. */
 export function forEachNode(query: Query, visit: (node: Node) => void): void {
   finish(nodeSteps(query, visit));
 }
 
-/** An expression and all of its parts, with the queries inside them. */
+/** Visits an expression and all its descendants, including those in subqueries. */
 export function forEachPart(expression: Expression, visit: (node: Node) => void): void {
   finish(partSteps(expression, visit));
 }
 
-/** As `forEachNode`, of a long text piece by piece. */
+/** Like `forEachNode`, but yields between steps. */
 export function nodeSteps(query: Query, visit: (node: Node) => void): Steps<void> {
   return visitSteps(nodesOf(query), visit);
 }
 
-/** As `forEachPart`, of a long text piece by piece. */
+/** Like `forEachPart`, but yields between steps. */
 export function partSteps(expression: Expression, visit: (node: Node) => void): Steps<void> {
   return visitSteps([expression], visit);
 }
 
-/** Nodes visited before others are asked whether they have waited: a fraction of a millisecond. */
+/** The nodes visited between two yields: a fraction of a millisecond. */
 const NODES_PER_STEP = 1_024;
 
 function* visitSteps(nodes: readonly Node[], visit: (node: Node) => void): Steps<void> {
   const steps = new StepCounter(NODES_PER_STEP);
-  // The next one last.
+  // A stack: the next node to visit is the last element.
   const waiting = nodes.toReversed();
   for (let node = waiting.pop(); node !== undefined; node = waiting.pop()) {
     visit(node);

@@ -1,15 +1,15 @@
 import { type Token, tokenize } from './lexer.ts';
 import { queryError, syntaxError } from './syntax-error.ts';
 
-/** Tokens with a place to read from; every failure names the token where reading stopped. */
+/** A cursor over tokens. Every error names the token at which parsing stopped. */
 export class TokenStream {
   readonly #text: string;
   readonly #tokens: readonly Token[];
   readonly #end: Token;
-  /** Of the token that is read next. */
+  /** The index of the next token. */
   position = 0;
 
-  /** `tokens`: of the text, if they were read before. */
+  /** Pass `tokens` if the text has been tokenized already. */
   constructor(text: string, tokens: readonly Token[] = tokenize(text)) {
     this.#text = text;
     this.#tokens = tokens;
@@ -36,10 +36,7 @@ export class TokenStream {
     return token.kind === 'keyword' && token.text === keyword;
   }
 
-  /**
-   * Whether an identifier with this spelling in any case follows: for words that are only sometimes
-   * special.
-   */
+  /** Whether the token is an identifier with this spelling, in any case. Used for contextual keywords. */
   isWord(upperCase: string, ahead = 0): boolean {
     const token = this.peek(ahead);
     return (

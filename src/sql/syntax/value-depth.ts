@@ -1,12 +1,16 @@
 import { type Expression, expressionsOf, partsOf, type Query } from './syntax.ts';
 import { unsupported } from './syntax-error.ts';
 
-/** Values are compared and written by recursion; items and parameters bring a depth of their own. */
+/**
+ * Limits the nesting that a query adds to items and parameters: values are compared and serialized
+ * recursively.
+ */
 const ADDED_DEPTH_MAX = 512;
 
 /**
- * The parser bounds what one expression puts around a value, but each query in FROM may put as much around
- * what the one before it gave. @throws DatabaseError `BadRequest` when values may get too deep that way.
+ * The parser limits how deeply one expression nests a value, but each subquery in FROM can nest the result of
+ * the previous one as deeply again.
+ * @throws DatabaseError `BadRequest` if values could become too deep in that way.
  */
 export function checkValueDepth(query: Query): void {
   if (query.from?.some(({ collection }) => collection.kind === 'subquery') !== true) return;
@@ -17,7 +21,7 @@ export function checkValueDepth(query: Query): void {
 }
 
 function depthOfQuery(query: Query): number {
-  // A list of outputs makes an object.
+  // A select list wraps its values in an object, which adds one level.
   let depth = 1 + deepestOf(expressionsOf(query));
   for (const { collection } of query.from ?? []) {
     if (collection.kind === 'subquery') depth += depthOfQuery(collection.query);

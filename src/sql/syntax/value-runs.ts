@@ -3,21 +3,22 @@ import type { Token } from './lexer.ts';
 import { type Expression, numberLiteral } from './syntax.ts';
 import { TokenStream } from './token-stream.ts';
 
-/** Elements of a list, one behind the other, that are values and nothing else: see `acceptValue`. */
+/** Consecutive list elements that are all plain literals: see `acceptValue`. */
 export interface ValueRun {
   readonly values: readonly Expression[];
   /** How many of them are arrays. */
   readonly arrays: number;
-  /** Place of the token behind the last. */
+  /** The position of the token after the last value. */
   readonly end: number;
 }
 
-/** Shorter runs are as quickly read where they stand. */
+/** Shorter runs are not worth parsing in advance. */
 const RUN_MIN = 256;
 
 /**
- * Runs of values in the tokens of a long query, by the place of their first token. Queries are long for
- * these, and they may stand in an expression, which is read at one go: so they are read before it.
+ * Finds the runs of literals in a long query, keyed by the position of their first token. Such lists make up
+ * most of a long query. They may be nested in an expression, where the parser cannot yield, so they are
+ * parsed in advance.
  */
 export function* readValueRuns(text: string, tokens: readonly Token[]): Steps<Map<number, ValueRun>> {
   const runs = new Map<number, ValueRun>();
@@ -38,18 +39,18 @@ export function* readValueRuns(text: string, tokens: readonly Token[]): Steps<Ma
       if (!stream.acceptSymbol(',')) break;
     }
     if (values.length >= RUN_MIN) runs.set(start, { values, arrays, end });
-    // A comma behind the run opens what comes next.
+    // A comma after the run may start the next run.
     stream.position = end;
   }
   return runs;
 }
 
-/** Positions have two or three. */
+/** The longest array that counts as a plain literal. GeoJSON positions have two or three elements. */
 const ELEMENTS_MAX = 4;
 
 /**
- * A number or text that stands alone between commas, or an array of a few: most elements of long lists are
- * nothing else.
+ * Parses a list element that is just a number, a string or a short array of those, as most elements of long
+ * lists are. For anything else, returns undefined and consumes nothing.
  */
 export function acceptValue(tokens: TokenStream): Expression | undefined {
   if (!tokens.isSymbol('[')) return acceptScalar(tokens);
