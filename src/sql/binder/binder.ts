@@ -1,3 +1,5 @@
+/** Name resolution: scopes, and the frame slots of aliases, parameters, group keys and aggregates. */
+
 import { assert, StepCounter, type Steps } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import { type Aggregate, findAggregate } from '../eval/aggregates.ts';
@@ -17,7 +19,7 @@ import { type Location, type QueryFault, queryErrors } from '../syntax/syntax-er
 import { type DocumentPath, pathOf } from './document-path.ts';
 import type { TouchedPaths } from './touched-paths.ts';
 
-/** What evaluators read from: one is made for an execution and refilled for every row. */
+/** The state that evaluators read. Each execution has one frame, which is refilled for every row. */
 export interface Frame {
   /** Values of aliases, group keys and aggregates, by the binder's numbering; the item is in slot 0. */
   readonly slots: Value[];
@@ -32,32 +34,32 @@ export type Evaluator = (frame: Frame) => Value;
 
 export const ITEM_SLOT = 0;
 
-/** Expressions compiled before others are asked whether they have waited: a fraction of a millisecond. */
+/** The expressions compiled between two yields: a fraction of a millisecond. */
 const EXPRESSIONS_PER_STEP = 128;
 
-/** Sizes up to this one are worked out again whenever they are asked for: cheaper than keeping them. */
+/** `sizeOf` does not cache sizes up to this one: recomputing them is cheaper. */
 const FORGOTTEN_SIZE_MAX = 8;
-/** As many parts as a subquery counts for, whatever is in it. */
+/** The fixed size that `sizeOf` gives a subquery. */
 const SUBQUERY_SIZE = 64;
 
 /** An aggregate call of a query: rows feed `operand` to accumulators made by `aggregate`. */
 export interface AggregateCall {
   readonly aggregate: Aggregate;
   readonly operand: Evaluator;
-  /** What `operand` was made of. */
+  /** The expression that `operand` was compiled from. */
   readonly expression: Expression;
-  /** It counts rows, whatever is in them: the rows need not be read. */
+  /** Whether the call only counts rows, so that their contents need not be read. */
   readonly countsRows: boolean;
-  /** The property of the item that it is of; undefined when it is of something else. */
+  /** The item property that is aggregated; undefined if the operand is not a plain property. */
   readonly path: DocumentPath | undefined;
-  /** Where its result is read from. */
+  /** The frame slot that holds the aggregate's result. */
   readonly slot: number;
 }
 
 /** An expression of GROUP BY; rows with equal values are one group. */
 export interface GroupKey {
   readonly evaluate: Evaluator;
-  /** Where the group's value is read from. */
+  /** The frame slot that holds the key's value for the current group. */
   readonly slot: number;
 }
 
@@ -74,17 +76,17 @@ function ungrouped(reference: string, location: Location): QueryFault {
 /** Where an expression stands, which decides what names and aggregates mean in it. */
 type ExpressionContext = 'row' | 'group' | 'aggregate';
 
-/** What one SELECT with its clauses names; subqueries see the scopes around them. */
+/** The names and aggregates that one SELECT declares. A subquery also sees the enclosing scopes. */
 interface Scope {
   readonly outer: Scope | undefined;
   readonly aliases: Map<string, number>;
   readonly aggregates: AggregateCall[];
-  /** Slots of group keys by their text, and the sizes that keys have: see `sizeOf`. */
+  /** The slots of the group keys by their printed text, and the keys' sizes: see `keySlotOf`. */
   keys: { readonly slots: Map<string, number>; readonly sizes: Set<number> } | undefined;
   place: ExpressionContext;
-  /** The aggregate whose operand is compiled, or was compiled last. */
+  /** The location of the aggregate whose operand is being compiled, or was compiled last. */
   aggregateSpan: Location | undefined;
-  /** A name of a scope further out was used. */
+  /** Whether the scope uses a name from an enclosing scope. */
   isCorrelated: boolean;
 }
 
@@ -105,34 +107,34 @@ export type SubqueryCompiler = (node: SubqueryNode, binder: Binder) => Steps<Eva
 
 /** Gives aliases, parameters and aggregates their slots while the expressions of one query are compiled. */
 export class Binder {
-  /** Of expressions compiled; for those who compile many. */
+  /** Counts compiled expressions, so that a caller that compiles many knows when to yield. */
   readonly steps = new StepCounter(EXPRESSIONS_PER_STEP);
-  /** Calls compiled so far, but for aggregates; one that is compiled twice counts twice. */
+  /** The calls compiled so far, except aggregates. A call that is compiled twice counts twice. */
   readonly calls: Record<BuiltInFunction['volatility'] | 'userDefined', number> = {
     immutable: 0,
     stable: 0,
     volatile: 0,
     userDefined: 0,
   };
-  /** Properties of the item that compiled expressions look at; undefined when one looks at more. */
+  /** The item properties that the compiled expressions read; undefined if one needs the whole item. */
   touched: TouchedPaths = [];
-  /** Rows hold the texts of items, which are looked at only where rows are compared or gathered. */
+  /** Whether the outermost query selects the whole item. Its text is parsed only to compare or group rows. */
   givesItems = false;
   readonly #subquerySteps: SubqueryCompiler | undefined;
-  /** Large expressions are compiled part by part. */
+  /** Whether large expressions are compiled bottom-up, with yields between their parts. */
   readonly isPiecemeal: boolean;
-  /** Parts that were compiled, for those that they are parts of. */
+  /** Subexpressions that were compiled ahead of their parents. */
   readonly #prepared = new Map<Expression, Evaluator>();
-  /** See `sizeOf`: all parts of a long expression are asked for theirs. */
+  /** The cache of `sizeOf`, which is called for every node of a long expression. */
   #sizes: Map<Expression, number> | undefined;
-  /** Of what was compiled, by code and place. */
+  /** The errors found so far, keyed by code and location. */
   readonly #faults = new Map<string, QueryFault>();
   readonly #parameters = new Map<string, number>();
   #scope = scopeIn(undefined);
   #slotCount = ITEM_SLOT + 1;
   #siteCount = 0;
 
-  /** Without a compiler of subqueries there must be none. */
+  /** `subquerySteps` may be omitted only if the expressions contain no subquery. */
   constructor(subquerySteps?: SubqueryCompiler, isPiecemeal = false) {
     this.#subquerySteps = subquerySteps;
     this.isPiecemeal = isPiecemeal;
@@ -147,31 +149,31 @@ export class Binder {
   }
 
   /**
-   * Notes a fault and lets compilation go on, so that others are found as well. What is compiled in its place
-   * does not matter: `check` refuses the query. One that stands where another does is not noted.
+   * Records an error and lets compilation continue, so that further errors are found. The code compiled for
+   * the faulty node never runs, because `check` rejects the query. A duplicate of an error is dropped.
    */
   report(fault: QueryFault): void {
     const key = `${fault.code} ${fault.location?.start}`;
     if (!this.#faults.has(key)) this.#faults.set(key, fault);
   }
 
-  /** Notes a fault behind which nothing can be compiled. @throws DatabaseError `BadRequest` with all. */
+  /** Records a fatal error. @throws DatabaseError `BadRequest` with all errors so far. */
   refuse(fault: QueryFault): never {
     this.report(fault);
     throw queryErrors([...this.#faults.values()]);
   }
 
-  /** To be called before what was compiled is run. @throws DatabaseError `BadRequest` with all faults. */
+  /** Call this before running compiled code. @throws DatabaseError `BadRequest` with all errors. */
   check(): void {
     if (this.#faults.size > 0) throw queryErrors([...this.#faults.values()]);
   }
 
-  /** Names of all parameters met, in the order of their numbers. */
+  /** The names of all parameters seen, in slot order. */
   get parameterNames(): string[] {
     return [...this.#parameters.keys()];
   }
 
-  /** Their numbers, by name. */
+  /** The slot of each parameter, by name. */
   get parameterSlots(): ReadonlyMap<string, number> {
     return this.#parameters;
   }
@@ -186,7 +188,7 @@ export class Binder {
     return this.#scope.aggregates;
   }
 
-  /** Numbers a place in the text whose calls may take long. */
+  /** Allocates the id of a call site whose work may be deferred. `LongWork` keys its journal by it. */
   newSite(): number {
     return this.#siteCount++;
   }
@@ -203,7 +205,7 @@ export class Binder {
     return slot;
   }
 
-  /** Compiles in a scope of its own, which sees the names around it; tells whether it made use of any. */
+  /** Runs `compile` in a new inner scope, and reports whether it used a name from an enclosing one. */
   *nested<T>(compile: () => Steps<T>): Steps<{ result: T; isCorrelated: boolean }> {
     const outer = this.#scope;
     const inner = scopeIn(outer);
@@ -215,7 +217,7 @@ export class Binder {
     }
   }
 
-  /** Names a slot in the query being compiled. */
+  /** Binds an alias to a slot in the current scope. */
   declare(name: string, slot: number, location: Location): void {
     const { aliases } = this.#scope;
     if (aliases.has(name)) {
@@ -225,12 +227,12 @@ export class Binder {
     aliases.set(name, slot);
   }
 
-  /** Whether the query being compiled, not one around it, has the name. */
+  /** Whether the current scope itself declares the name. */
   isDeclared(name: string): boolean {
     return this.#scope.aliases.has(name);
   }
 
-  /** The item itself is selected; `touched` is what was looked at before that. */
+  /** Records that the whole item is selected. `touched` holds the paths that were read before that. */
   selectItem(touched: TouchedPaths): void {
     const isOutermost = this.#scope.outer === undefined;
     this.givesItems ||= isOutermost;
@@ -266,7 +268,7 @@ export class Binder {
     return ITEM_SLOT;
   }
 
-  /** Reports all outputs that are properties of rows, where only groups are left. */
+  /** In a grouped query, reports each selected property that is not covered by a group key. */
   checkGrouped(items: readonly SelectItem[]): void {
     if (this.#scope.place !== 'group') return;
     for (const { expression, location } of items) {
@@ -280,13 +282,13 @@ export class Binder {
     return root.kind === 'name' && this.isDeclared(root.name) && !this.isInGroupKey(expression);
   }
 
-  /** Whether it is what groups are made by, or a part of that. */
+  /** Whether the expression is a group key, or a member of one. */
   isInGroupKey(expression: Expression): boolean {
     if (this.keySlotOf(expression) !== undefined) return true;
     return expression.kind === 'member' && this.isInGroupKey(expression.object);
   }
 
-  /** Every scope between here and the one that has the name depends on something outside it. */
+  /** Marks as correlated every scope from the current one up to, but not including, `owner`. */
   #markCorrelated(owner: Scope): void {
     for (let scope: Scope | undefined = this.#scope; scope !== owner; scope = scope?.outer) {
       assert(scope !== undefined, 'a name is found in this scope or one around it');
@@ -294,7 +296,7 @@ export class Binder {
     }
   }
 
-  /** Compiles with aggregates allowed, and with names allowed inside them and in group keys only. */
+  /** Compiles in group context: aggregates are allowed, and aliases only inside them or in group keys. */
   *inGroup<T>(compile: () => Steps<T>): Steps<T> {
     const scope = this.#scope;
     const outer = scope.place;
@@ -306,7 +308,7 @@ export class Binder {
     }
   }
 
-  /** Makes an expression of GROUP BY known to what is compiled next. */
+  /** Registers a GROUP BY expression, so that expressions compiled later can refer to it. */
   addGroupKey(expression: Expression, evaluate: Evaluator): GroupKey {
     const slot = this.newSlot();
     this.#scope.keys ??= { slots: new Map(), sizes: new Set() };
@@ -315,20 +317,20 @@ export class Binder {
     return { evaluate, slot };
   }
 
-  /** The slot from which what is made of groups reads `expression`; undefined when it is no group key. */
+  /** In group context, the slot of the group key that equals `expression`; otherwise undefined. */
   groupKeySlot(expression: Expression): number | undefined {
     return this.#scope.place === 'group' ? this.keySlotOf(expression) : undefined;
   }
 
-  /** The slot of a group key that `expression` spells again, wherever it stands; undefined if it is none. */
+  /** The slot of the group key that equals `expression`, in any context; undefined if there is none. */
   keySlotOf(expression: Expression): number | undefined {
     const { keys } = this.#scope;
     if (keys === undefined) return undefined;
-    // All parts of a long expression are asked about: to print each of them would take its length squared.
+    // Compare sizes first: this runs for every node, and printing each would take quadratic time.
     return keys.sizes.has(this.sizeOf(expression)) ? keys.slots.get(printExpression(expression)) : undefined;
   }
 
-  /** How many parts an expression has, itself counted. */
+  /** The number of nodes in an expression, including itself. */
   sizeOf(expression: Expression): number {
     if (expression.kind === 'constant') return 1;
     if (expression.kind === 'subquery') return SUBQUERY_SIZE;
@@ -364,7 +366,7 @@ export class Binder {
       this.refuse({ code: 'SC2050', message, location: node.span });
     }
     const [operand] = node.operands;
-    // What stands in FROM is always there.
+    // An alias from FROM is never undefined.
     const isDefined =
       operand?.kind === 'name' || (operand?.kind === 'constant' && operand.value !== undefined);
     const countsRows = aggregate.name === 'COUNT' && isDefined;

@@ -1,6 +1,7 @@
 /**
- * A query and the queries inside it, as closures. What a SELECT reads are rows: of the item alone, of the
- * item with the elements of its arrays (FROM and JOIN), or of a row of the query around it.
+ * Compiles a query block (one SELECT with its clauses) and its subqueries into closures. A block's input rows
+ * come from the item alone, from the item joined with the elements of its arrays (FROM and JOIN), or from the
+ * current row of the enclosing query.
  */
 import { assert, type Json, type Steps } from '../../base/index.ts';
 import { elementOf, memberOf, type Value } from '../../scan/index.ts';
@@ -26,43 +27,43 @@ import { checkValueDepth } from '../syntax/value-depth.ts';
 import { type Binder, type Evaluator, type Frame, type GroupKey, ITEM_SLOT } from './binder.ts';
 import { type TouchedPaths, withPath } from './touched-paths.ts';
 
-/** A query made ready to read rows. */
+/** A compiled query block. */
 export interface Block {
-  /** A query in FROM whose rows exist only when all items were read: it groups, or is DISTINCT. */
+  /** A subquery in FROM that must read all items before it has rows, because it groups or is DISTINCT. */
   readonly inner: { readonly block: Block; readonly slot: number } | undefined;
-  /** What of the condition is known before the sources have values; undefined when that is nothing. */
+  /** The terms of WHERE that can be tested before any level is iterated; undefined if there are none. */
   readonly predicate: Predicate | undefined;
-  /** The properties of the item that `predicate` looks at. */
+  /** The item properties that `predicate` reads. */
   readonly tested: TouchedPaths;
-  /** Sources of FROM, but for the item itself. */
+  /** The sources of FROM, except the item itself. */
   readonly levels: readonly Level[];
-  /** Undefined when each row stays a row. */
+  /** Undefined if the query neither groups nor aggregates. */
   readonly grouping: Grouping | undefined;
   readonly isDistinct: boolean;
-  /** Where rows are told apart: see `Binder.newSite`. */
+  /** The call site for comparing and serializing rows: see `Binder.newSite`. */
   readonly site: number;
   readonly projection: Projection;
-  /** What making a row takes, in the unit of `EFFORT_AT_ONCE`. */
+  /** The cost of producing one row, in the unit of `EFFORT_AT_ONCE`. */
   readonly effort: number;
 }
 
-/** What making a row takes at the least, in the unit of effort. */
+/** The minimum cost of producing a row, in the unit of `EFFORT_AT_ONCE`. */
 const EFFORT_OF_ROW = 6;
-/** Expressions that take as long as one unit. */
+/** The number of expressions that cost one unit of effort. */
 const EXPRESSIONS_PER_EFFORT = 4;
 
 function effortOfExpressions(count: number): number {
   return Math.floor(count / EXPRESSIONS_PER_EFFORT);
 }
 
-/** Whether its rows exist only when all items were read. */
+/** Whether the block is blocking: it must read all items before it has any row. */
 export function isGathering(block: Block): boolean {
   return block.inner !== undefined || block.grouping !== undefined;
 }
 
 /**
- * Compiles in the binder's present scope. `readsItem`: the first name in FROM is the container, whatever its
- * spelling. @throws DatabaseError `BadRequest`.
+ * Compiles a block in the binder's current scope. If `readsItem` is set, the first name in FROM denotes the
+ * container, however it is spelled. @throws DatabaseError `BadRequest`.
  */
 export function* blockSteps(
   query: Query,
@@ -81,7 +82,7 @@ export function* blockSteps(
   }
   const selection = () => projectionSteps(query.selection, from.itemNames, from.starSlot, binder);
   const isGrouped = query.groupBy !== undefined || isAggregating(query);
-  // All parts of the selection were looked at, however many they are.
+  // `isAggregating` has walked the whole selection, which may be large.
   yield;
   const projection = yield* isGrouped ? binder.inGroup(selection) : selection();
   const site = binder.newSite();
@@ -106,11 +107,11 @@ function checkSelection({ selection, from, groupBy }: Query, binder: Binder): vo
 interface From {
   readonly inner: Block['inner'];
   readonly levels: readonly Omit<Level, 'filter' | 'effort'>[];
-  /** Place of the level that gives an alias its value; absent for those known before all levels. */
+  /** For each alias, the index of the level that binds it; absent for aliases bound before all levels. */
   readonly depths: ReadonlyMap<string, number>;
   /** Names that stand for the item itself. */
   readonly itemNames: ReadonlySet<string>;
-  /** What `*` gives. */
+  /** The slot that `SELECT *` returns. */
   readonly starSlot: number;
 }
 
@@ -125,7 +126,7 @@ function* fromSteps(sources: readonly Source[], binder: Binder, readsItem: boole
     binder.declare('root', ITEM_SLOT, { start: 0, end: 0 });
   };
   for (const [index, source] of sources.entries()) {
-    // What is joined may ask for it as well.
+    // The sources of JOIN may refer to `root` too.
     if (index === 1) declareRoot();
     const isOutermost = readsItem && index === 0;
     const alias = aliasOf(source);
@@ -152,7 +153,7 @@ function declare(alias: string | undefined, slot: number, { nameLocation }: Sour
   if (alias !== undefined) binder.declare(alias, slot, nameLocation);
 }
 
-/** The name given, else the last one of the path. */
+/** The explicit alias, or else the last name of the path. */
 export function aliasOf({ alias, collection }: Source): string | undefined {
   if (alias !== undefined || collection.kind === 'subquery') return alias;
   if (collection.path.length === 0) return collection.root;
@@ -165,8 +166,8 @@ export function isWholeItem({ collection, iterates }: Source): boolean {
 }
 
 /**
- * Names by which expressions of the query reach the item itself: its alias, and `root` unless something else
- * has that name. None in a query over a query.
+ * The names by which the query's expressions refer to the item: its alias, and `root` unless another source
+ * has that name. Empty if the first source is a subquery.
  */
 export function itemAliases({ from }: Pick<Query, 'from'>): Set<string> {
   const [first, ...others] = from ?? [];
@@ -179,7 +180,7 @@ export function itemAliases({ from }: Pick<Query, 'from'>): Set<string> {
   return names;
 }
 
-/** The values of a source; or the query that it is, when that has to read all items first. */
+/** Compiles a source to a function that gives its values or, if it is a blocking subquery, to its block. */
 function* sourceSteps(source: Source, binder: Binder, isOutermost: boolean): Steps<Level['values'] | Block> {
   const { collection, iterates } = source;
   if (collection.kind === 'path') {
@@ -198,19 +199,19 @@ function* sourceSteps(source: Source, binder: Binder, isOutermost: boolean): Ste
   const reader = rowReader(block);
   const rows = (frame: Frame) => arrayOf(valueOfRows(reader, site, frame, allRows));
   const all = iterates ? (frame: Frame) => elementsOf(rows(frame), frame) : rows;
-  // What reads the item is correlated with it, though no name around it was used.
+  // The outermost source reads the item, so it is correlated even though it uses no outer name.
   if (isCorrelated || isOutermost || changingCalls(binder) > changing) return all;
   const slot = binder.newSlot();
-  // Undefined before the first time: frames are made for one execution.
+  // Cache the rows of an uncorrelated subquery in the frame, which lasts for one execution.
   return (frame) => {
     frame.slots[slot] ??= [...all(frame)] as Json[];
     return arrayOf(frame.slots[slot]);
   };
 }
 
-/** The elements of those rows that are arrays. @throws DatabaseError `BadRequest` when they are too many. */
+/** Flattens the rows that are arrays. @throws DatabaseError `BadRequest` if that needs too much memory. */
 function elementsOf(rows: readonly Value[], { work }: Frame): readonly Value[] {
-  // Rows that take nothing may all be one long array. The list is kept only until the next one is made.
+  // Many rows may share one long array, so check the flattened size. The list lives only until the next one.
   let bytes = 0;
   for (const row of rows) bytes += PLACE_BYTES * arrayOf(row).length;
   work.take(bytes);
@@ -218,7 +219,7 @@ function elementsOf(rows: readonly Value[], { work }: Frame): readonly Value[] {
   return rows.flatMap(arrayOf);
 }
 
-/** Calls that may give something else when they are evaluated again in the same execution. */
+/** The number of compiled calls whose result may differ between evaluations in one execution. */
 function changingCalls({ calls }: Binder): number {
   return calls.volatile + calls.userDefined;
 }
@@ -253,14 +254,14 @@ function compilePath(
   };
 }
 
-/** Terms of the condition are checked as soon as the aliases in them have values. */
+/** Pushes each term of WHERE down to the first level at which all its aliases are bound. */
 function* whereSteps(
   where: Expression | undefined,
   from: From,
   binder: Binder,
 ): Steps<Pick<Block, 'predicate' | 'tested' | 'levels'>> {
   const terms = where?.kind === 'logical' && where.operator === 'AND' ? where.terms : where ? [where] : [];
-  // First those that look at no level.
+  // Index 0 holds the terms that depend on no level.
   const byDepth = [[], ...from.levels.map((): Expression[] => [])];
   for (const term of terms) byDepth[depthOf(term, from.depths) + 1]?.push(term);
   const levels: Level[] = [];
@@ -287,12 +288,12 @@ function* filterSteps(terms: readonly Expression[] = [], binder: Binder): Steps<
   );
 }
 
-/** The deepest level that the expression may look at. */
+/** The deepest level that the expression may read; -1 for none. */
 function depthOf(expression: Expression, depths: ReadonlyMap<string, number>): number {
   let depth = -1;
   if (depths.size === 0) return depth;
   forEachPart(expression, (node) => {
-    // A name of a query inside may be another one's: looking later than needed is never wrong.
+    // A subquery may shadow the name. That is harmless: testing a term later than needed is still correct.
     const name = node.kind === 'name' ? node.name : node.kind === 'path' ? node.root : undefined;
     if (name !== undefined) depth = Math.max(depth, depths.get(name) ?? -1);
   });
@@ -317,7 +318,7 @@ export function callsAggregate(expression: Expression): boolean {
   return partsOf(expression).some(callsAggregate);
 }
 
-/** The value of a query inside an expression. */
+/** Compiles a subquery inside an expression. An uncorrelated one is evaluated once per execution. */
 export function* subquerySteps(node: SubqueryNode, binder: Binder): Steps<Evaluator> {
   const changing = changingCalls(binder);
   const { result: block, isCorrelated } = yield* binder.nested(() =>
@@ -335,7 +336,7 @@ export function* subquerySteps(node: SubqueryNode, binder: Binder): Steps<Evalua
   };
 }
 
-/** The query whose rows are items: the innermost of those in FROM, or the query itself. */
+/** The query that reads the items: the innermost subquery of the first FROM source, or `query` itself. */
 export function itemQuery(query: Query): Query {
   const collection = query.from?.[0]?.collection;
   assert(query.kind === 'query', 'only queries have a FROM');

@@ -5,8 +5,8 @@ import type { QueryFault } from '../syntax/syntax-error.ts';
 import { isLiteral } from './literal.ts';
 
 /**
- * What the text alone shows to be wrong with a call of a built-in function; undefined when that is nothing.
- * `optionsAt` gives the value of an operand that stands in the text, by its place.
+ * The compile-time error in a call of a built-in function, if there is one. `optionsAt` gives the value of
+ * the literal operand at an index.
  */
 export function faultOfCall(
   node: CallNode,

@@ -4,28 +4,26 @@ import { type Expression, expressionsOf, partsOf, type Query } from '../syntax/s
 import { type DocumentPath, isSamePath, pathOf } from './document-path.ts';
 import { isLiteral } from './literal.ts';
 
-/** The properties that are all a query needs of an item. */
+/** The item properties that a query reads, if it needs nothing else from the item. */
 export interface ColumnPaths {
   readonly all: readonly DocumentPath[];
-  /** Those that are needed once it is known that the condition holds. */
+  /** The properties that are read outside WHERE. */
   readonly ofRows: readonly DocumentPath[];
-  /** Those that some expressions of the query read. */
+  /** The properties that the given expressions of the query read. */
   readonly pathsIn: (expressions: readonly Expression[]) => readonly DocumentPath[];
 }
 
-/** Reading more indexes than items have properties costs more than reading the items. */
+/** With more paths than this, reading their indexes costs more than reading the items. */
 const PATHS_MAX = 8;
-/** What has more parts than this costs more than reading the item does. */
+/** With more nodes than this, evaluating the expressions costs more than reading the item. */
 const PARTS_MAX = 4_096;
 
-/**
- * The only function that tells zero from negative zero, which JSON may hold; indexes have one place for both.
- */
+/** The only function that distinguishes 0 from -0. JSON may hold either, but indexes store both as 0. */
 const TELLS_ZEROES = 'ATN2';
 
 /**
- * Undefined when a query needs more of an item than properties that indexes may know; else their indexes can
- * stand in for the item.
+ * The properties for an index-only scan, in which their indexes replace the items. Undefined if the query
+ * needs more than properties that an index could hold.
  */
 export function columnPaths(query: Query, itemNames: ReadonlySet<string>): ColumnPaths | undefined {
   const { from = [], selection } = query;
@@ -45,7 +43,7 @@ export function columnPaths(query: Query, itemNames: ReadonlySet<string>): Colum
   return { all, ofRows, pathsIn };
 }
 
-/** The only property of the item that an expression looks at; undefined when it looks at none, or at more. */
+/** The one item property that an expression reads; undefined if it reads none or several. */
 export function onlyPathIn(
   expression: Expression,
   itemNames: Pick<ReadonlySet<string>, 'has'>,
@@ -54,7 +52,7 @@ export function onlyPathIn(
   return paths.addFrom(expression) ? paths.list[0] : undefined;
 }
 
-/** Properties of the item that expressions look at, each once. */
+/** Collects the distinct item properties that expressions read. */
 class ItemPaths {
   readonly #itemNames: Pick<ReadonlySet<string>, 'has'>;
   readonly #most: number;
@@ -70,9 +68,9 @@ class ItemPaths {
     return [...this.#paths];
   }
 
-  /** False when it looks at more of the item than properties, or at too many, or is very long. */
+  /** Returns false if the expression needs more than properties, needs too many, or is very large. */
   addFrom(expression: Expression): boolean {
-    // Long lists are mostly constants, of which it is known at once.
+    // Fast path: long lists consist mostly of constants.
     if (expression.kind === 'constant' || (expression.kind === 'array' && isLiteral(expression))) return true;
     if (++this.#parts > PARTS_MAX) return false;
     const path = pathOf(expression, this.#itemNames);
@@ -84,7 +82,7 @@ class ItemPaths {
   }
 }
 
-/** Whether it looks at nothing but its parts. */
+/** Whether the node's value depends only on its children, as an index would store them. */
 function isPlain(expression: Expression): boolean {
   if (expression.kind === 'subquery' || expression.kind === 'name') return false;
   if (expression.kind !== 'call') return true;

@@ -1,3 +1,5 @@
+/** Compiles and caches a whole query: its blocks, its index condition and its order. */
+
 import { finish, finishInTurns, type Steps } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
@@ -46,43 +48,43 @@ import type { TouchedPaths } from './touched-paths.ts';
 /** A query made ready to run against any container; immutable, shared by executions. */
 export interface CompiledQuery {
   readonly text: string;
-  /** What continuations are bound to. */
+  /** The text that a continuation token is bound to: see `placeTextOf`. */
   readonly placeText: string;
-  /** What a client was told to run in each range, to merge their rows into one order. */
+  /** Whether this is the rewritten query that a client runs in each range to merge an ORDER BY. */
   readonly isPartOfOrder: boolean;
   readonly tree: Query;
   readonly parameterNames: readonly string[];
-  /** Where the value of each stands in a frame. */
+  /** The index of each parameter in `Frame.parameters`. */
   readonly parameterSlots: ReadonlyMap<string, number>;
   readonly slotCount: number;
   /** False for a query without FROM: it yields one row from nothing. */
   readonly readsItems: boolean;
-  /** The query itself, as it makes rows. */
+  /** The outermost query block. */
   readonly block: Block;
-  /** Expressions and their parts, which may all be evaluated for a row. */
+  /** The number of expression nodes that may be evaluated for one row. */
   readonly expressionCount: number;
-  /** The one that reads the items: `block`, or a query in its FROM that has to be read to its end first. */
+  /** The block that reads the items: `block`, or a blocking subquery in its FROM. */
   readonly reader: Block;
-  /** What an item alone must satisfy, whatever rows come of it; undefined when that is nothing. */
+  /** The terms of WHERE that depend only on the item; undefined if there are none. */
   readonly predicate: Predicate | undefined;
-  /** What of the whole condition an index could answer. */
+  /** The whole WHERE clause, in terms of what an index could answer. */
   readonly condition: Condition | undefined;
-  /** What came of the condition last; undefined when it may be something else each time, or is large. */
+  /** Caches the latest access path. Undefined if the query is long, or its plan may differ between runs. */
   readonly lastAccess: LastAccess | undefined;
   readonly projection: Projection;
-  /** Rows exist only when all items were read: they are groups, or made of rows that are DISTINCT. */
+  /** Whether all items must be read before the first row: the query groups, or reads a blocking subquery. */
   readonly isGathering: boolean;
-  /** Properties that are all it needs of an item; undefined when it needs more. */
+  /** The properties for an index-only scan; undefined if the query needs more of the item. */
   readonly columns: () => ColumnPaths | undefined;
-  /** Properties that are all its expressions look at; undefined when they look at more of an item. */
+  /** The item properties that the expressions read; undefined if they need the whole item. */
   readonly touched: TouchedPaths;
   /** Aggregates of the query, without those of its subqueries. */
   readonly aggregates: readonly AggregateCall[];
-  /** Of calls of COUNTIF over items: what an index could answer of what they count. */
+  /** For each COUNTIF call, its operand in terms of what an index could answer. */
   readonly counted: ReadonlyMap<AggregateCall, Condition>;
   /** Whether rows need values of user-defined functions. */
   readonly callsFunctions: boolean;
-  /** Whether something is another each time it is evaluated. */
+  /** Whether the query calls a volatile function, such as RAND. */
   readonly drawsLots: boolean;
   /** Empty when rows come in the order of insertion. */
   readonly order: readonly OrderKey[];
@@ -93,9 +95,9 @@ export interface CompiledQuery {
 const cache = new CompiledTexts<CompiledQuery>();
 
 /**
- * Parses and compiles, or finds what was compiled before. Of `parameters`, those that name properties become
- * part of the result, which must then run with the same values of them.
- * @throws DatabaseError `BadRequest` for text that is no query, or one that cannot be executed.
+ * Parses and compiles a query, or returns it from the cache. Parameters that name properties are compiled in,
+ * so the result must run with the same values for those.
+ * @throws DatabaseError `BadRequest` for an invalid query, or one that cannot be executed.
  */
 export function compileQuery(text: string, parameters: QuerySpec['parameters'] = []): CompiledQuery {
   const names = nameParametersOf(text, parameters);
@@ -108,8 +110,8 @@ export function compileQuery(text: string, parameters: QuerySpec['parameters'] =
 }
 
 /**
- * Makes sure that `compileQuery` finds a long text compiled, and lets others run meanwhile; undefined when
- * there is nothing to wait for. Rejects as `compileQuery` throws.
+ * Compiles a long text into the cache of `compileQuery`, and awaits `turn` between steps. Returns undefined
+ * if the text is short or cached. Rejects with the errors of `compileQuery`.
  */
 export function prepareQuery(
   text: string,
@@ -126,7 +128,7 @@ export function prepareQuery(
 
 const ANY_NAME = { has: () => true };
 
-/** The same without the cache. */
+/** Compiles a parsed query, without the cache. */
 export function compileTree(text: string, tree: Query): CompiledQuery {
   return finish(compileSteps(text, tree));
 }
@@ -155,8 +157,8 @@ export function* compileSteps(text: string, parsed: Query): Steps<CompiledQuery>
   if (callsFunctions) yield* checkFunctionCalls(text, tree, block);
   const isOneRow = block.grouping !== undefined && keys.length === 0;
   const readsItems = itemQuery(tree).from !== undefined;
-  // Nothing will put such rows in order: what is no property of the item must be refused here. For one row,
-  // which needs no order, the service also takes properties of what a JOIN names.
+  // These queries never reach `planOrder`, so reject ORDER BY terms that are not item properties here. For a
+  // single row, which needs no order, the service also accepts properties of JOIN aliases.
   const isAnyPath = isOneRow && tree.orderBy?.every(({ expression }) => pathOf(expression, ANY_NAME));
   if (ranking === undefined && (isGathering(block) || !readsItems) && isAnyPath !== true) orderPaths(order);
   const comparesItems = binder.givesItems && (block.isDistinct || isGathering(block));
@@ -189,7 +191,7 @@ export function* compileSteps(text: string, parsed: Query): Steps<CompiledQuery>
   };
 }
 
-/** What `find` gives, which is called once at the most: not every execution needs to know. */
+/** Memoizes `find`, for a result that not every execution needs. */
 function onFirstCall<T>(find: () => T): () => T {
   let found: { readonly value: T } | undefined;
   return () => {
@@ -199,8 +201,8 @@ function onFirstCall<T>(find: () => T): () => T {
 }
 
 /**
- * The text; but of what a client was told to run for an order, all except the condition: a client that goes
- * on from a token of its own writes there what it knows of the order, and sends the range's token with it.
+ * The query text, but without WHERE for the rewritten query of a client's ORDER BY. A client that resumes
+ * from its own token writes its position into WHERE, and still sends the range's earlier token.
  */
 function placeTextOf(text: string, tree: Query): string {
   return isPartOfOrder(tree) ? printQuery({ ...tree, where: undefined }) : text;
@@ -214,7 +216,7 @@ function isPartOfOrder({ selection, orderBy }: Query): boolean {
 /** The service publishes this limit. */
 const FUNCTION_CALLS_MAX = 10;
 
-/** Of a query that calls functions of the user's. */
+/** Checks the limits on a query that calls user-defined functions. */
 function* checkFunctionCalls(text: string, tree: Query, block: Block): Steps<void> {
   let count = 0;
   yield* nodeSteps(tree, (node) => {
@@ -231,7 +233,7 @@ function* checkFunctionCalls(text: string, tree: Query, block: Block): Steps<voi
   }
 }
 
-/** Whether values depend on parameters and items alone: not on clock, chance or container. */
+/** Whether values depend only on parameters and items, and not on time, randomness or container settings. */
 function isTimeless({ calls }: Binder): boolean {
   return calls.stable + calls.volatile + calls.userDefined === 0;
 }
@@ -247,7 +249,7 @@ function compileOrder(
     const note = (node: Expression | Collection) => {
       if (node.kind === 'parameter') binder.parameterSlot(node.name);
       if (node.kind === 'call' && node.isUserDefined) binder.calls.userDefined++;
-      // Its faults are told where they stand in this text, not in that of the other query.
+      // Compile it now, so that errors get their locations in this text and not in the rewritten query.
       if (node.kind === 'call' && isScore(node)) finish(expressionSteps(node, binder));
     };
     for (const { expression } of orderBy) forEachPart(expression, note);
@@ -273,7 +275,7 @@ function compileOrder(
   });
 }
 
-/** The query whose FROM does not have to be read to its end before there are rows. */
+/** The block that reads the items, and its tree: found by descending through blocking subqueries in FROM. */
 function readerOf(tree: Query, block: Block): { reader: Block; readerTree: Query } {
   const collection = tree.from?.[0]?.collection;
   if (block.inner === undefined || collection?.kind !== 'subquery')
@@ -281,18 +283,20 @@ function readerOf(tree: Query, block: Block): { reader: Block; readerTree: Query
   return readerOf(collection.query, block.inner.block);
 }
 
-/** Of `reader`, which is `tree` or within it; the binder knows the names of `tree`. */
+/**
+ * The index condition of `reader`, which is `tree` or a subquery of it. The binder is in the scope of `tree`.
+ */
 function* conditionOf(tree: Query, reader: Query, binder: Binder): Steps<Condition | undefined> {
   const innermost = itemQuery(reader);
   const { where } = innermost;
   if (innermost === tree) return where && (yield* conditionOn(where, tree, binder));
   const narrowed = where && (yield* conditionWithin(innermost, where, binder));
   if (innermost === reader) return narrowed;
-  // Its rows go through the conditions of the queries around it, too.
+  // The enclosing queries filter the rows further, so the condition is not exact.
   return narrowed === undefined ? { kind: 'opaque' } : { kind: 'opaque', narrowed };
 }
 
-/** The names of a query in FROM mean nothing outside it, or something else. */
+/** The index condition of a subquery in FROM, whose aliases need a scope of their own. */
 function* conditionWithin(query: Query, where: Expression, binder: Binder): Steps<Condition> {
   const { result } = yield* binder.nested(function* () {
     for (const name of itemAliases(query)) binder.declare(name, ITEM_SLOT, { start: 0, end: 0 });
@@ -314,7 +318,7 @@ function countedConditions(
   return new Map(calls.map((call) => [call, findCondition(call.expression, names, binder)]));
 }
 
-/** What a condition on rows demands of their item. */
+/** The condition that an item must satisfy for any of its rows to satisfy `where`. */
 function* conditionOn(where: Expression, { from = [] }: Query, binder: Binder): Steps<Condition> {
   const [first] = from;
   const ofItem = itemPathNames(itemAliases({ from }));
@@ -328,11 +332,11 @@ function* conditionOn(where: Expression, { from = [] }: Query, binder: Binder): 
   const names = namesWithin(from, itemPathNames([...ofItem.keys(), first.collection.root]));
   const isOfItem = names.size === ofItem.size || !(yield* mentionSteps(where, names, ofItem));
   if (isOfItem) return yield* conditionSteps(where, ofItem, binder);
-  // Rows are looked at one by one, whatever is known of their items.
+  // The index only narrows the items: each joined row must still be tested.
   return { kind: 'opaque', narrowed: yield* conditionSteps(where, names, binder) };
 }
 
-/** Whether an expression says one of the names that is none of the others. */
+/** Whether the expression mentions a name that is in `names` but not in `others`. */
 function* mentionSteps(expression: Expression, names: PathNames, others: PathNames): Steps<boolean> {
   let isMentioned = false;
   yield* partSteps(expression, (node) => {
@@ -347,10 +351,7 @@ function refuseUnsupported(tree: Query): void {
   if (isScored && tree.groupBy !== undefined) throw unsupported('ORDER BY a score with GROUP BY');
 }
 
-/**
- * A frame for one execution, with the parameters in the compiled order; one that was not given is
- * undefined.
- */
+/** A frame for one execution, with the parameters in slot order. A missing parameter is undefined. */
 export function frameFor(
   compiled: CompiledQuery,
   parameters: QuerySpec['parameters'],
@@ -358,11 +359,11 @@ export function frameFor(
   functions = NO_FUNCTIONS,
 ): Frame {
   const { parameterSlots, slotCount } = compiled;
-  // By loops: this is done for each execution.
+  // Plain loops, because this runs for every execution.
   const values: Value[] = [];
   for (let i = 0; i < parameterSlots.size; i++) values.push(undefined);
   for (const parameter of parameters) {
-    // Refuses a value that cannot be one.
+    // Throws for an invalid value.
     parameterSize(parameter);
     const slot = parameterSlots.get(parameter.name);
     if (slot !== undefined) values[slot] = parameter.value;
@@ -378,7 +379,7 @@ export function frameFor(
   };
 }
 
-/** Rows to leave out at the start, and the most to give after them. */
+/** The rows to skip at the start, and the maximum number to return after them. */
 export interface Window {
   readonly skip: number;
   /** Infinity without a limit. */

@@ -2,21 +2,21 @@ import { WeightedCache } from '../../base/index.ts';
 import { TEXT_AT_ONCE } from '../syntax/parser.ts';
 
 /**
- * Sum of the lengths of the texts that are kept compiled, in UTF-16 units. Each takes up to 90 bytes once
- * it is compiled, so this is some 100 MB at the worst. Two of the longest that there may be fit.
+ * The total length of the cached texts, in UTF-16 units. One unit takes up to 90 bytes when compiled, so this
+ * is about 100 MB at worst. Two queries of the maximum length fit.
  */
 const KEPT_WEIGHT_MAX = 1_200_000;
 /** A floor under the weight keeps the number of tiny entries bounded too. */
 const WEIGHT_LEAST = 200;
-/** Texts that came last, whether or not they are kept: clients ask for a plan and for a page. */
+/** The most recent texts are held even if not cached, because clients ask for a plan and then for a page. */
 const LATEST_MAX = 16;
-/** Texts are remembered as seen until there are so many. */
+/** The set of seen texts is cleared when it reaches this size. */
 const SEEN_MAX = 4_096;
 
 /**
- * What was made of texts. Applications that write values into their queries never come back to one: a text
- * is kept when it comes again after a while. To keep each and drop it later costs more in the collection of
- * garbage than to compile it, and makes the collections long.
+ * A cache of compiled queries that admits a short text only when it is compiled a second time. Applications
+ * that inline values never repeat a text. Caching and evicting each of those would cost more in garbage
+ * collection than compiling does, and would lengthen the collector's pauses.
  */
 export class CompiledTexts<T> {
   readonly #kept = new WeightedCache<string, T>(KEPT_WEIGHT_MAX);
@@ -29,7 +29,7 @@ export class CompiledTexts<T> {
   }
 
   set(text: string, compiled: T): void {
-    // Who has compiled a long one piece by piece counts on finding it.
+    // `prepareQuery` compiles a long text ahead of time, and relies on finding it here.
     if (text.length > TEXT_AT_ONCE || this.#seen.has(text)) {
       this.#kept.set(text, compiled, text.length + WEIGHT_LEAST);
       return;

@@ -1,7 +1,7 @@
 /**
- * Properties that a container computes from its items. They are stored nowhere: where a query names one, the
- * expression that defines it takes its place in the tree, before anything else looks at it. `*` gives what is
- * stored, and so does a property of the same name in it.
+ * Computed properties: values that a container derives from its items and does not store. Before a query is
+ * bound, each reference to one is replaced in the tree by its defining expression. `SELECT *` returns only
+ * what is stored, including any stored property of the same name.
  */
 import { finish, finishInTurns, type Steps, WeightedCache } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -32,7 +32,7 @@ export interface ComputedProperty {
 
 /** The computed properties of one container. */
 export interface ComputedProperties {
-  /** Compiles a query over items that have them. @throws DatabaseError `BadRequest` as `compileQuery`. */
+  /** Like `compileQuery`, with the properties inlined. @throws DatabaseError `BadRequest` */
   compile(text: string, parameters?: QuerySpec['parameters']): CompiledQuery;
   /** As `prepareQuery`. */
   prepare(
@@ -40,23 +40,23 @@ export interface ComputedProperties {
     turn: () => Promise<void>,
     parameters?: QuerySpec['parameters'],
   ): Promise<void> | undefined;
-  /** The condition of a partial update, over items that have them, and the characters that it grew by. */
+  /** Inlines the properties into the condition of a partial update, and counts the characters added. */
   inFilter(filter: ItemFilter): ItemFilter & { readonly insertedLength: number };
 }
 
 interface Definition {
   readonly expression: Expression;
-  /** The name of the item in it. */
+  /** The item's alias in the expression. */
   readonly alias: string;
-  /** Of its text. */
+  /** The length of the definition's text. */
   readonly length: number;
 }
 
 const CACHE_WEIGHT_MAX = 600_000;
-/** Characters of the definitions that one query names, each as often as it does: every mention is a copy. */
+/** The total length of the definitions inlined into one query. Every mention counts, since each is a copy. */
 const INSERTED_LENGTH_MAX = 1_048_576;
 
-/** @throws DatabaseError `BadRequest` for a definition that is none; its message names the property. */
+/** @throws DatabaseError `BadRequest` for an invalid definition; the message names the property. */
 export function compileComputedProperties(properties: readonly ComputedProperty[]): ComputedProperties {
   const definitions = new Map(properties.map((property) => [property.name, define(property)]));
   const cache = new WeightedCache<string, CompiledQuery>(CACHE_WEIGHT_MAX);
@@ -65,7 +65,7 @@ export function compileComputedProperties(properties: readonly ComputedProperty[
     const rewritten = rewriter.query(tree);
     yield;
     const compiled = yield* compileSteps(text, rewritten);
-    // Who has compiled a long one piece by piece counts on finding it.
+    // `prepare` compiles a long text ahead of time and relies on finding it here, so the weight is capped.
     cache.set(key, compiled, Math.min(CACHE_WEIGHT_MAX, key.length + rewriter.insertedLength + 200));
     return compiled;
   };
@@ -122,11 +122,11 @@ function isItem({ collection, iterates }: Source): boolean {
   return collection.kind === 'path' && collection.path.length === 0 && !iterates;
 }
 
-/** Names that stand for the item where an expression is. */
+/** The aliases that refer to the item at some point in a query. */
 type ItemNames = ReadonlySet<string>;
 
 class Rewriter {
-  /** Of the definitions that were put in. */
+  /** The total length of the definitions inlined so far. */
   insertedLength = 0;
   readonly #definitions: ReadonlyMap<string, Definition>;
 
@@ -134,12 +134,12 @@ class Rewriter {
     this.#definitions = definitions;
   }
 
-  /** A query over items. */
+  /** Rewrites a query whose FROM starts at the container. */
   query(query: Query): Query {
     return this.#clauses(query, itemAliases(query), true);
   }
 
-  /** What it reads is the item and nothing else. */
+  /** Rewrites the condition of a partial update, whose only source is the item. */
   filter({ from, where }: ItemFilter): ItemFilter {
     return { from, where: where && this.#expression(where, itemAliases({ from })) };
   }
@@ -205,7 +205,7 @@ class Rewriter {
     return { ...source, alias: aliasOf(source), collection: queryOf(value, from, collection) };
   }
 
-  /** A query inside an expression, or behind the first source: it may name other things like the item. */
+  /** Rewrites a subquery in an expression or a JOIN. Its own aliases may shadow those of the item. */
   #nested(query: Query, names: ItemNames): Query {
     const inner = new Set(names);
     for (const source of query.from ?? []) inner.delete(aliasOf(source) ?? '');
@@ -231,7 +231,7 @@ class Rewriter {
     throw new DatabaseError('BadRequest', message);
   }
 
-  /** The computed property that the expression is; undefined for any other. */
+  /** The name of the computed property that the expression refers to; undefined for any other expression. */
   #nameOf(expression: Expression, names: ItemNames): string | undefined {
     if (expression.kind !== 'member' || expression.object.kind !== 'name') return undefined;
     const isComputed = names.has(expression.object.name) && this.#definitions.has(expression.name);
@@ -239,7 +239,7 @@ class Rewriter {
   }
 }
 
-/** The definition over an item that goes by another name. */
+/** The definition's expression, with the item's alias replaced by `name`. */
 function renamed(
   { expression, alias }: Definition,
   name: string,

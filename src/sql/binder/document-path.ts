@@ -5,8 +5,8 @@ import type { Expression } from '../syntax/syntax.ts';
 export type DocumentPath = readonly string[];
 
 /**
- * The path that an expression spells, when it is one of `aliases` followed by members only. What is a member
- * of an object that the text makes is the member's value: LINQ writes `{"a": c.name}["a"]` for `c.name`.
+ * The path that an expression denotes, if it is one of `aliases` followed only by member accesses. A member
+ * of an object literal resolves to its value, because LINQ writes `{"a": c.name}["a"]` for `c.name`.
  */
 export function pathOf(
   expression: Expression,
@@ -18,7 +18,7 @@ export function pathOf(
     const { object, name } = node;
     if (object.kind === 'object') {
       const [member, another] = object.members.filter((each) => each.name === name);
-      // Of several the last one counts that has a value.
+      // Among duplicate members the last defined one wins, which is known only at run time.
       if (member === undefined || another !== undefined) return undefined;
       node = member.value;
     } else {
@@ -36,7 +36,7 @@ export function isSamePath<Step>(a: readonly Step[], b: readonly Step[]): boolea
   return true;
 }
 
-/** An item that has one property and nothing else; none when the value is undefined. */
+/** An item that has only this property; an empty item if the value is undefined. */
 export function itemWith(property: DocumentPath, value: Json | undefined): JsonObject {
   if (value === undefined) return {};
   return property.reduceRight<Json>((inner, name) => ({ [name]: inner }), value) as JsonObject;

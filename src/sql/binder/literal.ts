@@ -1,26 +1,26 @@
 import { findFunction } from '../functions/function-table.ts';
 import { type Expression, partsOf } from '../syntax/syntax.ts';
 
-/** What is known, besides literals, when an expression is asked for its value. */
+/** What an expression may depend on, besides literals, and still count as constant. */
 export type Known = 'nothing' | 'parameters' | 'execution';
 
 const LEVELS = { nothing: 0, parameters: 1, execution: 2 } as const satisfies Record<Known, number>;
-/** It looks at rows. */
+/** The level of an expression that depends on the row. */
 const NEVER = 3;
 
 /**
- * Trees are asked at every height, and can be high. What is known of every so many heights is kept, so that
- * no question goes further down, and what is known of nodes with many parts; of most trees nothing is.
+ * `isLiteral` is called for every node of a possibly deep tree. To bound each walk, levels are cached at
+ * every 16th depth and for nodes with many children. Most trees have no cached node.
  */
 const KEPT_HEIGHTS = 16;
 const KEPT_PARTS = 64;
-/** So far down nothing is looked up: it would take longer than to find out again. */
+/** Down to this depth the cache is not consulted: recomputing is faster. */
 const FORGOTTEN_HEIGHTS = 3;
 const kept = new WeakMap<Expression, number>();
 
 /**
- * Whether an expression depends on nothing but literals and what is `known`: parameters, or parameters and
- * what stays the same throughout an execution.
+ * Whether an expression depends only on literals and on what is `known`: parameters, or also values that stay
+ * the same throughout an execution.
  */
 export function isLiteral(expression: Expression, known: Known = 'nothing'): boolean {
   const level = levelOf(expression);
@@ -28,7 +28,7 @@ export function isLiteral(expression: Expression, known: Known = 'nothing'): boo
 }
 
 function levelOf(expression: Expression, depth = 1): number {
-  // Most of what is asked about is a property, which is known as soon as its root is.
+  // Most expressions are properties, whose level is that of their root.
   let root = expression;
   while (root.kind === 'member') root = root.object;
   switch (root.kind) {
@@ -59,13 +59,13 @@ function levelOfCall({
   readonly name: string;
   readonly isUserDefined: boolean;
 }): number {
-  // Aggregates and user-defined functions look at rows.
+  // Aggregates, user-defined functions and volatile functions count as depending on the row.
   const found = isUserDefined ? undefined : findFunction(name);
   if (found === undefined || found.volatility === 'volatile') return NEVER;
   return found.volatility === 'stable' ? LEVELS.execution : LEVELS.nothing;
 }
 
-/** Whether the last operand of a function, a flag that may be left out, is left out or says `false`. */
+/** Whether an optional flag argument is absent or the literal `false`. */
 export function isFalse(flag: Expression | undefined): boolean {
   return flag === undefined || (flag.kind === 'constant' && flag.value === false);
 }

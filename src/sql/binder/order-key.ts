@@ -24,7 +24,7 @@ export interface OrderKey {
   readonly evaluate: Evaluator;
   /** Undefined for anything but a property of the item. */
   readonly path: OrderPath | undefined;
-  /** No item has the property: it is computed. */
+  /** Whether the term is a computed property, which items do not store. */
   readonly isComputed: boolean;
   readonly isDescending: boolean;
 }
@@ -40,7 +40,7 @@ export function orderPaths(order: readonly OrderKey[]): { key: OrderKey; path: O
   });
 }
 
-/** Negative when `a` stands before `b`; zero for equal ones, which the terms do not tell apart. */
+/** Negative if `a` sorts before `b`; zero if they tie on all terms. */
 export function compareKeys(a: readonly Value[], b: readonly Value[], order: readonly OrderKey[]): number {
   for (let i = 0; i < order.length; i++) {
     const difference = compareForOrder(a[i], b[i]);
@@ -49,22 +49,22 @@ export function compareKeys(a: readonly Value[], b: readonly Value[], order: rea
   return 0;
 }
 
-/** Items that come next in the order; unless `isAll`, others come after them. */
+/** The next items in sort order. Unless `isAll` is set, more items follow them. */
 export interface SortedRest {
   readonly items: readonly SortPosition[];
   readonly isAll: boolean;
-  /** About what they take in memory, where that was worked out. */
+  /** Their approximate size in memory, if it was computed. */
   readonly bytes?: number;
 }
 
-/** What a continuation remembers of a row's keys: see the index's `placesOf`. */
+/** A row's encoded sort keys, as a continuation stores them: see `placesOf` in `index`. */
 export type KeyPlaces = readonly Buffer[];
 
 export function packPlaces(places: KeyPlaces): Buffer {
   return Buffer.concat(places.flatMap((place) => [Buffer.of(place.length), place]));
 }
 
-/** Undefined when that is not what `packPlaces` made of so many keys. */
+/** Undefined unless `packed` is the output of `packPlaces` for `count` keys. */
 export function unpackPlaces(packed: Buffer, count: number): KeyPlaces | undefined {
   const places: Buffer[] = [];
   let at = 0;
@@ -76,7 +76,7 @@ export function unpackPlaces(packed: Buffer, count: number): KeyPlaces | undefin
   return at === packed.length && places.length === count ? places : undefined;
 }
 
-/** Whether a page sorts items in memory, and so has sorted items left for the next page. */
+/** Whether a page sorts items in memory, and so may carry sorted items over to the next page. */
 export function isSortedInMemory(order: readonly OrderKey[]): boolean {
   return order.length > 1 || order[0]?.path?.includes(ARRAY_ELEMENT) === true;
 }

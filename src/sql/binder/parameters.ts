@@ -1,4 +1,4 @@
-/** The values of parameters. Most are short, but some are lists of a hundred thousand. */
+/** Validates and measures parameter values. Most are short, but some are lists of 100,000 elements. */
 import { finish, finishInTurns, type Json, type Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { plainParts } from '../eval/long-values.ts';
@@ -6,12 +6,12 @@ import type { QuerySpec } from '../query-spec.ts';
 
 type Parameters = QuerySpec['parameters'];
 
-/** Of lists and objects that were looked at. */
+/** The sizes of the arrays and objects that have been measured. */
 const sizes = new WeakMap<object, number>();
 
 /**
- * Has long values looked at while others have their turn, so that `parameterSize` knows them; undefined when
- * there is nothing to wait for. Throws and rejects as that does.
+ * Measures large values ahead of `parameterSize`, and awaits `turn` between steps. Returns undefined if no
+ * step was needed. Throws or rejects with the errors of `parameterSize`.
  */
 export function prepareParameters(
   parameters: Parameters,
@@ -26,7 +26,7 @@ function* allSteps(parameters: Parameters): Steps<void> {
     if (isNested(value) && !sizes.has(value)) yield* sizeSteps(name, value);
 }
 
-/** About how many bytes a value takes as text. @throws DatabaseError `BadRequest` when it can be no value. */
+/** A value's approximate size as text, in bytes. @throws DatabaseError `BadRequest` for an invalid value. */
 export function parameterSize({ name, value }: Parameters[number]): number {
   if (!isNested(value)) return plainSize(name, value);
   return sizes.get(value) ?? finish(sizeSteps(name, value));
@@ -46,7 +46,7 @@ function isNested(value: Json): value is Json & object {
   return typeof value === 'object' && value !== null;
 }
 
-/** With the comma behind it. */
+/** The size of a scalar, including the comma after it. */
 function plainSize(name: string, value: Json): number {
   if (typeof value === 'string') return value.length + 1;
   if (typeof value === 'number' && !Number.isFinite(value))

@@ -1,6 +1,6 @@
 /**
- * ORDER BY a score: how near a vector is, or how well a text fits. No index holds such an order, so all rows
- * that can be among the first are scored, and sorted in memory. Rows without a score come last.
+ * ORDER BY a score: vector similarity or full-text relevance. No index holds such an order, so every row that
+ * could be among the first is scored and sorted in memory. Rows without a score come last.
  */
 import { isSimilarity, readVector, TEXT_WORDS } from '../../index/index.ts';
 import { indexedPath } from '../../scan/index.ts';
@@ -19,16 +19,18 @@ export interface Ranking {
   readonly score: Evaluator;
   /** Whether higher scores come first; may depend on parameters and on the container. */
   readonly isDescending: (frame: Frame) => boolean;
-  /** What a vector index can be asked; undefined for texts, and when both vectors come from the item. */
+  /** The search for a vector index; undefined for full-text scores, or if both vectors come from the item. */
   readonly vector: VectorSearch | undefined;
-  /** What an index of words can be asked; undefined for vectors. */
+  /** The search for a full-text index; undefined for vector scores. */
   readonly texts: TextSearch | undefined;
 }
 
 export interface TextSearch {
-  /** What texts have in common whose score is above 0, the lowest there is. */
+  /** The condition that every text with a score above 0, the minimum, satisfies. */
   readonly words: WordsCondition;
-  /** The number of texts, of words in them, and of texts that have each of the phrases. */
+  /**
+   * The BM25 statistics: the number of texts, their total words, and the number of texts with each phrase.
+   */
   readonly statistics: readonly Evaluator[];
 }
 
@@ -36,16 +38,16 @@ export interface VectorSearch {
   /** The property with the vectors. */
   readonly path: DocumentPath;
   readonly vector: Evaluator;
-  /** True when all vectors must be compared. */
+  /** Evaluates to true if the query demands an exhaustive search. */
   readonly bruteForce: Evaluator;
   readonly options: (frame: Frame) => VectorOptions;
-  /** False when the farthest come first, which no index knows. */
+  /** False if the farthest come first, an order that no index can serve. */
   readonly isNearestFirst: (frame: Frame) => boolean;
 }
 
 const NOTHING: Evaluator = () => undefined;
 
-/** Whether ORDER BY puts rows in the order of this expression by scoring them. */
+/** Whether the expression is a call of a scoring function that ORDER BY supports. */
 export function isScore(expression: Expression): expression is CallNode {
   if (expression.kind !== 'call' || expression.isUserDefined) return false;
   const name = expression.name.toUpperCase();
@@ -70,7 +72,7 @@ export function compileRanking(tree: Query, binder: Binder): Ranking | undefined
   if (!isPlain || joined !== undefined) throw unsupported('ORDER BY a score over anything but whole items');
   const call = item.expression;
   forEachPart(call, (part) => {
-    // Its values are asked for by rows before they are scored, and the score is no part of a row.
+    // Such calls are batched for the expressions of rows, and the score is not one of those.
     if (part.kind === 'call' && part.isUserDefined) throw unsupported('a user-defined function in a score');
   });
   const score = compileExpression(call, binder);
@@ -79,7 +81,7 @@ export function compileRanking(tree: Query, binder: Binder): Ranking | undefined
   return { score, isDescending: () => item.isDescending, vector: undefined, texts };
 }
 
-/** `_FullTextScore(path, [phrase, …], …)` with phrases in the text or in parameters. */
+/** Recognizes `_FullTextScore(path, [phrase, …], …)` whose phrases are literals or parameters. */
 function textSearch(
   { operands }: CallNode,
   names: ReadonlySet<string>,
@@ -104,7 +106,7 @@ function compileVector(
   score: Evaluator,
   binder: Binder,
 ): Ranking {
-  // Plans ask for the farthest of a score whose weight is negative.
+  // Only the internal `_VectorScore` takes a direction: plans reverse it for a negative weight.
   if (item.isExplicit && call.name.toUpperCase() === 'VECTORDISTANCE') {
     const message =
       'Specifying a sorting order (ASC or DESC) with VectorDistance function is not supported. ' +

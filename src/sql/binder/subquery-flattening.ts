@@ -32,7 +32,7 @@ function flatten(outer: Query, freshName: () => string): Query | undefined {
   let inner = collection.query;
   if (alias === undefined || iterates || inner.from === undefined || inner.isDistinct || isGrouping(inner))
     return undefined;
-  // The inner names must neither clash with the outer ones nor become visible there.
+  // Rename the inner aliases, so that they neither clash with the outer ones nor become visible there.
   for (const name of [alias, ...inner.from.flatMap((each) => aliasOf(each) ?? [])])
     inner = renamed(inner, name, freshName());
   const row = rowOf(inner, source);

@@ -1,14 +1,14 @@
 import { isInheritedName } from '../../scan/index.ts';
 import { type DocumentPath, isSamePath } from './document-path.ts';
 
-/** Properties of an item, each once; undefined when more of it is looked at. */
+/** The distinct item properties that a query reads; undefined if it needs the whole item. */
 export type TouchedPaths = readonly DocumentPath[] | undefined;
 
 /** Decoding more values than this takes about as long as parsing a common item. */
 const PATHS_MAX = 32;
 const STEPS_MAX = 16;
 
-/** The same and one path more; the item itself is the path without steps. */
+/** Adds a path. Returns undefined for the empty path, which is the whole item, and beyond the limits. */
 export function withPath(touched: TouchedPaths, path: DocumentPath): TouchedPaths {
   if (touched === undefined || touched.some((known) => isSamePath(known, path))) return touched;
   const isPlain = path.length > 0 && path.length <= STEPS_MAX && !path.some(isInheritedName);
