@@ -1,4 +1,4 @@
-/** Conditions that hold only for strings which equal a text, or start with it, in some case. */
+/** Recognizes conditions that imply a case-insensitive equality or prefix match on a property. */
 import { anchoredText } from '../../index/index.ts';
 import type { IndexedPath } from '../../scan/index.ts';
 import type { Binder, Evaluator } from '../binder/binder.ts';
@@ -45,7 +45,7 @@ function withinCase(node: Expression): Expression | undefined {
   return isCase ? node.operands[0] : undefined;
 }
 
-/** The condition on the literal start of its pattern. */
+/** Replaces the condition's pattern by the pattern's literal prefix. */
 function withText(
   condition: CaselessCondition | undefined,
   startOf: (pattern: string) => string,

@@ -1,6 +1,6 @@
 /**
- * Conditions on several properties as one part of a composite index: equalities on its first paths, and a
- * range of the next one.
+ * Serves conditions on several properties from one range of a composite index: equalities on its leading
+ * paths, and a range on the next path.
  */
 import { prefixEnd } from '../../base/index.ts';
 import { type CompositeIndex, compositeValue, placeBytesMax } from '../../index/index.ts';
@@ -13,7 +13,7 @@ import {
   type ValueRange,
 } from '../../scan/index.ts';
 
-/** Which terms of a condition a composite index answers, and where its entries stand. */
+/** The terms of a condition that a composite index answers, and the range of its entries that they select. */
 export interface CompositePart {
   readonly terms: readonly ScanAccess[];
   readonly range: ValueRange;
@@ -21,7 +21,7 @@ export interface CompositePart {
   readonly isPoint: boolean;
 }
 
-/** Undefined when the condition demands nothing of the index's first path that it could tell. */
+/** Undefined if the condition has no usable term on the index's first path. */
 export function compositePart(index: CompositeIndex, access: Access): CompositePart | undefined {
   const conditions = access.kind === 'and' ? access.terms : [access];
   const { parts } = index;
@@ -39,7 +39,7 @@ export function compositePart(index: CompositeIndex, access: Access): CompositeP
       places.push(own.range.from);
       continue;
     }
-    // Of values that are cut it is not known on which side of a longer bound they stand.
+    // Composite entries truncate long values, so they cannot be compared with a bound this long.
     if (Math.max(own.range.from.length, own.range.to.length) >= bytesMax) break;
     const range = rangeBehind(compositeValue(places, index), own.range, isDescending);
     if (range !== undefined) return { terms: [...terms, own], range, isPoint: false };
@@ -51,10 +51,12 @@ export function compositePart(index: CompositeIndex, access: Access): CompositeP
   return { terms, range: { from, to }, isPoint: terms.length === parts.length };
 }
 
-/** Where values of a range stand behind others; turned round when the order descends. */
+/**
+ * The range of entries that have the prefix `before` and a next value in the range; inverted if descending.
+ */
 function rangeBehind(before: Buffer, { from, to }: ScanAccess['range'], isDescending: boolean) {
   if (!isDescending) return { from: Buffer.concat([before, from]), to: Buffer.concat([before, to]) };
-  // What begins with `to` is out of the range, what begins with `from` is in it.
+  // Entries that begin with `to` are excluded, and those that begin with `from` are included.
   const low = prefixEnd(Buffer.concat([before, flipped(to)]));
   const high = prefixEnd(Buffer.concat([before, flipped(from)]));
   return low === undefined || high === undefined ? undefined : { from: low, to: high };
@@ -64,7 +66,7 @@ function flipped(bytes: Buffer): Buffer {
   return Buffer.from(bytes.map((byte) => ~byte));
 }
 
-/** The same access, with terms of an intersection that a composite index answers together as one. */
+/** Replaces the terms of an intersection by one scan of the composite index that answers most of them. */
 export function withComposites(access: Access, { composites }: Pick<IndexCoverage, 'composites'>): Access {
   if (access.kind !== 'and') return access;
   let best: { readonly index: CompositeIndex; readonly part: CompositePart } | undefined;
@@ -87,6 +89,6 @@ export function withComposites(access: Access, { composites }: Pick<IndexCoverag
   };
   const rest = access.terms.filter((term) => !part.terms.includes(term as ScanAccess));
   const found = intersection([together, ...rest]);
-  // The condition may ask for more than its terms tell.
+  // The condition may demand more than its terms express.
   return access.isExact ? found : ({ ...found, isExact: false } as Access);
 }

@@ -1,3 +1,5 @@
+/** Analyzes a WHERE expression into a `Condition`: the parts of it that an index could answer. */
+
 import { finish, type Steps } from '../../base/index.ts';
 import { ARRAY_ELEMENT, GEOMETRY_CELLS, type PathSegment, TEXT_WORDS } from '../../index/index.ts';
 import { type IndexedPath, indexedPath } from '../../scan/index.ts';
@@ -30,7 +32,7 @@ const TYPE_CHECKS: Readonly<Record<string, TypeCheck>> = {
 
 const OPAQUE: Condition = { kind: 'opaque' };
 
-/** Indexes know properties and elements, not items as wholes. */
+/** The indexed path of a property or array element. Undefined for the whole item, which has no index. */
 function propertyPath(expression: Expression, names: PathNames): IndexedPath | undefined {
   const members: string[] = [];
   let node = expression;
@@ -40,7 +42,7 @@ function propertyPath(expression: Expression, names: PathNames): IndexedPath | u
   return indexedPath([...base, ...members.reverse()]);
 }
 
-/** Of `items[0].name`, whose place indexes do not know: the path that all elements have. */
+/** For `items[0].name`, the path shared by all elements: indexes do not record array positions. */
 function placedPath(expression: Expression, names: PathNames): IndexedPath | undefined {
   const steps: PathSegment[] = [];
   let node = expression;
@@ -66,7 +68,7 @@ function isComparison(operator: string): operator is Comparison {
   return Object.hasOwn(MIRRORED, operator);
 }
 
-/** `names`: of the item itself, and of elements of its arrays. */
+/** `names` maps the aliases of the item, and of the elements of its arrays, to their paths. */
 export function findCondition(expression: Expression, names: PathNames, binder: Binder): Condition {
   return finish(conditionSteps(expression, names, binder));
 }
@@ -83,7 +85,7 @@ export function* conditionSteps(expression: Expression, names: PathNames, binder
   for (const term of expression.terms) {
     binder.steps.add();
     const found = yield* conditionSteps(term, names, binder);
-    // Of BETWEEN, for one: both of its bounds are terms like the others.
+    // Flatten nested terms of the same kind, such as the two bounds of BETWEEN.
     if (found.kind === kind) for (const one of found.terms) terms.push(one);
     else terms.push(found);
     if (binder.steps.isDue()) yield;
@@ -91,16 +93,16 @@ export function* conditionSteps(expression: Expression, names: PathNames, binder
   return { kind, terms };
 }
 
-/** Of anything but a chain of conditions. */
+/** The condition for any expression except AND and OR. */
 function findOne(expression: Expression, names: PathNames, binder: Binder): Condition {
   const lookUp = findLookUp(expression, names, binder);
   const isKnown = lookUp.kind !== 'opaque' || lookUp.narrowed !== undefined;
   const found = isKnown ? lookUp : findTested(expression, names, binder);
-  // Of long texts nobody asks.
+  // Long queries have no `LastAccess`, the only user of `isOfText`.
   return binder.isPiecemeal || hasParameters(expression) ? found : { ...found, isOfText: true };
 }
 
-/** What no range of an index answers. */
+/** For an expression that no index range answers: a test of each indexed value, or a caseless lookup. */
 function findTested(expression: Expression, names: PathNames, binder: Binder): Condition {
   const narrowed = findCaseless(expression, (node) => propertyPath(node, names), binder);
   return (
@@ -116,7 +118,7 @@ function hasParameters(expression: Expression): boolean {
   return isFound;
 }
 
-/** A condition on one property that can be told from its value alone; undefined for all others. */
+/** A condition that depends only on the value of one property; undefined for any other. */
 function findValues(
   expression: Expression,
   names: PathNames,
@@ -129,7 +131,7 @@ function findValues(
   return { kind: 'values', path: indexedPath(property), property, holds, within };
 }
 
-/** What an index can be asked for. */
+/** The index lookup that answers the expression; opaque if there is none. */
 function findLookUp(expression: Expression, names: PathNames, binder: Binder): Condition {
   if (isLiteral(expression, 'execution'))
     return { kind: 'fixed', value: compileExpression(expression, binder) };
@@ -178,7 +180,9 @@ function findLookUp(expression: Expression, names: PathNames, binder: Binder): C
   }
 }
 
-/** Of conditions that are never undefined, and of properties: one element says nothing of the others. */
+/**
+ * Negates a type check, which is never undefined. Not for array elements: one says nothing about the others.
+ */
 function findNegated(condition: Condition): Condition {
   if (condition.kind !== 'type' || condition.path.segments.includes(ARRAY_ELEMENT)) return OPAQUE;
   return { ...condition, isNegated: true };
@@ -209,7 +213,7 @@ function findComparison(
   return whole === undefined ? { kind: 'opaque', narrowed: found } : found;
 }
 
-/** A pattern that only the execution knows may turn out to be a prefix, or to begin with one. */
+/** A pattern that is known only at execution may turn out to be a plain prefix, or to begin with one. */
 function findLike(node: LikeNode, names: PathNames, binder: Binder): Condition {
   const path = propertyPath(node.operand, names);
   if (path === undefined || node.negated || !isLiteral(node.pattern, 'execution')) return OPAQUE;
@@ -248,8 +252,9 @@ function findCall(call: CallNode, names: PathNames, binder: Binder): Condition {
 }
 
 /**
- * Functions that say what a prefix, an equality or IN says: `STARTSWITH(path, text)`, `STRINGEQUALS` with its
- * texts in any order, `ARRAY_CONTAINS(array, path)`. Their third operand is `false` unless it is given.
+ * Recognizes calls that are equivalent to a prefix, an equality or IN: `STARTSWITH(path, text)`,
+ * `STRINGEQUALS` with its operands in either order, and `ARRAY_CONTAINS(array, path)`. Their third operand
+ * must be absent or `false`.
  */
 function findEquivalent(
   name: string,
@@ -294,20 +299,22 @@ function findContains(call: CallNode, array: IndexedPath, binder: Binder): Condi
   }
   if (name !== 'ARRAY_CONTAINS_ANY' && name !== 'ARRAY_CONTAINS_ALL') return OPAQUE;
   const terms = call.operands.slice(1).map(equals);
-  // Of values that are undefined the functions have their own view.
+  // Not exact: these functions treat undefined values differently from `=`.
   return { kind: 'opaque', narrowed: { kind: name === 'ARRAY_CONTAINS_ANY' ? 'or' : 'and', terms } };
 }
 
-/** An element has at least the members of an object; each may be one of another element. */
+/**
+ * A partial match of `ARRAY_CONTAINS`. Not exact, because the index may find each member in another element.
+ */
 function findPartly(sought: Expression, elements: readonly PathSegment[], binder: Binder): Condition {
   if (sought.kind !== 'object') return OPAQUE;
-  // Of members with one name the last counts.
+  // Among members with the same name, the last one wins.
   const members = new Map(sought.members.map((member) => [member.name, member]));
   const terms = [...members.values()].flatMap(({ name, value }): Condition[] => {
     if (!isLiteral(value, 'execution') || value.kind === 'object' || value.kind === 'array') return [];
     const path = indexedPath([...elements, name]);
     const found = compileExpression(value, binder);
-    // A member without a value is no member.
+    // A member whose value is undefined is dropped from the object, and so matches anything.
     const isMissing: Condition = { kind: 'fixed', value: (frame) => found(frame) === undefined };
     return [{ kind: 'or', terms: [isMissing, { kind: 'compare', path, operator: '=', value: found }] }];
   });
@@ -343,7 +350,7 @@ function findNear(
   return cellsOf(distance, compileExpression(limit, binder), names, binder);
 }
 
-/** Geometries within each other, or that cross, have a place in common. */
+/** `ST_WITHIN` and `ST_INTERSECTS` both imply that the geometries share a point. */
 function findMeeting(call: CallNode, names: PathNames, binder: Binder): Condition | undefined {
   const name = call.name.toUpperCase();
   if (name !== 'ST_WITHIN' && name !== 'ST_INTERSECTS') return undefined;

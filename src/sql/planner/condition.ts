@@ -5,9 +5,9 @@ import { type DocumentPath, isSamePath } from '../binder/document-path.ts';
 import type { Predicate } from '../eval/evaluate.ts';
 
 /**
- * What of a WHERE clause an index could answer, found once per query text. Which index there is, and what the
- * parameters are, is only known at execution: see `plan.ts`. Each condition is true for exactly the rows for
- * which its expression is true; `opaque` stands for everything that only reading the item can tell.
+ * The parts of a WHERE clause that an index could answer, found once per query text. The indexes and
+ * parameter values are known only at execution: see `plan.ts`. A condition holds for exactly the rows for
+ * which its expression is true; `opaque` stands for whatever requires reading the item.
  */
 export type Condition = (
   | { readonly kind: 'and' | 'or'; readonly terms: readonly Condition[] }
@@ -28,48 +28,48 @@ export type Condition = (
   | ValuesCondition
   /** Holds for all rows or for none. */
   | { readonly kind: 'fixed'; readonly value: Evaluator }
-  /** Nothing beyond `narrowed` is known: rows must satisfy it and still be looked at. */
+  /** Rows must satisfy `narrowed`, if it is present, and must still be tested against the expression. */
   | { readonly kind: 'opaque'; readonly narrowed?: Condition }
 ) & {
-  /** Of one without conditions inside: it was made of literals, paths and the like, not of parameters. */
+  /** Set on a leaf condition whose expression has no parameters. */
   readonly isOfText?: true;
 };
 
-/** A value is of a type, or is not: then it may be missing. */
+/** A type check. When negated, it also holds for a missing property. */
 export interface TypeCondition {
   readonly kind: 'type';
   readonly path: IndexedPath;
   readonly type: TypeCheck;
-  /** Never of what is below an array. */
+  /** Never set for a path below an array. */
   readonly isNegated: boolean;
 }
 
-/** A text has all of the phrases, or any. */
+/** A text contains all of the phrases or, if `isAny` is set, any of them. */
 export interface WordsCondition {
   readonly kind: 'words';
-  /** Of the words, and of the text that they are in. */
+  /** `path` is that of the full-text index; `property` is that of the text in the item. */
   readonly path: IndexedPath;
   readonly property: DocumentPath;
   readonly phrases: readonly Evaluator[];
   readonly isAny: boolean;
 }
 
-/** A geometry meets another, or comes as near: where it may be. Never the whole truth. */
+/** A geometry intersects `shape`, or lies within `reach` of it. The index gives only a superset. */
 export interface CellsCondition {
   readonly kind: 'cells';
   readonly path: IndexedPath;
   readonly shape: Evaluator;
-  /** Metres, or units of the plane; undefined when they have a place in common. */
+  /** In metres, or units of the plane; undefined if the geometries must share a point. */
   readonly reach: Evaluator | undefined;
 }
 
-/** Whatever it is, it looks at one property of the item and nothing else of it. */
+/** An arbitrary predicate that reads exactly one property of the item. */
 export interface ValuesCondition {
   readonly kind: 'values';
   readonly path: IndexedPath;
   readonly property: DocumentPath;
   readonly holds: Predicate;
-  /** What is known of the value beforehand. */
+  /** A weaker condition that limits which index values need to be tested. */
   readonly within: PrefixCondition | CaselessCondition | undefined;
 }
 
@@ -79,7 +79,7 @@ export interface PrefixCondition {
   readonly value: Evaluator;
 }
 
-/** A string equals a text, or starts with it, in some case. Never the whole truth. */
+/** A string equals a text, or starts with it, ignoring case. The index gives only a superset. */
 export interface CaselessCondition {
   readonly kind: 'caseless';
   readonly path: IndexedPath;
@@ -91,7 +91,7 @@ export type Comparison = '=' | '<' | '<=' | '>' | '>=';
 
 export type TypeCheck = 'defined' | Exclude<IndexedType, 'undefined'>;
 
-/** Whether it means the same for all parameters, as far as is known. */
+/** Whether the condition is known to be independent of the parameters. */
 export function isConstant(condition: Condition): boolean {
   if (condition.isOfText === true) return true;
   switch (condition.kind) {
@@ -106,9 +106,9 @@ export function isConstant(condition: Condition): boolean {
 }
 
 /**
- * How many demands on an element at `elements` must hold together, of which indexes know only each for
- * itself. Infinite where it is open whether an element is demanded at all: what holds for the item, or for
- * the elements of another array, says nothing of these.
+ * Counts the terms that one element at the path `elements` must satisfy together; an index checks each term
+ * separately. Infinite if an OR can hold without any such element, through a term on the item or on another
+ * array.
  */
 export function elementDemands(condition: Condition, elements: readonly PathSegment[]): number {
   switch (condition.kind) {

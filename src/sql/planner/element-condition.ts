@@ -1,6 +1,6 @@
 /**
- * Conditions on the elements of an item's arrays, as indexes of elements can answer them: `EXISTS` over an
- * array, and what is demanded of the rows that a JOIN makes.
+ * Turns conditions on array elements into index conditions: `EXISTS` over an array, and conditions on the
+ * rows of a JOIN.
  */
 import type { Steps } from '../../base/index.ts';
 import { ARRAY_ELEMENT, type PathSegment } from '../../index/index.ts';
@@ -9,7 +9,7 @@ import { isAggregating } from '../binder/block.ts';
 import type { Expression, Query, Source, SubqueryNode } from '../syntax/syntax.ts';
 import { type Condition, elementDemands } from './condition.ts';
 
-/** Names and the paths that they stand for: none for the item, one with `[]` for elements of an array. */
+/** Maps aliases to their paths: the empty path for the item, and a path with `[]` for array elements. */
 export type PathNames = ReadonlyMap<string, readonly PathSegment[]>;
 
 const THE_ITEM: readonly PathSegment[] = [];
@@ -20,7 +20,7 @@ export function itemPathNames(aliases: Iterable<string>): PathNames {
   return names;
 }
 
-/** The names that sources add to those around them; a source of another kind hides what had its name. */
+/** Adds the aliases of `sources` to `outer`. A source that is not an indexable path hides its name. */
 export function namesWithin(sources: readonly Source[], outer: PathNames): PathNames {
   const names = new Map(outer);
   for (const { collection, alias, iterates } of sources) {
@@ -42,8 +42,8 @@ export function namesWithin(sources: readonly Source[], outer: PathNames): PathN
 type Finder = (expression: Expression, names: PathNames) => Steps<Condition>;
 
 /**
- * `EXISTS(SELECT … FROM element IN array WHERE …)`; undefined when indexes know nothing of it. One demand on
- * an element is the whole truth; several may be met by different elements.
+ * The condition for `EXISTS(SELECT … FROM element IN array WHERE …)`; undefined if no index can help. It is
+ * exact only with a single term on the element, because different elements may satisfy different terms.
  */
 export function* existsSteps(
   { form, query }: SubqueryNode,
@@ -66,7 +66,7 @@ export function* existsSteps(
   return isWhole ? condition : { kind: 'opaque', narrowed: condition };
 }
 
-/** Whether every row of the query has a value. */
+/** Whether the query's selection is defined for every row. */
 function alwaysGives({ selection }: Query, element: string | undefined): boolean {
   if (selection.kind !== 'value') return true;
   const { expression } = selection;

@@ -1,14 +1,14 @@
 import type { Access, IndexCoverage, Value } from '../../scan/index.ts';
 
-/** Longer texts are not held on to. */
+/** A plan with a longer string parameter is not cached. */
 const TEXT_LENGTH_MAX = 256;
 
-/** Of a condition's terms those that are the same for all parameters; undefined in the places of others. */
+/** The access for each term that does not depend on parameters; undefined for the other terms. */
 export type Constants = readonly (Access | undefined)[];
 
 /**
- * The access that a query had last. Many queries come again with the same parameters, some of them all the
- * time, and then there is nothing to be planned. For others only what depends on them is.
+ * Caches a query's latest access path. Many queries repeat with the same parameters, and then need no
+ * planning. With other parameters, only the terms that depend on them are planned again.
  */
 export class LastAccess {
   #access: Access | undefined;
@@ -16,7 +16,7 @@ export class LastAccess {
   #indexes: IndexCoverage | undefined;
   #parameters: readonly Value[] = [];
 
-  /** Undefined when the last one was for other indexes or parameters. */
+  /** Undefined if the cached access was planned for other indexes or parameters. */
   find(indexes: IndexCoverage, parameters: readonly Value[]): Access | undefined {
     if (indexes !== this.#indexes) return undefined;
     for (let i = 0; i < parameters.length; i++) {

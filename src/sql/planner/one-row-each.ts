@@ -1,8 +1,7 @@
 import type { CompiledQuery } from '../binder/compiled-query.ts';
 
 /**
- * Whether each item that satisfies the condition is exactly one row: then those that OFFSET leaves out need
- * not be read.
+ * Whether each matching item produces exactly one row. If so, the items that OFFSET skips need not be read.
  */
 export function hasOneRowEach({ reader, block, tree }: CompiledQuery): boolean {
   if (reader.levels.length > 0 || block.inner !== undefined || tree.isDistinct) return false;

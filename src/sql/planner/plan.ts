@@ -1,3 +1,5 @@
+/** Plans one execution: binds a `Condition` to parameters and indexes, and picks an index for ORDER BY. */
+
 import {
   assert,
   compareBytes,
@@ -60,7 +62,7 @@ import {
 import type { Constants } from './last-access.ts';
 import { cellsSteps, wordsSteps } from './search-access.ts';
 
-/** The condition as numbers to be found, for these parameters and indexes. */
+/** The access path that finds the candidate items, for these parameters and indexes. */
 export function planAccess(compiled: CompiledQuery, indexes: IndexCoverage, frame: Frame): Access {
   return finish(accessSteps(compiled, indexes, frame));
 }
@@ -82,7 +84,10 @@ export function* accessSteps(
   return access;
 }
 
-/** Undefined when it would not help: there are no terms, or many, or others whose binding takes steps. */
+/**
+ * Binds the terms of an AND that use no parameter. Undefined if `bindAgain` could not use them: there is no
+ * AND, it has many terms, or another term is not simple.
+ */
 function* constantSteps(condition: Condition, binding: Binding): Steps<Constants | undefined> {
   const { terms } = conjunctionOf(condition);
   if (terms === undefined || terms.length > CONDITIONS_PER_STEP) return undefined;
@@ -92,7 +97,7 @@ function* constantSteps(condition: Condition, binding: Binding): Steps<Constants
   return constants;
 }
 
-/** What must hold together, if that is what a condition is, and whether it is all that must. */
+/** The terms of the condition if it is an AND, and whether they make up the whole condition. */
 function conjunctionOf(condition: Condition): { terms: readonly Condition[] | undefined; isWhole: boolean } {
   const isWhole = condition.kind !== 'opaque';
   const known = isWhole ? condition : condition.narrowed;
@@ -100,8 +105,8 @@ function conjunctionOf(condition: Condition): { terms: readonly Condition[] | un
 }
 
 /**
- * With what is known of terms that are the same for all parameters, where the others are bound in no time;
- * undefined where they are not. Most queries are bound here, by a plain function: steps take twice as long.
+ * Fast path: reuses the bound constant terms and binds the rest. Undefined unless all the rest are simple.
+ * Most queries are bound here, by a plain function, because a generator takes twice as long.
  */
 function bindAgain(
   condition: Condition,
@@ -123,15 +128,15 @@ function bindAgain(
   return isWhole ? found : intersection([found, UNKNOWN]);
 }
 
-/** One condition in the same way. */
+/** Like `planAccess`, for a single condition and without the cache. */
 export function bindCondition(condition: Condition, indexes: IndexCoverage, frame: Frame): Access {
   return finish(bindSteps(condition, bindingTo(indexes, frame)));
 }
 
-/** Conditions bound before others are asked whether they have waited: a fraction of a millisecond. */
+/** The conditions bound between two yields: a fraction of a millisecond. */
 const CONDITIONS_PER_STEP = 64;
 
-/** What conditions are bound to. */
+/** The indexes and parameters that conditions are bound to. */
 interface Binding {
   readonly indexes: IndexCoverage;
   readonly frame: Frame;
@@ -157,7 +162,7 @@ function* bindSteps(condition: Condition, binding: Binding): Steps<Access> {
         } else terms.push(yield* bindSteps(term, binding));
         if (steps.isDue()) yield;
       }
-      // They are gone through once more when they are put together.
+      // Combining the terms takes another pass over them.
       steps.add(terms.length);
       if (steps.isDue()) yield;
       return condition.kind === 'and' ? intersection(narrowed(terms)) : yield* unionSteps(terms);
@@ -176,7 +181,6 @@ function* bindSteps(condition: Condition, binding: Binding): Steps<Access> {
     case 'among': {
       const { path, array } = condition;
       const elements = yield* frame.work.settled(() => array(frame));
-      // Nothing is in what is no array.
       if (!Array.isArray(elements)) return NOTHING;
       if (elements.length <= POINTS_MIN) return equalToAny(path, elements, binding.indexes);
       return yield* equalToManySteps(path, elements, binding);
@@ -186,7 +190,7 @@ function* bindSteps(condition: Condition, binding: Binding): Steps<Access> {
   }
 }
 
-/** What a property is compared with needs no row, and may take long all the same. */
+/** The compared value depends on no row, but may still be expensive to evaluate. */
 function bindOneSteps(condition: SimpleCondition, binding: Binding): Steps<Access> {
   return binding.frame.work.settled(() => bindOne(condition, binding));
 }
@@ -205,7 +209,7 @@ function* valueSteps(evaluators: readonly Evaluator[], { frame, steps }: Binding
 
 type SimpleCondition = Exclude<Condition, { kind: 'and' | 'or' | 'opaque' | 'cells' | 'words' | 'among' }>;
 
-/** Whether it is bound in no time: steps for each would take longer than that. */
+/** Whether binding the condition is so cheap that a generator would cost more than the work. */
 function isSimple(condition: Condition): condition is SimpleCondition {
   switch (condition.kind) {
     case 'and':
@@ -272,15 +276,15 @@ function typeAccess({ path, type, isNegated }: TypeCondition, indexes: IndexCove
   return { kind: 'except', pathId: path.id, range, isExact: true };
 }
 
-/** Values are looked at one by one, each once for all items that have it. */
+/** Tests the predicate on each distinct value in the index, once for all items that have it. */
 function valuesAccess(condition: ValuesCondition, binding: Binding): Access {
   const { indexes, frame } = binding;
   const { path, property, holds, within } = condition;
   const known = within === undefined ? UNKNOWN : bindOne(within, binding);
   if (known.kind === 'nothing' || !indexes.coverage(path.segments).indexed) return known;
-  // Others are in the middle of a row.
+  // Use a separate frame: the execution's own may be in the middle of a row.
   const own: Frame = { ...frame, slots: [...frame.slots], work: new LongWork() };
-  // One item serves for all values.
+  // One stand-in item is reused for all values.
   const name = property.at(-1) as string;
   const parent: JsonObject = { [name]: null };
   const item = itemWith(property.slice(0, -1), parent);
@@ -291,11 +295,11 @@ function valuesAccess(condition: ValuesCondition, binding: Binding): Access {
     own.work.beginRow();
     own.work.effort = 0;
     try {
-      // What takes long is left to the rows, which can wait for it.
+      // An expensive test stays undecided here. It is repeated on the item, where evaluation can yield.
       const isHeld = own.work.attempt(evaluate);
       return isHeld === LATER ? undefined : isHeld;
     } catch (error) {
-      // A row says so, if there is one.
+      // Leave it undecided: if a row has this value, evaluating that row throws the error.
       if (error instanceof DatabaseError) return undefined;
       throw error;
     }
@@ -312,12 +316,12 @@ function valuesAccess(condition: ValuesCondition, binding: Binding): Access {
     isExact: true,
   };
   if (!isForMissing) return filter;
-  // Items without the property have no entry to be looked at.
+  // Items that lack the property have no index entry to test.
   const missing = typeAccess({ kind: 'type', path, type: 'defined', isNegated: true }, indexes);
   return union([missing, filter]);
 }
 
-/** Undefined when nothing compares with `value` like that. */
+/** Undefined if no value can satisfy the comparison. */
 function comparisonRange(operator: Exclude<Comparison, '='>, value: Value): IndexRange | undefined {
   if (value === undefined) return undefined;
   switch (operator) {
@@ -338,17 +342,17 @@ function comparisonRange(operator: Exclude<Comparison, '='>, value: Value): Inde
 export interface OrderPlan {
   readonly key: OrderKey;
   readonly pathId: Buffer;
-  /** Entries of the ordering property that can satisfy the condition. */
+  /** The entries of the sort property's index that can satisfy the condition. */
   readonly range: ValueRange;
   /** Whether the result may have items that lack the property, and the index has no entries for them. */
   readonly withMissing: boolean;
   /** What remains of the condition when only entries in `range` are read. */
   readonly rest: Access;
-  /** The index is still being built: what it will say has to be read from the items. */
+  /** Whether the index is still being built, so that the sort values must be read from the items. */
   readonly isComing: boolean;
 }
 
-/** The rows are sorted, read from a composite index if there is one with their order. */
+/** The rows are sorted in memory, or read from a composite index that has their order. */
 interface SortedPlan {
   readonly kind: 'sorted';
   readonly composite?: CompositeScan;
@@ -359,15 +363,16 @@ export interface CompositeScan {
   readonly isReverse: boolean;
   /** Entries that can satisfy the condition. */
   readonly range: ValueRange;
-  /** All of them do. */
+  /** Whether all entries in `range` satisfy the condition. */
   readonly isExact: boolean;
 }
 
 const SORTED: SortedPlan = { kind: 'sorted' };
 
 /**
- * How the order is served: from one index, or for several properties, which a composite index must allow, by
- * sorting. @throws DatabaseError `BadRequest` when no index can serve the order; see `orderPaths`.
+ * Chooses how to serve ORDER BY: from one property's index, or by a `SortedPlan`. An order by several
+ * properties requires a composite index.
+ * @throws DatabaseError `BadRequest` if no index can serve the order; see `orderPaths`.
  */
 export function planOrder(
   compiled: CompiledQuery,
@@ -383,7 +388,7 @@ export function planOrder(
   for (const index of indexes.composites) {
     const direction = orderIn(index, order);
     if (direction === undefined) continue;
-    // Items do not have what is computed, and their entries say so.
+    // Items do not store computed properties, so the composite index has them as undefined.
     if (index.isComing === true || terms.some(({ key }) => key.isComputed)) return SORTED;
     const isReverse = direction === 'reverse';
     const part = compositePart(index, access);
@@ -396,7 +401,7 @@ export function planOrder(
   throw new DatabaseError('BadRequest', message);
 }
 
-/** An order by a computed property has to be provided for by its own path: wildcards do not mean it. */
+/** ORDER BY a computed property needs its explicit path in the indexing policy; wildcards do not cover it. */
 function planComputedOrder(path: OrderPath, indexes: IndexCoverage): SortedPlan {
   const { indexed, explicit, isComing } = indexes.coverage(path);
   if (explicit && (indexed || isComing === true)) return SORTED;

@@ -1,6 +1,4 @@
-/**
- * What spatial and full-text indexes can tell of a condition: mostly only which items must be loaded.
- */
+/** Access paths for spatial and full-text conditions. Most give a superset, which the items must confirm. */
 import { rounded, type Steps } from '../../base/index.ts';
 import {
   type AnalyzedText,
@@ -25,7 +23,7 @@ import type { Frame } from '../binder/binder.ts';
 import { languageOf } from '../functions/search-functions.ts';
 import type { CellsCondition, WordsCondition } from './condition.ts';
 
-/** Cells where geometries may be that are near; their items tell. */
+/** Finds the grid cells in which a matching geometry may lie. The items must still be tested. */
 export function* cellsSteps(
   { path, shape, reach }: CellsCondition,
   indexes: IndexCoverage,
@@ -35,14 +33,14 @@ export function* cellsSteps(
   if (!indexed || grid === undefined) return UNKNOWN;
   const isEarth = frame.environment.geospatialType === 'Geography';
   const value = yield* frame.work.settled(() => shape(frame));
-  // Whether its rings cross is seen by the function, which then has no value for any item.
+  // Self-intersection is not checked here. The function detects it, and is then undefined for every item.
   const parsed = value === undefined ? undefined : yield* readShapeSteps(value, isEarth ? EARTH : PLANE);
   const limit = reach === undefined ? 0 : rounded(yield* frame.work.settled(() => reach(frame)));
   if (parsed?.kind !== 'shape' || typeof limit !== 'number' || limit < 0) return NOTHING;
   return nearShape(path, { shape: parsed.shape, reach: limit, isEarth }, indexes);
 }
 
-/** Phrases by their words: where those are found, the text tells whether they stand as they should. */
+/** Finds phrases by their words. For a phrase of several words, the text must confirm their order. */
 export function* wordsSteps(
   { path, property, phrases, isAny }: WordsCondition,
   indexes: IndexCoverage,
@@ -51,7 +49,7 @@ export function* wordsSteps(
   if (!indexes.coverage(path.segments).indexed) return UNKNOWN;
   const analyzer = analyzerFor(languageOf(frame.environment, property));
   const values = yield* frame.work.settled(() => phrases.map((phrase) => phrase(frame)));
-  // As the functions have it: one that is no text leaves all without a value.
+  // As in the functions themselves, one phrase that is not a string makes the result undefined.
   if (!values.every((value) => typeof value === 'string')) return NOTHING;
   const found: Access[] = [];
   for (const value of values) {
@@ -63,10 +61,10 @@ export function* wordsSteps(
   return isAny ? union(found) : intersection(found);
 }
 
-/** The first words of a long phrase leave few enough texts to look at. */
+/** Only the first words of a long phrase are looked up: they narrow the candidates enough. */
 const SOUGHT_MAX = 64;
 
-/** Words that a text with the phrase has, each once; none when nothing has it. */
+/** The distinct words to look up for a phrase; empty if no text can match it. */
 export function soughtWords(phrase: AnalyzedText): string[] {
   return [...new Set(phrase.slice(0, SOUGHT_MAX))].filter((word) => word !== undefined);
 }
