@@ -4,9 +4,9 @@ import { type MemoryCount, sizeOf } from '../execution/query-memory.ts';
 import { ExactSum } from './exact-sum.ts';
 
 export interface Accumulator {
-  /** `identity`: a text that only equal values have; for what is a set. */
+  /** `identity` is a string that only equal values share. Only set accumulators use it. */
   add(value: Value, identity?: string): void;
-  /** As so many calls of `add` with something that counts; only where it makes no difference with what. */
+  /** Equivalent to `count` calls of `add` with a counted value. Only for accumulators that ignore values. */
   addRows?(count: number): void;
   /** The state as plain data; absent if accumulators of this kind cannot be merged. */
   partial?(): Value[];
@@ -18,9 +18,9 @@ export interface Accumulator {
 
 export interface Aggregate {
   readonly name: string;
-  /** It tells values apart. */
+  /** Whether the aggregate removes duplicate values. */
   readonly isSet: boolean;
-  /** What the accumulator keeps of its values is taken from `memory`. */
+  /** The accumulator charges the values that it keeps to `memory`. */
   create(memory: MemoryCount): Accumulator;
 }
 
@@ -54,7 +54,7 @@ class CountIf extends Count {
   }
 }
 
-/** One value that is no number spoils the whole sum: the language has no sum of numbers and strings. */
+/** One non-numeric value makes the whole sum undefined: the language cannot add numbers and strings. */
 class Sum implements Accumulator {
   readonly #sum = new ExactSum();
   #count = 0;
@@ -107,7 +107,7 @@ class Average implements Accumulator {
   }
 }
 
-/** MIN (`sign` 1) and MAX (`sign` -1) over primitives; any array or object spoils the result. */
+/** MIN (`sign` 1) and MAX (`sign` -1) over primitives. Any array or object makes the result undefined. */
 class Extreme implements Accumulator {
   readonly #sign: 1 | -1;
   readonly #memory: MemoryCount;

@@ -1,3 +1,5 @@
+/** Runs a subquery for one outer row: synchronously if it is short, and otherwise in steps. */
+
 import type { Steps } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import type { Frame } from '../binder/binder.ts';
@@ -9,27 +11,27 @@ import { LATER } from './long-work.ts';
 import { RowCursor } from './row-levels.ts';
 import { PENDING_CALL } from './user-functions.ts';
 
-/** Gives the rows of a query to `visit`, which ends it with false. */
+/** Receives each row of a query, and returns false to stop. */
 export type RowVisitor = (row: Exclude<Value, undefined>) => boolean;
 
-/** Reads the rows of a query inside a query for the row that is in the frame. */
+/** Produces the rows of a subquery for the outer row that is in the frame. */
 export interface RowReader {
-  /** At one go. `LATER` when that would take long: then what was visited does not count. */
+  /** Reads without yielding. Returns `LATER` if that takes too long; discard the visited rows then. */
   readonly read: (frame: Frame, visit: RowVisitor) => undefined | typeof LATER;
-  /** In pieces. */
+  /** Reads in steps. */
   readonly steps: (frame: Frame, visit: RowVisitor) => Steps<void>;
 }
 
-/** Elements looked at before asking whether it was enough. */
+/** The elements that the cursor visits before the reader checks whether to yield. */
 const STEPS_AT_ONCE = 512;
 
 export function rowReader(block: Block): RowReader {
-  // One evaluation at one go runs to its end before another can begin, so they can share what they need.
+  // Synchronous reads never overlap, so they can share one cursor.
   const shared = new RowReading(block, false);
   const { grouping } = block;
   return {
     read(frame, visit) {
-      // What is made at one go is little.
+      // A synchronous read produces little, so it is not charged to the execution's memory.
       const memory = new QueryMemory();
       const groups = grouping && new Groups(grouping, memory);
       const give = emitter(block, frame, visit, memory);
@@ -61,15 +63,13 @@ export function rowReader(block: Block): RowReader {
   };
 }
 
-/**
- * The rows that the sources of a query make, as they come; able to go on where an evaluation was put off.
- */
+/** Iterates over the rows of a query's sources, and can resume after an evaluation was deferred. */
 class RowReading {
   readonly #block: Block;
   readonly #isResumed: boolean;
   readonly #cursor: RowCursor;
   #isBegun = false;
-  /** A row was found and not yet taken. */
+  /** Whether a row has been found but not yet consumed. */
   #hasRow = false;
 
   constructor(block: Block, isResumed: boolean) {
@@ -83,7 +83,7 @@ class RowReading {
     this.#hasRow = false;
   }
 
-  /** Has rows taken; `busy` when it was enough for one go. */
+  /** Passes rows to `take`. Returns `busy` when it is time to yield. */
   advance(frame: Frame, take: () => boolean): 'end' | 'busy' {
     try {
       return this.#advance(frame, take);
@@ -94,8 +94,8 @@ class RowReading {
   }
 
   /**
-   * A function has to be called for the present row: asks for the calls that the next rows need too, as far
-   * as there is time. To begin to run functions takes longer than hundreds of calls.
+   * The current row waits for a user-defined function. Requests the calls of the following rows too, as far
+   * as the time slice allows, because starting a sandbox costs more than hundreds of calls.
    */
   #askAhead(frame: Frame): void {
     const { levels, grouping, projection, effort } = this.#block;
@@ -144,7 +144,7 @@ class RowReading {
   }
 }
 
-/** Undefined when a function has to be called first. */
+/** Evaluates; returns undefined if a user-defined function has to be called first. */
 function known<T>(evaluate: (frame: Frame) => T, frame: Frame): T | undefined {
   try {
     return evaluate(frame);
@@ -161,7 +161,7 @@ function adder(groups: Groups, frame: Frame): () => boolean {
   };
 }
 
-/** Makes a row of what the frame holds, unless it has no value or came before. */
+/** Returns a function that projects the frame's row and visits it, unless it is undefined or a duplicate. */
 function emitter(block: Block, frame: Frame, visit: RowVisitor, memory: MemoryCount): () => boolean {
   const distinct = block.isDistinct ? new DistinctRows(memory, block.site) : undefined;
   const { value } = block.projection;

@@ -1,7 +1,7 @@
 import { assert } from '../../base/index.ts';
 import type { SearchPolicies } from '../../resource/index.ts';
 
-/** What expressions may know besides rows and parameters: the same for all rows of one page. */
+/** The inputs of expressions besides rows and parameters. They are the same for all rows of one page. */
 export interface QueryEnvironment {
   /** When the page was begun, in Unix milliseconds. */
   readonly nowMs: number;
@@ -9,18 +9,18 @@ export interface QueryEnvironment {
   readonly startedMs: number;
   /** Uniform in [0, 1). */
   readonly random: () => number;
-  /** How the container means coordinates: degrees on the Earth, or units of a plane. */
+  /** How the container interprets coordinates: as degrees on the Earth, or as units of a plane. */
   readonly geospatialType: GeospatialType;
-  /** The container's languages and vectors. */
+  /** The container's full-text and vector policies. */
   readonly search: SearchPolicies;
 }
 
-/** Of what has no policies. */
+/** The default for a container without full-text or vector policies. */
 const NO_SEARCH: SearchPolicies = { embeddings: [], defaultLanguage: 'en', textPaths: [] };
 
 export type GeospatialType = 'Geography' | 'Geometry';
 
-/** The environment of a page that begins now, and of its query unless that began with an earlier page. */
+/** The environment of a page that starts now. Without `startedMs`, it is the query's first page. */
 export function beginEnvironment(
   runtime: { nowMs(): number; random(): number },
   { geospatialType = 'Geography', search = NO_SEARCH, startedMs }: Partial<QueryEnvironment> = {},
@@ -30,8 +30,8 @@ export function beginEnvironment(
 }
 
 /**
- * Stands in where only constants are worked out: when a text is compiled, and when a plan is made for a
- * client. What depends on an environment is no constant there, so nothing may look at it.
+ * A placeholder for constant folding, used when a text is compiled and when a client's plan is made. A
+ * constant cannot depend on the environment, so every access fails an assertion.
  */
 export const NO_ENVIRONMENT: QueryEnvironment = {
   get nowMs() {
@@ -49,7 +49,7 @@ export const NO_ENVIRONMENT: QueryEnvironment = {
   },
 };
 
-/** For a plan, which may depend on what the container says of its properties, and on nothing else. */
+/** The environment for a client's plan, which may depend only on the container's search policies. */
 export function planningEnvironment(search: SearchPolicies): QueryEnvironment {
   return Object.create(NO_ENVIRONMENT, { search: { value: search } }) as QueryEnvironment;
 }

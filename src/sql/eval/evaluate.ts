@@ -1,3 +1,5 @@
+/** Compiles expressions to closures, which compute a value from the current `Frame`. */
+
 import { assert, finish, isNumeric, type Json, type Steps, unreachable } from '../../base/index.ts';
 import {
   elementOf,
@@ -46,9 +48,9 @@ import { NO_FUNCTIONS } from './user-functions.ts';
 export type Predicate = (frame: Frame) => boolean;
 
 /**
- * Turns a tree into a closure, once per query text; rows then cost calls and no look-ups. What needs no row
- * and no parameter is evaluated here. @throws DatabaseError `BadRequest` for names and functions that do not
- * exist, wrong argument counts, and constructs that cannot be executed.
+ * Compiles a tree to a closure, once per query text, so that rows need no name lookups. Folds expressions
+ * that use no row and no parameter. @throws DatabaseError `BadRequest` for unknown names and functions, wrong
+ * argument counts, and constructs that cannot be executed.
  */
 export function compileExpression(expression: Expression, binder: Binder): Evaluator {
   const prepared = binder.preparedOf(expression);
@@ -56,14 +58,14 @@ export function compileExpression(expression: Expression, binder: Binder): Evalu
   binder.steps.add();
   if (expression.kind === 'constant') return always(expression.value);
   const array = expression.kind === 'array' ? arrayInText(expression) : undefined;
-  // Shared by all rows: nothing changes a value.
+  // All rows can share the array, because values are never mutated.
   if (array !== undefined) return array;
   const evaluator = compileNode(expression, binder);
   if (!isLiteral(expression)) return evaluator;
   const frame = frameOfText();
   const value = frame.work.attempt(() => evaluator(frame));
-  // What takes long is worked out once for each execution, while others have their turn. So is what may be
-  // large: there its memory counts, and it is not kept with the text.
+  // An expensive or possibly large constant is evaluated once per execution instead. There it can yield, its
+  // memory is accounted for, and the query cache does not retain it.
   if (value === LATER || frame.work.effort > EFFORT_OF_LARGE) return onceInExecution(evaluator, binder);
   return always(value);
 }
@@ -73,13 +75,13 @@ function always(value: Value): Evaluator {
   return () => value;
 }
 
-/** For what needs no row and no parameter. */
+/** A frame for constant folding: it has no row and no parameters. */
 function frameOfText(): Frame {
   const work = new LongWork();
   return { slots: [], parameters: [], environment: NO_ENVIRONMENT, functions: NO_FUNCTIONS, work };
 }
 
-/** The same, of a long text piece by piece. */
+/** Like `compileExpression`, but yields between the parts of a large expression in a long query. */
 export function* expressionSteps(expression: Expression, binder: Binder): Steps<Evaluator> {
   const isPrepared = binder.preparedOf(expression) !== undefined;
   const size = binder.isPiecemeal && !isPrepared ? binder.sizeOf(expression) : 0;
@@ -88,16 +90,16 @@ export function* expressionSteps(expression: Expression, binder: Binder): Steps<
   return compileExpression(expression, binder);
 }
 
-/** Expressions with up to so many parts are compiled at one go. */
+/** Expressions with up to this many nodes are compiled without yielding. */
 const AT_ONCE_MAX = 32;
-/** So many constants are looked at as fast as one part is compiled. */
+/** The number of constants that cost as much to compile as one other node. */
 const CONSTANTS_LIKE_PART = 32;
-/** More than so many parts take a turn of their own whenever they are gone through. */
+/** A pass over more nodes than this gets a time slice of its own. */
 const LONG_LIST = 2_048;
 
 /**
- * Compiles an expression after its parts, which it then finds compiled: nothing is long at one go. Calls of
- * aggregates look at their operands in their own way, and group keys do not look at their parts at all.
+ * Compiles an expression bottom-up, so that each step finds its children compiled and stays short. Skips
+ * aggregate calls, which compile their operands in another context, and group keys, which compile none.
  */
 function* prepareSteps(expression: Expression, binder: Binder): Steps<void> {
   if (expression.kind === 'subquery') binder.prepare(expression, yield* binder.subquerySteps(expression));
@@ -110,16 +112,16 @@ function* prepareSteps(expression: Expression, binder: Binder): Steps<void> {
       else binder.prepare(part, compileExpression(part, binder));
       if (binder.steps.isDue()) yield;
     }
-    // A long list is gone through a few more times when it is compiled.
+    // Compiling a long list takes a few more passes over it.
     binder.steps.add(Math.floor(parts.length / CONSTANTS_LIKE_PART));
     if (binder.steps.isDue()) yield;
     binder.prepare(expression, compileExpression(expression, binder));
-    // Whoever has it as a part looks at all of it again.
+    // The parent node will walk the whole list again.
     if (parts.length > LONG_LIST) yield;
   }
 }
 
-/** What is compiled before an expression is. */
+/** The subexpressions to compile before the expression itself. */
 function compiledPartsOf(expression: Expression, binder: Binder): readonly Expression[] {
   if (expression.kind !== 'binary' || !isArithmetic(expression.operator)) return partsOf(expression);
   const { first, rest } = chainOf(expression, binder);
@@ -164,7 +166,7 @@ export function* predicateSteps(expression: Expression, binder: Binder): Steps<P
 
 function compileNode(expression: Exclude<Expression, ConstantNode>, binder: Binder): Evaluator {
   const key = binder.groupKeySlot(expression);
-  // A key that is a literal may be part of a larger one, which is evaluated before there are groups.
+  // A literal key may be part of a larger constant, which is folded before any group exists.
   if (key !== undefined && !isLiteral(expression)) return (frame) => frame.slots[key];
   switch (expression.kind) {
     case 'parameter': {
@@ -181,7 +183,7 @@ function compileNode(expression: Exclude<Expression, ConstantNode>, binder: Bind
       const { touched } = binder;
       const object = compileExpression(expression.object, binder);
       const path = pathOf(expression, { has: (name) => binder.isItem(name) });
-      // Of what the object is only this member is looked at.
+      // Compiling `object` recorded all of it as read, but only this member is.
       if (path !== undefined) binder.touched = withPath(touched, path);
       return compileMember(object, expression.name);
     }
@@ -236,13 +238,13 @@ function compileNode(expression: Exclude<Expression, ConstantNode>, binder: Bind
   }
 }
 
-/** A calculation from left to right: `first`, and what follows it with the operator before it. */
+/** A left-to-right arithmetic chain: the `first` operand, then each operator with its right operand. */
 interface Chain {
   readonly first: Expression;
   readonly rest: readonly BinaryNode[];
 }
 
-/** `a + b - c`, as far to the left as nobody knows a part of it as something else. */
+/** Flattens `a + b - c` leftwards, and stops at a part that is already compiled or is a group key. */
 function chainOf(last: BinaryNode, binder: Binder): Chain {
   const rest = [last];
   let first = last.left;
@@ -274,7 +276,7 @@ function compileMember(object: Evaluator, name: string): Evaluator {
   };
 }
 
-/** A number or a text, or a parameter with one: the service takes nothing else. */
+/** Whether the index is a number, a string or a parameter: the service accepts nothing else. */
 function isPlainIndex(index: Expression): boolean {
   if (index.kind === 'parameter') return true;
   if (index.kind === 'unary' && index.operator === '-') return index.operand.kind === 'constant';
@@ -292,7 +294,7 @@ function compileElement(object: Evaluator, index: Evaluator): Evaluator {
 
 function compileUnary(node: UnaryNode, binder: Binder): Evaluator {
   const operand = compileExpression(node.operand, binder);
-  // Each of these operators gives a long of a long, unless `evaluate` rounds it.
+  // The operand may be a bigint. These operators preserve it, unless `evaluate` converts it to a double.
   const ofNumber = (evaluate: (x: number) => number): Evaluator => {
     return (frame) => {
       const x = operand(frame);
@@ -389,7 +391,7 @@ function compileCall(node: CallNode, binder: Binder): Evaluator {
   const fault = faultOfCall(node, found, (place) => {
     const frame = frameOfText();
     const options = frame.work.attempt(() => operands[place]?.(frame));
-    // Options that take long are checked when they are used, as those in parameters are.
+    // Expensive options are checked at run time instead, like those in parameters.
     return options === LATER ? undefined : options;
   });
   if (fault !== undefined) binder.report(fault);
@@ -399,19 +401,19 @@ function compileCall(node: CallNode, binder: Binder): Evaluator {
   binder.calls[found.volatility]++;
   const paths = node.operands.map((operand) => pathOf(operand, { has: (name) => binder.isItem(name) }));
   const evaluator = callOf(found, operands, { paths }, binder.newSite());
-  // What is constant in the text was evaluated when it was compiled.
+  // A call that is constant per execution is cached; one of literals alone is folded by the caller.
   return isLiteral(node, 'execution') && !isLiteral(node) ? onceInExecution(evaluator, binder) : evaluator;
 }
 
 /**
- * `NaN` and `Infinity`, unless something else is named so. They are no values, so nothing but their text is
- * known of them; clients write them for such constants.
+ * Whether the name is `NaN` or `Infinity` and not an alias. Clients write such constants, but they are not
+ * values: they evaluate to undefined, except in `ToString`.
  */
 function isInfinite({ name }: NameNode, binder: Binder): boolean {
   return (name === 'NaN' || name === 'Infinity') && !binder.isKnown(name);
 }
 
-/** An array whose elements are all in the text. */
+/** Compiles an array whose elements are all literals; undefined for any other. */
 function arrayInText({ elements }: ArrayNode): Evaluator | undefined {
   const constants = constantsOf(elements);
   if (constants === undefined) return undefined;
@@ -431,7 +433,7 @@ function compileArray(list: readonly Expression[], binder: Binder): Evaluator {
   };
 }
 
-/** The values, when all are in the text. */
+/** The values of the list, if all its elements are literals. */
 function constantsOf(list: readonly Expression[]): ConstantNode['value'][] | undefined {
   const values: ConstantNode['value'][] = [];
   for (const item of list) {

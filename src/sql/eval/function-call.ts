@@ -1,4 +1,4 @@
-/** Calls of functions as closures. */
+/** Compiles function calls to closures. */
 import { assert, finish, type Json, rounded, stringifyWithLongs } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
@@ -12,7 +12,7 @@ import type {
 import { effortOf, jsonSteps } from './long-values.ts';
 import { EFFORT_AT_ONCE } from './long-work.ts';
 
-/** For what depends on no row; frames are made for one execution. */
+/** Caches the value of a row-independent evaluator in the frame, which lasts for one execution. */
 export function onceInExecution(evaluator: Evaluator, binder: Binder): Evaluator {
   const slot = binder.newSlot();
   return (frame) => {
@@ -25,7 +25,10 @@ export function onceInExecution(evaluator: Evaluator, binder: Binder): Evaluator
   };
 }
 
-/** Calls with few operands are spelt out: gathering operands would cost more than most functions do. */
+/**
+ * Compiles a call of a built-in function. Calls with few operands have specialized closures, because building
+ * an operand array would cost more than most functions do.
+ */
 export function callOf(
   found: BuiltInFunction,
   given: readonly Evaluator[],
@@ -56,7 +59,7 @@ function plainCallOf(evaluate: Evaluate, operands: readonly Evaluator[]): Evalua
   return (frame) => evaluate(...operands.map((operand) => operand(frame)));
 }
 
-/** A call of a function that may take long for large operands, and of which others cost one look. */
+/** Compiles a call that may be expensive for large operands. Small operands cost only a size check. */
 function longCallOf(
   evaluate: Evaluate,
   { effort, steps, isAlwaysCounted = false }: LongForm,
@@ -106,7 +109,7 @@ function longCallOf(
   };
 }
 
-/** Texts up to this length are not counted. */
+/** Calls on strings up to this length are not charged any effort. */
 const SMALL_TEXT_MAX = 128;
 
 function isSmall(value: Value): boolean {
@@ -157,7 +160,7 @@ export function userCallOf(name: string, operands: readonly Evaluator[], site: n
   };
 }
 
-/** `FunctionCall.text`; of large values it is written in pieces. */
+/** Builds `FunctionCall.text`. Serializing large operands is deferred, so that it can yield. */
 function textOfOperands(operands: readonly Value[], site: number, { work }: Frame): string {
   const given: Json = operands.map((operand) => (operand === undefined ? [] : [operand]));
   const write = () => stringifyWithLongs(given);

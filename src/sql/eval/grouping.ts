@@ -1,3 +1,5 @@
+/** Hash-based GROUP BY and DISTINCT. Values are keyed by their canonical JSON, or by its digest. */
+
 import { assert, finish, type Json, SpreadMap } from '../../base/index.ts';
 import { canonicalText, type Value } from '../../scan/index.ts';
 import type { AggregateCall, Frame, GroupKey } from '../binder/binder.ts';
@@ -6,20 +8,20 @@ import type { Accumulator } from './aggregates.ts';
 import { compactSteps, effortOf, IDENTITY_LENGTH_MAX, identitySteps, sizeSteps } from './long-values.ts';
 import { EFFORT_AT_ONCE } from './long-work.ts';
 
-/** How the rows of a query become fewer. Without keys all of them become one, even if there are none. */
+/** The keys and aggregates of a grouped query. Without keys there is exactly one group, even with no rows. */
 export interface Grouping {
   readonly keys: readonly GroupKey[];
   readonly aggregates: readonly AggregateCall[];
-  /** Where values are told apart: see `Binder.newSite`. */
+  /** The call site for comparing and measuring values: see `Binder.newSite`. */
   readonly site: number;
 }
 
 export interface Group {
-  /** A text that only equal keys have. */
+  /** A string that only equal keys share. */
   readonly identity: string;
   readonly keys: readonly Value[];
   readonly accumulators: readonly Accumulator[];
-  /** Where its first row stood, in whatever counts rows. */
+  /** The number of the item that produced the group's first row; 0 if its rows are not items. */
   readonly origin: number;
 }
 
@@ -30,13 +32,13 @@ export interface PartialGroup extends Omit<Group, 'accumulators'> {
 
 export interface SortedGroup {
   readonly group: Group;
-  /** What the terms of the order are for it. */
+  /** The group's values for the ORDER BY terms. */
   readonly values: readonly Value[];
 }
 
 const ACCUMULATOR_BYTES = 64;
 
-/** The groups of one execution, in the order of their first rows until they are put in another. */
+/** The groups of one execution, in the order of their first rows until `reorder` is called. */
 export class Groups {
   readonly #grouping: Grouping;
   readonly #memory: MemoryCount;
@@ -48,7 +50,7 @@ export class Groups {
   lastGroup: Group | undefined;
   readonly lastOperands: Value[] = [];
   readonly #identities: string[] = [];
-  /** The only one there is, when there are no keys. */
+  /** The single group of a query without keys. */
   readonly #whole: Group | undefined;
 
   constructor(grouping: Grouping, memory: MemoryCount) {
@@ -63,14 +65,14 @@ export class Groups {
     const { aggregates, site } = this.#grouping;
     const values = this.lastOperands;
     const identities = this.#identities;
-    // All values before the first is added: an evaluation that is put off is made again.
+    // Evaluate all operands before changing any state, because a deferred evaluation is replayed.
     for (let i = 0; i < aggregates.length; i++) {
       const { aggregate, operand } = aggregates[i] as AggregateCall;
       const value = operand(frame);
       values[i] = value;
       if (aggregate.isSet && value !== undefined) identities[i] = identityOf(value, site, frame);
     }
-    // Last: a new group is measured, a known one is not, and a replay must make the same calls at the site.
+    // This comes last: only a new group is measured, and a replay must make the same calls at the site.
     this.lastGroup = this.#whole ?? this.#groupOf(frame, origin);
     const { accumulators } = this.lastGroup;
     for (let i = 0; i < aggregates.length; i++) accumulators[i]?.add(values[i], identities[i]);
@@ -83,7 +85,7 @@ export class Groups {
     for (const { evaluate } of keys) {
       const value = evaluate(frame);
       values.push(value);
-      // JSON never begins with a comma: no two lists of keys have one text.
+      // JSON never begins with a comma, so different lists of keys give different strings.
       text += `,${value === undefined ? '' : compact(identityOf(value, site, frame))}`;
     }
     const identity = compact(text);
@@ -100,7 +102,7 @@ export class Groups {
     return this.#grouping.aggregates.every(({ aggregate }) => 'merge' in aggregate.create(this.#memory));
   }
 
-  /** Undefined if they take more than `bytesMax`. */
+  /** The groups as plain data; undefined if they take more than `bytesMax`. */
   partials(bytesMax: number): PartialGroup[] | undefined {
     const partials: PartialGroup[] = [];
     let bytes = 0;
@@ -142,21 +144,21 @@ export class Groups {
     return this.#all;
   }
 
-  /** Gives them another order. */
+  /** Replaces the order of the groups. */
   reorder(sorted: readonly SortedGroup[]): void {
     assert(sorted.length === this.#all.length, 'the same groups in another order');
     this.#all = sorted.map(({ group }) => group);
     this.sorted = sorted;
   }
 
-  /** Makes the group the one whose keys expressions see; its aggregates may take long. */
+  /** Loads only the group's keys into the frame, since computing its aggregates may be expensive. */
   showKeys(group: Group, frame: Frame): void {
     this.#grouping.keys.forEach(({ slot }, index) => {
       frame.slots[slot] = group.keys[index];
     });
   }
 
-  /** Makes the group the one that expressions see. */
+  /** Loads the group's keys and aggregate results into the frame. */
   show(group: Group, frame: Frame): void {
     this.showKeys(group, frame);
     const { aggregates } = this.#grouping;
@@ -172,15 +174,15 @@ function entryBytes(identity: string, values: readonly Value[]): number {
   return bytes;
 }
 
-/** The rows of a query that exist only when all items were read, in order. */
+/** The rows of a blocking query, in order, after all items were read. */
 export interface GatheredRows {
   /** Undefined when the rows are `texts`. */
   readonly groups: Groups | undefined;
-  /** JSON texts of rows that are no groups. */
+  /** The rows as JSON texts, if the outermost query does not group. */
   readonly texts: readonly string[];
 }
 
-/** Rows that have come before, whatever the order of their members. */
+/** The set of rows seen so far, for DISTINCT. The order of object members does not matter. */
 export class DistinctRows {
   readonly #memory: MemoryCount;
   readonly #site: number;
@@ -196,7 +198,7 @@ export class DistinctRows {
     return this.#seen.size;
   }
 
-  /** Whether no equal row was added before. */
+  /** Adds a row, and returns whether it is new. */
   add(value: Exclude<Value, undefined>, frame: Frame): boolean {
     const identity = this.unseen(value, frame);
     if (identity === undefined) return false;
@@ -204,7 +206,7 @@ export class DistinctRows {
     return true;
   }
 
-  /** What is to be noted of a row; undefined when an equal one was added before. */
+  /** The identity to pass to `note` for a new row; undefined if an equal row was added before. */
   unseen(value: Exclude<Value, undefined>, frame: Frame): string | undefined {
     const identity = compact(identityOf(value, this.#site, frame));
     return this.#seen.has(identity) ? undefined : identity;
@@ -216,7 +218,7 @@ export class DistinctRows {
   }
 }
 
-/** The same text for equal values; of what takes long to write, a digest of it. */
+/** A string that only equal values share: the canonical text or, for a large value, its digest. */
 function identityOf(value: Exclude<Value, undefined>, site: number, frame: Frame): string {
   const effort = effortOf(value);
   if (effort <= EFFORT_AT_ONCE) {
@@ -229,7 +231,7 @@ function identityOf(value: Exclude<Value, undefined>, site: number, frame: Frame
   return identity;
 }
 
-/** As `sizeOf`, of a large value in pieces. */
+/** Like `sizeOf`, but defers the work for a large value. */
 function sizeWithin(value: Json, site: number, frame: Frame): number {
   const effort = effortOf(value);
   if (effort <= EFFORT_AT_ONCE) return sizeOf(value);
@@ -237,7 +239,7 @@ function sizeWithin(value: Json, site: number, frame: Frame): number {
   return Number(frame.work.valueOf(site, effort, () => finish(steps()), steps));
 }
 
-/** The text, or a digest that stands for one that is long: nobody has ever found two texts with one. */
+/** The text or, if it is long, its digest. Collisions are assumed not to occur. */
 function compact(text: string): string {
   return text.length <= IDENTITY_LENGTH_MAX ? text : finish(compactSteps(text));
 }

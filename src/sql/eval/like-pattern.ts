@@ -1,20 +1,20 @@
 import type { Steps } from '../../base/index.ts';
 
 /**
- * A LIKE pattern that is known to be one. It is matched from its text: a pattern may have megabytes and stand
- * in thousands of places, so nothing is kept for each of its characters.
+ * A validated LIKE pattern. It is matched straight from its source, with no state per character, because a
+ * pattern may be megabytes long and occur in thousands of places.
  */
 export interface LikePattern {
   readonly source: string;
-  /** The unit that takes the next one literally; -1 without one. */
+  /** The UTF-16 unit of the escape character; -1 if there is none. */
   readonly escapeUnit: number;
-  /** Most units of the source between two runs. */
+  /** The length of the longest stretch of the source without a `%` wildcard. */
   readonly longest: number;
-  /** Of a short pattern of the form `%text%`: the text. */
+  /** For a short pattern of the form `%text%`, the text. */
   readonly infix: string | undefined;
 }
 
-/** Behind the pattern; no unit, nor what stands for no escape unit. */
+/** Marks the end of the pattern. It differs from every UTF-16 unit, and from an `escapeUnit` of -1. */
 const END = -2;
 const RUN = 0x25;
 const DASH = 0x2d;
@@ -43,7 +43,7 @@ export function compileLike(source: string, escapeWith: string | undefined): Lik
   return { source, escapeUnit, longest, infix };
 }
 
-/** Whether the unit is one of the set that stands between the brackets at two places. */
+/** Whether `unit` is in the character set between the brackets at `open` and `close`. */
 function isInSet(source: string, open: number, close: number, unit: number): boolean {
   const isNegated = source.charCodeAt(open + 1) === CARET;
   for (let i = open + (isNegated ? 2 : 1); i < close; i++) {
@@ -54,7 +54,7 @@ function isInSet(source: string, open: number, close: number, unit: number): boo
   return isNegated;
 }
 
-/** How far a match has come: `at` is a place in the text, `step` one in the pattern. */
+/** The progress of a match: `at` indexes the text and `step` the pattern; `run…` mark the last `%`. */
 interface MatchPosition {
   at: number;
   step: number;
@@ -62,14 +62,14 @@ interface MatchPosition {
   runAt: number;
 }
 
-/** Characters looked at between two moments at which others may have their turn. */
+/** The characters compared between two yields. */
 const CHARACTERS_PER_STEP = 32_768;
 
 /**
- * Whether the whole text matches; undefined when that was not found out with so many looks: the next call
- * goes on. When a step fails, only the run seen last takes one character more: earlier runs need no second
- * look, so the work is at most text length × number of steps. A regular expression made from the pattern
- * could be led into trying all combinations of runs.
+ * Whether the whole text matches. Returns undefined after `most` comparisons; the next call resumes from
+ * `place`. On a mismatch only the last `%` takes one more character. Earlier ones are never revisited, so the
+ * work is at most text length × pattern length. A regular expression made from the pattern could backtrack
+ * through all combinations of its wildcards.
  */
 function matchFrom(
   place: MatchPosition,
@@ -82,7 +82,7 @@ function matchFrom(
     const unit = step < source.length ? source.charCodeAt(step) : END;
     if (unit === RUN && unit !== escapeUnit) {
       runStep = step++;
-      // A run at the end takes whatever is left.
+      // A trailing `%` matches the rest of the text.
       if (step === source.length) return true;
       runAt = at;
       continue;
@@ -115,7 +115,7 @@ export function matchesLike(pattern: LikePattern, text: string): boolean {
   return matchFrom(place, pattern, text, Number.POSITIVE_INFINITY) === true;
 }
 
-/** The same in pieces. */
+/** Like `matchesLike`, but yields between steps. */
 export function* likeSteps(pattern: LikePattern, text: string): Steps<boolean> {
   const place: MatchPosition = { at: 0, step: 0, runStep: -1, runAt: 0 };
   for (;;) {
@@ -126,17 +126,17 @@ export function* likeSteps(pattern: LikePattern, text: string): Steps<boolean> {
 }
 
 /**
- * Most work of a match, in looks: the pattern is read, and what stands between two runs may be compared at
- * each place of the text.
+ * The worst-case effort of a match: the pattern is read once, and its longest stretch without `%` may be
+ * compared at every position of the text.
  */
 export function likeEffort({ source, longest }: LikePattern, text: string): number {
   return (source.length + text.length * (1 + longest)) / LOOKS_LIKE_EFFORT;
 }
 
-/** A look takes some 5 ns. */
+/** Character comparisons per unit of effort. One takes about 5 ns. */
 const LOOKS_LIKE_EFFORT = 8;
 
-/** The text that every match starts with, and whether matching means just that. */
+/** The literal prefix of every match. `isWhole` is set if the pattern is just that prefix and a `%`. */
 export function likePrefix(
   pattern: string,
   escapeWith: string | undefined,

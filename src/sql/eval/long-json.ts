@@ -1,11 +1,13 @@
-/** JSON of a megabyte and more, read in pieces: what is between two places is parsed natively. */
+/**
+ * Parses JSON of a megabyte and more in steps. It only finds split points, and parses each slice natively.
+ */
 import { type Json, parseWithLongs, type Steps } from '../../base/index.ts';
 import { VALUE_DEPTH_MAX } from '../../scan/index.ts';
 import { NameList } from './long-objects.ts';
 
-/** Characters parsed at one go. */
+/** The characters parsed between two yields. */
 const PIECE = 16_384;
-/** Bytes that are made text at one go: a megabyte that is not ASCII takes ten milliseconds. */
+/** The bytes decoded between two yields. A megabyte that is not ASCII takes ten milliseconds. */
 const DECODED_AT_ONCE = 131_072;
 
 const QUOTE = 0x22;
@@ -25,7 +27,7 @@ function isSpace(unit: number): boolean {
   return unit === 0x20 || unit === 0x0a || unit === 0x0d || unit === 0x09;
 }
 
-/** The same text as `toString` gives. */
+/** Decodes UTF-8 like `Buffer.toString`, but yields between steps. */
 export function* textSteps(bytes: Uint8Array): Steps<string> {
   const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
   const parts: string[] = [];
@@ -37,7 +39,7 @@ export function* textSteps(bytes: Uint8Array): Steps<string> {
   return parts.join('');
 }
 
-/** As `parseWithLongs`. @throws SyntaxError when it is none. */
+/** Like `parseWithLongs`, but yields between steps. @throws SyntaxError for invalid JSON. */
 export function* parseSteps(text: string): Steps<Json> {
   if (text.length <= PIECE) return parseWithLongs(text);
   const reader = new JsonReader(text);
@@ -60,7 +62,7 @@ class JsonReader {
     return value;
   }
 
-  /** The value that begins here and is long. */
+  /** Parses the long value at the current position. */
   *#longSteps(depth: number): Steps<Json> {
     const from = this.#at;
     if (isOpening(this.#text.charCodeAt(from)) && depth < VALUE_DEPTH_MAX) {
@@ -82,7 +84,7 @@ class JsonReader {
     };
     this.#at++;
     this.#skipSpace();
-    // What begins at `from` and is not long is parsed together; -1 when nothing is.
+    // Short elements are parsed in batches. `from` is the start of the current batch; -1 if there is none.
     for (let [from, comma] = [this.#at, this.#at]; !isClosing(this.#unit()) || from !== this.#at; ) {
       const name = isArray ? '' : this.#name();
       const end = this.#endOfValue(this.#at, this.#at + PIECE);
@@ -128,7 +130,7 @@ class JsonReader {
     while (isSpace(this.#unit())) this.#at++;
   }
 
-  /** The name of a member, quoted; stands behind its colon then. */
+  /** Reads a member's name, with its quotes, and advances past the colon. */
   #name(): string {
     const from = this.#at;
     if (this.#unit() !== QUOTE) throw this.#fault();
@@ -141,7 +143,7 @@ class JsonReader {
     return name;
   }
 
-  /** Behind the quoted text that begins at `from`. */
+  /** The position after the string that begins at `from`. */
   #endOfText(from: number): number {
     for (let at = from; ; ) {
       at = this.#text.indexOf('"', at + 1);
@@ -152,9 +154,7 @@ class JsonReader {
     }
   }
 
-  /**
-   * Behind the value that begins at `from`; -1 when it goes on behind `limit`. What it is, is not checked.
-   */
+  /** The position after the value that begins at `from`; -1 if it extends past `limit`. Does not validate. */
   #endOfValue(from: number, limit: number): number {
     const text = this.#text;
     let depth = 0;

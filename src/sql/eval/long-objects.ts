@@ -1,35 +1,35 @@
 /**
- * The names of objects with thousands of members. The platform keeps such objects as hash tables, and each
- * time it lists their names it sorts all of them at one go: 15 ms and more for a hundred thousand. Who puts
- * one together piece by piece therefore leaves the list here.
+ * Caches the key lists of objects with thousands of members. V8 keeps such objects as hash tables, and sorts
+ * all keys each time it lists them: a pause of 15 ms or more for 100,000. So code that builds such an object
+ * in steps records its key list here.
  */
 import type { JsonObject, Steps } from '../../base/index.ts';
 import { PIECE, sortedNumbers } from './long-sort.ts';
 
-/** Listing so many takes less than a millisecond. */
+/** Listing up to this many keys takes less than a millisecond. */
 const LONG = 4_096;
 
-/** Of the longest array that there can be. */
+/** The highest array index in JavaScript. */
 const PLACE_MAX = 2 ** 32 - 2;
 
 const lists = new WeakMap<object, readonly string[]>();
 
-/** As `Object.keys`; not to be changed. */
+/** Like `Object.keys`. The caller must not modify the result. */
 export function namesOf(object: JsonObject): readonly string[] {
   return lists.get(object) ?? Object.keys(object);
 }
 
-/** The same for an object that has many members and whose list is at hand, else undefined. */
+/** The cached key list of a large object; undefined if there is none. */
 export function namesAtHand(object: object): readonly string[] | undefined {
   return lists.get(object);
 }
 
-/** Notes the names of an object as its members are put in. */
+/** Records an object's keys as its members are added. */
 export class NameList {
   readonly #places: number[] = [];
   readonly #names: string[] = [];
 
-  /** Before the member is put in. */
+  /** Call this before adding the member to `object`. */
   add(object: JsonObject, name: string): void {
     if (Object.hasOwn(object, name)) return;
     const place = placeIn(name);
@@ -37,7 +37,7 @@ export class NameList {
     else this.#places.push(place);
   }
 
-  /** All members are in; none is added or taken away any more. */
+  /** Caches the list if the object is large. The object's keys must not change afterwards. */
   *leaveFor(object: JsonObject): Steps<void> {
     if (this.#places.length + this.#names.length <= LONG) return;
     lists.set(object, this.#places.length === 0 ? this.#names : yield* this.#allSteps());
@@ -54,7 +54,7 @@ export class NameList {
   }
 }
 
-/** What looks like a place in an array is listed before all other names, by its number. */
+/** The array index that a key spells, if any. JavaScript lists such keys first, in numeric order. */
 function placeIn(name: string): number | undefined {
   if (!/^(?:0|[1-9][0-9]{0,9})$/.test(name)) return undefined;
   const number = Number(name);

@@ -1,13 +1,10 @@
-/** Sorting of long lists, left in the middle: pieces are sorted natively, and merged two by two. */
+/** A merge sort that can yield: pieces of a long list are sorted natively, then merged in pairs. */
 import type { Steps } from '../../base/index.ts';
 
-/**
- * Elements, or some ten times as many characters, between two moments at which others may have their
- * turn.
- */
+/** The elements processed between two yields; about ten times as many characters cost the same. */
 export const PIECE = 4_096;
 
-/** As `sort` of a copy. */
+/** A sorted copy, in the default order of `sort`. */
 export function* sortedTexts(texts: readonly string[]): Steps<readonly string[]> {
   const sorted: string[] = [];
   for (let at = 0; at < texts.length; at += PIECE) {
@@ -17,7 +14,7 @@ export function* sortedTexts(texts: readonly string[]): Steps<readonly string[]>
   return yield* mergedSteps(sorted, (length) => new Array<string>(length));
 }
 
-/** By size; none may be NaN. */
+/** A copy in ascending order. No element may be NaN. */
 export function* sortedNumbers(numbers: readonly number[]): Steps<Float64Array> {
   const sorted = Float64Array.from(numbers);
   for (let at = 0; at < sorted.length; at += PIECE) {
@@ -27,7 +24,7 @@ export function* sortedNumbers(numbers: readonly number[]): Steps<Float64Array> 
   return yield* mergedSteps(sorted, (length) => new Float64Array(length));
 }
 
-/** A list in order, given one of which each piece is in order. */
+/** Sorts a list in which each `PIECE` of elements is already sorted. */
 function* mergedSteps<List extends Float64Array | string[]>(
   pieces: List,
   make: (length: number) => List,

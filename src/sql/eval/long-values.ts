@@ -1,4 +1,4 @@
-/** Values of a megabyte and more: what is done with all of one, in pieces. */
+/** Compares, measures and serializes values of a megabyte and more, in steps that can yield. */
 import {
   digestSteps,
   endOfPiece,
@@ -17,12 +17,12 @@ import { namesAtHand, namesOf } from './long-objects.ts';
 import { PIECE, sortedTexts } from './long-sort.ts';
 import { EFFORT_AT_ONCE } from './long-work.ts';
 
-/** Texts are looked at natively: so many characters are like one element. */
+/** Strings are processed natively, so this many characters cost as much as one element. */
 const CHARACTERS_LIKE_ELEMENT = 16;
-/** What comparing, writing or hashing an element takes, in the unit of effort. */
+/** The cost of comparing, serializing or hashing one element, in the unit of `EFFORT_AT_ONCE`. */
 const EFFORT_OF_ELEMENT = 4;
 
-/** How many parts a value has, texts by their length; more than `most` are not counted on. */
+/** The number of nodes in a value, with strings weighted by length. Counting stops above `most`. */
 function weightUpTo(most: number, value: Value): number {
   if (typeof value === 'string') return 1 + value.length / CHARACTERS_LIKE_ELEMENT;
   if (typeof value !== 'object' || value === null) return 1;
@@ -43,28 +43,25 @@ function weightUpTo(most: number, value: Value): number {
   return weight;
 }
 
-/**
- * What it takes to look at all of a value, in the unit of effort; not told exactly above what is too
- * much.
- */
+/** The effort of one pass over a value. Above `EFFORT_AT_ONCE` the result is only a lower bound. */
 export function effortOf(value: Value): number {
   if (typeof value !== 'object' || value === null)
     return typeof value === 'string' ? value.length / CHARACTERS_LIKE_ELEMENT : 0;
   return EFFORT_OF_ELEMENT * weightUpTo(EFFORT_AT_ONCE / EFFORT_OF_ELEMENT, value);
 }
 
-/** Tells of the parts of a long value which are long themselves, and when it is time for others. */
+/** Weighs the children of a large value, to tell which of them are large too and when to yield. */
 class Parts {
   #weight = 0;
 
-  /** Whether the part is itself to be looked at in pieces. */
+  /** Whether the child is large enough to be processed in steps itself. */
   isLong(part: Json): boolean {
     const weight = weightUpTo(PIECE, part);
     this.#weight += weight;
     return weight > PIECE;
   }
 
-  /** True once for each piece. */
+  /** Whether it is time to yield. Returning true resets the count. */
   isDue(): boolean {
     if (this.#weight < PIECE) return false;
     this.#weight = 0;
@@ -72,7 +69,7 @@ class Parts {
   }
 }
 
-/** As `deepEqual`. */
+/** Like `deepEqual`, but yields between steps. */
 export function* equalSteps(a: Json, b: Json): Steps<boolean> {
   if (a === b) return true;
   const parts = new Parts();
@@ -98,7 +95,7 @@ export function* equalSteps(a: Json, b: Json): Steps<boolean> {
   return true;
 }
 
-/** As `sizeOf`. */
+/** Like `sizeOf`, but yields between steps. */
 export function* sizeSteps(value: Json): Steps<number> {
   if (typeof value !== 'object' || value === null) return sizeOf(value);
   const parts = new Parts();
@@ -119,14 +116,14 @@ export function* sizeSteps(value: Json): Steps<number> {
 }
 
 /**
- * Characters that a row, or a value in it, may have as JSON. Two items of 2 MB, the longest ones, fit in, as
- * the row of an item and of a text that it is ordered by. The measuring of a row is not left in the middle.
+ * The maximum length of a row, or of a value in it, as JSON. Two items of the maximum 2 MB fit, for a row
+ * that holds an item and its sort key. The limit also bounds the time to measure a row, which cannot yield.
  */
 const JSON_LENGTH_MAX = 4_456_448;
 
 /**
- * Values are small that have one large text a thousand times; what is written of them is not.
- * @throws DatabaseError `BadRequest` for a row of more characters than rows may have.
+ * A value that refers to one large string a thousand times is small in memory, but huge as JSON.
+ * @throws DatabaseError `BadRequest` for a row that is too long.
  */
 export function checkRowLength(length: number): void {
   if (length <= JSON_LENGTH_MAX) return;
@@ -134,11 +131,11 @@ export function checkRowLength(length: number): void {
   throw new DatabaseError('BadRequest', message);
 }
 
-/** Counts all parts of one text together, however deep they are, before they are put together. */
+/** Adds up the lengths of a JSON text's parts, at every depth, before they are concatenated. */
 class TextMeter {
   #length = 0;
 
-  /** Gives the part back. @throws DatabaseError as `checkRowLength`. */
+  /** Returns `part`. @throws DatabaseError as `checkRowLength`. */
   add(part: string): string {
     this.#length += part.length;
     checkRowLength(this.#length);
@@ -151,14 +148,14 @@ export function* canonicalSteps(value: Json): Steps<string> {
   return yield* textOf(value, true, new TextMeter());
 }
 
-/** A short text that only equal values have. @throws DatabaseError as `checkRowLength`. */
+/** A short string that only equal values share. @throws DatabaseError as `checkRowLength`. */
 export function* identitySteps(value: Json): Steps<string> {
   return yield* compactSteps(yield* canonicalSteps(value));
 }
 
 export const IDENTITY_LENGTH_MAX = 64;
 
-/** The text, or a digest that stands for one that is longer. */
+/** The text or, if it is long, its digest. */
 export function* compactSteps(text: string): Steps<string> {
   if (text.length <= IDENTITY_LENGTH_MAX) return text;
   return `#${(yield* digestSteps(text)).digest('base64')}`;
@@ -169,10 +166,10 @@ export function* jsonSteps(value: Json): Steps<string> {
   return yield* textOf(value, false, new TextMeter());
 }
 
-/** Characters of a text that are written between two moments at which others may have their turn. */
+/** The characters of a string that are serialized between two yields. */
 const CHARACTERS_PER_TURN = CHARACTERS_LIKE_ELEMENT * EFFORT_AT_ONCE;
 
-/** As `JSON.stringify` of a text. */
+/** Like `JSON.stringify` of a string, but yields between steps. */
 function* quotedSteps(text: string, meter: TextMeter): Steps<string> {
   const pieces: string[] = [];
   for (let from = 0; from < text.length; ) {
@@ -218,8 +215,8 @@ function* textOf(value: Json, isCanonical: boolean, meter: TextMeter): Steps<str
 }
 
 /**
- * A list with commas in between. Its many small texts are put together soon: the more of them somebody still
- * has, the longer a collection of garbage takes.
+ * Builds a comma-separated list. It joins its small strings early, because many live strings lengthen garbage
+ * collection pauses.
  */
 class TextInPieces {
   readonly #pieces: string[] = [];
@@ -250,13 +247,10 @@ export function isTooDeep(value: Json): boolean {
   return !finish(plainParts(value, () => undefined));
 }
 
-/** Parts looked at before others have their turn. */
+/** The nodes visited between two yields. */
 const PARTS_PER_TURN = 8_192;
 
-/**
- * Shows `look` all that a value consists of but lists and objects. False, and that is not all, when it is
- * nested deeper than values may be.
- */
+/** Calls `look` for every scalar in a value. Stops and returns false if the value is nested too deeply. */
 export function* plainParts(value: Json, look: (part: Json) => void): Steps<boolean> {
   const steps = new StepCounter(PARTS_PER_TURN);
   let level = [[value]] as readonly (Json[] | JsonObject)[];

@@ -1,10 +1,13 @@
 /**
- * Evaluation by replay. Expressions are closures that run to their end, while what they do for one row may
- * take long: a function of a long text, a subquery over a large array. Such a piece of work is not done at
- * once but put off: an exception ends the evaluation, the loop over the rows does the work piece by piece
- * while others have their turn, notes its value, and evaluates the row again, where the value is found.
- * Expressions are pure, so the same calls come in the same order each time; what chance gave is noted too.
- * A user-defined function that has no value yet ends an evaluation likewise; it is called in the pause.
+ * Evaluation by replay. Expressions are closures, which cannot yield, but the work for one row may be long: a
+ * function of a long string, or a subquery over a large array. Such work is deferred:
+ * 1. An exception aborts the evaluation.
+ * 2. The loop over the rows does the work in steps, yields between them, and records the result in a journal.
+ * 3. The loop evaluates the row again (a replay), and the call finds its result in the journal.
+ *
+ * Expressions are pure, so every replay makes the same calls in the same order. Random values are journaled
+ * too. A user-defined function without a cached result aborts the evaluation in the same way, and is called
+ * during the pause.
  */
 
 import type { Steps } from '../../base/index.ts';
@@ -14,55 +17,53 @@ import { PLACE_BYTES, QueryMemory } from '../execution/query-memory.ts';
 import { PENDING_CALL } from './user-functions.ts';
 
 /**
- * Work that is done at one go, in elements or characters looked at (some 50 ns each): about a
- * millisecond.
+ * The work allowed between two yields: about a millisecond. The unit of effort is one element or character
+ * visited, about 50 ns.
  */
 export const EFFORT_AT_ONCE = 16_384;
 
-/** Rows of subqueries for one row of the query: bounds how much work a single row can make. */
+/** The subquery rows allowed for one row of the outer query. It bounds the work of a single row. */
 const ROWS_MAX = 2_000_000;
 
-/** Ends an evaluation that has to wait. Nobody looks at where it was thrown, so there is one for all. */
+/** Aborts an evaluation whose work is deferred. Its stack trace is never read, so one instance is shared. */
 class Postponed extends Error {}
 const POSTPONED = new Postponed('a part of the evaluation is put off');
 
-/** In place of a result: it takes long, and has to be settled. */
+/** Returned in place of a result when work was deferred. The caller must then `settle` the evaluation. */
 export const LATER = Symbol('later');
 
 interface Done {
   readonly value: Value;
-  /** Rows of subqueries that it went through. */
+  /** The subquery rows that the call visited. */
   readonly rows: number;
-  /** Bytes that were taken for it. */
+  /** The memory charged for the value. */
   readonly bytes: number;
 }
 
-/** Values that took less are small. */
+/** A value that took less effort than this is assumed to be small. */
 export const EFFORT_OF_LARGE = 1_024;
 
-/** What a function's value takes besides what its operands have; the elements of an array may be theirs. */
+/** The memory that a function's result adds. An array's elements may be shared with the operands. */
 function bytesMade(value: Value): number {
-  // Most texts take a byte for each character.
+  // Most strings take one byte per character.
   if (typeof value === 'string') return value.length;
   return Array.isArray(value) ? PLACE_BYTES * value.length : 0;
 }
 
-/**
- * What is known of one evaluation that is done again: values by place in the text and number of the call.
- */
+/** The recorded results of a replayed evaluation, keyed by call site and by the call's ordinal there. */
 class Journal {
-  // Replaced where others would clear them: see PartitionSource on what it met.
+  // Replaced, never cleared: a cleared Map's old table keeps later entries alive until a major collection.
   #done = new Map<number, Map<number, Done>>();
   #calls = new Map<number, number>();
-  /** What its values take. */
+  /** The memory charged for the recorded values. */
   bytes = 0;
 
-  /** From the start of the evaluation. */
+  /** Restarts the numbering of calls, for the next replay. */
   rewind(): void {
     if (this.#calls.size > 0) this.#calls = new Map();
   }
 
-  /** What comes before will not be evaluated again. Gives the bytes that were kept for it. */
+  /** Drops all results, once the code before this point will not be replayed. Returns their bytes. */
   forget(): number {
     const { bytes } = this;
     this.bytes = 0;
@@ -71,7 +72,7 @@ class Journal {
     return bytes;
   }
 
-  /** Numbers the calls of one place in the text. */
+  /** The ordinal of the next call at a site. */
   nextCall(site: number): number {
     const call = this.#calls.get(site) ?? 0;
     this.#calls.set(site, call + 1);
@@ -99,48 +100,48 @@ interface Pending {
   readonly steps: Steps<Value>;
 }
 
-/** What the evaluations of one execution take, and what of it was put off. */
+/** Tracks the effort and memory of one execution's evaluations, and runs the work that they defer. */
 export class LongWork {
-  /** Work since somebody asked, in the unit of `EFFORT_AT_ONCE`. */
+  /** The work done since the caller last reset it, in the unit of `EFFORT_AT_ONCE`. */
   effort = 0;
-  /** Rows that subqueries have gone through for the present row. */
+  /** The subquery rows visited for the current row. */
   #rows = 0;
-  /** As many before the evaluation that is made now. */
+  /** The value of `#rows` before the current evaluation, which a replay restores. */
   #rowsBefore = 0;
-  /** What values for the present row take is counted here. */
+  /** The budget that the current row's values are charged to. */
   memory = new QueryMemory();
   #taken = 0;
-  /** Apart from `memory`, which the next page may take over while it makes its constants anew. */
+  /** Separate from `memory`, which the next page may inherit while it computes its constants again. */
   #constants: QueryMemory | undefined;
   #mayPostpone = false;
   #isReplay = false;
   #isLooking = false;
-  /** This replay came further than the one before. */
+  /** Whether this replay has added a result to the journal, and so has made progress. */
   #hasNews = false;
   #journal: Journal | undefined;
   #pending: Pending | undefined;
 
-  /** Evaluations that follow are for another row. */
+  /** Starts a new row: resets the count of subquery rows, and releases the previous row's memory. */
   beginRow(): void {
     this.#rows = 0;
-    // One that is evaluated again has what was noted of it.
+    // During a replay, the journal's values stay charged.
     const noted = this.#isReplay ? (this.#journal?.bytes ?? 0) : 0;
     if (this.#taken > noted) this.release(this.#taken - noted);
   }
 
-  /** Counts what is kept for the present row. @throws DatabaseError `BadRequest` when it is too much. */
+  /** Charges memory to the current row. @throws DatabaseError `BadRequest` beyond the limit. */
   take(bytes: number): void {
     this.#taken += bytes;
     this.memory.take(bytes);
   }
 
-  /** Counts a value that is kept for all rows. @throws DatabaseError `BadRequest` when they take too much. */
+  /** Charges a value that is kept for all rows. @throws DatabaseError `BadRequest` beyond the limit. */
   keepConstant(value: Value): void {
     this.#constants ??= new QueryMemory();
     this.#constants.take(bytesMade(value));
   }
 
-  /** Gives back what is kept no more; what belonged to a row before was given back with it. */
+  /** Releases memory of the current row. That of earlier rows was released by `beginRow`. */
   release(bytes: number): void {
     const given = Math.min(bytes, this.#taken);
     this.#taken -= given;
@@ -155,31 +156,32 @@ export class LongWork {
     throw new DatabaseError('BadRequest', message);
   }
 
-  /** What was noted of the present row is over: what is evaluated from here on stands behind it. */
+  /** Drops the journal. The caller has saved its progress, so a replay will resume from this point. */
   commit(): void {
     if (this.#journal !== undefined) this.release(this.#journal.forget());
     this.#rowsBefore = this.#rows;
   }
 
-  /** Ends an evaluation that has done enough at one go. @throws Postponed to whoever can go on with it. */
+  /** Aborts the evaluation if its time slice is used up. @throws Postponed, which the caller must settle. */
   rest(): void {
     if (this.isDue) throw this.#postponed(undefined);
   }
 
-  /** Whether what was done at one go is enough. */
+  /** Whether the time slice is used up, and the evaluation may be deferred. */
   get isDue(): boolean {
     return this.effort > EFFORT_AT_ONCE && this.#mayPostpone;
   }
 
   /**
-   * The value of a call at a place in the text (`Binder.newSite`). One of more than so much `effort` is done
-   * by steps. @throws Postponed when it, or what was done before, is too much at one go.
+   * The value of a call at a site (`Binder.newSite`). A cheap call runs `atOnce`; one whose `effort` exceeds
+   * `EFFORT_AT_ONCE` is deferred and runs the steps of `start`.
+   * @throws Postponed if this call, with the work before it, exceeds the time slice.
    */
   valueOf(site: number, effort: number, atOnce: () => Value, start: () => Steps<Value>): Value {
     if (!this.#mayPostpone) return atOnce();
     if (!this.#isReplay || this.#journal === undefined) {
       this.effort += effort;
-      // The first time it is not known which calls came before: that begins to be noted when it is replayed.
+      // A first attempt does not number its calls, so it only aborts. The replay starts the journal.
       if (this.effort > EFFORT_AT_ONCE) throw this.#postponed(undefined);
       return atOnce();
     }
@@ -190,7 +192,7 @@ export class LongWork {
       return done.value;
     }
     if (effort > EFFORT_AT_ONCE) throw this.#postponed({ site, call, steps: start() });
-    // Without something new in the journal the next replay would only come to this place again.
+    // Defer only after progress. Otherwise the next replay would stop at this call again.
     if (this.#hasNews && this.effort + effort > EFFORT_AT_ONCE) throw this.#postponed(undefined);
     this.effort += effort;
     const value = atOnce();
@@ -202,8 +204,8 @@ export class LongWork {
   }
 
   /**
-   * The same of a query inside a query, whose effort is known only when it was made: `atOnce` gives `LATER`
-   * when it gives up.
+   * Like `valueOf` for a subquery, whose effort is not known in advance: `atOnce` returns `LATER` when it
+   * runs out of time.
    */
   valueOfRows(site: number, atOnce: () => Value | typeof LATER, start: () => Steps<Value>): Value {
     if (!this.#isReplay || this.#journal === undefined) {
@@ -214,7 +216,7 @@ export class LongWork {
     return this.valueOf(site, Number.POSITIVE_INFINITY, () => undefined, start);
   }
 
-  /** Something that would be another when it is asked for again. */
+  /** Calls a volatile function and journals its result, so that a replay sees the same value. */
   drawnAt(site: number, draw: () => Value): Value {
     if (!this.#mayPostpone) return draw();
     this.#journal ??= new Journal();
@@ -231,7 +233,7 @@ export class LongWork {
     return POSTPONED;
   }
 
-  /** Evaluates what may be evaluated again; `LATER` when it takes long: then it has to be settled. */
+  /** Runs a replayable evaluation. Returns `LATER` if it deferred work; the caller must then `settle` it. */
   attempt<T>(evaluate: () => T): T | typeof LATER {
     this.#journal = undefined;
     this.#rowsBefore = this.#rows;
@@ -247,8 +249,8 @@ export class LongWork {
   }
 
   /**
-   * Evaluates what will be evaluated again, for what it asks for on the way, and no longer than one go.
-   * Nothing is noted of it, and what is wrong with it is said when its turn has come.
+   * Evaluates later rows speculatively, for at most one time slice, to collect their calls of user-defined
+   * functions. Nothing is journaled. Query errors are ignored, since the real evaluation reports them.
    */
   lookAhead(evaluate: () => void): void {
     if (this.#isLooking || !this.#mayPostpone) return;
@@ -268,13 +270,13 @@ export class LongWork {
     }
   }
 
-  /** Goes on with what an attempt has put off. */
+  /** Completes an evaluation for which `attempt` returned `LATER`. */
   settle<T>(evaluate: () => T): Steps<T> {
     this.#rows = this.#rowsBefore;
     return this.#settle(evaluate, this.#journal ?? new Journal());
   }
 
-  /** Evaluates, and does piece by piece what takes long; also inside of what was put off. */
+  /** Evaluates to completion, and does any deferred work in steps. May be nested inside deferred work. */
   settled<T>(evaluate: () => T): Steps<T> {
     return this.#settle(evaluate, undefined);
   }
@@ -297,7 +299,7 @@ export class LongWork {
         if (pending === undefined) continue;
         const taken = this.#taken;
         const value = yield* pending.steps;
-        // Lists of rows were counted while they grew.
+        // A list of subquery rows was already charged while it grew.
         if (this.#taken <= taken) this.take(bytesMade(value));
         const bytes = Math.max(0, this.#taken - taken);
         journal.keep(pending.site, pending.call, { value, rows: this.#rows - before, bytes });
@@ -308,7 +310,7 @@ export class LongWork {
     }
   }
 
-  /** One evaluation with a journal of its own; without one it is the first. */
+  /** Runs one evaluation under its own journal. Without a journal it is the first attempt, not a replay. */
   #within<T>(journal: Journal | undefined, evaluate: () => T) {
     const outer = [this.#journal, this.#isReplay, this.#mayPostpone] as const;
     journal?.rewind();

@@ -1,4 +1,4 @@
-/** What operators make of the values beside them. */
+/** Compiles the arithmetic, comparison and concatenation operators. */
 import { assert, isNumeric, type Json } from '../../base/index.ts';
 import { compareRelational, deepEqual, isPrimitive, type Value } from '../../scan/index.ts';
 import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
@@ -46,7 +46,9 @@ function calculated(arithmetic: Arithmetic, x: Value, y: Value): Value {
   return isNumeric(x) && isNumeric(y) ? finite(arithmetic(Number(x), Number(y))) : undefined;
 }
 
-/** `first + a - b …`, from left to right. It may have thousands of operators: no call waits in another. */
+/**
+ * Compiles `first + a - b …` to a loop, because nested closures for thousands of operators would be too deep.
+ */
 export function compileCalculation(
   first: Evaluator,
   rest: readonly { readonly operator: BinaryOperator; readonly operand: Evaluator }[],
@@ -100,7 +102,9 @@ function compared(a: Value, b: Value, frame: Frame): number | undefined {
   return compareRelational(a, b);
 }
 
-/** The operand is evaluated once: for each bound anew, every BETWEEN around it would double the work. */
+/**
+ * Evaluates the operand only once. Evaluating it for each bound would double the work at each nested BETWEEN.
+ */
 export function compileBetween(operand: Evaluator, low: Evaluator, high: Evaluator): Evaluator {
   return (frame) => {
     const value = operand(frame);
@@ -130,10 +134,10 @@ function compileJoin(left: Evaluator, right: Evaluator, binder: Binder): Evaluat
   };
 }
 
-/** Texts that are copied and compared in no time, in UTF-16 units. */
+/** Strings up to this length, in UTF-16 units, are cheap to copy and compare. */
 const SMALL_TEXTS = 1_024;
 
-/** One comparison of long texts is done at one go; many for one row must not be. */
+/** Charges the effort of comparing long strings. One comparison never yields, but many in one row must. */
 function noteComparison(a: Value, b: Value, { work }: Frame): void {
   if (typeof a === 'string' && a.length > SMALL_TEXTS && typeof b === 'string')
     work.effort += Math.min(copyingEffort(a), copyingEffort(b));

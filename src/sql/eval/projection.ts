@@ -8,11 +8,11 @@ import { expressionSteps } from './evaluate.ts';
 import { checkRowLength } from './long-values.ts';
 import { rowText } from './row-text.ts';
 
-/** Makes the output row of what a frame holds; undefined when the row has no value and is left out. */
+/** Computes the output row from a frame. An undefined result means that the row is omitted. */
 export interface Projection {
-  /** Whether rows are the items' stored texts: nothing has to be parsed for them. */
+  /** Whether each row is the item's stored text, which then need not be parsed. */
   readonly isWholeItem: boolean;
-  /** As JSON text. `itemText` is the stored text of the item; undefined where there is no item. */
+  /** The row as JSON text. `itemText` is the item's stored text, if there is an item. */
   readonly project: (frame: Frame, itemText: Buffer | undefined) => Buffer | string | undefined;
   readonly value: Evaluator;
 }
@@ -45,7 +45,7 @@ export function* projectionSteps(
   };
 }
 
-/** Writes what the evaluator gives, for a row's text. `site`: see `rowText`. */
+/** Returns a function that serializes the evaluator's value. `site`: see `rowText`. */
 function writerOf(evaluate: Evaluator, site: number): OutputMember['write'] {
   return (frame) => rowText(evaluate(frame), site, frame);
 }
@@ -56,8 +56,8 @@ export function isOrderedRow(names: readonly string[]): boolean {
 }
 
 /**
- * Writes `orderByItems`, so that the client finds equal what the server sorts as equal: all arrays and
- * all objects. The .NET client would order those, and lose rows when it resumes.
+ * Serializes `orderByItems` with arrays and objects emptied, because the server sorts all arrays as equal,
+ * and all objects. The .NET client would otherwise order them, and lose rows when it resumes.
  */
 function sortValuesWriter(evaluate: Evaluator, site: number): OutputMember['write'] {
   const emptied = (value: Json): Json => (Array.isArray(value) ? [] : isJsonObject(value) ? {} : value);
@@ -75,7 +75,7 @@ function isItem(expression: Expression, aliases: ReadonlySet<string>): boolean {
 
 interface OutputMember {
   readonly name: string;
-  /** Quoted, with its colon. */
+  /** The quoted name and its colon. */
   readonly key: string;
   readonly evaluate: Evaluator;
   readonly write: (frame: Frame) => string | undefined;
@@ -107,7 +107,7 @@ function* listSteps(
   const project: Projection['project'] = (frame, itemText) => {
     let text = '{';
     for (const { key, write, isItem } of members) {
-      // The stored text of an item says the same as its parsed form, without the work.
+      // Reuse the item's stored text instead of serializing the item again.
       const value = isItem && itemText !== undefined ? itemText.toString('utf8') : write(frame);
       if (value === undefined) continue;
       text += (text === '{' ? key : `,${key}`) + value;

@@ -1,4 +1,4 @@
-/** What the rows of a query inside a query become. */
+/** Turns the rows of a subquery into its value: a scalar, EXISTS, ARRAY, ALL, FIRST or LAST. */
 import type { Json, Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Value } from '../../scan/index.ts';
@@ -7,16 +7,16 @@ import { type MemoryCount, PLACE_BYTES, sizeOf } from '../execution/query-memory
 import type { SubqueryNode } from '../syntax/syntax.ts';
 import type { RowReader, RowVisitor } from './block-rows.ts';
 
-/** Takes the rows of one evaluation. */
+/** Collects the rows of one evaluation. */
 export interface RowCollector {
   readonly visit: RowVisitor;
   readonly value: () => Value;
 }
 
-/** `memory`: what lists take, where they may become long. */
+/** `memory` is passed if the list of rows may grow long, and is charged for it. */
 type Collect = (memory?: MemoryCount) => RowCollector;
 
-/** The value of the rows that a reader reads for the row in the frame. */
+/** The value of a subquery for the outer row that is in the frame. */
 export function valueOfRows(reader: RowReader, site: number, frame: Frame, collect: Collect): Value {
   return frame.work.valueOfRows(
     site,
@@ -47,7 +47,7 @@ export function allRows(memory?: MemoryCount): RowCollector {
   };
 }
 
-/** By the word before the query. */
+/** The collector for each form of subquery. */
 export const COLLECTORS: Readonly<Record<SubqueryNode['form'], Collect>> = {
   scalar() {
     let sole: Value;

@@ -6,18 +6,17 @@ import type { Predicate } from './evaluate.ts';
 export interface Level {
   readonly slot: number;
   readonly values: (frame: Frame) => readonly Value[];
-  /** The part of the condition that is known once the alias has its value. */
+  /** The terms of WHERE that can be tested once the alias is bound. */
   readonly filter: Predicate | undefined;
-  /** What looking at one value takes, in the unit of `EFFORT_AT_ONCE`; not less than `EFFORT_OF_STEP`. */
+  /** The cost of visiting one value, in the unit of `EFFORT_AT_ONCE`; at least `EFFORT_OF_STEP`. */
   readonly effort: number;
 }
 
 export const EFFORT_OF_STEP = 2;
 
 /**
- * The rows that the sources of FROM make of each other, the last source fastest: what loops inside each
- * other would give, but able to stop anywhere and go on, also where an evaluation was put off. Sets the slots
- * of the frame.
+ * A nested-loop join of the FROM sources, with the last source innermost. It keeps its position explicitly,
+ * so it can stop and resume anywhere, also after a deferred evaluation. It binds the aliases in the frame.
  */
 export class RowCursor {
   readonly #levels: readonly Level[];
@@ -27,13 +26,13 @@ export class RowCursor {
   #depth = 0;
   #isDone = true;
 
-  /** `isResumed`: whoever evaluates rows again goes on where they stand, and does not begin anew. */
+  /** `isResumed`: a replay continues from the cursor's position instead of calling `begin` again. */
   constructor(levels: readonly Level[], isResumed: boolean) {
     this.#levels = levels;
     this.#isResumed = isResumed;
   }
 
-  /** Another one that goes on from here, with `change`d levels; this one stays where it is. */
+  /** A copy of this cursor at the same position, with `change` applied to its levels. */
   ahead(change: (level: Level) => Level): RowCursor {
     const ahead = new RowCursor(this.#levels.map(change), false);
     ahead.#values.push(...this.#values);
@@ -43,7 +42,7 @@ export class RowCursor {
     return ahead;
   }
 
-  /** Starts anew from what the frame holds. */
+  /** Restarts the cursor for the frame's current values. */
   begin(frame: Frame): true {
     this.#isDone = false;
     this.#depth = 0;
@@ -52,8 +51,8 @@ export class RowCursor {
   }
 
   /**
-   * Goes to the next row; `busy` when none was found in so many steps, of which long conditions take
-   * several, or when they took long: the next call goes on looking.
+   * Advances to the next row. Returns `busy` if it finds none within `stepsMax` steps or the time slice; the
+   * next call continues. A value with an expensive filter counts as several steps.
    */
   next(frame: Frame, stepsMax: number): 'row' | 'end' | 'busy' {
     const levels = this.#levels;
@@ -80,7 +79,7 @@ export class RowCursor {
       work.effort += level.effort;
       const isRow = level.filter === undefined || level.filter(frame);
       if (isRow && depth < last) this.#open(frame, depth + 1);
-      // Not before: when the filter or the next source is put off, this value is looked at again.
+      // Advance only now: if the filter or the next source is deferred, the replay needs this value again.
       this.#places[depth] = place + 1;
       if (this.#isResumed) work.commit();
       if (!isRow) {

@@ -5,7 +5,7 @@ import { effortOf, jsonSteps } from './long-values.ts';
 import { EFFORT_AT_ONCE } from './long-work.ts';
 
 /**
- * Undefined for undefined: a row that has no value is no row, a member that has none is left out.
+ * Serializes a value. Returns undefined for undefined, because such a row or member is omitted.
  * @throws DatabaseError `BadRequest` for a value that is too large for a row.
  */
 export function valueText(value: Value): string | undefined {
@@ -14,7 +14,7 @@ export function valueText(value: Value): string | undefined {
   return finish(jsonSteps(value));
 }
 
-/** The same, of a large value in pieces: see `Binder.newSite`. */
+/** Like `valueText`, but defers the work for a large value. `site`: see `Binder.newSite`. */
 export function rowText(value: undefined, site: number, frame: Frame): undefined;
 export function rowText(value: Json, site: number, frame: Frame): string;
 export function rowText(value: Value, site: number, frame: Frame): string | undefined;

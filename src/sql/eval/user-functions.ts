@@ -15,18 +15,18 @@ export interface FunctionCall {
  */
 export type FunctionCaller = (calls: readonly FunctionCall[]) => Promise<readonly Value[]>;
 
-/** Values that are kept at once: those of a chunk of items, or of all items that are sorted. */
+/** The maximum number of cached results: those for a chunk of items, or for all items of a sort. */
 const VALUES_MAX = 200_000;
 
 /**
- * Thrown out of an expression whose value needs a call that has not been made yet. One for all: thousands are
- * thrown, and noting where each came from took longer than the calls.
+ * Thrown out of an expression that needs a call whose result is not yet known. The instance is shared:
+ * thousands are thrown, and capturing their stack traces took longer than the calls.
  */
 export const PENDING_CALL: Error = new (class PendingCall extends Error {})('a call has no value yet');
 
 /**
- * Values of user-defined functions. They run elsewhere and take time, while expressions are evaluated at one
- * go: what is not known yet is noted and ends the evaluation, which is tried again once it is known.
+ * Caches the results of user-defined functions. They run asynchronously in a sandbox, but expressions are
+ * synchronous. So a call without a result is queued and aborts the evaluation, which is retried later.
  */
 export class FunctionCalls {
   readonly #caller: FunctionCaller | undefined;
@@ -38,7 +38,7 @@ export class FunctionCalls {
     this.#caller = caller;
   }
 
-  /** `text`: as in `FunctionCall`. @throws PENDING_CALL when it has to be asked for first. */
+  /** The cached result. `text`: see `FunctionCall`. @throws PENDING_CALL after queuing an uncached call. */
   valueOf(name: string, operands: readonly Value[], text: string): Value {
     if (this.#caller === undefined) {
       throw new DatabaseError('BadRequest', `The user-defined function udf.${name} cannot be called here.`);
@@ -49,12 +49,12 @@ export class FunctionCalls {
     throw PENDING_CALL;
   }
 
-  /** Whether calls were asked for that have to be made. */
+  /** Whether any calls are queued. */
   get isAsked(): boolean {
     return this.#wanted.size > 0;
   }
 
-  /** Makes the calls that were asked for. */
+  /** Runs the queued calls and caches their results. */
   async makeCalls(): Promise<void> {
     const wanted = [...this.#wanted];
     if (this.#caller === undefined) return;
@@ -69,11 +69,11 @@ export class FunctionCalls {
     });
   }
 
-  /** Values that later rows are unlikely to need. */
+  /** Drops the cached results, which later rows are unlikely to need. */
   forget(): void {
     if (this.#known.size > 0) this.#known = new Map();
   }
 }
 
-/** For expressions that call none. */
+/** For expressions that call no user-defined function. */
 export const NO_FUNCTIONS = new FunctionCalls(undefined);
