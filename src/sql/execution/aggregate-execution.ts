@@ -1,7 +1,7 @@
 /**
- * Queries whose rows exist only when all items were read: aggregates, GROUP BY, and queries over rows that
- * group or are DISTINCT. Every page reads all items again and gives the groups that come after the last one
- * given; what is kept meanwhile is bounded.
+ * Executes blocking queries, which must read all items before their first row: aggregates, GROUP BY, and
+ * queries over a grouped or DISTINCT subquery. Unless the previous page left its rows (`carry-over.ts`), each
+ * page reads all items again and returns the groups after the last one returned. Memory is bounded.
  */
 
 import { assert } from '../../base/index.ts';
@@ -37,12 +37,12 @@ import { parseItemSteps } from './item-reader.ts';
 import { mergePartialGroups } from './partial-groups.ts';
 import { ENTRY_BYTES } from './query-memory.ts';
 
-/** The cost of building and evaluating the item of a row of columns, in rows. */
+/** Building and evaluating an item from a row of columns costs as much as this many rows. */
 const ROWS_LIKE_EVALUATION = 4;
-/** Groups whose functions are called together. */
+/** The groups whose user-defined function calls are batched together. */
 const GROUPS_PER_CALL = 128;
 
-/** One query of a chain in which each reads the rows of the one before: takes rows, passes rows on. */
+/** One query block in a chain of FROM subqueries: consumes rows, and passes its own to the next block. */
 class Collector {
   readonly #execution: Execution;
   readonly #block: Block;
@@ -52,10 +52,7 @@ class Collector {
   readonly #cursor: RowCursor;
   /** Rows of the outermost query, unless it groups. */
   readonly #texts: string[] = [];
-  /**
-   * Where it stands when an evaluation was put off: among the rows of the one taken, at a row, passing
-   * one.
-   */
+  /** Where to resume after a deferred evaluation: iterating the sources, adding a row, or passing one on. */
   #isTaking = false;
   #hasRow = false;
   #isPassing = false;
@@ -65,7 +62,7 @@ class Collector {
     this.#block = block;
     this.#next = next;
     this.#groups = block.grouping && new Groups(block.grouping, execution.memory);
-    // Groups of the outermost query are compared when they are given.
+    // `giveRows` removes duplicates among the groups of the outermost query.
     const isHere = block.isDistinct && (next !== undefined || block.grouping === undefined);
     this.#distinct = isHere ? new DistinctRows(execution.memory, block.site) : undefined;
     this.#cursor = new RowCursor(block.levels, true);
@@ -76,8 +73,8 @@ class Collector {
   }
 
   /**
-   * Takes the row that the frame holds, its condition and sources not yet looked at. When that takes long the
-   * evaluation is put off, and the next call goes on; so with `add`.
+   * Applies this block's WHERE and sources to the frame's row, and adds the resulting rows. If the work is
+   * deferred, the next call resumes it; the same holds for `add`.
    */
   take(): void {
     const { frame } = this.#execution;
@@ -104,7 +101,7 @@ class Collector {
     this.#isTaking = false;
   }
 
-  /** Takes the row that the frame holds. */
+  /** Adds the frame's row, which has passed WHERE, to its group, or else passes it on. */
   add(origin: ItemNumber): void {
     if (this.#groups !== undefined) this.#groups.add(this.#execution.frame, origin);
     else this.#pass();
@@ -132,7 +129,7 @@ class Collector {
     this.#isPassing = false;
   }
 
-  /** All rows were added: passes on those that were not yet. */
+  /** Call after the last row: passes this block's groups on, then finishes the next block. */
   async finish(): Promise<void> {
     if (this.#next === undefined) return;
     const { frame } = this.#execution;
@@ -166,9 +163,7 @@ function chainOf(execution: Execution): { first: Collector; last: Collector } {
   return { first, last: last ?? first };
 }
 
-/**
- * A page of the rows that all items together make. `access` is undefined for a query without FROM.
- */
+/** One page of a blocking query. `access` is undefined for a query without FROM. */
 export async function executeGathering(
   execution: Execution,
   access: Access | undefined,
@@ -202,7 +197,7 @@ async function collect(execution: Execution, access: Access, first: Collector): 
   }
 }
 
-/** `known`: the items that satisfy the condition, if an index was asked for them before. */
+/** Loads and adds all candidates. `known` holds them, if an index has already been asked. */
 async function readAll(
   execution: Execution,
   access: Access,
@@ -225,7 +220,7 @@ async function readAll(
   }
 }
 
-/** The same from the indexes of the properties that are needed. */
+/** Like `readAll`, but reads the needed properties from their indexes instead of from the items. */
 async function addColumns(execution: Execution, table: ColumnRows, first: Collector): Promise<void> {
   assert(first.groups !== undefined, 'a gathering query without a subquery has groups');
   const { numbers } = table;
@@ -269,16 +264,16 @@ async function addChunk(
   candidates.observe?.(items.length, kept);
 }
 
-/** Hands the rows of one item after the other to the first collector. */
+/** Feeds the rows of each item in turn to the first collector. */
 class ItemRows {
-  /** Whether the present item has satisfied the condition. */
+  /** Whether the current item satisfies the condition. */
   isAdmitted = false;
   readonly #execution: Execution;
   readonly #first: Collector;
   readonly #cursor: RowCursor | undefined;
   #number: ItemNumber = 0;
   #admit: () => boolean = () => true;
-  /** Where it stands when an evaluation was put off: the item's sources have values, a row was found. */
+  /** Where to resume after a deferred evaluation: whether the cursor has begun, and has found a row. */
   #isBegun = false;
   #hasRow = false;
   #postponed = false;
@@ -291,8 +286,8 @@ class ItemRows {
   }
 
   /**
-   * Adds the rows of an item if `admit`, which puts it into the frame, says so; false when it takes long:
-   * then `goOn`.
+   * Adds an item's rows if `admit`, which loads the item into the frame, returns true. Returns false if the
+   * item is not finished yet; the caller must then await `goOn`.
    */
   begin(number: ItemNumber, admit: () => boolean): boolean {
     this.#number = number;
@@ -324,7 +319,7 @@ class ItemRows {
     return false;
   }
 
-  /** One row more. */
+  /** Adds the item's next row. */
   readonly #step = (): 'row' | 'end' | 'busy' => {
     const { frame, stepsMax } = this.#execution;
     const cursor = this.#cursor;
@@ -349,8 +344,8 @@ class ItemRows {
 }
 
 /**
- * Gives the rows that come after the page before. A group belongs to the item that it first came of, so
- * groups that appear or vanish meanwhile do not move the others.
+ * Fills the page with the rows after the previous page. A group's position is that of its first item, so
+ * groups that appear or vanish between pages do not shift the others.
  */
 async function giveRows(
   execution: Execution,
@@ -372,7 +367,7 @@ async function giveRows(
   let callsMadeTo = 0;
   for (const [place, row] of all.entries()) {
     const group = typeof row === 'string' ? undefined : row;
-    // Rows of rows belong to no single item, and the order of groups may be another than that of items.
+    // Rows from a subquery belong to no single item, and sorted groups are not in item order.
     const origin = sorted === undefined ? (group?.origin ?? 0) : 0;
     if (origin !== partial.number) {
       if (partial.number > position.after) position.after = partial.number;
@@ -400,8 +395,8 @@ async function giveRows(
     execution.noteRows();
     if (execution.isPauseDue) await execution.pause();
   }
-  // Unlike elsewhere it is known whether rows are left. An empty last page of groups is not just a round
-  // trip: official clients that merge groups of ranges believe for ever after one that there is more.
+  // Here we know whether rows remain, so we avoid an empty last page. After one, official clients that merge
+  // the groups of several ranges believe forever that there are more results.
   if (isEnd || grouping?.keys.length === 0 || !page.isFull) return execution.finish(undefined);
   const place =
     sorted === undefined
@@ -413,7 +408,7 @@ async function giveRows(
   return execution.finish(execution.continuationAt(place.position, place.partials, { gathered: rows }));
 }
 
-/** Has the functions called that groups from a place on need; returns the place behind the last of them. */
+/** Calls the user-defined functions for a batch of groups at `from`; returns the index after the batch. */
 async function makeCalls(
   { neededCalls, frame, page }: Execution,
   groups: Groups | undefined,
@@ -444,7 +439,7 @@ async function readValues(
   return values;
 }
 
-/** Aggregates without reading items, where indexes know enough. */
+/** Computes the aggregates from indexes alone. Returns false if that is not possible. */
 async function aggregateFromIndexes(
   execution: Execution,
   access: Access,
@@ -480,7 +475,7 @@ async function aggregateFromIndexes(
   return true;
 }
 
-/** Of what a scope finds, the items for which a condition holds. */
+/** Narrows a scope to the items that satisfy the condition of a COUNTIF. */
 function countedScope({ frame }: Execution, scope: CandidateScope, counted: Condition): CandidateScope {
   const { indexer } = scope.source;
   return { ...scope, access: intersection([scope.access, bindCondition(counted, indexer, frame)]) };

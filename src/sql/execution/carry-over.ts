@@ -7,19 +7,19 @@ import type { DistinctRows, GatheredRows } from '../eval/grouping.ts';
 import type { ExecuteOptions } from './execute-options.ts';
 import type { QueryMemory } from './query-memory.ts';
 
-/** What a page of a query leaves to the next one, which would otherwise read again what came before. */
+/** The state that a page leaves for the next page, which would otherwise have to read earlier items again. */
 export interface CarryOver {
   readonly memory: QueryMemory;
   readonly distinct?: DistinctRows | undefined;
   readonly gathered?: GatheredRows;
   readonly sorted?: SortedRest;
-  /** What an index has found, which took longer than to keep it; or that it found too much to be of use. */
+  /** Candidates from an index that were costly to gather; `many` if there were too many to be useful. */
   readonly candidates?: Gathered | 'many';
 }
 
-/** All that is kept between pages; what does not fit, or is lost, is worked out anew. */
+/** The total size of all carry-overs. One that is evicted or lost is recomputed. */
 const BYTES_MAX = 32 * 1024 * 1024;
-/** What changes by itself (items that expire, the time of day) must not be shown for long. */
+/** Bounds the staleness of results that change without a write, through TTL expiry or the clock. */
 const LIFETIME_MS = 10_000;
 
 interface Kept {
@@ -29,8 +29,8 @@ interface Kept {
 }
 
 /**
- * Carry-overs by continuation. A key names the state of the partition that was read: with the same state
- * and the same place, any execution of the query would have come to the same.
+ * A cache of carry-overs by continuation. A key includes the state of the partition that was read: any
+ * execution of the query at the same state and position would have computed the same carry-over.
  */
 export class CarryOvers {
   /** The oldest first. */
@@ -53,7 +53,7 @@ export class CarryOvers {
     }
   }
 
-  /** Each is given once: whoever gets it goes on with it, and it is no longer where the token says. */
+  /** Removes the entry, because the next page mutates it and it then no longer matches its token. */
   take(key: string, nowMs: number): CarryOver | undefined {
     const found = this.#remove(key);
     return found !== undefined && nowMs <= found.untilMs ? found.value : undefined;
@@ -78,8 +78,9 @@ interface Asked {
 }
 
 /**
- * A write ends what is kept under the source's state. A long query would then repeat its scan for each page,
- * so it keeps its groups and distinct rows under its own name. Lists of items must follow writes.
+ * Stores a carry-over under the source's state, which any write changes. A long query would then repeat its
+ * scan for each page, so its groups and distinct rows are stored under its run name instead. Lists of items
+ * never are, because they must reflect writes.
  */
 export function keepCarryOver(asked: Asked, token: string, left: CarryOver): void {
   const { carryOvers, source, runName } = asked.options;
@@ -89,7 +90,7 @@ export function keepCarryOver(asked: Asked, token: string, left: CarryOver): voi
   carryOvers?.keep(keyOf(asked, name ?? source.state, token), name === undefined ? left : rows, nowOf(asked));
 }
 
-/** What the page before has left, if it is still there. */
+/** The previous page's carry-over, if it is still cached. */
 export function takeCarryOver(asked: Asked): CarryOver | undefined {
   const { carryOvers, continuation, source, runName } = asked.options;
   if (carryOvers === undefined || carryOvers.isEmpty || continuation === undefined) return undefined;
@@ -98,7 +99,7 @@ export function takeCarryOver(asked: Asked): CarryOver | undefined {
   return (name === undefined ? undefined : take(name)) ?? take(source.state);
 }
 
-/** Names the query, what it is given and what it reads: two that agree in all of it do the same. */
+/** The key covers the query, its parameters, its position and its data, which determine the result. */
 function keyOf({ compiled, options }: Asked, owner: string, token: string): string {
   const { parameters, epkRange } = options;
   const hash = createHash('sha256').update(compiled.text).update(stringifyWithLongs(parameters));

@@ -1,6 +1,7 @@
 /**
  * Aggregates columns without building items. The general evaluator handles the first row with each distinct
- * value; its verdict, group and operands are then reused. Rows keep their order, so sums round as in a scan.
+ * value; its filter result, group and operands are then reused. Rows keep their order, so sums round as in a
+ * scan.
  */
 import { type Column, RowMemo, type Value } from '../../scan/index.ts';
 import type { AggregateCall } from '../binder/binder.ts';
@@ -12,7 +13,7 @@ import type { Group, Groups } from '../eval/grouping.ts';
 import type { Expression } from '../syntax/syntax.ts';
 import { type ColumnRows, ROWS_PER_PAUSE } from './column-scan.ts';
 
-/** The results that the memos of all computed operands hold together. */
+/** The total capacity of the memos of all computed operands. */
 const OPERAND_SLOTS_MAX = 65_536;
 /** Longer strings, arrays and objects are evaluated for each row, which accounts for their memory. */
 const OPERAND_LENGTH_MAX = 64;
@@ -84,7 +85,7 @@ export class ColumnAggregator {
     return true;
   }
 
-  /** Remembers what the evaluator has just made of a row. */
+  /** Memoizes the filter result, group and operands that the evaluator has just computed for a row. */
   learn(row: number, isAdmitted: boolean): void {
     if (this.#isOpaque[row] === 1) return;
     this.#verdicts?.set(row, isAdmitted);

@@ -15,15 +15,15 @@ import type { Execution } from './execution.ts';
 
 export interface ColumnItem {
   readonly number: ItemNumber;
-  /** The item itself, or an object with the properties that the query looks at. */
+  /** The item itself, or an object with just the properties that the query reads. */
   readonly item: JsonObject;
 }
 
 /** Items that may satisfy a condition, in the order of their numbers. */
 export interface ColumnScan {
-  /** All of them do. */
+  /** Whether all the items are known to satisfy the condition. */
   readonly isExact: boolean;
-  /** The next ones; undefined at the end. */
+  /** The next batch; undefined at the end. */
   next(): Promise<readonly ColumnItem[] | undefined>;
 }
 
@@ -32,7 +32,7 @@ export type ColumnRows = Gathered & ColumnTable;
 
 /** Items built or loaded at once. */
 const ITEMS_PER_CHUNK = 64;
-/** Rows that a tight loop passes before other requests may run. */
+/** The rows that a tight loop handles between two yields. */
 export const ROWS_PER_PAUSE = 4_096;
 
 /**
@@ -89,7 +89,10 @@ export async function scanDistinctColumns(
   };
 }
 
-/** The items of rows, asked for in ascending order. Those of opaque rows are loaded in batches. */
+/**
+ * Provides the item for each row, in ascending order. An opaque row is one whose values the indexes do not
+ * hold exactly; the items of those rows are loaded in batches.
+ */
 export class RowItems {
   readonly chunkSize: number;
   readonly #execution: Execution;
@@ -102,7 +105,7 @@ export class RowItems {
     this.#table = table;
   }
 
-  /** Undefined for an opaque row. */
+  /** The item built from the row's columns; undefined for an opaque row. */
   known(row: number): JsonObject | undefined {
     const { columns, isOpaque } = this.#table;
     return isOpaque[row] === 0 ? itemOfRow(columns, row) : undefined;

@@ -1,3 +1,5 @@
+/** One pass of a multi-property ORDER BY over a composite index: see `sorted-execution.ts`. */
+
 import { prefixEnd } from '../../base/index.ts';
 import { compositeValue, toldLength } from '../../index/index.ts';
 import { type Gathered, isAmong, type PostingCursor, type QuerySource } from '../../scan/index.ts';
@@ -14,32 +16,32 @@ import {
   textBytes,
 } from './resume-position.ts';
 
-/** Items loaded before asking whether enough of them are rows, and the share that must be. */
+/** A pass gives up if, after `SAMPLE_SIZE` loaded items, fewer than one in `SAMPLE_KEPT_SHARE` is a row. */
 const SAMPLE_SIZE = 512;
 const SAMPLE_KEPT_SHARE = 16;
-/** Items kept because an index does not tell which of them comes first. */
+/** A pass gives up if it holds more items than this whose order the index cannot tell. */
 const UNTOLD_MAX = 4_096;
-/** Entries read at once, at least. */
+/** The minimum number of entries read at once. */
 const COUNT_MIN = 8;
 
 export interface CompositeWalk {
   readonly scan: CompositeScan;
-  /** Only their entries are worth loading. */
+  /** The candidates from other indexes. Entries of any other item are skipped. */
   readonly members?: Gathered;
   /** After so many entries, sorting the members costs less. */
   readonly entriesMax: number;
 }
 
 interface CompositePass extends CompositeWalk {
-  /** The items wanted come behind it. */
+  /** The pass starts after this position. */
   readonly last: ResumePosition | undefined;
   readonly want: number;
 }
 
 /**
- * The next items in the order, about as many as are wanted, from a composite index; undefined when so few of
- * its entries are rows, or so many stand at one place, that sorting is better. Entries of long strings stand
- * beside each other in no order: of those all are read, and sorted.
+ * Reads about `want` next items in order from a composite index. Returns undefined if sorting is better: too
+ * few entries are rows, or too many share a position. Entries with the same truncated string are in no order,
+ * so all of those are read and sorted.
  */
 export async function readCompositePass(
   execution: Execution,
@@ -54,7 +56,9 @@ export async function readCompositePass(
   let keysBytes = 0;
   let loaded = 0;
   let passed = 0;
-  /** What the entries at the end have in common that do not tell all, and where in `kept` they begin. */
+  /**
+   * The shared prefix of the latest run of lossy entries, and the index in `kept` at which that run begins.
+   */
   let group: { readonly prefix: Buffer; readonly from: number } | undefined;
   try {
     for (;;) {
@@ -109,11 +113,11 @@ function openCursor(
   const request = { pathId: index.id, range, reverse };
   if (last === undefined) return source.scanIndex(request);
   const value = compositeValue(last.places, index);
-  // A place outside belongs to a query with other parameters.
+  // A position outside the range comes from a query with other parameters.
   if (value.compare(range.from) < 0 || value.compare(range.to) >= 0) return source.scanIndex(request);
   const told = toldLength(value, index);
   if (told === undefined) return source.scanIndex({ ...request, after: { value, number: last.number } });
-  // All that may stand at the place is needed once more.
+  // The position is lossy, so read all entries with its prefix again.
   const prefix = value.subarray(0, told);
   const narrowed = reverse
     ? { from: range.from, to: prefixEnd(prefix) ?? range.to }

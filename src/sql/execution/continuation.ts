@@ -3,44 +3,47 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { ItemNumber } from '../../scan/index.ts';
 
 /**
- * Where the next page goes on. It says what was consumed, not how: the next page may be larger, may run on
- * another region's replica, and may choose other indexes.
+ * The position at which the next page resumes. It records what was consumed, not how: the next page may be
+ * larger, may run on another region's replica, and may choose other indexes.
  */
 export interface Continuation {
-  /** The last item of which nothing is left; -1 before the first. */
+  /** The last item that was fully consumed; -1 before the first. */
   readonly after: ItemNumber;
   /**
-   * Items among whose rows a page ended, the last one last. It comes next, unless others come to stand before
-   * it meanwhile; and a page may end among their rows too.
+   * Items whose rows were only partly returned, the latest last. There can be several, because a write may
+   * put another item before the latest one, and a page may end among that item's rows too.
    */
   readonly partials?: readonly PartialItem[];
-  /** Of an ordered query: where that item stood in the order. */
+  /** For an ordered query, the sort position of the item `after`. */
   readonly order?: OrderPosition;
-  /** Rows still to be left out. */
+  /** The rows that OFFSET still has to skip. */
   readonly skip: number;
-  /** Rows still to be given; Infinity without a limit. */
+  /** The rows that TOP or LIMIT still allows; Infinity without a limit. */
   readonly take: number;
 }
 
 export interface PartialItem {
   readonly number: ItemNumber;
-  /** Rows of it that were consumed. */
+  /** The number of its rows that were consumed. */
   readonly rows: number;
 }
 
 export interface OrderPosition {
-  /** Encoded sort values, one behind the other. */
+  /** The encoded sort values, concatenated. For a ranking, the name of its cached list. */
   readonly value: Buffer;
-  /** Tells whether the item was changed, where the value does not tell all; of a ranking its place. */
+  /**
+   * For items, a hash of the sort keys, which detects a change that a lossy `value` hides. For a ranking, the
+   * number of items consumed; for sorted groups, the number consumed among those with this `value`.
+   */
   readonly rank: number;
-  /** Where the value does not tell all: items that came before, the nearest first. */
+  /** If `value` is lossy, the preceding items, the nearest first. */
   readonly before?: readonly EarlierItem[];
 }
 
-/** An item by which the place can be found again when the one at it is gone. */
+/** An item from which the position can be recovered if the last item was deleted or changed. */
 export interface EarlierItem {
   readonly number: ItemNumber;
-  /** Tells whether it was changed. */
+  /** A hash of its sort keys, which detects a change. */
   readonly mark: number;
 }
 
@@ -52,10 +55,7 @@ const FLAG_BEFORE = 8;
 const FLAG_PARTIALS = 16;
 const PARTIALS_MAX = 4;
 
-/**
- * Leaves room in 1 KB for what the engine puts around it, which also says what the place is good for, and
- * seals it.
- */
+/** The token leaves room in 1 KB for the engine's envelope, which binds it to its query and signs it. */
 export function encodeContinuation(position: Continuation): string {
   const { after, order, skip, take } = position;
   const { before = [] } = order ?? {};
@@ -80,7 +80,7 @@ export function encodeContinuation(position: Continuation): string {
   return writer.take().toString('base64url');
 }
 
-/** @throws DatabaseError `BadRequest` when another version made it, which wrote it down in another form. */
+/** @throws DatabaseError `BadRequest` for a token in the format of another version. */
 export function decodeContinuation(token: string): Continuation {
   const reader = new ByteReader(Buffer.from(token, 'base64url'));
   if (reader.u8() !== FORMAT) throw new DatabaseError('BadRequest', 'Invalid Continuation Token');

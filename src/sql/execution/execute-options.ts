@@ -1,4 +1,4 @@
-/** What an execution is given, and the page that it makes. */
+/** The inputs of an execution, and the page that it returns. */
 
 import type { EpkRange } from '../../resource/index.ts';
 import type { IndexCoverage, QuerySource } from '../../scan/index.ts';
@@ -13,34 +13,36 @@ import type { PageLimits } from './page-rows.ts';
 export interface ExecuteOptions extends PageLimits {
   readonly parameters: QuerySpec['parameters'];
   readonly environment: QueryEnvironment;
-  /** Read from, never closed. */
+  /** The execution reads it but never closes it. */
   readonly source: QuerySource;
   readonly indexer: IndexCoverage;
-  /** Only items with a partition key in it. */
+  /** Restricts the query to items whose effective partition key is in this range. */
   readonly epkRange?: EpkRange;
   /**
-   * Of the page before, with the same `placeText`. It is believed: whoever lets one out of the process has to
-   * know it again.
+   * The previous page's token, for the same `placeText`. It is trusted, so a caller that sends tokens to
+   * clients must authenticate them.
    */
   readonly continuation?: string;
-  /** With a continuation too, the later position counts. */
+  /** If there is also a continuation, the later of the two positions applies. */
   readonly resumeFilter?: QuerySpec['resumeFilter'];
-  /** Asked between chunks of work: true ends the page early, with a continuation. Not for aggregates. */
+  /** Polled between chunks of work: true ends the page early, with a continuation. Aggregates ignore it. */
   readonly isOverdue?: () => boolean;
-  /** Asked while an index is read for something that the page could do without: true gives that up. */
+  /** Polled during optional index reads: true abandons the read. */
   readonly isLate?: () => boolean;
   /**
-   * Called after each small piece of long work; lets other work of the process run if that has waited for
-   * long enough. Rejects when nobody waits for the page any more.
+   * Called after each small piece of work. Yields to the event loop if the time slice is used up, and rejects
+   * if the request has been abandoned.
    */
   readonly pause?: () => Promise<void>;
   /** Runs user-defined functions; without it they are refused. */
   readonly callFunctions?: FunctionCaller;
-  /** Where a page may leave what spares the next one work. */
+  /** The cache in which a page may leave state for the next one. */
   readonly carryOvers?: CarryOvers;
   /** The wall clock, for the age of carry-overs: `environment.nowMs` stands still during a long page. */
   readonly nowMs?: () => number;
-  /** The name of a query with a page that took long. Its groups and distinct rows then survive writes. */
+  /**
+   * A name for the query once one of its pages was slow. Its groups and distinct rows then survive writes.
+   */
   readonly runName?: () => string | undefined;
   /**
    * Runs `executePartial` on each partition of the source, whose item numbers start at `firstNumber`.
@@ -50,18 +52,18 @@ export interface ExecuteOptions extends PageLimits {
     spec: QuerySpec,
     environment: QueryEnvironment,
   ) => Promise<(PartialGroups & { readonly firstNumber: number })[] | undefined>;
-  /** Takes note of what is done; see `tracedPage`. */
+  /** Records what the execution does; see `tracedPage`. */
   readonly trace?: QueryTrace;
 }
 
 export interface QueryPage {
   /** JSON texts. */
   readonly rows: (Buffer | string)[];
-  /** Length of all rows. */
+  /** The total size of the rows. */
   readonly bytes: number;
-  /** Undefined when there is nothing more; a page that is full has one even so, unless it looked ahead. */
+  /** Undefined if no rows remain. A full page has a token even then, unless it looked ahead. */
   readonly continuation: string | undefined;
-  /** Items loaded, and the bytes of them. */
+  /** The number of items loaded, and their total size. */
   readonly retrievedCount: number;
   readonly retrievedBytes: number;
   /** Loaded items that satisfied the condition. */

@@ -1,3 +1,7 @@
+/**
+ * The entry point of execution: plans one page and picks its strategy. Unordered queries run in this file.
+ */
+
 import { finishInTurns } from '../../base/index.ts';
 import {
   type Access,
@@ -25,30 +29,30 @@ import { executeRanked } from './ranked-execution.ts';
 import { checkResumeFilter, resumePosition } from './resume-filter.ts';
 import { executeSorted } from './sorted-execution.ts';
 
-/** Numbers counted or left out at once. */
+/** The item numbers skipped at once for OFFSET. */
 const COUNT_CHUNK = 1_024;
-/** From so many rows to leave out on it pays to list numbers without the texts of their items. */
+/** Above this OFFSET, it pays to list item numbers without the items' texts. */
 const SKIPPED_BARE_MIN = 256;
 /**
- * Items of a DISTINCT that are read before asking whether indexes would do instead, and the share of them
- * that must be new rows if not.
+ * After each `DISTINCT_SAMPLE` items, a DISTINCT query tries to switch to indexes if fewer than one in
+ * `DISTINCT_SHARE` gave a new row.
  */
 const DISTINCT_SAMPLE = 256;
 const DISTINCT_SHARE = 16;
 /**
- * Values of which a DISTINCT looks up the first entries at once, and after such a sample. Each costs as much
- * as ten items, and a page may be full after a few hundred of these.
+ * The maximum number of distinct values for a skip scan: at the start of a page, and after such a sample.
+ * Each value costs as much as ten items, and a few hundred items may fill a page.
  */
 const FEW_VALUES = 16;
 const MANY_VALUES = 256;
 
-/** From so much work of finding candidates on, in postings, the next page is given them. */
+/** Candidates that cost at least this many postings to find are carried over to the next page. */
 const SPENT_TO_KEEP = 1_024;
 
 /**
- * One page of rows. Rows without ORDER BY come in the order of insertion; with it, in the exact order of the
- * index, equal ones by number (falling when the order is). Rejects with DatabaseError `BadRequest` for a
- * continuation of another version, a count that is none, and an order that no index can serve.
+ * Executes one page. Without ORDER BY, rows come in insertion order. With it, they come in index order, and
+ * ties by item number in the direction of the sort. Rejects with DatabaseError `BadRequest` for a
+ * continuation of another version, an invalid count, and an order that no index can serve.
  */
 export async function executePage(given: CompiledQuery, options: ExecuteOptions): Promise<QueryPage> {
   if (options.resumeFilter !== undefined) checkResumeFilter(given, options.resumeFilter);
@@ -110,7 +114,7 @@ async function fillFrom(
     await execution.neededCalls?.makeForNothing();
     return executeWithoutItems(execution, start);
   }
-  // Binding a long condition or a large geometry takes its time; nobody waits for a short one.
+  // Binding a long condition or a large geometry yields. A short one ends in its first step, with no await.
   const binding = accessSteps(compiled, indexer, frame);
   const first = binding.next();
   const planned = first.done === true ? first.value : await finishInTurns(binding, execution.meter.turn);
@@ -148,7 +152,7 @@ async function executeWithoutItems(execution: Execution, start: Continuation): P
 
 async function executePlain(execution: Execution, access: Access, start: Continuation): Promise<QueryPage> {
   const { source, epkRange, meter, page, hasToReplay } = execution;
-  // What earlier pages gave must be known again before anything else is new.
+  // Without a carry-over, DISTINCT must read the earlier pages' items again to learn which rows they gave.
   const after = hasToReplay ? -1 : start.after;
   const position = { after, replayTo: start.after };
   execution.isReplaying = hasToReplay && start.after >= 0;
@@ -168,7 +172,7 @@ async function executePlain(execution: Execution, access: Access, start: Continu
       (await skipUnread(execution, candidates, position)) &&
       (await fillPage(execution, candidates, access, position));
     if (!isMore && !page.isFull) return execution.finish(undefined);
-    // What was taken over was worth it before; what is left can only have become less.
+    // Inherited candidates were worth keeping before, and their list can only have shrunk.
     const { gathered } = candidates;
     const isWorthIt = gathered !== undefined && (kept !== undefined || meter.spent >= SPENT_TO_KEEP);
     const rest = isWorthIt ? { candidates: gathered } : {};
@@ -180,13 +184,11 @@ async function executePlain(execution: Execution, access: Access, start: Continu
 
 interface Position {
   after: ItemNumber;
-  /** Items up to it belong to earlier pages. */
+  /** Items up to this number belong to earlier pages. */
   readonly replayTo: ItemNumber;
 }
 
-/**
- * Leaves out rows of OFFSET without loading them, where each number is sure to be a row. False at the end.
- */
+/** Skips OFFSET rows without loading them, if each candidate is exactly one row. False if none is left. */
 async function skipUnread(
   execution: Execution,
   { numbers, isExact, isConfined }: Candidates,
@@ -205,7 +207,7 @@ async function skipUnread(
   return true;
 }
 
-/** Returns whether items are left that were not consumed, or may be. */
+/** Fills the page, and returns whether unconsumed items may remain. */
 async function fillPage(
   execution: Execution,
   candidates: Candidates,
@@ -218,7 +220,7 @@ async function fillPage(
   let read = 0;
   while (!page.isClosed) {
     if (mayTurn && read >= DISTINCT_SAMPLE) {
-      // Rows that are seldom new: far more items than the page has rows will have to be looked at.
+      // Few rows are new, so filling the page would load far more items than it has rows.
       if ((execution.distinctCount - distinctBefore) * DISTINCT_SHARE < read) {
         mayTurn = false;
         const { after } = position;
@@ -240,7 +242,7 @@ async function fillPage(
   return page.isFull;
 }
 
-/** As `fillPage`, with the properties of the items in place of the items. */
+/** Like `fillPage`, but with properties from indexes in place of loaded items. */
 async function fillFromColumns(
   execution: Execution,
   columns: ColumnScan,

@@ -1,3 +1,5 @@
+/** What every strategy needs to fill a page: loading, testing and projecting items, and yielding in time. */
+
 import { assert, finishInTurns, type JsonObject, type Steps } from '../../base/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import { type ItemNumber, PostingMeter, type QuerySource, type SourceItem } from '../../scan/index.ts';
@@ -17,49 +19,47 @@ import { NeededCalls } from './needed-calls.ts';
 import { PageRows } from './page-rows.ts';
 import { QueryMemory } from './query-memory.ts';
 
-/** The published minimum of a query, and prices in request units that keep its order of magnitude. */
+/** Request units: the published minimum of a query, and prices of the service's order of magnitude. */
 const CHARGE_BASE = 2.3;
 const CHARGE_PER_ITEM = 0.02;
 const CHARGE_PER_KB = 0.02;
 const CHARGE_PER_POSTING = 0.0005;
 
-/** Items loaded at once when all of them will be rows, and when they still have to be looked at. */
+/** Items loaded at once: when all of them will be rows, and when they must still be filtered. */
 const CHUNK_EXACT_MAX = 512;
 const CHUNK_FILTERED_MAX = 128;
 const CHUNK_FILTERED_FIRST = 32;
 const CHUNK_FILTERED_MIN = 4;
-/**
- * A page that has all its rows looks through so many chunks for one more; then it takes it that there is.
- */
+/** A full page searches this many chunks for one more row, and then assumes that there is one. */
 const CHUNKS_AHEAD_MAX = 4;
-/** About so many bytes are loaded at once. */
+/** The approximate limit on the bytes loaded at once. */
 const CHUNK_BYTES_MAX = 4 * 1024 * 1024;
-/** Work after which a pause is asked for, in items of a common size: a fraction of a millisecond. */
+/** The work between two pauses, in items of typical size: a fraction of a millisecond. */
 const ITEMS_PER_PAUSE = 32;
-/** Items looked at together, when each costs as much as one of a common size. */
+/** The items evaluated in one chunk, if each has the typical cost. */
 const ITEMS_PER_CHUNK = 512;
 const BYTES_LIKE_AN_ITEM = 4_096;
 const EXPRESSIONS_LIKE_AN_ITEM = 400;
-/** What loading an item costs, before it is looked at, in items. */
+/** The cost of loading an item, without evaluating it, in typical items. */
 const LOADED_WEIGHT = 0.25;
-/** What an item costs that expressions look at without its having been read and parsed, in items. */
+/** The cost of evaluating an item that was built from indexes and not parsed, in typical items. */
 const UNREAD_WEIGHT = 0.25;
-/** The same in rows made of an item's arrays, and in elements looked at for them. */
+/** The work between two pauses in joined rows, and in the array elements visited to find them. */
 const ROWS_PER_PAUSE = 128;
 const STEPS_PER_PAUSE = 1_024;
 
-/** What is awaited where there is nothing to wait for: one for all, as it is asked for again and again. */
+/** A shared resolved promise for the frequent case in which there is nothing to wait for. */
 const DONE = Promise.resolve();
 
 export type Outcome = 'kept' | 'dropped' | 'refused' | 'busy';
-/** The same of a part of an item: its rows can come, or one of them is taken. */
+/** An outcome, or progress within an item: its cursor has begun, or one of its rows was taken. */
 type Step = Outcome | 'begun' | 'taken';
 
-/** What the parts of one execution share. */
+/** The state of one page's execution, which all strategies share. */
 export class Execution {
   readonly compiled: CompiledQuery;
   readonly frame: Frame;
-  /** What is read at present: one after the other, where they are several. */
+  /** The source being read. An aggregate over several partitions switches to each in turn. */
   source: QuerySource;
   readonly epkRange: EpkRange | undefined;
   readonly page: PageRows;
@@ -68,17 +68,17 @@ export class Execution {
   readonly reader: ItemReader;
   /** Undefined for a query that calls no user-defined functions. */
   readonly neededCalls: NeededCalls | undefined;
-  /** Items that turned out to be rows. */
+  /** The number of items that satisfied the condition. */
   hits = 0;
-  /** Rows come of items that earlier pages have dealt with: they count as seen and are not given. */
+  /** Set while earlier pages' items are read again: DISTINCT records their rows but does not return them. */
   isReplaying = false;
-  /** Rows that earlier pages gave of items, when they ended among them. */
+  /** For each item in which an earlier page ended, the number of its rows already returned. */
   readonly #resumed: ReadonlyMap<ItemNumber, number>;
-  /** Rows that the page before had gathered. */
+  /** The rows of a blocking query, carried over from the previous page. */
   readonly gathered: GatheredRows | undefined;
-  /** Items that the page before had sorted and not given. */
+  /** Items that the previous page sorted but did not return. */
   readonly sorted: SortedRest | undefined;
-  /** Pages before have to be gone through again, to know what they gave. */
+  /** Whether DISTINCT lacks a carry-over, and so must read the items of earlier pages again. */
   readonly hasToReplay: boolean;
   readonly options: ExecuteOptions;
   readonly #cursor: RowCursor | undefined;
@@ -86,19 +86,19 @@ export class Execution {
   readonly #carried: CarryOver | undefined;
   #item: { readonly number: ItemNumber; readonly text: Buffer | undefined } | undefined;
   #rowsOfItem = 0;
-  /** The cursor stands at a row that was not given yet. */
+  /** Whether the cursor is at a row that has not been added to the page yet. */
   #hasRow = false;
-  /** What an evaluation put off, and what came of it. */
+  /** The step whose evaluation was deferred, and its outcome once `pause` has settled it. */
   #postponed: (() => Step) | undefined;
   #settledOutcome: Step | undefined;
-  /** Rows that were given of items of which others are left. */
+  /** For each partly consumed item, the number of its rows returned so far. */
   readonly #partials: Map<ItemNumber, number>;
   #retrievedCount = 0;
   #retrievedBytes = 0;
   #sincePause = 0;
   #chunk: number;
   #chunksAhead = 0;
-  /** What an item costs besides its own size, in items: all of a long text or parameter may be looked at. */
+  /** An item's cost apart from its size, in typical items. Long queries and parameters raise it. */
   readonly #itemWeight: number;
 
   constructor(compiled: CompiledQuery, frame: Frame, start: Continuation, options: ExecuteOptions) {
@@ -143,8 +143,8 @@ export class Execution {
   }
 
   /**
-   * To be asked after each chunk. Never while earlier pages are gone through again: a page has to come
-   * further than the one before.
+   * Whether to end the page early; poll it after each chunk. Never true during a replay of earlier pages,
+   * because every page must make progress.
    */
   get isOverdue(): boolean {
     if (this.isReplaying) return false;
@@ -152,22 +152,22 @@ export class Execution {
     return this.options.isOverdue?.() === true;
   }
 
-  /** Whether pages have to know the rows of the pages before. */
+  /** Whether the page must know the rows of earlier pages, to drop duplicates. */
   get isDistinct(): boolean {
     return this.#distinct !== undefined;
   }
 
-  /** About how many more items with rows the page needs; repeated rows leave that open. */
+  /** About how many more matching items the page needs; unbounded under DISTINCT. */
   get wanted(): number {
     return this.isDistinct ? Number.POSITIVE_INFINITY : this.page.missing;
   }
 
-  /** How many rows were different, those of earlier pages included. */
+  /** The number of distinct rows so far, including those of earlier pages. */
   get distinctCount(): number {
     return this.#distinct?.size ?? 0;
   }
 
-  /** How many items to load next: fewer when those before were large. */
+  /** How many items to load next: fewer if the previous ones were large. */
   nextChunk(isExact: boolean): number {
     const meanBytes = this.#retrievedBytes / Math.max(1, this.#retrievedCount);
     const bytesMax = this.neededCalls === undefined ? CHUNK_BYTES_MAX : KEPT_BYTES_MAX;
@@ -184,9 +184,9 @@ export class Execution {
     return Math.min(chunk, affordable, this.chunkMax);
   }
 
-  /** Items that may be looked at between two pauses, when each has to be. */
+  /** The maximum size of a chunk in which every item must be evaluated. */
   get chunkMax(): number {
-    // To start a sandbox takes as long as to look at hundreds of items.
+    // Starting a sandbox takes as long as evaluating hundreds of items.
     const most = this.neededCalls === undefined ? CHUNK_FILTERED_MAX : CHUNK_EXACT_MAX;
     return Math.min(most, Math.ceil(ITEMS_PER_CHUNK / this.#itemWeight));
   }
@@ -204,8 +204,8 @@ export class Execution {
   }
 
   /**
-   * Evaluates; what takes long is done while others have their turn. What it changes must be no other when it
-   * is changed again.
+   * Runs `evaluate`, and returns a promise if it deferred work. It may be replayed, so its side effects must
+   * be idempotent.
    */
   evaluate<T>(evaluate: () => T): T | Promise<T> {
     const { work } = this.frame;
@@ -213,12 +213,12 @@ export class Execution {
     return result === LATER ? this.inTurns(work.settle(evaluate)) : (result as T);
   }
 
-  /** Goes on with what an attempt of an evaluation has put off. */
+  /** Completes an evaluation whose attempt returned `LATER`. */
   settle<T>(evaluate: () => T): Promise<T> {
     return this.inTurns(this.frame.work.settle(evaluate));
   }
 
-  /** Does work of many steps while others have their turn, and functions are called that it needs. */
+  /** Runs steps to their end. Between them it yields, or makes the queued user-defined function calls. */
   inTurns<T>(steps: Steps<T>): Promise<T> {
     const { functions } = this.frame;
     return finishInTurns(steps, () =>
@@ -226,7 +226,7 @@ export class Execution {
     );
   }
 
-  /** Notes that so many items were dealt with, and lets others run when it is time. */
+  /** Counts the work of `count` typical items, and yields when a pause is due. */
   worked(count: number): Promise<void> {
     this.#sincePause += count;
     if (this.#sincePause < ITEMS_PER_PAUSE) return DONE;
@@ -234,12 +234,12 @@ export class Execution {
     return this.options.pause?.() ?? DONE;
   }
 
-  /** Notes that expressions looked at so many items that were not read, which is most of the work. */
+  /** Counts the work of evaluating `count` items that were built from indexes, not loaded. */
   evaluated(count: number): Promise<void> {
     return this.worked(count * (this.#itemWeight - 1 + UNREAD_WEIGHT));
   }
 
-  /** As much was done as others may have to wait for; what was put off is done now. */
+  /** Settles the deferred step if there is one; otherwise offers to yield. */
   pause(): Promise<void> {
     return this.#postponed === undefined ? this.worked(ITEMS_PER_PAUSE) : this.#settlePostponed();
   }
@@ -250,7 +250,7 @@ export class Execution {
     if (step !== undefined) this.#settledOutcome = await this.inTurns(this.frame.work.settle(step));
   }
 
-  /** Does a step of the present item; `busy` when it takes long: then it goes on after a pause. */
+  /** Attempts a step of the current item. Returns `busy` if it was deferred to the next `pause`. */
   #do<S extends Step>(step: () => S): S | 'busy' {
     const outcome = this.frame.work.attempt(step);
     if (outcome !== LATER) return outcome as S;
@@ -258,7 +258,7 @@ export class Execution {
     return 'busy';
   }
 
-  /** Whether items and rows that were looked at are reason for a `pause`. */
+  /** Whether enough work has been done that the caller should `pause`. */
   get isPauseDue(): boolean {
     const { work } = this.frame;
     if (work.effort > 0) {
@@ -268,19 +268,19 @@ export class Execution {
     return this.#sincePause >= ITEMS_PER_PAUSE;
   }
 
-  /** Notes rows that were made, beside the items they were made of. */
+  /** Counts the work of producing rows, in addition to that of their items. */
   noteRows(count = 1): void {
     this.#sincePause += (count * this.#itemWeight * ITEMS_PER_PAUSE) / ROWS_PER_PAUSE;
   }
 
-  /** Elements to look at before a pause is asked for. */
+  /** The array elements that a cursor may visit between two pauses. */
   get stepsMax(): number {
     return Math.ceil(STEPS_PER_PAUSE / this.#itemWeight);
   }
 
   /**
-   * Makes the item the one that expressions see, unless it is out of bounds or the condition does not hold;
-   * returns whether rows may come of it. With everything known about it beforehand it is not even parsed.
+   * Loads the item into the frame, and returns whether it is in the key range and satisfies the condition.
+   * The item is not parsed if an index has proved the condition and `isParsed` is false.
    */
   admit(item: SourceItem, known: { isExact: boolean; isConfined: boolean; isParsed: boolean }): boolean {
     if (!known.isConfined && !this.isInRange(item)) return false;
@@ -290,9 +290,8 @@ export class Execution {
   }
 
   /**
-   * Puts the item's rows on the page if it has any: `kept`, or `dropped` when there are none; `refused` when
-   * the page has no room for all of them, and then the item is not consumed; `busy` when it takes long: then
-   * `goOn` after a pause.
+   * Adds the item's rows to the page. Returns `kept`, or `dropped` if it has none. `refused` means that not
+   * all of them fit, so the item is not consumed. After `busy`, the caller must `pause` and then call `goOn`.
    */
   offer(item: SourceItem | undefined, known: { isExact: boolean; isConfined: boolean }): Outcome {
     const { projection } = this.compiled;
@@ -310,7 +309,7 @@ export class Execution {
     return step === 'begun' ? this.#giveRows() : step;
   }
 
-  /** Makes what is known of an item the one that expressions see; whether the condition holds for it. */
+  /** Puts an item built from indexes into the frame, and returns whether it satisfies the condition. */
   holds(item: JsonObject, { isExact }: { isExact: boolean }): boolean {
     const { predicate } = this.compiled;
     this.frame.slots[ITEM_SLOT] = item;
@@ -323,7 +322,7 @@ export class Execution {
     this.hits += count;
   }
 
-  /** As `offer`, of what is known of an item that has one row. */
+  /** Like `offer`, for an item built from indexes, which has one row. */
   offerColumns(item: JsonObject, known: { isExact: boolean }): Outcome {
     return this.#do(() => {
       if (!this.holds(item, known)) return 'dropped';
@@ -333,7 +332,7 @@ export class Execution {
     });
   }
 
-  /** The rows of a query that reads no items, whose condition holds. */
+  /** Like `offer`, for a query that reads no items and whose condition holds. */
   offerNothing(): Outcome {
     const step = this.#do(() => {
       this.frame.work.beginRow();
@@ -343,7 +342,7 @@ export class Execution {
     return step === 'begun' ? this.#giveRows() : step;
   }
 
-  /** The rows come when it is gone on with. */
+  /** Starts the cursor on an item; `#giveRows` then produces its rows. */
   #begin(number: ItemNumber, text: Buffer | undefined): 'begun' {
     this.#cursor?.begin(this.frame);
     this.#item = { number, text };
@@ -352,7 +351,7 @@ export class Execution {
     return 'begun';
   }
 
-  /** Goes on with the item that was offered last, after a pause. */
+  /** Resumes the item that was offered last, after a pause. */
   goOn(): Outcome {
     const settled = this.#settledOutcome;
     this.#settledOutcome = undefined;
@@ -360,7 +359,7 @@ export class Execution {
     return this.#giveRows();
   }
 
-  /** Gives some of the rows of the present item. */
+  /** Adds rows of the current item until a pause is due. */
   #giveRows(): Outcome {
     const rowsMax = Math.ceil(ROWS_PER_PAUSE / this.#itemWeight);
     for (let row = 0; row < rowsMax; row++) {
@@ -370,7 +369,7 @@ export class Execution {
     return 'busy';
   }
 
-  /** Gives the next row of the present item; able to go on with it when a part of it was put off. */
+  /** Adds the next row of the current item. Safe to replay after a deferred evaluation. */
   readonly #giveNext = (): Outcome | 'taken' => {
     const item = this.#item;
     const cursor = this.#cursor;
@@ -401,12 +400,12 @@ export class Execution {
     return 'refused';
   }
 
-  /** How many of an item's rows the pages before have given, when they ended among them. */
+  /** How many of an item's rows earlier pages returned, if one of them ended inside the item. */
   rowsBefore(number: ItemNumber): number {
     return this.#resumed.get(number) ?? 0;
   }
 
-  /** Puts the row that the frame holds on the page, if it is one; nothing is changed before all is known. */
+  /** Adds the frame's row to the page, if it has a value. Changes no state until evaluation is complete. */
   #give(itemText: Buffer | undefined, isSeen = false): 'taken' | 'refused' {
     const { projection, drawsLots, block } = this.compiled;
     const distinct = this.#distinct;
@@ -416,12 +415,12 @@ export class Execution {
       const value = projection.value(this.frame);
       identity = value === undefined ? undefined : distinct.unseen(value, this.frame);
       if (identity === undefined) return 'taken';
-      // Evaluated again it would be another row than the one that was compared.
+      // With a volatile function, a second evaluation would differ from the row that was compared.
       if (drawsLots) drawn = rowText(value, block.site, this.frame);
     }
     const isGiven = !this.isReplaying && !isSeen;
     const row = isGiven ? (drawn ?? projection.project(this.frame, itemText)) : undefined;
-    // The next page is handed the rows that were noted, and has to find one new that has no room here.
+    // Do not record a refused row: the next page inherits the set, and must still see this row as new.
     if (row !== undefined && !this.page.offer(row)) return 'refused';
     if (identity !== undefined) distinct?.note(identity);
     return 'taken';
@@ -441,7 +440,7 @@ export class Execution {
   ): string {
     const { skip, take } = this.page;
     const { after, order } = position;
-    // What the last row took is not carried over.
+    // Release the last row's memory, which must not be carried over.
     this.frame.work.beginRow();
     const token = encodeContinuation({
       ...{ after, skip, take, partials },
@@ -452,13 +451,13 @@ export class Execution {
     return token;
   }
 
-  /** Whether a page has to read again what came before it, unless that was kept. */
+  /** Whether the next page would have to read earlier items again without a carry-over. */
   get #carriesOver(): boolean {
     const { block, isGathering, order } = this.compiled;
     return block.isDistinct || isGathering || isSortedInMemory(order);
   }
 
-  /** Candidates that the page before had gathered; for those who would otherwise gather them again. */
+  /** The candidates that the previous page gathered, if they were carried over. */
   takeCandidates(): CarryOver['candidates'] {
     return (this.#carriesOver ? this.#carried : takeCarryOver(this))?.candidates;
   }

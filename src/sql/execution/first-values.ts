@@ -1,6 +1,6 @@
 /**
- * DISTINCT over one property: of the items with one value only the first can give a new row, and the index
- * has it first. So a few entries of each value stand in for all items, however many there are.
+ * A skip scan for DISTINCT over one property. Among the items with one value, only the first can give a new
+ * row, and the index lists it first. So a few entries per value replace all items, however many there are.
  */
 import { type JsonObject, prefixEnd } from '../../base/index.ts';
 import { allRange, decodeIndexValue, definedRange, isExact } from '../../index/index.ts';
@@ -18,18 +18,18 @@ import type { ColumnItem, ColumnScan } from './column-scan.ts';
 import type { Execution } from './execution.ts';
 import { parseItem } from './item-reader.ts';
 
-/** Items to be read because the index does not tell their values: arrays, objects, longs, long strings. */
+/** The limit on items to load because their entries are lossy: arrays, objects, longs and long strings. */
 const UNTOLD_MAX = 256;
-/** Values of which most have but one item do not promise a few rows; so many are looked at to see that. */
+/** After this many values, the scan gives up if they average fewer than two entries each. */
 const VALUES_SAMPLE = 32;
-/** Entries read before the next value is looked up, which costs about as much as a few times as many. */
+/** The entries read before seeking to the next value. A seek costs about as much as a few such chunks. */
 const CHUNK = 64;
-/** Items without the property, of which the first is wanted. */
+/** The limit on items without the property that are gathered to find the first of them. */
 const MISSING_MAX = 1_000_000;
-/** Items given at once. */
+/** The items returned in one batch. */
 const ROWS = 64;
 
-/** An item, and what is known of it; undefined when it has to be read. */
+/** The first item with some value. `item` is built from the index; undefined if it has to be loaded. */
 interface First {
   readonly number: ItemNumber;
   readonly item: JsonObject | undefined;
@@ -37,13 +37,13 @@ interface First {
 
 interface Search {
   readonly after: ItemNumber;
-  /** Values whose first entries are looked up. */
+  /** The scan gives up beyond this many distinct values. */
   readonly valuesMax: number;
 }
 
 /**
- * The items above `after` that can give new rows, in their order; undefined when the query looks at more than
- * one property, when that has no index, or when there are too many.
+ * The items above `after` that can give new rows, by number. Undefined if the query reads more than one
+ * property, if that property has no index, or if it has too many values.
  */
 export function scanFirstValues(
   execution: Execution,
@@ -61,7 +61,7 @@ async function openFirstValues(
   const { compiled, source, epkRange } = execution;
   const [path, another] = compiled.columns()?.all ?? [];
   if (path === undefined || another !== undefined || access.kind === 'nothing') return undefined;
-  // The index of a property does not know which of its items have a partition key.
+  // A property's index does not record the partition keys of its items.
   if (epkRange !== undefined || execution.distinctCount > valuesMax) return undefined;
   const { id, segments } = indexedPath(path);
   const { indexed, explicit } = source.indexer.coverage(segments);
@@ -77,7 +77,7 @@ async function openFirstValues(
   }
   const rest = firsts.filter(({ number }) => number > after).sort((a, b) => a.number - b.number);
   return {
-    // What the condition looks at is known of each of them.
+    // The condition is evaluated again; it reads only the property that these items have.
     isExact: false,
     async next() {
       const chunk = rest.splice(0, Math.min(ROWS, execution.chunkMax));
@@ -87,7 +87,7 @@ async function openFirstValues(
   };
 }
 
-/** Whether it finds only items with a value at the path, between two bounds. */
+/** Whether the access finds only items whose value at the path lies in one range. */
 function isWithin(
   access: Access,
   id: Buffer,
@@ -98,7 +98,7 @@ function isWithin(
   );
 }
 
-/** Whether rows are the property itself: without it there is none. */
+/** Whether the query selects just the property's value, so that an item without it gives no row. */
 function isPathAlone({ tree: { selection } }: Pick<CompiledQuery, 'tree'>): boolean {
   return selection.kind === 'value' && selection.expression.kind === 'member';
 }

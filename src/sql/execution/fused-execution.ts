@@ -18,18 +18,18 @@ import { PageRows } from './page-rows.ts';
 import { ENTRY_BYTES, QueryMemory } from './query-memory.ts';
 
 /**
- * ORDER BY RANK in one request, within a partition key or a range. The server follows the plan that clients
- * follow over many ranges. A client would apply that plan to all keys, so it could not give these rows.
+ * Executes ORDER BY RANK on the server, within one partition key or range, by the plan that clients follow
+ * across ranges. A client would apply that plan to all keys, so it could not produce these rows.
  */
 
-/** Rows of a score that are fetched at once. */
+/** The rows of one component query that are fetched at once. */
 const CHUNK_ROWS = 1_000;
-/** Rows that are ranked before others have their turn. */
+/** The rows ranked between two yields. */
 const ROWS_PER_TURN = 1_024;
-/** Of Cormack, Clarke and Büttcher, and of clients. */
+/** The constant k of reciprocal rank fusion, as in Cormack, Clarke and Büttcher, and in the clients. */
 const RANK_OFFSET = 60;
 
-/** Runs one query to a page. */
+/** Executes one page of a query. */
 type Execute = (compiled: CompiledQuery, options: ExecuteOptions) => Promise<QueryPage>;
 
 interface ScoredRow {
@@ -37,7 +37,7 @@ interface ScoredRow {
   readonly payload: { readonly payload?: Json; readonly componentScores: readonly Json[] };
 }
 
-/** A page that goes on behind `start.after` rows: each page ranks anew, and nothing is kept between them. */
+/** The page after the first `start.after` rows. Each page ranks all rows again; nothing is carried over. */
 export async function executeFused(
   compiled: CompiledQuery,
   options: ExecuteOptions,
@@ -96,14 +96,14 @@ async function rank(
   for (const component of plan.componentQueryInfos) {
     for (const row of await run(withStatistics(component.rewrittenQuery, statistics))) {
       const scored = row as unknown as ScoredRow;
-      // With RAND() a row may have a value when the condition asks, and none when it is written.
+      // With RAND(), a row's value may be defined when WHERE tests it, and undefined when it is projected.
       if (scored.payload.payload !== undefined && !found.has(scored._rid)) found.set(scored._rid, scored);
       counter.add();
       if (counter.isDue()) await turn();
     }
   }
   const rows = [...found.values()];
-  // One score alone: its rows came in order.
+  // With a single score, the rows already came in order.
   if (plan.componentQueryInfos.length === 1) return rows;
   const fused = new Map<ScoredRow, number>(rows.map((row) => [row, 0]));
   for (const [place, { orderBy }] of plan.componentQueryInfos.entries()) {
@@ -116,7 +116,7 @@ async function rank(
   return sortInTurns(rows, (a, b) => (fused.get(b) ?? 0) - (fused.get(a) ?? 0), turn);
 }
 
-/** Equal scores have one rank. */
+/** Adds one score's weighted reciprocal ranks to `fused`. Equal scores share a rank. */
 function* addRanks(
   fused: Map<ScoredRow, number>,
   sorted: readonly ScoredRow[],

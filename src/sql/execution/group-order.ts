@@ -1,7 +1,6 @@
 /**
- * ORDER BY beside GROUP BY. The groups are sorted once all of them are known. A page that ends among them
- * leaves the values by which its last one was sorted, so that groups which appear or vanish before that place
- * move none behind it.
+ * ORDER BY with GROUP BY. The groups are sorted once all are known. A continuation stores the sort values of
+ * the last group returned, so groups that appear or vanish before that position do not shift the later ones.
  */
 import { compareBytes } from '../../base/index.ts';
 import { placesOf } from '../../index/index.ts';
@@ -11,12 +10,12 @@ import type { Groups, SortedGroup } from '../eval/grouping.ts';
 import type { OrderPosition } from './continuation.ts';
 import type { Execution } from './execution.ts';
 
-/** Terms of the order that a place remembers; groups that only others tell apart are counted. */
+/** The sort terms that a continuation stores. Groups that tie on all of these are counted instead. */
 const TERMS_MAX = 8;
-/** What is kept of a group for its place in the order. */
+/** The memory charged for sorting one group. */
 const SORTED_BYTES = 64;
 
-/** Puts the groups in the order that the query asks for; equal ones stay in that of their first rows. */
+/** Sorts the groups by ORDER BY. Ties stay in the order of their first rows. */
 export async function sortGroups(execution: Execution, groups: Groups): Promise<void> {
   const { compiled, frame, memory, meter } = execution;
   const { order } = compiled;
@@ -31,7 +30,7 @@ export async function sortGroups(execution: Execution, groups: Groups): Promise<
   groups.reorder(await meter.sort(valued, (a, b) => compareKeys(a.values, b.values, order)));
 }
 
-/** How many of the sorted groups the pages up to a place have dealt with. */
+/** The number of sorted groups that earlier pages consumed, up to `position`. */
 export function countUpTo(
   sorted: readonly SortedGroup[],
   order: readonly OrderKey[],
@@ -44,7 +43,7 @@ export function countUpTo(
   return Math.min(start + position.rank, end);
 }
 
-/** The place behind so many of the sorted groups; undefined before the first. */
+/** The position after the first `count` sorted groups; undefined if `count` is 0. */
 export function positionBehind(
   sorted: readonly SortedGroup[],
   order: readonly OrderKey[],
@@ -57,7 +56,7 @@ export function positionBehind(
   return { value: packPlaces(places), rank: count - start };
 }
 
-/** Of the first groups, those whose difference from a place is as told. */
+/** Counts, by binary search, the leading groups whose comparison with `places` satisfies `isBefore`. */
 function countBefore(
   sorted: readonly SortedGroup[],
   order: readonly OrderKey[],
@@ -77,7 +76,7 @@ function comparePlaces(a: KeyPlaces, b: KeyPlaces, order: readonly OrderKey[]): 
   for (const [term, place] of a.entries()) {
     const difference = compareBytes(place, b[term] as Buffer);
     if (difference !== 0) return order[term]?.isDescending === true ? -difference : difference;
-    // Long values are cut or rounded, and what follows decides only among equal ones.
+    // Truncated or rounded values may differ although they compare equal, so later terms cannot decide.
     if (isLossy(place)) return 0;
   }
   return 0;

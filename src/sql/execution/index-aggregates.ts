@@ -26,12 +26,12 @@ import type { DocumentPath } from '../binder/document-path.ts';
 import type { Accumulator } from '../eval/aggregates.ts';
 import type { Expression } from '../syntax/syntax.ts';
 
-/** Makes an accumulator what all rows would make it. */
+/** Brings an accumulator to the state that adding all rows would have produced. */
 export type Reply = (accumulator: Accumulator) => void;
 
 export interface AggregateScope {
   readonly source: QuerySource;
-  /** Exact, and no further restriction is on the items. */
+  /** Must be exact, and the only restriction on the items. */
   readonly access: Access;
   readonly meter: PostingMeter;
   /** Reads a property from the items with these numbers. */
@@ -40,12 +40,12 @@ export interface AggregateScope {
 
 /** What opening the blocks at the edges of a range is charged as, in postings. */
 const EDGE_COST = 200;
-/** Items that are read to find the extreme among those with one index value. */
+/** The limit on items loaded to find the extreme among those that share a lossy index value. */
 const TIED_MAX = 64;
 
 /**
- * An aggregate over a property from its index alone: COUNT of those that have it, MIN and MAX; undefined when
- * only the items can tell.
+ * Computes an aggregate from an index alone: COUNT, MIN or MAX of a property, or the SUM of word counts.
+ * Undefined if the items must be read.
  */
 export async function aggregateFromIndex(
   { source, access, meter, readValues }: AggregateScope,
@@ -73,14 +73,16 @@ export async function aggregateFromIndex(
   return findExtreme(source, { pathId: id, range }, name === 'MAX', (numbers) => readValues(numbers, path));
 }
 
-/** Values of the path in the items that the access finds; undefined when another path decides. */
+/**
+ * The range of the path's values in the items that the access finds; undefined if another path is involved.
+ */
 function rangeOf(access: Access, id: Buffer): IndexRange | undefined {
   if (access.kind === 'everything') return definedRange();
   if (access.kind !== 'scan' || access.isBelowArray || !access.pathId.equals(id)) return undefined;
   return intersectRanges({ ...access.range, exact: true }, definedRange());
 }
 
-/** Arrays and objects have no place among other values, and one of them leaves no extreme at all. */
+/** The range of arrays and objects. Any one of them makes MIN and MAX undefined. */
 const UNORDERED: IndexRange = { ...allRange(), from: typeRange('array').from };
 
 async function findExtreme(
@@ -98,7 +100,7 @@ async function findExtreme(
     const [first] = await cursor.next(1);
     if (first === undefined) return () => undefined;
     if (isExact(first.value)) return (accumulator) => accumulator.add(decodeIndexValue(first.value));
-    // Only the items tell apart the cut strings or rounded integers that share the outermost place.
+    // The extreme entry is a truncated string or rounded integer, so load the items that share it.
     const tied = [first, ...(await cursor.next(TIED_MAX))].filter(({ value }) => value.equals(first.value));
     if (tied.length > TIED_MAX) return undefined;
     const values = await readValues(tied.map(({ number }) => number));
@@ -110,7 +112,7 @@ async function findExtreme(
   }
 }
 
-/** The lengths of which texts an expression asks for: `_FullTextWordCount(path)`. */
+/** The index path of the text lengths, if the expression is `_FullTextWordCount(path)`. */
 function textLengths(expression: Expression): IndexedPath | undefined {
   if (expression.kind !== 'call' || expression.name.toUpperCase() !== '_FULLTEXTWORDCOUNT') return undefined;
   const [text] = expression.operands;
@@ -120,7 +122,7 @@ function textLengths(expression: Expression): IndexedPath | undefined {
   return node?.kind === 'name' ? indexedPath([...members.reverse(), TEXT_LENGTH]) : undefined;
 }
 
-/** Whole numbers, so it does not matter in which order they are added. */
+/** Sums the values of an index. They are integers, so the order of addition does not matter. */
 async function sumOf(
   source: QuerySource,
   { id, segments }: IndexedPath,

@@ -4,9 +4,9 @@ import type { Execution } from './execution.ts';
 
 /** Numbers or postings counted at once. */
 const COUNT_CHUNK = 1_024;
-/** What counting without reading is charged as, in postings: it opens the blocks at the edges. */
+/** The charge for counting an index range, in postings: only the blocks at its edges are opened. */
 const COUNTED_BLOCKS_COST = 200;
-/** Counting may gather far more than reading would: nothing is loaded, and a number takes eight bytes. */
+/** A count may gather far more candidates than a read: it loads nothing, and a number takes eight bytes. */
 const COUNT_GATHER_MAX = 1_000_000;
 
 /** How many items an exact access finds; undefined when that cannot be told without loading items. */
@@ -15,7 +15,7 @@ export async function countExactly(execution: Execution, scope: CandidateScope):
   if (access.kind === 'nothing') return 0;
   if (!access.isExact) return undefined;
   if (epkRange === undefined) {
-    // Where an item can have several entries, only those with one value are as many as items.
+    // Below an array an item can have several entries, so entries count items only for a single value.
     const isEachOnce = access.kind === 'scan' && (access.isPoint || !access.isBelowArray);
     if (isEachOnce || access.kind === 'everything') {
       meter.postings += COUNTED_BLOCKS_COST;

@@ -14,14 +14,16 @@ import type { Predicate } from '../eval/evaluate.ts';
 import { parseSteps, textSteps } from '../eval/long-json.ts';
 import type { LongWork } from '../eval/long-work.ts';
 
-/** Items that are larger are parsed in pieces where it takes long. */
+/** Reading a larger item is charged as effort, and may be deferred and done in steps. */
 const LARGE_ITEM_BYTES = 16_384;
-/** Bytes that are parsed, and that are passed by, as fast as one element is looked at. */
+/** The bytes that can be parsed, and that can be skipped, for one unit of effort. */
 const PARSED_LIKE_EFFORT = 2;
 const PASSED_LIKE_EFFORT = 16;
-/** Texts of items that are kept, together: as much as the largest item has. */
+/** The total size of the items that are cached for a second read: the maximum size of one item. */
 export const KEPT_BYTES_MAX = 2 * 1024 * 1024;
-/** No place in a text has these. A replay may skip a kept read, so the two readers cannot share one. */
+/**
+ * Call sites that no expression uses. A replay may skip a cached read, so the two readers cannot share one.
+ */
 const SITE = { touched: -1, tested: -2 };
 const WITH_LONGS = { withLongs: true };
 
@@ -31,7 +33,7 @@ export function parseItem(item: SourceItem): JsonObject {
   return parseWithLongs(item.text.toString('utf8')) as JsonObject;
 }
 
-/** The same piece by piece. */
+/** Like `parseItem`, but yields between steps. */
 export function parseItemSteps(item: SourceItem): Steps<JsonObject> {
   return valueSteps(item.text) as Steps<JsonObject>;
 }
@@ -40,7 +42,7 @@ function* valueSteps(text: Buffer): Steps<Json> {
   return yield* parseSteps(yield* textSteps(text));
 }
 
-/** Reads items for one execution: first what the condition looks at, and the rest only if the item passes. */
+/** Decodes items for one execution: first the properties that WHERE reads, and the rest only on a match. */
 export class ItemReader {
   readonly #tested: PathReader;
   readonly #touched: PathReader;
@@ -58,18 +60,18 @@ export class ItemReader {
     this.#loaded = items;
   }
 
-  /** Keeps the items that are read next, as far as memory allows, in place of those before. */
+  /** Replaces the cache with an empty one, which keeps the items read next up to `KEPT_BYTES_MAX`. */
   keepNext(): void {
     this.#tested.keepNext();
     this.#touched.keepNext();
   }
 
-  /** All that expressions look at. Within an evaluation, which may be put off for it. */
+  /** Decodes all properties that expressions read. Call it inside an evaluation, which it may defer. */
   read(item: SourceItem, work: LongWork): JsonObject {
     return this.#announced(this.#touched).read(item, work);
   }
 
-  /** Begins the item's row in the frame, and tests it. `isRead`: further expressions look at the item. */
+  /** Loads the item into the frame, and tests it. `isRead`: whether further expressions read the item. */
   admit(item: SourceItem, frame: Frame, predicate: Predicate | undefined, isRead: boolean): boolean {
     const { slots, work } = frame;
     if (predicate !== undefined) slots[ITEM_SLOT] = this.#announced(this.#tested).read(item, work);
@@ -81,7 +83,7 @@ export class ItemReader {
     return true;
   }
 
-  /** Only the first reader of a batch searches all of it: the second may get few of its items. */
+  /** Announces the batch only to its first reader, because the second may get few of its items. */
   #announced(reader: PathReader): PathReader {
     if (this.#loaded !== undefined) reader.expect(this.#loaded);
     this.#loaded = undefined;
@@ -95,7 +97,7 @@ class PathReader {
   readonly #site: number;
   /** Made on first use: a query that an index answers reads no item. */
   #extractor: FieldExtractor | undefined;
-  /** Undefined unless items are looked at more than once. */
+  /** Undefined unless items are read more than once. */
   #kept: Map<SourceItem, JsonObject> | undefined;
   #keptBytes = 0;
 

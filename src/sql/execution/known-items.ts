@@ -1,7 +1,7 @@
 /**
- * Where a page of an ordered query ended among strings or longs that are alike in all that a continuation
- * has of them. Only items tell which of those came before: it names the last few, and one that is still as it
- * was is enough.
+ * A page of an ordered query may end among long strings or integers whose encoded sort values are equal. Only
+ * the items can then tell which came first. So a continuation names the last few items, and any one of them
+ * that is unchanged recovers the position.
  */
 import { assert, isLong, murmur3x86Hash32 } from '../../base/index.ts';
 import { placesOf } from '../../index/index.ts';
@@ -11,7 +11,7 @@ import type { Execution } from './execution.ts';
 
 export const KNOWN_MAX = 6;
 
-/** Items that the page before gave last and that are still as they were, in order. */
+/** The last items of the previous page whose sort keys are unchanged, in order. */
 export async function knownItems(
   execution: Execution,
   { after, order }: Continuation,
@@ -36,7 +36,7 @@ export async function knownItems(
   return known;
 }
 
-/** By what they are known again: the last one, and those before it. */
+/** The hashes by which `knownItems` recognizes the last item and those before it. */
 export function marksOf(known: readonly SortPosition[]): Required<Omit<OrderPosition, 'value'>> {
   const [last, ...others] = known.slice(-KNOWN_MAX).reverse();
   assert(last !== undefined, 'a page that gave something gave an item last');
@@ -48,7 +48,7 @@ export function marksOf(known: readonly SortPosition[]): Required<Omit<OrderPosi
   };
 }
 
-/** Tells whether an item has the keys that it had, in no time. */
+/** A cheap hash of the sort keys, which detects that an item has changed. */
 function markOf(keys: readonly Value[]): number {
   const texts = keys.map((key) =>
     typeof key === 'string' ? key.slice(0, MARKED_LENGTH_MAX) : isLong(key) ? String(key) : '',

@@ -5,28 +5,28 @@ import { type Level, RowCursor } from '../eval/row-levels.ts';
 import { PENDING_CALL } from '../eval/user-functions.ts';
 import type { Execution } from './execution.ts';
 
-/** Nothing is known of an item before it is looked at. */
+/** Assumes nothing about an item, so `admit` tests both its key range and the condition. */
 const UNKNOWN = { isExact: false, isConfined: false, isParsed: true };
 
 /**
- * Where chance decides which calls are needed, each round may need others. What is missing when the rows are
- * given is called for then: see `LongWork`.
+ * With a volatile function each round may need other calls, so the rounds are limited. Calls that are still
+ * missing are made when their row is produced: see `LongWork`.
  */
 const ROUNDS_BY_CHANCE_MAX = 2;
 
 type Found = 'row' | 'end' | 'busy';
 
 /**
- * Finds which calls of user-defined functions the rows of a query need, and has them made for many rows at
- * once: goes through the rows as if they were given, and again through those that lacked a value. A call may
- * need the value of another: there can be several rounds.
+ * Batches the calls of user-defined functions. It evaluates many rows in a dry run to collect their calls,
+ * makes the calls, and repeats that for the rows that lacked a result. One call may need the result of
+ * another, so there can be several rounds.
  */
 export class NeededCalls {
   readonly #execution: Execution;
   readonly #cursor: RowCursor;
-  /** The present row lacks a value. */
+  /** Whether the current item or group lacks the result of a call. */
   #isWaiting = false;
-  /** Where it stands when an evaluation was put off: the item's sources have values, a row was found. */
+  /** Where to resume after a deferred evaluation: whether the cursor has begun, and has found a row. */
   #isBegun = false;
   #hasRow = false;
 
@@ -41,20 +41,20 @@ export class NeededCalls {
 
   /** Makes the calls for all rows of these items. */
   async makeForItems(items: readonly (SourceItem | undefined)[]): Promise<void> {
-    // They will be looked at again when their rows are given.
+    // The items will be read again when their rows are produced.
     this.#execution.reader.keepNext();
     const present = items.filter((item) => item !== undefined);
     await this.#makeFor(present, (item) => this.#nextRow(() => this.#execution.admit(item, UNKNOWN)));
   }
 
-  /** The same for the one row of a query that reads no items. */
+  /** Makes the calls for a query that reads no items. */
   async makeForNothing(): Promise<void> {
     const { predicate } = this.#execution.compiled;
     const holds = (frame: Frame) => predicate === undefined || predicate(frame);
     await this.#makeFor([undefined], () => this.#nextRow(holds));
   }
 
-  /** The same for groups; `show` makes one of them what expressions see. */
+  /** Makes the calls for groups. `show` loads a group into the frame. */
   async makeForGroups<T>(groups: readonly T[], show: (group: T) => void): Promise<void> {
     const { projection } = this.#execution.compiled;
     await this.#makeFor(groups, (group) => {
@@ -64,7 +64,7 @@ export class NeededCalls {
     });
   }
 
-  /** `next` looks at a row more of what it is given; it is called again when it was put off. */
+  /** `next` evaluates the next row of an element of `all`. It is replayed if it defers work. */
   async #makeFor<T>(all: readonly T[], next: (one: T) => Found): Promise<void> {
     const { compiled, frame } = this.#execution;
     const { functions, work } = frame;
@@ -89,7 +89,7 @@ export class NeededCalls {
     }
   }
 
-  /** Evaluates all that the next row of the present item needs, as far as it is known. */
+  /** Evaluates every expression of the current item's next row, as far as the known results allow. */
   #nextRow(admit: (frame: Frame) => boolean): Found {
     const { compiled, frame, stepsMax } = this.#execution;
     const { grouping, levels } = compiled.reader;
@@ -112,7 +112,7 @@ export class NeededCalls {
     return 'row';
   }
 
-  /** Passes by what has no value yet, for the rows behind it may need calls too. */
+  /** Makes a level skip values that wait for a call, so that the calls of later rows are collected too. */
   #patient({ slot, values, filter, effort }: Level): Level {
     return {
       slot,
@@ -122,7 +122,7 @@ export class NeededCalls {
     };
   }
 
-  /** Undefined when a call has to be made first. */
+  /** Evaluates; returns undefined if a call has to be made first. */
   #ask<T>(evaluate: (frame: Frame) => T): T | undefined {
     try {
       return evaluate(this.#execution.frame);

@@ -1,3 +1,5 @@
+/** ORDER BY one property: walks its index in order or, if few items match, loads and sorts those. */
+
 import { encodePlace } from '../../index/index.ts';
 import {
   chooseCandidates,
@@ -31,25 +33,25 @@ import { KNOWN_MAX, knownItems, marksOf } from './known-items.ts';
 import { QueryMemory } from './query-memory.ts';
 import { KEYS_BYTES_MAX, textBytes } from './resume-position.ts';
 
-/** Bytes of texts that are kept from reading keys to giving rows. */
+/** The bytes of items that are kept after reading their sort keys, so that their rows need no second load. */
 const KEPT_BYTES_MAX = 8 * 1024 * 1024;
 /**
- * Items loaded before asking whether other indexes could tell which of them are worth loading, and the
- * share to be kept if not.
+ * After this many loaded items, if fewer than one in `SAMPLE_KEPT_SHARE` was a row, other indexes are asked
+ * which items are worth loading.
  */
 const SAMPLE_SIZE = 256;
-/** What they could not tell within bounds is asked again when so many times as many were loaded. */
+/** If those indexes exceed their budget, they are asked again after this many times as many loads. */
 const NEXT_SAMPLE = 4;
 /** Numbers listed at once. */
 const LIST_CHUNK = 1_024;
 const SAMPLE_KEPT_SHARE = 16;
-/** Entries read at once where only those of members are loaded. */
+/** The entries read at once when only those of `members` are loaded. */
 const PASSED_CHUNK = 128;
 const SKIPPED_LOADED_MAX = 8;
 
 /** What is known about the entries that come next. */
 interface Filter {
-  /** Only these are worth loading; undefined when all are. */
+  /** The candidates from other indexes. Only these are loaded; undefined to load all. */
   members: Gathered | undefined;
   isExact: boolean;
   isConfined: boolean;
@@ -57,7 +59,7 @@ interface Filter {
 
 const PROVEN: Filter = { members: undefined, isExact: true, isConfined: true };
 
-/** A page of an ordered query. Either way of reading gives the same rows in the same order. */
+/** One page of an ordered query. Walking the index and sorting give the same rows in the same order. */
 export async function executeOrdered(
   execution: Execution,
   plan: OrderPlan,
@@ -76,7 +78,7 @@ export async function executeOrdered(
       : undefined;
   const isFew = members !== undefined && members.numbers.length <= SORTED_MAX;
   const budget = plan.isComing ? 0 : isFew ? walkBudget(scope, read, members) : Number.POSITIVE_INFINITY;
-  // What earlier pages gave must be known again before anything else is new.
+  // Without a carry-over, DISTINCT must read the earlier pages' items again to learn which rows they gave.
   const from: Continuation = hasToReplay ? { after: -1, skip: start.skip, take: start.take } : start;
   const { isDescending } = plan.key;
   const position: Position = {
@@ -132,9 +134,9 @@ async function laterStart(
 
 interface Position {
   after: ItemNumber;
-  /** Of the entry consumed last; undefined when none was. */
+  /** The index value of the last entry consumed; undefined before the first. */
   value: Buffer | undefined;
-  /** The last items whose entries do not tell all, in order. */
+  /** The latest items with lossy entries, in order. */
   known: SortPosition[];
   readonly isReplayed: IsConsumed | undefined;
 }
@@ -147,7 +149,7 @@ function moveTo(position: Position, { number, value, key }: OrderedEntry): void 
   if (position.known.length > 2 * KNOWN_MAX) position.known = position.known.slice(-KNOWN_MAX);
 }
 
-/** Numbers of all items that may belong to the result: without an index of the order all must be read. */
+/** Lists all candidates. While the sort property's index is being built, all of them must be read. */
 async function listRest(execution: Execution, plan: OrderPlan): Promise<Gathered> {
   const { source, epkRange, meter } = execution;
   const candidates = await chooseCandidates({ source, access: plan.rest, epkRange, after: -1, meter });
@@ -191,7 +193,9 @@ function indexEntries(
   });
 }
 
-/** Undefined when the items have too long texts to keep them all, and an index has them in order. */
+/**
+ * Loads and sorts the items. Undefined if their sort keys are too large and the index can be walked instead.
+ */
 async function sortedEntries(
   execution: Execution,
   plan: OrderPlan,
@@ -206,15 +210,14 @@ async function sortedEntries(
 }
 
 interface KeysWanted {
-  /** All items are, and not those alone that belong to the result, with some of their texts. */
+  /** If true, returns the key of every item. If false, returns only matching items, some with their texts. */
   readonly isKept: boolean;
-  /** What the texts among the sort values may take. */
+  /** The limit on the total size of the string keys. */
   readonly bytesMax: number;
 }
 
 /**
- * The items with their sort values; undefined when these take more than `bytesMax`. Rejects when they take
- * more than a query may keep.
+ * Loads the items' sort keys. Undefined if they exceed `bytesMax`; rejects if they exceed a query's memory.
  */
 async function readItems(
   execution: Execution,
@@ -224,7 +227,7 @@ async function readItems(
 ): Promise<KeyedItem[] | undefined> {
   const { frame } = execution;
   const keyed: KeyedItem[] = [];
-  // By itself: the values of an index's group go before those of the next one come.
+  // A separate budget: the keys of one group of lossy entries are dropped before the next group is read.
   const memory = new QueryMemory();
   let keptBytes = 0;
   for (let place = 0; place < numbers.length; place += execution.chunkMax) {
@@ -261,7 +264,7 @@ interface Reading {
 /** Whether entries may be left for the next page; `unread` if this page still needs those that are left. */
 type Rest = 'none' | 'some' | 'unread';
 
-/** Closes the entries. */
+/** Fills the page from `entries`, and closes them. */
 async function fillPage(
   execution: Execution,
   plan: OrderPlan,
@@ -303,8 +306,8 @@ async function fillPage(
 }
 
 /**
- * Leaves out rows of OFFSET without loading them, where each entry is sure to be a row. Returns how many
- * entries it has passed; undefined at the end.
+ * Skips OFFSET rows without loading them, if each matching entry is exactly one row. Returns the number of
+ * entries passed; undefined if none is left.
  */
 async function skipUnread(
   execution: Execution,
@@ -314,7 +317,7 @@ async function skipUnread(
   const { page, compiled } = execution;
   let passed = 0;
   if (!isExact || !isConfined || !hasOneRowEach(compiled)) return passed;
-  // The last few of sparse members would cost a read for each entry.
+  // With sparse members, skipping the last few rows would cost one index read for each entry.
   while (page.skip > (members === undefined ? 0 : SKIPPED_LOADED_MAX) && passed < entriesMax) {
     const want = Math.min(page.skip, LIST_CHUNK);
     const skipped = await entries.next(want);
@@ -331,8 +334,8 @@ async function skipUnread(
 }
 
 /**
- * Few of the `loaded` entries turned out to be rows: lets other indexes say which, when they can. False when
- * that is too much so far.
+ * Called when few of the `loaded` items were rows: gathers the candidates from other indexes into `filter`.
+ * Returns false if that costs too much for now.
  */
 async function restrict(
   execution: Execution,
@@ -366,7 +369,7 @@ async function consumeChunk(
   for (const entry of wanted) {
     if (execution.page.isClosed) return { isWhole: false, loaded: loaded.length, kept };
     if (entry.item === undefined && place === loaded.length) {
-      // The chunk's size knew nothing of how many members it would have.
+      // The chunk was sized without knowing how many members it holds, so limit the load here.
       const count = members === undefined ? missing.length : execution.nextChunk(isExact && isConfined);
       loaded.push(...(await execution.load(missing.slice(place, place + count))));
     }
@@ -381,10 +384,10 @@ async function consumeChunk(
     if (execution.isPauseDue) await execution.pause();
     moveTo(position, entry);
   }
-  // Entries that other indexes ruled out were consumed all the same.
+  // Entries that other indexes ruled out count as consumed too.
   const last = chunk[chunk.length - 1];
   if (last !== undefined && last.number !== position.after) {
-    // A page must not end at one that earlier pages have passed: the next would give their rows again.
+    // A page must not end at an entry of an earlier page, or the next page would repeat rows.
     execution.isReplaying = position.isReplayed?.(last) === true;
     moveTo(position, last);
   }

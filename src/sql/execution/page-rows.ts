@@ -1,14 +1,11 @@
 export interface PageLimits {
-  /** Rows of a page, 1 or more. */
+  /** The maximum number of rows; at least 1. */
   readonly itemCountMax: number;
-  /**
-   * Bytes that the rows of a page may have together, with the commas between them; a single row may have
-   * more.
-   */
+  /** The maximum size of the rows, including the commas between them. A page's first row may exceed it. */
   readonly bytesMax: number;
-  /** The page has rows of other ranges already: not even one of these may have more. */
+  /** Whether the page already has rows from other ranges, so that even the first row must fit `bytesMax`. */
   readonly isBegun?: boolean;
-  /** A page that filled up looks for one more row, and has no continuation when there is none. */
+  /** Whether a full page looks for one more row, and omits the continuation if there is none. */
   readonly looksAhead?: boolean;
 }
 
@@ -21,7 +18,7 @@ export class PageRows {
   readonly #bytesMax: number;
   readonly #isBegun: boolean;
   readonly #looksAhead: boolean;
-  /** What all rows take as UTF-8. */
+  /** The total size of the rows as UTF-8. */
   bytes = 0;
   #hasRefused = false;
 
@@ -34,16 +31,13 @@ export class PageRows {
     this.#looksAhead = limits.looksAhead === true;
   }
 
-  /**
-   * Takes the row, or leaves it out when the window does; false when there is no room: then it is not
-   * consumed.
-   */
+  /** Adds the row, or skips it for OFFSET. Returns false if it does not fit; the row is then not consumed. */
   offer(row: Buffer | string): boolean {
     if (this.skip > 0) {
       this.skip--;
       return true;
     }
-    // A row that is a text may take three times its length.
+    // As UTF-8, a string may take three times its length.
     const size = typeof row === 'string' ? Buffer.byteLength(row) : row.length;
     const commas = this.rows.length;
     const isFirst = commas === 0 && !this.#isBegun;
@@ -75,7 +69,7 @@ export class PageRows {
     return this.isFull || this.take <= 0;
   }
 
-  /** Rows that would fill the page, those to be left out and the one looked for ahead included. */
+  /** The rows still needed to fill the page, including those that OFFSET skips and the look-ahead row. */
   get missing(): number {
     const ahead = this.#looksAhead ? 1 : 0;
     return Math.min(this.#countMax + ahead - this.rows.length, this.take) + this.skip;

@@ -3,8 +3,9 @@ import type { Groups } from '../eval/grouping.ts';
 import type { Execution } from './execution.ts';
 
 /**
- * Fills `groups` from the partitions' partial groups; false if the execution must read the items itself.
- * A list depends on the order of all rows, and user-defined functions share the request's sandbox time.
+ * Fills `groups` from the partitions' partial groups. Returns false if the execution must read the items
+ * itself: a list aggregate depends on the order of all rows, and user-defined functions share the request's
+ * sandbox time.
  */
 export async function mergePartialGroups(execution: Execution, groups: Groups | undefined): Promise<boolean> {
   const { compiled, meter, options } = execution;

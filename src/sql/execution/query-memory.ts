@@ -1,3 +1,5 @@
+/** Memory accounting for queries: a limit for each execution, and one for the whole process. */
+
 import { assert, type Json } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { namesOf } from '../eval/long-objects.ts';
@@ -5,13 +7,13 @@ import { namesOf } from '../eval/long-objects.ts';
 /** What one execution may keep besides its page: distinct rows, groups, lists, numbers, sorted rows. */
 const MEMORY_MAX = 64 * 1024 * 1024;
 
-/** What all queries that run in a process may keep together; eight that need all they may. */
+/** The limit for all running queries of a process together: eight queries at their own limit. */
 const SHARED_MAX = 8 * MEMORY_MAX;
-/** A query that keeps no more is never refused for what others keep. */
+/** A query that uses no more than this is never rejected because of the memory of other queries. */
 const SMALL_MAX = 1024 * 1024;
 const RETRY_AFTER_MS = 1_000;
 
-/** Kept by all queries of the process at present. */
+/** The bytes that all running queries of the process use now. */
 let shared = 0;
 
 /**
@@ -20,16 +22,16 @@ let shared = 0;
 export const ENTRY_BYTES = 100;
 
 /**
- * The memory of one execution. A query that needs more is refused with a clear error; the process, which has
- * other work too, must not end over it.
+ * The memory budget of one execution. A query that exceeds it is rejected with a clear error, so that it
+ * cannot crash the process.
  */
 export class QueryMemory {
   #left = MEMORY_MAX;
   readonly #isShared: boolean;
-  /** What of it counts among that of all queries. */
+  /** This execution's part of the process-wide total. */
   #shared = 0;
 
-  /** `isShared`: it counts together with that of other queries, until `end`. */
+  /** `isShared`: whether the memory also counts towards the process-wide limit, until `end`. */
   constructor({ isShared = false } = {}) {
     this.#isShared = isShared;
   }
@@ -39,19 +41,18 @@ export class QueryMemory {
     return MEMORY_MAX - this.#left;
   }
 
-  /** Gives back what was taken and is kept no more. */
   release(bytes: number): void {
     this.#left += bytes;
     this.#share(-Math.min(bytes, this.#shared));
     assert(this.#left <= MEMORY_MAX, 'only what was taken is given back');
   }
 
-  /** The query does not run any more; what it leaves to its next page is bounded there. */
+  /** Leaves the process-wide total. `CarryOvers` bounds any memory that is kept for the next page. */
   end(): void {
     this.#share(-this.#shared);
   }
 
-  /** The next page takes over what was left to it. */
+  /** Rejoins the process-wide total, when the next page takes over a carry-over. */
   resume(): this {
     this.#share(this.used - this.#shared);
     return this;
@@ -63,8 +64,8 @@ export class QueryMemory {
   }
 
   /**
-   * @throws DatabaseError `BadRequest` when there is not so much left, and `TooManyRequests` when others keep
-   * too much at the moment.
+   * @throws DatabaseError `BadRequest` beyond the query's own limit, and `TooManyRequests` beyond the
+   * process-wide one.
    */
   take(bytes: number): void {
     this.#left -= bytes;
@@ -82,21 +83,21 @@ export class QueryMemory {
   }
 }
 
-/** Where what is kept is counted. */
+/** A budget to which memory is charged. */
 export type MemoryCount = Pick<QueryMemory, 'take' | 'release'>;
 
-/** Bytes of an element's place in an array. */
+/** The bytes of one array slot. */
 export const PLACE_BYTES = 8;
 
-/** The same of a member of an object. */
+/** The bytes of one object member, without its value. */
 export const MEMBER_BYTES = 16;
 
-/** Bytes of an array or object without what is in it. */
+/** The bytes of an empty array or object. */
 export const SHELL_BYTES = 32;
 
 /**
- * About how many bytes a value takes in memory; not told exactly above what an execution may keep. A value
- * that has one array many times, in an array that it has many times, could not be gone through in years.
+ * The approximate size of a value in memory. Counting stops above the limit of an execution, because a value
+ * that refers to the same arrays many times at several levels could take years to walk.
  */
 export function sizeOf(value: Json): number {
   return sizeUpTo(MEMORY_MAX, value);

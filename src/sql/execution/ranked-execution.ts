@@ -1,7 +1,7 @@
 /**
- * Pages in the order of a score. The first page scores all rows that can be among those wanted, or has a
- * vector index name them; the pages after it go on in the same list while that is remembered, and make it
- * again when it is not. Scores are always worked out from the items.
+ * Executes ORDER BY a score. The first page scores every row that could be among those wanted, or gets the
+ * nearest from a vector index. Later pages continue in the cached ranking, and compute it again if it was
+ * evicted. Vector scores are always computed from the items; for text scores see `text-scores.ts`.
  */
 import { WeightedCache } from '../../base/index.ts';
 import { readVector } from '../../index/index.ts';
@@ -32,25 +32,25 @@ interface Known {
   readonly isConfined: boolean;
 }
 
-/** Nothing is known of an item before it is looked at. */
+/** Assumes nothing about an item, so `admit` tests both its key range and the condition. */
 const UNKNOWN: Known = { isExact: false, isConfined: false };
 
-/** Fewer members than so many times the rows wanted are scored one by one: no index would save much. */
+/** With up to this many candidates per wanted row, all are scored: the vector index would save little. */
 const FEW_PER_ROW = 4;
 const FEW_MIN = 64;
-/** Items found by their words that are scored before it is no longer worth while to find them first. */
+/** The limit on candidates gathered from a full-text index. Beyond it, scoring all items is cheaper. */
 const WORDS_MAX = 500_000;
 const LIST_CHUNK = 1_024;
-/** How much farther a search looks when filters left too few rows. */
+/** The factor by which a vector search is widened when filters left too few rows. */
 const WIDENING = 4;
 
-/** Rankings that pages to come may go on with, by a random name; in numbers. */
+/** Rankings that later pages may continue, keyed by a random name and weighted by their length. */
 const rankings = new WeightedCache<string, { readonly text: string; readonly numbers: Float64Array }>(
   500_000,
 );
 const NAME_BYTES = 8;
 
-/** A page of a query that orders by a score; equal ones by number. */
+/** One page of a query that orders by a score. Ties are ordered by item number. */
 export async function executeRanked(
   execution: Execution,
   access: Access,
@@ -91,7 +91,7 @@ function remembered({ compiled }: Execution, name: Buffer): Float64Array | undef
   return known?.text === compiled.text ? known.numbers : undefined;
 }
 
-/** Gives the rows of `numbers` from a place on; returns the place behind the last one consumed. */
+/** Adds the rows of `numbers` from the index `from`; returns the index after the last item consumed. */
 async function offerAll(
   execution: Execution,
   numbers: Float64Array,
@@ -139,8 +139,8 @@ async function rank(
 }
 
 /**
- * The items that an index finds by their words and that have a score above 0; undefined when there is no such
- * index. All others have the score 0: of those the first ones are enough.
+ * Scores the items that a full-text index finds, and returns those with a score above 0; undefined if the
+ * index cannot be used. All other items score 0, so only the first few of them are needed.
  */
 async function rankByWords(
   execution: Execution,
@@ -155,12 +155,12 @@ async function rankByWords(
   if (having.kind === 'nothing') return seen;
   const scope = {
     ...{ source, epkRange, after: -1, meter, access: intersection([access, withOneWord(having, source)]) },
-    // Of an item that is not spared the whole text is taken apart.
+    // Loading an item costs more than usual here, because its whole text is tokenized.
     postingsPerLoad: VALUES_PER_LOAD,
   };
   const gathered = await gatherCandidates(scope, WORDS_MAX);
   if (gathered === undefined) return undefined;
-  // What is found by words need not have the phrases; without other conditions each is a row all the same.
+  // A candidate may lack the phrases, but without another condition it is still a row.
   const isExact = gathered.isExact || (access.kind === 'everything' && access.isExact);
   const scores = await meter.attempt(() => scoresFromIndex(execution, texts, { ...gathered, isExact }));
   if (scores !== undefined) {
@@ -175,8 +175,8 @@ async function rankByWords(
 }
 
 /**
- * Texts with the rarest word of a phrase, for those with all of them: scores tell who has the phrase, so that
- * nothing has to be looked at for its sake.
+ * Replaces each phrase's intersection by the scan of its rarest word. Scoring reveals which texts contain the
+ * phrase, so a superset is enough.
  */
 function withOneWord(having: Access, source: QuerySource): Access {
   switch (having.kind) {
@@ -193,7 +193,7 @@ function withOneWord(having: Access, source: QuerySource): Access {
   }
 }
 
-/** What is left after an index has named its items: all others rank alike, in the order of their numbers. */
+/** The items that an index did not return. They all rank equally, in the order of their numbers. */
 interface Remainder {
   readonly seen: ReadonlySet<ItemNumber>;
   readonly isEnough: () => boolean;
@@ -224,7 +224,7 @@ async function rankAll(
   }
 }
 
-/** Lets a vector index name the rows; false when there is none that can. */
+/** Ranks with a vector index; returns false if no index can serve the search. */
 async function rankByIndex(
   execution: Execution,
   access: Access,
@@ -236,7 +236,7 @@ async function rankByIndex(
   const options = await execution.evaluate(() => search.options(frame));
   if (vector === undefined || source.nearest === undefined) return false;
   if (!(await execution.evaluate(() => search.isNearestFirst(frame)))) return false;
-  // An index knows who is near by the function of its policy; by another one others are.
+  // The index is built for its policy's distance function, and cannot serve another one.
   const embedding = embeddingAt(frame.environment, search.path);
   if (embedding !== undefined && embedding.distanceFunction !== options.distanceFunction) return false;
   if (scored.countMax === Number.POSITIVE_INFINITY) return false;
@@ -257,7 +257,7 @@ async function rankByIndex(
   };
   const seen = new Set<ItemNumber>();
   scored.loader.keepNext();
-  // A filter that no index knows, or items that expired, may leave too few of those found.
+  // An unindexed filter or expired items may leave too few results, so the search may have to widen.
   let count = scored.countMax;
   let isExact = members !== undefined || (await execution.evaluate(() => search.bruteForce(frame))) === true;
   for (;;) {
@@ -277,7 +277,7 @@ async function rankByIndex(
   }
 }
 
-/** The best of the items looked at. */
+/** The `countMax` best of the items scored so far. */
 class ScoredItems {
   readonly countMax: number;
   readonly loader: RankedLoader;
@@ -314,8 +314,8 @@ class ScoredItems {
   }
 
   /**
-   * Scores the items that are rows; returns how many were. With `positive`, only those with a score above 0
-   * are taken, and noted there.
+   * Scores the items that match, and returns their number. If `positive` is given, only items with a score
+   * above 0 are kept, and they are added to it.
    */
   async add(numbers: readonly ItemNumber[], known: Known, positive?: Set<ItemNumber>): Promise<number> {
     const execution = this.#execution;
@@ -339,13 +339,14 @@ class ScoredItems {
         positive?.add(item.number);
         this.#keep({ number: item.number, score });
       }
-      // Twice as many as wanted are gathered and the worse half dropped: cheaper than a heap, and sorted.
+      // Collect twice as many as needed and drop the worse half: cheaper than a heap, and the result is
+      // sorted.
       if (this.#best.length >= 2 * this.countMax) await this.#shrink();
     }
     return hits;
   }
 
-  /** The same of scores that are known; those above 0 are taken. */
+  /** Like `add` with `positive`, for scores that were computed from the index. */
   async addScores(numbers: Float64Array, scores: Float64Array, positive: Set<ItemNumber>): Promise<void> {
     for (let place = 0; place < numbers.length; place++) {
       const score = scores[place] as number;

@@ -1,3 +1,5 @@
+/** Runs SQL without a partition: queries over in-memory lists, and the conditions of partial updates. */
+
 import { finish, type JsonObject, type Steps, WeightedCache } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import { Binder, type Frame, ITEM_SLOT } from '../binder/binder.ts';
@@ -18,10 +20,9 @@ import { unsupported } from '../syntax/syntax-error.ts';
 import { ENTRY_BYTES, QueryMemory } from './query-memory.ts';
 
 /**
- * Runs a whole query over a short list that is in memory: databases, containers, offers and the like.
- * Orders by any expressions, ties and unordered rows stay as they were given. The result is JSON text per
- * row.
- * @throws DatabaseError `BadRequest` as `compileQuery`, and for counts that are none.
+ * Runs a whole query over a short in-memory list, such as databases, containers or offers. ORDER BY may use
+ * any expression; ties and unordered rows keep their input order. Returns the JSON text of each row.
+ * @throws DatabaseError `BadRequest` as `compileQuery`, and for an invalid count.
  */
 export function* resourceSteps(
   spec: QuerySpec,
@@ -37,12 +38,12 @@ export function* resourceSteps(
   return rows.slice(skip, take === Number.POSITIVE_INFINITY ? undefined : skip + take);
 }
 
-/** The same at one go. */
+/** Runs `resourceSteps` without yielding. */
 export function evaluateOverResources(...query: Parameters<typeof resourceSteps>): string[] {
   return finish(resourceSteps(...query));
 }
 
-/** Elements looked at between two turns of others. */
+/** The array elements visited between two yields. */
 const STEPS_AT_ONCE = 512;
 
 function* rowsOver(compiled: CompiledQuery, frame: Frame, resources: readonly JsonObject[]): Steps<string[]> {
@@ -56,7 +57,7 @@ function* rowsOver(compiled: CompiledQuery, frame: Frame, resources: readonly Js
     memory.take(ENTRY_BYTES);
   };
   const cursor = new RowCursor(block.levels, true);
-  // A query without FROM has one row that is nothing.
+  // A query without FROM has one empty input row.
   for (const item of compiled.readsItems ? resources : [undefined]) {
     frame.slots[ITEM_SLOT] = item;
     work.beginRow();
@@ -85,7 +86,7 @@ function* rowsOver(compiled: CompiledQuery, frame: Frame, resources: readonly Js
 interface ItemCondition {
   readonly holds: Predicate;
   readonly slotCount: number;
-  /** Of its text and of the definitions of computed properties, as often as it names them: each is a copy. */
+  /** The length of the text, plus that of each inlined definition of a computed property. */
   readonly length: number;
 }
 
@@ -93,14 +94,14 @@ type Conditions = WeightedCache<string, ItemCondition>;
 
 const CACHE_WEIGHT_MAX = 200_000;
 const plainConditions: Conditions = new WeightedCache(CACHE_WEIGHT_MAX);
-/** The same text means something else where a container computes properties. */
+/** One cache for each set of computed properties, since they change the meaning of a text. */
 const computedConditions = new WeakMap<ComputedProperties, Conditions>();
 
 /**
- * Whether an item satisfies the condition of a partial update, `FROM c WHERE …`; one without WHERE always
- * holds. `computed` are the properties that the item's container computes. What takes long is left to be done
- * in steps.
- * @throws DatabaseError `BadRequest` when the text is no condition.
+ * Whether an item satisfies the condition of a partial update, `FROM c WHERE …`; without WHERE it always
+ * does. `computed` holds the container's computed properties. Returns steps for the caller to run if the
+ * evaluation is expensive.
+ * @throws DatabaseError `BadRequest` if the text is not a valid condition.
  */
 export function matchesCondition(
   text: string,
@@ -115,8 +116,8 @@ export function matchesCondition(
     conditions.set(text, condition, condition.length + 200);
   }
   const found = attemptCondition(condition, item, environment);
-  // It may have been put off only for compiling its patterns, which stay. A batch has to refuse what is put
-  // off, and should not refuse the first time what it takes ever after.
+  // The first attempt may have been deferred only to compile its patterns, which are now cached. A batch must
+  // reject a deferred condition, and should not reject on first use one that it accepts ever after.
   return typeof found === 'boolean' ? found : attemptCondition(condition, item, environment);
 }
 

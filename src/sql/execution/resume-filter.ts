@@ -35,7 +35,10 @@ export async function resumePosition(
   return { keys, number: Math.min(NUMBER_MAX, exclude ? number : number - step) };
 }
 
-/** A merged range numbers each partition's items in a band. There, undefined if the item was deleted. */
+/**
+ * The item number of a rid. A merged range numbers each partition's items in a separate band, so there the
+ * item must be looked up, and the result is undefined if it was deleted.
+ */
 async function numberOf(execution: Execution, rid: string): Promise<ItemNumber | undefined> {
   const parsed = parseRid(rid);
   if (parsed?.kind !== 'document')

@@ -12,11 +12,11 @@ import type { Execution } from './execution.ts';
 import { sizeOf } from './query-memory.ts';
 
 export interface SortedItem extends SortPosition {
-  /** Unless too many texts are kept already. */
+  /** Absent once the kept items exceed `ITEMS_BYTES_MAX`. */
   readonly item?: SourceItem | undefined;
 }
 
-/** Where an item stands in the order. */
+/** An item's position in the sort order. */
 export interface ResumePosition {
   readonly number: ItemNumber;
   readonly places: KeyPlaces;
@@ -24,7 +24,9 @@ export interface ResumePosition {
   readonly keys: readonly Value[] | undefined;
 }
 
-/** Equal ones stand by number, falling when the first term does: as in an index that is read backwards. */
+/**
+ * Ties are ordered by item number, descending if the first term is, as in an index that is read backwards.
+ */
 export function comparator({ compiled: { order } }: Execution) {
   const sign = order[0]?.isDescending === true ? -1 : 1;
   return (a: SortPosition, b: SortPosition) =>
@@ -32,8 +34,8 @@ export function comparator({ compiled: { order } }: Execution) {
 }
 
 /**
- * Whether an item stands at the place or before it. When nothing is known there any more, and long strings
- * leave it open who came first, rows may come twice rather than not at all.
+ * Whether an item sorts at or before `last`. If the full keys of `last` are lost and its encoded values are
+ * lossy, returns false for a tie: a repeated row is better than a missing one.
  */
 export function isConsumed(execution: Execution, item: SortPosition, last: ResumePosition): boolean {
   const compare = comparator(execution);
@@ -45,21 +47,21 @@ export function isConsumed(execution: Execution, item: SortPosition, last: Resum
     const [place, lastPlace] = [places[i] as Buffer, last.places[i] as Buffer];
     const difference = compareBytes(place, lastPlace);
     if (difference !== 0) return difference < 0 !== (order[i]?.isDescending === true);
-    // What follows decides only among equal ones.
+    // Lossy values may differ although they compare equal, so later terms cannot decide.
     if (isLossy(place)) return false;
   }
   return sign * (item.number - last.number) <= 0;
 }
 
 /**
- * What the texts may take that items are ordered by; beyond it fewer items are kept, and more passes made.
+ * The limit on the string sort keys in memory. Beyond it a pass keeps fewer items, so more passes are made.
  */
 export const KEYS_BYTES_MAX = 16 * 1024 * 1024;
 
-/** What the texts of items may take that are kept for their rows; those beyond it are loaded again. */
+/** The limit on the item texts that are kept for their rows. Items beyond it are loaded again. */
 export const ITEMS_BYTES_MAX = 16 * 1024 * 1024;
 
-/** What the texts among keys take. */
+/** The total size of the keys that are strings. */
 export function textBytes(keys: readonly Value[]): number {
   let bytes = 0;
   for (const key of keys) if (typeof key === 'string') bytes += sizeOf(key);

@@ -1,7 +1,7 @@
 /**
- * ORDER BY over several properties: each pass finds the first rows behind the place where the page before
- * ended. A composite index gives them in their order; without one, and where few items match, a pass reads
- * all that can be rows and keeps the first ones, so memory is bounded whatever matches.
+ * ORDER BY several properties. Each pass finds the first rows after the previous position. A composite index
+ * gives them in order. Without a usable one, or if few items match, a pass reads all candidates and keeps
+ * only the first ones, so memory is bounded however many match.
  */
 import { placesOf } from '../../index/index.ts';
 import {
@@ -35,7 +35,7 @@ import {
 const KEPT_MIN = 1_024;
 const KEPT_MAX = 4_096;
 
-/** A page in the order of all terms; ties by number, falling when the first term is descending. */
+/** One page in the order of all terms. Ties are ordered by item number, descending if the first term is. */
 export async function executeSorted(
   execution: Execution,
   { access, composite }: { readonly access: Access; readonly composite: CompositeScan | undefined },
@@ -43,13 +43,13 @@ export async function executeSorted(
   resume: SortPosition | undefined,
 ): Promise<QueryPage> {
   const { page, isDistinct, hasToReplay } = execution;
-  /** The last items before the place, in order. */
+  /** The last items up to the current position, in order. */
   let known = await knownItems(execution, start);
   let last = placeOf(execution, start, known.at(-1));
   let rest: SortedRest | undefined = execution.sorted;
   if (resume !== undefined && (last === undefined || !isConsumed(execution, resume, last)))
     [last, known, rest] = [placeOf(execution, start, resume), [resume], undefined];
-  // What earlier pages gave must be known again before anything else is new.
+  // Without a carry-over, DISTINCT must read the earlier pages' items again to learn which rows they gave.
   const replayTo = hasToReplay ? last : undefined;
   if (hasToReplay) [last, known] = [undefined, []];
   const keptMax = isDistinct ? KEPT_MAX : Math.max(KEPT_MIN, Math.min(KEPT_MAX, page.missing));
@@ -93,7 +93,7 @@ async function chooseWalk(
   return budget === 0 ? undefined : { scan, members, entriesMax: budget };
 }
 
-/** For the next page: places are small, the texts of items are not. */
+/** Drops the items' texts for the carry-over, and keeps only their small sort positions. */
 function withoutTexts({ items, isAll }: SortedRest): SortedRest {
   let bytes = 0;
   const places = items.map(({ number, keys }) => {
@@ -104,7 +104,7 @@ function withoutTexts({ items, isAll }: SortedRest): SortedRest {
   return { items: places, isAll, bytes };
 }
 
-/** The place of the last item known; without one, as far as the continuation tells it. */
+/** The position of the `known` item or, without one, the possibly lossy position in the continuation. */
 function placeOf(
   { compiled }: Execution,
   { after, order }: Continuation,
@@ -115,7 +115,7 @@ function placeOf(
   return places && { number: after, places, keys: undefined };
 }
 
-/** What a continuation says of the last one of these. A place cuts long strings: then it names others too. */
+/** The continuation position of the last item. If its values are lossy, it names the preceding items too. */
 function positionOf(known: readonly SortPosition[]): OrderPosition {
   const places = placesOf(known.at(-1)?.keys ?? []);
   const { rank, before } = marksOf(known);
@@ -123,7 +123,7 @@ function positionOf(known: readonly SortPosition[]): OrderPosition {
   return places.some(isLossy) ? { ...position, before } : position;
 }
 
-/** The first items behind `last`, in order. */
+/** Reads all candidates, and returns the first `keptMax` items after `last`, in order. */
 async function readPass(
   execution: Execution,
   access: Access,
@@ -139,7 +139,7 @@ async function readPass(
   let bytes = 0;
   let keysBytes = 0;
   let isAll = true;
-  // Twice as many as wanted are gathered and the worse half dropped: cheaper than a heap, and sorted.
+  // Collect twice as many as needed and drop the worse half: cheaper than a heap, and the result is sorted.
   const shrink = async () => {
     const sorted = await meter.sort(kept, compare);
     kept = [];
@@ -186,14 +186,14 @@ async function readPass(
   return { items: kept, isAll };
 }
 
-/** Returns how many were consumed. */
+/** Adds the items' rows to the page, and returns how many items were consumed. */
 async function offerAll(
   execution: Execution,
   sorted: readonly SortedItem[],
   replayTo: ResumePosition | undefined,
 ): Promise<number> {
   const known = { isExact: true, isConfined: true };
-  /** Items that were not kept; the next one stands at `place`. */
+  /** Items that had to be loaded again; `place` is the index of the next one. */
   let loaded: readonly (SourceItem | undefined)[] = [];
   let place = 0;
   for (let i = 0; i < sorted.length; i++) {

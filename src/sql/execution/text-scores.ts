@@ -1,7 +1,6 @@
 /**
- * How well texts fit, from the index: which texts have a word, which have it several times, and how long they
- * are. That is all that BM25 asks of single words. Of phrases the index tells which texts have all of their
- * words: only those are read.
+ * Computes BM25 scores from the full-text index, which holds each text's words, their frequencies and its
+ * length. That is enough for single words. For a phrase, only the texts that have all its words are read.
  */
 import { finish, isJsonObject, type Json, type Steps } from '../../base/index.ts';
 import {
@@ -41,8 +40,8 @@ import { parseItemSteps } from './item-reader.ts';
 const CHUNK = 1_024;
 
 /**
- * A score for each of the numbers; undefined when the index cannot tell them, or reading costs less.
- * `isExact`: all of them are rows, whatever they have of the words.
+ * The score of each candidate; undefined if the index cannot provide them, or reading the items is cheaper.
+ * Here `isExact` means that every candidate is a row, whichever words it has.
  */
 export async function scoresFromIndex(
   execution: Execution,
@@ -54,7 +53,7 @@ export async function scoresFromIndex(
   const length = indexedPath([...property, TEXT_LENGTH]);
   const repeats = indexedPath([...property, TEXT_REPEATS]);
   const isCovered = [length, repeats].every(({ segments }) => source.indexer.coverage(segments).indexed);
-  // Rows that have yet to be looked at are read anyway.
+  // Candidates that still need filtering are loaded anyway.
   if (!isExact || !isConfined || !isCovered) return undefined;
   const { atMost } = source.estimate({ pathId: length.id, range: allRange() });
   if (atMost > numbers.length * VALUES_PER_LOAD) return undefined;
@@ -76,7 +75,7 @@ export async function scoresFromIndex(
   return scores;
 }
 
-/** What the query says of all texts; undefined when it makes no sense. */
+/** The global BM25 statistics that the query passes; undefined if they are malformed. */
 function statisticsOf({ frame }: Execution, { statistics }: TextSearch) {
   const [documentCount, wordCount, hitCounts] = statistics.map((each) => each(frame));
   if (typeof documentCount !== 'number' || typeof wordCount !== 'number') return undefined;
@@ -86,13 +85,13 @@ function statisticsOf({ frame }: Execution, { statistics }: TextSearch) {
 }
 
 interface SoughtPhrase {
-  /** With its stop words, as undefined. */
+  /** The phrase's words, with undefined in place of each stop word. */
   readonly phrase: AnalyzedText;
-  /** By which it is looked for. */
+  /** The words to look up in the index. */
   readonly words: readonly string[];
 }
 
-/** Undefined when a phrase is no text, the index cannot tell a word, or all texts are read anyway. */
+/** Undefined if a phrase is not a string, a word's entry is lossy, or every phrase needs the texts anyway. */
 function* soughtPhraseSteps(
   { frame }: Execution,
   { words }: TextSearch,
@@ -117,7 +116,7 @@ interface CountedTexts {
   readonly analyzer: TextAnalyzer;
 }
 
-/** How often each of the texts has each phrase. */
+/** For each phrase, its number of occurrences in each text. */
 async function countsOf(
   execution: Execution,
   texts: TextSearch,
@@ -136,7 +135,7 @@ async function countsOf(
       });
     }
     if (phrase.length > 1) {
-      // Those that have all of its words may have it.
+      // A text with all the words may contain the phrase, so it must be read.
       for (let place = 0; place < own.length; place++) {
         if (own[place] === words.length) unsure[place] = 1;
         else own[place] = 0;
@@ -155,12 +154,12 @@ async function countsOf(
   return counts;
 }
 
-/** Texts of items with so many bytes are read at one go. */
+/** Items up to this size, in bytes, are tokenized without yielding. */
 const AT_ONCE_MAX = 16_384;
-/** Bytes that take as long to read for their words as an item of a common size takes otherwise. */
+/** Tokenizing this many bytes costs as much as evaluating one typical item. */
 const READ_LIKE_AN_ITEM = 256;
 
-/** How often each phrase stands in the text of an item. */
+/** Counts the occurrences of each phrase in an item's text. */
 function* countSteps(
   item: SourceItem,
   property: DocumentPath,
@@ -173,7 +172,7 @@ function* countSteps(
   for (const [which, { phrase }] of sought.entries()) note(which, yield* occurrenceSteps(terms, phrase));
 }
 
-/** Counts in the texts themselves where the index does not tell. */
+/** Loads the `unsure` texts, and counts the phrases in them. */
 async function readCounts(
   execution: Execution,
   property: DocumentPath,
@@ -214,7 +213,9 @@ function valueAt(item: Json, path: DocumentPath): Json | undefined {
   return value;
 }
 
-/** Visits the entries of an index that belong to one of the numbers, by its place among them. */
+/**
+ * Visits each index entry that belongs to one of `numbers`, and passes that number's position in the list.
+ */
 async function eachPlace(
   { source, meter }: Execution,
   numbers: Float64Array,
