@@ -4,7 +4,7 @@ import { isScore } from '../binder/ranking.ts';
 import { isAggregateName } from '../eval/aggregates.ts';
 import { type Expression, expressionsOf, partsOf, type Query } from '../syntax/syntax.ts';
 
-/** What a client must be able to do to put the parts of a query together. */
+/** A capability that a client needs to merge a query's results from several ranges. */
 type ClientFeature =
   | 'Aggregate'
   | 'CountIf'
@@ -22,12 +22,12 @@ type ClientFeature =
   | 'Top'
   | 'WeightedRankFusion';
 
-/** The list in a request header: names separated by commas. */
+/** Parses the comma-separated feature names of a request header. */
 export function parseFeatures(header: string): ReadonlySet<string> {
   return new Set(header.split(',').map((name) => name.trim()));
 }
 
-/** @throws DatabaseError `BadRequest` when the client has not all that the query needs. */
+/** @throws DatabaseError `BadRequest` if the client lacks a feature that the query needs. */
 export function checkFeatures(query: Query, features: ReadonlySet<string>, isCountedDistinct: boolean): void {
   const needed: ClientFeature[] = isCountedDistinct ? ['DCount'] : featuresOf(query);
   const missing = needed.filter((feature) => !features.has(feature));
@@ -66,7 +66,7 @@ function featuresOf(query: Query): ClientFeature[] {
   return needed;
 }
 
-/** Whether the last operand is no score, so that it can only be a list of weights. */
+/** Whether this is an RRF call whose last operand is not a score, and so must be the list of weights. */
 function hasWeights(expression: Expression): boolean {
   const last = expression.kind === 'call' ? expression.operands[expression.operands.length - 1] : undefined;
   return expression.kind === 'call' && expression.name.toUpperCase() === 'RRF' && last?.kind !== 'call';

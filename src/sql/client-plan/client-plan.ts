@@ -1,3 +1,8 @@
+/**
+ * The query plans of Cosmos DB's protocol. A client runs a cross-partition query itself: it fetches a plan,
+ * sends a rewritten query to each partition key range, and merges the results.
+ */
+
 import { assert, finish, finishInTurns, type Json, type JsonObject, type Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
@@ -35,12 +40,12 @@ import {
 } from './rewritten-query.ts';
 
 /**
- * The plan by which a client spreads a query over ranges and puts the answers together: what it has to do,
- * the text that each range is to run instead (empty: the original), and the ranges. Everything in it can be
- * executed here. The text of a filter stands in the rewritten query in place of what the client fills in
- * when it goes on. A query that ranks by several scores has a plan of its own: see `hybridPlan`. `features`
- * are those that the client says it has; undefined when it does not say.
- * @throws DatabaseError `BadRequest` for a query that cannot be executed, or not by parts.
+ * The plan by which a client fans a query out and merges the results. It names the client's steps, the ranges
+ * to query, and the rewritten text for each range to run (empty for the original text). This server can
+ * execute every text in it. An ordered query's text has a placeholder for the filter that the client adds
+ * when it resumes. ORDER BY RANK has a plan of its own: see `hybridPlan`. `features` are those that the
+ * client declares, if it declares any.
+ * @throws DatabaseError `BadRequest` for a query that cannot be executed, or cannot be split by range.
  */
 export function planForClient(
   spec: QuerySpec,
@@ -51,8 +56,8 @@ export function planForClient(
 }
 
 /**
- * The same as JSON. What makes it long, a text that `prepareQuery` has made ready or the thousands of values
- * that a partition key may have, is gone through while others have their turn.
+ * Like `planForClient`, but returns JSON text. It awaits `turn` between steps if the query is long, or names
+ * thousands of partition keys. Call `prepareQuery` first for a long text.
  */
 export function planTextInTurns(
   spec: QuerySpec,
@@ -65,7 +70,7 @@ export function planTextInTurns(
   return first.done === true ? first.value : turn().then(() => finishInTurns(steps, turn));
 }
 
-/** Ranges that are written at one go. */
+/** Up to this many ranges are serialized without yielding. */
 const RANGES_AT_ONCE = 512;
 
 function* planTextSteps(making: Steps<ClientPlan>): Steps<string> {
@@ -74,7 +79,10 @@ function* planTextSteps(making: Steps<ClientPlan>): Steps<string> {
   return plan.hybridSearchQueryInfo === undefined ? text : withDecimalWeights(text);
 }
 
-/** The Java client fails on a weight that it parses as an integer. Quotes within strings are escaped. */
+/**
+ * Writes integer weights as `1.0`, because the Java client fails on an integer weight. The pattern cannot
+ * match inside a string, where quotes are escaped.
+ */
 function withDecimalWeights(planText: string): string {
   return planText.replace(/(?<="componentWeights":\[)[^\]]+/, (list) =>
     list.replace(/(?<=^|,)\d+(?=,|$)/g, '$&.0'),
@@ -82,8 +90,8 @@ function withDecimalWeights(planText: string): string {
 }
 
 /**
- * Where all rows are of a query that has those of one partition key only, or none at all: then nobody has to
- * put parts together. Undefined of all others.
+ * The key range of a query whose rows all have one partition key, or that has no rows, so that no results
+ * need merging. Undefined for any other query.
  */
 export async function soleKeyRange(
   compiled: CompiledQuery,
@@ -117,7 +125,7 @@ function* planSteps(
     compiled,
     window: windowOf(compiled, frame),
     isDescending: yield* frame.work.settled(() => compiled.ranking?.isDescending(frame)),
-    // A client sorts by score whatever ranges there are, and leaves out what OFFSET says.
+    // For a ranking, the client sorts by score and applies OFFSET even if there is only one range.
     isSinglePoint: compiled.ranking === undefined && isSinglePoint(queryRanges),
     isCombining: compiled.isGathering || compiled.block.isDistinct,
   };
@@ -126,15 +134,15 @@ function* planSteps(
 }
 
 /**
- * Behind a query that is to be answered for the whole container, although the request names the first
- * range: clients that follow plans always name one.
+ * A suffix that tells the server to answer the query for the whole container, although the request names the
+ * first range. Clients that follow plans always name a range.
  */
 const AS_ONE = '\n/* over all partition key ranges */';
 
 /** The upper bound of the one range in such a plan. */
 export const AS_ONE_MAX = '00';
 
-/** The request of one range is answered for all of them: nothing is left to the client. */
+/** A plan in which the server answers one request for all ranges, and the client has nothing to merge. */
 function planAsOne(compiled: CompiledQuery, text: string): ClientPlan {
   const queryInfo = { ...NOTHING_TO_DO, hasSelectValue: compiled.tree.selection.kind === 'value' };
   return {
@@ -145,12 +153,14 @@ function planAsOne(compiled: CompiledQuery, text: string): ClientPlan {
   };
 }
 
-/** Whether a plan has said that the query is to be answered for the whole container. */
+/** Whether the text comes from `planAsOne`, and so must be answered for the whole container. */
 export function isPlannedAsOne({ query }: QuerySpec): boolean {
   return query.endsWith(AS_ONE);
 }
 
-/** Whether the query has the form in which plans ask a range for its groups, or for its best rows. */
+/**
+ * Whether the query has the form that a plan uses to ask one range for its groups, or its best-ranked rows.
+ */
 export function partOfPlan({
   tree,
   text,
@@ -171,7 +181,7 @@ interface ClientPlan extends JsonObject {
   readonly queryRanges: PlanRange[];
 }
 
-/** What a plan has to know of the container. */
+/** The facts about the container and the client that a plan depends on. */
 export interface PlanTarget {
   readonly partitionKey: PartitionKeyDefinition;
   readonly search: SearchPolicies;
@@ -181,7 +191,7 @@ export interface PlanTarget {
   readonly fillsOnlyWithStatistics?: boolean;
 }
 
-/** Whether ranges can be read one after the other and their rows put side by side: nothing spans them. */
+/** Whether the query's result is just the concatenation of the results of each range. */
 export function isServableAcrossPartitions(compiled: CompiledQuery): boolean {
   const { tree, order, readsItems } = compiled;
   return (
@@ -196,14 +206,14 @@ export function isServableAcrossPartitions(compiled: CompiledQuery): boolean {
 }
 
 /**
- * Whether rows exist only when the items of all ranges were read, and no client knows how to put them
- * together, or groups in an order, which most clients lose: then the server has to.
+ * Whether the server must combine all ranges itself: clients cannot merge a query over a blocking subquery,
+ * and most of them lose the order of sorted groups.
  */
 export function isServableAsOne({ block, isGathering, order }: CompiledQuery): boolean {
   return block.inner !== undefined || (isGathering && order.length > 0);
 }
 
-/** Whether the .NET client can make the query's groups of those of single ranges. */
+/** Whether the .NET client can merge the query's groups from those of single ranges. */
 function hasMergeableGroups({ block, tree }: CompiledQuery): boolean {
   const { selection } = tree;
   // The client applies DISTINCT before it groups.
@@ -233,9 +243,9 @@ interface PlannedQuery {
   readonly window: Window;
   /** The direction of an order by score. */
   readonly isDescending: boolean | undefined;
-  /** One partition key: its range can do more of the work by itself. */
+  /** Whether the query names one partition key, so that its range can do more of the work alone. */
   readonly isSinglePoint: boolean;
-  /** Rows of several pages or ranges become one row. */
+  /** Whether rows from several pages or ranges are combined, by grouping or DISTINCT. */
   readonly isCombining: boolean;
 }
 
@@ -259,7 +269,7 @@ const NOTHING_TO_DO = {
 
 function queryInfo({ compiled, window, isSinglePoint, isCombining }: PlannedQuery): JsonObject {
   const { tree } = compiled;
-  // A single partition leaves rows out by itself, unless its rows have to be combined first.
+  // A single partition applies OFFSET and LIMIT itself, unless its rows must be combined first.
   const hasWindow = tree.offset !== undefined && (isCombining || !isSinglePoint);
   return {
     ...NOTHING_TO_DO,
@@ -271,7 +281,7 @@ function queryInfo({ compiled, window, isSinglePoint, isCombining }: PlannedQuer
   };
 }
 
-/** Whether equal rows come one after the other: what is selected is what it is ordered by. */
+/** Whether duplicates are adjacent, because the query selects exactly its sort keys. */
 function isOrderedDistinct({ selection, orderBy }: Query): boolean {
   if (orderBy === undefined || selection.kind === 'star') return false;
   const selected =
@@ -289,7 +299,7 @@ function rewritten(query: PlannedQuery): JsonObject {
   const { tree } = compiled;
   if (compiled.isGathering) return rewriteGroups(compiled);
   if (tree.orderBy !== undefined && compiled.ranking === undefined) orderPaths(compiled.order);
-  // The one range that has rows runs the original text: nothing of the order or the window is left to do.
+  // The only range runs the original text, and applies both the order and the window.
   if (tree.offset !== undefined && isSinglePoint && !isCombining) return {};
   if (tree.orderBy !== undefined) return rewriteOrder(query, tree.orderBy);
   if (tree.isDistinct && (tree.top !== undefined || tree.offset !== undefined))
@@ -299,8 +309,8 @@ function rewritten(query: PlannedQuery): JsonObject {
 }
 
 /**
- * OFFSET and LIMIT for one range: rows to be left out are chosen among those of all ranges, so none is
- * here. Rows that are combined first are not counted in a range.
+ * OFFSET and LIMIT for one range. The client skips rows after merging, so the range skips none. If rows are
+ * combined first, a range cannot limit them at all.
  */
 function windowText({ compiled, window, isCombining }: PlannedQuery): string {
   if (compiled.tree.offset === undefined || isCombining) return '';
@@ -334,7 +344,7 @@ function rewriteOrder(query: PlannedQuery, orderBy: readonly OrderItem[]): JsonO
   };
 }
 
-/** Aggregates and GROUP BY: each range gives its groups, with its share of every aggregate. */
+/** Aggregates and GROUP BY: each range returns its groups, with a partial result for every aggregate. */
 function rewriteGroups(compiled: CompiledQuery): JsonObject {
   const { selection, where, groupBy, orderBy } = compiled.tree;
   const rest = `${fromText(compiled)}${whereText(where)}`;
@@ -378,7 +388,7 @@ function rewriteGroups(compiled: CompiledQuery): JsonObject {
 /** The client demands a well-formed `_rid` of every sorted row, but never resumes groups by it. */
 const GROUP_RID = 'AQAAAIAAAAABAAAAAAAAAA==';
 
-/** Groups as the payloads of sorted rows. */
+/** Wraps each group as the payload of a sorted row. */
 function orderedGroups(orderBy: readonly OrderItem[], group: string, end: string): JsonObject {
   const keys = orderBy.map((item) => printExpression(item.expression));
   const items = keys.map((key) => `{"item": ${key}}`).join(', ');
@@ -391,8 +401,8 @@ function orderedGroups(orderBy: readonly OrderItem[], group: string, end: string
 }
 
 /**
- * `SELECT COUNT(1) FROM (SELECT DISTINCT …)`, for clients that count distinct rows of all ranges themselves:
- * the ranges give the rows. Undefined for every other query, and for other clients.
+ * The plan for `SELECT COUNT(1) FROM (SELECT DISTINCT …)`: the ranges return the rows, and the client removes
+ * duplicates and counts. Undefined for any other query, and for a client without that feature.
  */
 function countedDistinct(
   { tree, block }: CompiledQuery,
@@ -403,9 +413,9 @@ function countedDistinct(
   if (features?.has('DCount') !== true || joined !== undefined || source?.collection.kind !== 'subquery')
     return undefined;
   const { query } = source.collection;
-  // A range would make these rows of its own items alone.
+  // Each range would compute a nested blocking query from its own items alone.
   if (block.inner === undefined || gathers(block.inner.block)) return undefined;
-  // A client counts last: its window would cut the rows, and not the count.
+  // The client counts last, so its window would apply to the rows and not to the count.
   if (tree.top !== undefined || tree.offset !== undefined) return undefined;
   const isPlain = query.isDistinct && where === undefined;
   if (!isPlain || groupBy !== undefined || isDistinct || source.iterates || selection.kind === 'star')
@@ -430,7 +440,7 @@ function composition(): DatabaseError {
   return new DatabaseError('BadRequest', 'Compositions of aggregates and other expressions are not allowed.');
 }
 
-/** The aggregate that the expression is; undefined when it calls none. */
+/** The expression if it is an aggregate call; undefined if it contains none. Throws for a mix. */
 function soleAggregate(expression: Expression): CallNode | undefined {
   if (!callsAggregate(expression)) return undefined;
   if (!isAggregateCall(expression)) throw composition();
@@ -448,7 +458,7 @@ function typeOf(call: CallNode): string {
   return type;
 }
 
-/** One range's share of an aggregate, in the form that clients add up. */
+/** One range's partial result of an aggregate, in the form that clients merge. */
 function partText(call: CallNode): string {
   const [operand] = call.operands;
   assert(operand !== undefined, 'compiling checks the argument count');

@@ -1,9 +1,8 @@
 /**
- * ORDER BY RANK: rows by one or several scores, of texts by their words and of vectors by their nearness.
- * What a word is worth depends on all texts of the container, and ranks on all rows, so only the client can
- * put them together. It gets a query for the statistics of all ranges, and one for each score, whose text
- * it completes with those statistics; it fuses the ranks that rows have by each score (Cormack, Clarke and
- * Büttcher, "Reciprocal Rank Fusion", 2009).
+ * Plans ORDER BY RANK, which orders rows by one or more full-text and vector scores. A word's weight depends
+ * on all texts of the container, and a rank on all rows, so only the client can merge the ranges. The plan
+ * has one query for global statistics and one for each score. The client substitutes the statistics into the
+ * latter, and fuses each row's ranks (Cormack, Clarke and Büttcher, "Reciprocal Rank Fusion", 2009).
  */
 import type { Json, JsonObject } from '../../base/index.ts';
 import type { Frame } from '../binder/binder.ts';
@@ -24,21 +23,21 @@ import type { CallNode, Expression } from '../syntax/syntax.ts';
 import { type Location, queryError, unsupported } from '../syntax/syntax-error.ts';
 import { FAR, FILTER_PLACEHOLDER, fromText, payloadText, rowAlias } from './rewritten-query.ts';
 
-/** Rows that each score contributes at the least, whatever the client wants in the end. */
+/** The minimum number of rows to fetch for each score, however few the query wants. */
 const ROWS_MIN = 120;
-/** Rows that clients are ready to sort by default: as many come when there is no TOP and no LIMIT. */
+/** The number of rows that clients sort by default. A query without TOP or LIMIT fetches this many. */
 const ROWS_MAX = 50_000;
 const NO_TEXT_SCORE = -1;
 
 const PLACEHOLDER = 'documentdb-formattablehybridsearchquery';
 
 /**
- * Characters of all texts that are made for one plan: four of the longest queries. That of each score has all
- * scores, and parameters are written out wherever they stand, so a short query could fill the memory.
+ * The total length of a plan's texts: four queries of the maximum length. Each score's query repeats all
+ * scores, and parameters are inlined at every use, so a short query could otherwise exhaust memory.
  */
 const TEXTS_LENGTH_MAX = 2_097_152;
 
-/** Counts what is written for a plan. @throws DatabaseError `BadRequest` when it is too much. */
+/** Adds to the length of a plan's texts. @throws DatabaseError `BadRequest` beyond the limit. */
 type CountText = (length: number) => void;
 
 function textCounter({ compiled }: Planned): CountText {
@@ -55,7 +54,7 @@ function textCounter({ compiled }: Planned): CountText {
 interface Planned {
   readonly compiled: CompiledQuery;
   readonly parameters: QuerySpec['parameters'];
-  /** Made for `compiled`. */
+  /** A frame for `compiled`. */
   readonly frame: Frame;
   /** The client fills in no placeholder, not even the filter's, unless the plan requires statistics. */
   readonly fillsOnlyWithStatistics?: boolean;
@@ -66,21 +65,21 @@ interface Component {
   /** Its text, with placeholders for statistics. */
   readonly text: string;
   readonly isDescending: boolean;
-  /** The order by it: the text, with a direction where it needs one. */
+  /** Its ORDER BY term: the text, with a direction if it needs one. */
   readonly order: string;
-  /** The same where every row has one. */
+  /** The text with a fallback that sorts last, so that every row has a score. */
   readonly textOrFar: string;
   /** The statistics that it needs; undefined for vectors. */
   readonly statistics: string | undefined;
 }
 
-/** What a client asks each range for one score. */
+/** The query that a client sends to each range for one score. */
 export type ComponentQuery = JsonObject & {
   readonly orderBy: ('Ascending' | 'Descending')[];
   readonly rewrittenQuery: string;
 };
 
-/** The published form. */
+/** The plan in the service's published format. */
 export type HybridPlan = {
   readonly globalStatisticsQuery: string;
   readonly componentQueryInfos: ComponentQuery[];
@@ -95,7 +94,7 @@ export type HybridPlan = {
 
 /**
  * The part of a client's plan for `ORDER BY RANK`.
- * @throws DatabaseError `BadRequest` when what is ranked by is no score, or cannot be executed.
+ * @throws DatabaseError `BadRequest` if the clause is not a score, or cannot be executed.
  */
 export function hybridPlan(planned: Planned): HybridPlan {
   const { compiled, frame } = planned;
@@ -148,8 +147,8 @@ function isNamed(expression: Expression, name: string): expression is CallNode {
 }
 
 /**
- * The scores that the query ranks by, each with its weight, or without any weights. By a negative one the
- * worst rows come first.
+ * The scores that the query ranks by, and their weights if it gives any. A negative weight reverses the order
+ * of its score.
  */
 function rankedScores(planned: Planned): { calls: CallNode[]; weights: number[] } {
   const { orderBy, orderLocation: location } = planned.compiled.tree;
@@ -204,7 +203,7 @@ function misuse(message: string, location: Location) {
   return queryError('SC2240', message, location);
 }
 
-/** The value of a constant, a parameter or a list of them, negative numbers too; undefined for all else. */
+/** The value of a constant, a parameter, a negated number or an array of those; otherwise undefined. */
 function knownValue(expression: Expression, planned: Planned): Json | undefined {
   switch (expression.kind) {
     case 'constant':
@@ -224,7 +223,9 @@ function knownValue(expression: Expression, planned: Planned): Json | undefined 
   }
 }
 
-/** `FullTextScore(path, phrase, …)`; phrases may also come as one list. `place`: among such scores. */
+/**
+ * `FullTextScore(path, phrase, …)`, whose phrases may be arrays. `place` is its index among the text scores.
+ */
 function textComponent(
   call: CallNode,
   place: number,
@@ -283,7 +284,7 @@ function vectorComponent(
   };
 }
 
-/** What the client asks each range for one score: the first rows by it, with all their scores. */
+/** The query for one score: each range's top rows by that score, each with all of its scores. */
 function componentQuery(
   compiled: CompiledQuery,
   components: readonly Component[],
@@ -318,9 +319,7 @@ function componentQuery(
   };
 }
 
-/**
- * @throws DatabaseError `BadRequest` when the text, once the client has completed it, cannot be executed.
- */
+/** @throws DatabaseError `BadRequest` if the text cannot be executed once its placeholders are filled in. */
 function checkText(text: string, parameters: QuerySpec['parameters']): void {
   const complete = text
     .replaceAll(FILTER_PLACEHOLDER, 'true')
@@ -329,7 +328,7 @@ function checkText(text: string, parameters: QuerySpec['parameters']): void {
   compileTree(complete, parseQuery(complete, nameParametersOf(complete, parameters)));
 }
 
-/** The text of a score's query as a client completes it by the row of the query for statistics. */
+/** Fills a score's query with the result row of the statistics query, as a client would. */
 export function withStatistics(text: string, statistics: Json | undefined): string {
   const { documentCount, fullTextStatistics } = (statistics ?? {}) as {
     documentCount?: number;

@@ -1,3 +1,5 @@
+/** Partition pruning: derives from WHERE the partition key ranges that can hold a query's rows. */
+
 import { type JsonObject, rounded, StepCounter, type Steps, sortSteps } from '../../base/index.ts';
 import {
   effectivePartitionKey,
@@ -29,13 +31,13 @@ export interface PlanRange extends JsonObject {
 /** Components of the partition key that a row must have, by position. */
 type PartialKey = ReadonlyMap<number, KeyComponent>;
 
-/** Any of these; one that is empty allows every key, none at all allows nothing. */
+/** A union of keys. An empty key matches everything, and an empty list matches nothing. */
 type Keys = readonly PartialKey[];
 
 const ALL_KEYS: Keys = [new Map()];
-/** What would be a longer list is not worth more than the shorter one it was made from. */
+/** Beyond this many keys, the finder falls back to a less selective list. */
 const KEYS_MAX = 20_000;
-/** Conditions looked at between two turns of others, and what hashing a key counts as. */
+/** The conditions examined between two yields, and the number of them that hashing a key counts as. */
 const CONDITIONS_PER_STEP = 1_000;
 const STEPS_OF_HASH = 4;
 
@@ -44,8 +46,8 @@ const FULL_RANGE: PlanRange = { min: '', max: 'FF', isMinInclusive: true, isMaxI
 export const FIRST_RANGE: PlanRange = { min: '', max: '', isMinInclusive: true, isMaxInclusive: true };
 
 /**
- * Where the partition keys of all rows lie: sorted and disjoint. Only equalities narrow, since keys are
- * spread by hash. Rows outside cannot satisfy the condition; rows inside may or may not.
+ * The sorted, disjoint ranges that hold the partition keys of all matching rows. Only equalities narrow them,
+ * because keys are hashed. Rows outside cannot satisfy the condition; rows inside may or may not.
  */
 export function* partitionKeyRanges(
   compiled: CompiledQuery,
@@ -74,7 +76,7 @@ class KeyFinder {
   readonly #aliases: ReadonlySet<string>;
   readonly #binder: Binder;
   readonly #frame: Frame;
-  /** Component number by path, its names joined unambiguously. */
+  /** Each key component's position, keyed by its path as a JSON array. */
   readonly #components: ReadonlyMap<string, number>;
 
   constructor(compiled: CompiledQuery, frame: Frame, definition: PartitionKeyDefinition) {
@@ -107,7 +109,7 @@ class KeyFinder {
     return keys ?? either(found);
   }
 
-  /** Of anything but a chain of conditions. */
+  /** The keys for any expression except AND, OR and IN. */
   *#find(expression: Expression): Steps<Keys> {
     if (isLiteral(expression, 'parameters'))
       return (yield* this.#valueSteps(expression)) === true ? ALL_KEYS : [];
@@ -163,7 +165,7 @@ class KeyFinder {
     });
   }
 
-  /** The text that alone is like a pattern without wildcards. */
+  /** The only string that a pattern without wildcards matches; undefined for other patterns. */
   *#onlyTextLike({ pattern, escape: escapeWith }: LikeNode): Steps<string | undefined> {
     const text = isLiteral(pattern, 'parameters') ? yield* this.#valueSteps(pattern) : undefined;
     return typeof text === 'string' ? exactText(text, escapeWith) : undefined;
@@ -195,7 +197,7 @@ class KeyFinder {
     return path && this.#components.get(JSON.stringify(path));
   }
 
-  /** The keys of rows where `expression` equals one of the values, which are asked for if it is a key. */
+  /** The keys for which `expression` equals one of the values. Calls `values` only if it is a key path. */
   *#keysOf(expression: Expression, values: () => readonly Value[]): Steps<Keys> {
     const component = this.#componentOf(expression);
     if (component === undefined) return ALL_KEYS;
@@ -208,8 +210,8 @@ class KeyFinder {
       if (value === undefined) continue;
       // No item has such a key.
       if (typeof value === 'string' && !isKeyText(value)) continue;
-      // Items with an array or an object there live under the key "undefined". The two zeros are equal and no
-      // two keys: clients send the other one.
+      // An item with an array or object at the path is stored under the key "undefined". 0 and -0 are one
+      // key, which clients send as 0.
       const key = isPrimitive(value) ? rounded(value) : undefined;
       keys.push(new Map([[component, key === 0 ? 0 : key]]));
     }
@@ -227,7 +229,7 @@ function both(a: Keys, b: Keys): Keys {
   return a.flatMap((x) => b.flatMap((y) => merge(x, y)));
 }
 
-/** Both keys in one, or nothing when they contradict each other. */
+/** The conjunction of two keys; an empty list if they contradict each other. */
 function merge(a: PartialKey, b: PartialKey): PartialKey[] {
   const merged = new Map(a);
   for (const [component, value] of b) {
@@ -248,7 +250,7 @@ function rangeOf(key: PartialKey, definition: PartitionKeyDefinition): PlanRange
   return { ...partitionKeyRange(definition, prefix), isMinInclusive: true, isMaxInclusive: false };
 }
 
-/** Sorted, without what lies in another one. Ranges of keys and of their prefixes never overlap in part. */
+/** Sorts the ranges and drops those inside another. Ranges of keys and key prefixes never overlap partly. */
 function* disjointSteps(ranges: PlanRange[]): Steps<PlanRange[]> {
   const sorted = yield* sortSteps(ranges, (a, b) => compareText(a.min, b.min) || compareText(b.max, a.max));
   const result: PlanRange[] = [];

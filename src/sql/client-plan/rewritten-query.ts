@@ -6,12 +6,12 @@ import { outputNames } from '../eval/projection.ts';
 import { printExpression, printFrom, quote } from '../syntax/printer.ts';
 import type { Expression } from '../syntax/syntax.ts';
 
-/** Parts of the texts that clients send to each range in place of the query. */
+/** Fragments of the rewritten queries that clients send to each range in place of the original. */
 
-/** Where a client writes what it knows already when it goes on with an order. */
+/** A client replaces this with a filter on its position when it resumes an ordered query. */
 export const FILTER_PLACEHOLDER = '{documentdb-formattableorderbyquery-filter}';
 
-/** Stands in for a score that a row does not have: behind all others, and a number that JSON can hold. */
+/** The substitute for a missing score: it sorts after all real ones, and JSON can represent it. */
 export const FAR = 1e300;
 
 /**
@@ -34,7 +34,7 @@ export function whereText(where: Expression | undefined): string {
   return where === undefined ? '' : ` WHERE ${printExpression(where)}`;
 }
 
-/** A name of the item in the query: the one that was given, rather than `root`, which it may always have. */
+/** The item's alias in the query. Prefers the declared alias to the implicit `root`. */
 export function rowAlias({ tree }: CompiledQuery): string {
   const names = [...itemAliases(tree)];
   const alias = names.find((name) => name !== 'root') ?? names[0];
@@ -42,7 +42,7 @@ export function rowAlias({ tree }: CompiledQuery): string {
   return alias;
 }
 
-/** What the row of the original query was, as one expression; and when there was no row without a value. */
+/** The original query's row as one expression and, for SELECT VALUE, a condition that the row is defined. */
 export function payloadText(
   { tree }: CompiledQuery,
   alias: string,

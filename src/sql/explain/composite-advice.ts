@@ -4,13 +4,13 @@ import type { DocumentPath } from '../binder/document-path.ts';
 import { compositePart } from '../planner/composite-access.ts';
 import type { Condition } from '../planner/condition.ts';
 
-/** The policy takes no more. */
+/** The indexing policy allows no more paths in a composite index. */
 const PATHS_MAX = 8;
 const ADVICE_MAX = 4;
 
 /**
- * Composite indexes that would answer more of the condition in one look than those there are: its equalities,
- * and behind them one of its ranges. `access` is how the condition is answered without composite indexes.
+ * Suggests composite indexes that would answer more of the condition in one scan than the existing ones: its
+ * equalities, followed by one of its ranges. `access` is the plan without composite indexes.
  */
 export function missingComposites(
   condition: Condition | undefined,
@@ -37,7 +37,7 @@ export function missingComposites(
     .slice(0, ADVICE_MAX);
 }
 
-/** Single properties that all rows must satisfy something of, outside of arrays. */
+/** The properties outside arrays that the condition constrains for every row. */
 function* propertiesOf(condition: Condition): Generator<DocumentPath> {
   switch (condition.kind) {
     case 'and':

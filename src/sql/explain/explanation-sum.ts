@@ -1,7 +1,7 @@
 import { type EntriesRead, type Explanation, type PlanNode, sumSteps } from './explanation.ts';
 import { OPERATORS, type OperatorTime } from './operator-times.ts';
 
-/** The same query over several ranges, as one; undefined for none. */
+/** Merges the explanations of one query over several ranges; undefined for an empty list. */
 export function sumExplanations(all: readonly Explanation[]): Explanation | undefined {
   const [first, ...others] = all;
   if (first === undefined || others.length === 0) return first;

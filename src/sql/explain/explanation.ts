@@ -1,6 +1,6 @@
 /**
- * What a query did, for people: the steps by which it read, under the way the planner saw its condition.
- * Nothing here decides anything; it tells what was decided, and measured while it was done.
+ * Explains a query to its author: the planner's view of the condition, and the reads that the execution made.
+ * This file only reports decisions and measurements; it influences none.
  */
 import { compareBytes } from '../../base/index.ts';
 import {
@@ -44,60 +44,60 @@ import type { QueryTrace, Read } from './query-trace.ts';
 export interface PlanNode {
   /** `all items`, `nothing`, `index`, `intersection` or `union`. */
   readonly operator: string;
-  /** Of an index: the path as policies write it, such as `/a/[]/b/?`. */
+  /** For an index: the path as policies write it, such as `/a/[]/b/?`. */
   readonly path?: string;
-  /** Of an index: the values that are looked for. */
+  /** For an index: the values that are looked up. */
   readonly values?: string;
-  /** Whether what it finds satisfies the condition, so that the items need not be looked at for it. */
+  /** Whether every item that it finds satisfies the condition, so that none has to be tested. */
   readonly isExact: boolean;
-  /** What indexes know beforehand of the number of their entries. */
+  /** The estimated number of index entries. */
   readonly estimate: Estimate;
-  /** Of an index: what was read between those values; absent when that was nothing. */
+  /** For an index: the entries read in that range; absent if there were none. */
   readonly read?: EntriesRead;
   readonly terms?: readonly PlanNode[];
   /** How many terms are not listed. */
   readonly further?: number;
 }
 
-/** What was read of a part of an index. */
+/** The totals of the reads in one range of an index. */
 export interface EntriesRead {
-  /** How often it was begun. */
+  /** The number of scans that were started. */
   readonly calls: number;
   readonly entries: number;
-  /** Time waited for it, in milliseconds. */
+  /** The time spent waiting for them, in milliseconds. */
   readonly ms: number;
 }
 
-/** What indexes may keep of a property: its values, or the words of its text. */
+/** The path suffixes of a property's indexes: none for its values, and those of the full-text index. */
 const INSIDE: readonly (readonly PathSegment[])[] = [[], [TEXT_WORDS], [TEXT_LENGTH], [TEXT_REPEATS]];
 
-/** Terms of a union or intersection that are listed. */
+/** The maximum number of terms listed for a union or intersection. */
 const TERMS_MAX = 8;
 
-/** All that was read in one way: of one index, by its path; or of the items. */
+/** The totals of all reads of one kind: of one index, named by its path, or of the items. */
 export type ExplainedStep = Pick<Read, 'kind' | 'calls' | 'entries' | 'bytes' | 'ms'> & {
   readonly path?: string;
-  /** Nothing came of it: there was too much to read, or another way was better. */
+  /** Set if the result was discarded: there was too much to read, or another access path was better. */
   readonly isDropped?: true;
 };
 
 /** How one page of a query was answered. */
 export interface Explanation {
-  /** From the page down to the items; empty unless they were measured. */
+  /** Ordered from the page down to the items; empty unless operators were measured. */
   readonly operators: readonly OperatorTime[];
   readonly plan: PlanNode;
   readonly steps: readonly ExplainedStep[];
-  /** Paths whose indexes told something of which the rows were made. */
+  /** The paths whose indexes contributed to the result. */
   readonly usedIndexes: readonly string[];
-  /** Composite indexes that did, each by its paths with their directions, such as `/a ASC`. */
+  /** The composite indexes that contributed, each as its paths and directions, such as `/a ASC`. */
   readonly usedComposites: readonly (readonly string[])[];
-  /** Paths that the query asks for and no index knows. */
+  /** The paths that the query filters or sorts by, and that have no index. */
   readonly missingIndexes: readonly string[];
-  /** Composite indexes that would answer several conditions of the query in one look, in the same way. */
+  /** Composite indexes that would answer several conditions in one scan, in the form of `usedComposites`. */
   readonly missingComposites: readonly (readonly string[])[];
 }
 
-/** `source`: what the query was read from, still open; `trace`: what was done there. */
+/** Explains a finished page. Its `source` must still be open, and the trace holds what it read. */
 export function explain(
   compiled: CompiledQuery,
   { parameters, environment, source }: Pick<ExecuteOptions, 'parameters' | 'environment' | 'source'>,
@@ -114,7 +114,7 @@ export function explain(
       names.set(idText(indexedPath(segments).id), pathText(segments));
     }
   }
-  // Of these an index spares reading items; without one they are read, which is what a SELECT does anyway.
+  // Name the paths of an index-only scan too. They never count as missing: a SELECT can read the items.
   for (const path of compiled.columns()?.all ?? []) {
     names.set(idText(indexedPath(path).id), pathText(path));
   }
@@ -123,7 +123,7 @@ export function explain(
   const used = new Set<string>();
   const usedComposites = new Set<readonly string[]>();
   for (const { kind, pathId, entries, isDropped } of reads) {
-    // A search of an index that could not tell anything has no entries.
+    // A vector search with no entries means that the index could not serve it.
     if (pathId === undefined || isDropped || (kind === 'vector search' && entries === 0)) continue;
     const specs = composites.get(pathId);
     const path = names.get(pathId);
@@ -159,7 +159,7 @@ export function missingIndexesOf(
   };
 }
 
-/** Those of the paths that have no index, as policies write them. */
+/** The paths that have no index, as policies write them. */
 export function unindexedPaths(paths: readonly (readonly PathSegment[])[], indexer: IndexCoverage): string[] {
   const missing = paths.filter((segments) => !indexer.coverage(segments).indexed);
   return [...new Set(missing.map((segments) => policyPath(pathText(segments))))].sort();
@@ -175,7 +175,7 @@ function stepsOf(reads: readonly Read[], names: ReadonlyMap<string, string>): Ex
   );
 }
 
-/** Steps of one kind as one, in the order of the first of each. */
+/** Sums the steps that have the same kind, path and `isDropped`, in order of first appearance. */
 export function sumSteps(steps: readonly ExplainedStep[]): ExplainedStep[] {
   const sums = new Map<string, ExplainedStep>();
   for (const step of steps) {
@@ -196,14 +196,14 @@ function idText(id: Buffer): string {
   return id.toString('latin1');
 }
 
-/** As metrics name the parts of a composite index. */
+/** The parts of a composite index, in the format of index metrics. */
 function specsOf({ parts }: CompositeIndex): readonly string[] {
   return parts.map(({ path, isDescending }) => {
     return `${pathText(path).slice(0, -2)} ${isDescending ? 'DESC' : 'ASC'}`;
   });
 }
 
-/** What plan nodes are told from. */
+/** The inputs for building plan nodes. */
 interface PlanFacts {
   readonly source: QuerySource;
   readonly names: ReadonlyMap<string, string>;
@@ -253,7 +253,7 @@ function indexNode(
   return { operator: 'index', path, values, isExact, estimate, ...(read === undefined ? {} : { read }) };
 }
 
-/** What was read of a part of an index; a page that goes on begins in the middle of it. */
+/** Sums the reads that lie within a range of an index. A continued page starts in the middle of the range. */
 function readWithin(reads: readonly Read[], id: string, { from, to }: ValueRange): EntriesRead | undefined {
   const sum = { calls: 0, entries: 0, ms: 0 };
   for (const { pathId, range, calls, entries, ms } of reads) {
@@ -266,7 +266,7 @@ function readWithin(reads: readonly Read[], id: string, { from, to }: ValueRange
   return sum.calls === 0 ? undefined : sum;
 }
 
-/** All properties of the item that a part of a query speaks of. */
+/** All item properties that a part of the tree mentions. */
 function* propertiesIn(part: unknown, aliases: ReadonlySet<string>): Generator<DocumentPath> {
   if (typeof part !== 'object' || part === null) return;
   const path = isMember(part) ? pathOf(part, aliases) : undefined;
@@ -278,7 +278,7 @@ function isMember(part: object): part is MemberNode {
   return 'kind' in part && part.kind === 'member';
 }
 
-/** Paths that the condition and the order speak of. */
+/** The paths that WHERE and ORDER BY use. */
 function* pathsOf(compiled: CompiledQuery): Generator<readonly PathSegment[]> {
   if (compiled.condition !== undefined) yield* pathsIn(compiled.condition);
   if (compiled.order.every(({ path }) => path !== undefined && path.length > 0)) {
@@ -302,10 +302,10 @@ function* pathsIn(condition: Condition): Generator<readonly PathSegment[]> {
   }
 }
 
-/** Of letters in any script: others stand in quotes. */
+/** A name of letters in any script, digits and underscores. Any other name is quoted. */
 const PLAIN_NAME = /^[\p{L}_][\p{L}\p{N}_]*$/u;
 
-/** As policies write it. */
+/** A path as indexing policies write it. */
 function pathText(segments: readonly PathSegment[]): string {
   const parts = segments.map((segment) => {
     if (segment === ARRAY_ELEMENT) return '[]';
@@ -319,17 +319,19 @@ function pathText(segments: readonly PathSegment[]): string {
   return `/${[...parts, '?'].join('/')}`;
 }
 
-/** As policies write spatial and full-text indexes; a property of such a name would stand in quotes. */
+/**
+ * Strips the internal suffix of a spatial or full-text path. A real property of that name would be quoted.
+ */
 function policyPath(path: string): string {
   return path.replace(/\/\(cells\)\/\?$/, '/*').replace(/\/\((words|length|repeats)\)\/\?$/, '');
 }
 
-/** As policies write vector indexes. */
+/** A path as vector index policies write it. */
 function propertyPath(path: string): string {
   return path.slice(0, -'/?'.length);
 }
 
-/** Bounds that are values are shown as such. */
+/** Describes a range, with each bound decoded if it is a value. */
 function rangeText({ from, to }: { readonly from: Buffer; readonly to: Buffer }, isPoint: boolean): string {
   if (isPoint) return valueText(from);
   return `${valueText(from)} … ${valueText(to)}`;
@@ -351,7 +353,7 @@ function valueText(bound: Buffer): string {
   const tag = bound[0] ?? 0;
   if (bound.length === 1) return TYPE_NAMES.get(tag) ?? TYPE_NAMES.get(tag & 0xf0) ?? 'the end';
   const isString = tag === STRING_TAG;
-  // A bound may stand behind a value, in the middle of a string, or say nothing that people could read.
+  // A bound need not be a value: it may lie just after one, be a string prefix, or be unreadable.
   const isWhole = isString ? bound.at(-1) === 0 && isExact(bound) : bound.length === NUMBER_LENGTH;
   if (isWhole) return JSON.stringify(decodeIndexValue(bound) ?? null);
   return isString

@@ -16,13 +16,13 @@ import type { OperatorName, OperatorTimes } from './operator-times.ts';
 type Known = Parameters<Execution['admit']>[1];
 
 /**
- * An execution that takes note of what each operator does. It is a class of its own, with a copy of the query
- * whose expressions are measured, so that queries of which nobody asks for the plan do nothing for it.
+ * An execution that records the time and rows of each operator. It is a subclass that runs an instrumented
+ * copy of the query, so that queries without a requested plan pay nothing for it.
  */
 export class MeasuredExecution extends Execution {
   override readonly page: PageRows;
   readonly #times: OperatorTimes;
-  /** What takes the time of an offer that no expression takes. */
+  /** The operator that is charged for time outside expressions. */
   readonly #giving: OperatorName;
   readonly #distinctBefore: number;
 
@@ -122,7 +122,7 @@ function measuredQuery(compiled: CompiledQuery, times: OperatorTimes): CompiledQ
     reader,
     predicate: reader.predicate,
     projection: block.projection,
-    // The last of them is worked out when nothing is left that could be put off.
+    // Count the row at its last key, after which nothing can be deferred and replayed.
     order: order.map((key, place) => measuredKey(key, times, place === order.length - 1)),
     ranking: ranking && { ...ranking, score: measured('sort', ranking.score, times, true) },
   };
@@ -139,7 +139,7 @@ function measuredBlock(block: Block, times: OperatorTimes): Block {
   };
 }
 
-/** `makesRows`: each of its values that its filter lets pass is a row. */
+/** `makesRows`: whether this is the last level, where each value that passes the filter is a row. */
 function measuredLevel(level: Level, times: OperatorTimes, makesRows: boolean): Level {
   const { values, filter } = level;
   const passes: Predicate = (frame) => {

@@ -13,7 +13,7 @@ import {
 } from '../../scan/index.ts';
 import type { QueryTrace, Read } from './query-trace.ts';
 
-/** A source that has a trace take note of what is read from it and how long that takes. */
+/** Wraps a source, and records the size and duration of each read in a trace. */
 export class MeteredSource implements QuerySource {
   readonly indexer: QuerySource['indexer'];
   readonly state: string;

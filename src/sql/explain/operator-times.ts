@@ -1,7 +1,7 @@
 import type { Steps } from '../../base/index.ts';
 import type { QueryTrace, Timed } from './query-trace.ts';
 
-/** What makes rows of items, from the page down to the items. */
+/** The operators that turn items into rows, ordered from the page down to the items. */
 export const OPERATORS = [
   'offset and limit',
   'project',
@@ -20,27 +20,27 @@ export type OperatorName = (typeof OPERATORS)[number];
 /** What an operator did for a page. */
 export interface OperatorTime extends Timed {
   readonly operator: OperatorName;
-  /** Rows that came out of it; of functions, calls; none of the turns of others. */
+  /** Its output rows. For user-defined functions, the calls; for time yielded to other requests, always 0. */
   rows: number;
-  /** Without the time of the operators below it and of reading, in milliseconds. */
+  /** Its own time in milliseconds, without nested operators and reads. */
   ms: number;
 }
 
-/** Takes note of the time and the rows of each operator, for a trace. */
+/** Records the time and the rows of each operator, for a trace. */
 export class OperatorTimes {
   readonly #trace: QueryTrace;
   readonly #times = new Map<OperatorName, OperatorTime>();
   readonly #lastItems = new Map<OperatorName, object>();
-  /** Where the last evaluation was put off. */
+  /** The operator in which the last evaluation was deferred. */
   #leftIn: OperatorTime | undefined;
-  /** Whether functions are being asked for: rows are gone through that will be gone through once more. */
+  /** Set during the dry run that collects user-defined function calls, whose rows must not count twice. */
   #isAsking = false;
 
   constructor(trace: QueryTrace) {
     this.#trace = trace;
   }
 
-  /** Those that had something to do, from the page down to the items. */
+  /** The operators that ran, ordered from the page down to the items. */
   get all(): readonly OperatorTime[] {
     return OPERATORS.flatMap((name) => this.#times.get(name) ?? []);
   }
@@ -54,12 +54,12 @@ export class OperatorTimes {
     return time;
   }
 
-  /** Notes rows that came out of an operator. */
+  /** Counts an operator's output rows. */
   count(operator: OperatorName, rows = 1): void {
     if (!this.#isAsking || operator === 'user-defined functions') this.#of(operator).rows += rows;
   }
 
-  /** Notes an item that came out of an operator; an evaluation that was put off comes to the same again. */
+  /** Counts an item as an operator's output, only once even if its evaluation is replayed. */
   countItem(operator: OperatorName, item: object): void {
     if (this.#isAsking || this.#lastItems.get(operator) === item) return;
     this.#lastItems.set(operator, item);
@@ -73,7 +73,7 @@ export class OperatorTimes {
     try {
       return this.#trace.during(time, work);
     } catch (error) {
-      // The innermost comes first.
+      // The innermost operator catches the exception first.
       this.#leftIn ??= time;
       throw error;
     }
@@ -83,7 +83,7 @@ export class OperatorTimes {
     return this.#trace.waiting(this.#of(operator), work);
   }
 
-  /** Goes on with what was put off, each step for the operator that did so last. */
+  /** Runs deferred steps, and charges each to the operator that deferred last. */
   *settling<T>(steps: Steps<T>): Steps<T> {
     for (;;) {
       const next = () => steps.next();
@@ -93,7 +93,7 @@ export class OperatorTimes {
     }
   }
 
-  /** Goes through rows to find out which functions they need. */
+  /** Runs the dry run that collects calls, and charges all of it to user-defined functions. */
   async asking<T>(work: () => Promise<T>): Promise<T> {
     this.#isAsking = true;
     try {

@@ -3,7 +3,7 @@ import { isFalse } from '../binder/literal.ts';
 import type { QuerySpec } from '../query-spec.ts';
 import { type CallNode, forEachNode, forEachPart } from '../syntax/syntax.ts';
 
-/** Functions that there is advice about wherever they stand; clients have the words for each number. */
+/** Advice rules for functions in any clause. Clients hold the text for each rule id. */
 const RULES = new Map([
   ['CONTAINS', 'QA1002'],
   ['ENDSWITH', 'QA1004'],
@@ -11,21 +11,22 @@ const RULES = new Map([
   ['GETCURRENTTICKS', 'QA1008'],
   ['GETCURRENTTIMESTAMP', 'QA1009'],
 ]);
-/** The same of those whose third argument asks for more than the exact value. */
+/** Rules for functions whose third argument asks for a partial or case-insensitive match. */
 const RULES_OF_THIRD = new Map([
   ['ARRAY_CONTAINS', 'QA1000'],
   ['STARTSWITH', 'QA1003'],
   ['STRINGEQUALS', 'QA1003'],
 ]);
-/** Of those that matter in WHERE only, where no index knows their values. */
+/** Rules that apply only in WHERE, where no index holds the function's result. */
 const RULES_OF_CONDITIONS = new Map([
   ['LOWER', 'QA1006'],
   ['UPPER', 'QA1006'],
 ]);
 
 /**
- * The published rules that a query could do better by, each once: those of its WHERE first.
- * @throws DatabaseError `BadRequest` for a text that is no query.
+ * The ids of the published advice rules that apply to a query, without duplicates; those for WHERE come
+ * first.
+ * @throws DatabaseError `BadRequest` for an invalid query.
  */
 export function queryAdvice(text: string, parameters: QuerySpec['parameters'] = []): string[] {
   const { tree } = compileQuery(text, parameters);

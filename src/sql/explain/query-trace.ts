@@ -1,43 +1,43 @@
 import type { ValueRange } from '../../scan/index.ts';
 import { OperatorTimes } from './operator-times.ts';
 
-/** One reading of an index, or all readings of one kind of anything else. */
+/** One read of an index, or the total of all other reads of one kind. */
 export interface Read {
   readonly kind: 'index scan' | 'index count' | 'item list' | 'key range' | 'vector search' | 'item load';
-  /** Of an index: the id of its path, as text. */
+  /** For an index: the id of its path, as a string. */
   readonly pathId?: string;
-  /** Of an index: which part of it. */
+  /** For an index: the range that was read. */
   readonly range?: ValueRange;
-  /** How often it was begun. */
+  /** The number of times that the read was started. */
   calls: number;
-  /** Index entries, numbers or items that came of it. */
+  /** The index entries, item numbers or items that it returned. */
   entries: number;
-  /** Of items: the length of their texts. */
+  /** For items: the total size of their texts. */
   bytes: number;
   /** Time that the query waited for it, in milliseconds. */
   ms: number;
-  /** Of an index: what came of it was not used. There was too much of it, or another way was better. */
+  /** For an index: whether the result was discarded, as too large or for a better access path. */
   isDropped: boolean;
 }
 
-/** Something that takes time. */
+/** A part of a page's work, to which time is charged. */
 export interface Timed {
   ms: number;
 }
 
-/** Takes note of what a page reads, and of the time of its parts: each moment counts for one of them. */
+/** Records the reads of a page and the time of its parts. Each moment is charged to exactly one part. */
 export class QueryTrace {
-  /** Undefined when nobody wants to know of operators: to measure them takes time for each row. */
+  /** Undefined unless operators are measured, which costs time for each row. */
   readonly operators: OperatorTimes | undefined;
-  /** Rows of a query that has to read all items before it has any; undefined for others. */
+  /** The number of rows that a blocking query gathered; undefined for other queries. */
   gatheredCount: number | undefined;
   readonly #nowMs: () => number;
   readonly #reads: Read[] = [];
-  /** What nobody asks for. */
+  /** The part being charged. At first it is a dummy that is never reported. */
   #current: Timed = { ms: 0 };
   #sinceMs: number;
 
-  /** `nowMs` never steps back. */
+  /** `nowMs` must be monotonic. */
   constructor(nowMs: () => number, { measuresOperators }: { readonly measuresOperators: boolean }) {
     this.operators = measuresOperators ? new OperatorTimes(this) : undefined;
     this.#nowMs = nowMs;
@@ -49,9 +49,9 @@ export class QueryTrace {
     return this.#reads;
   }
 
-  /** Notes that a reading begins. */
+  /** Records the start of a read. */
   begin(kind: Read['kind'], of: Pick<Read, 'pathId' | 'range'> = {}): Read {
-    // Items are loaded in many small pieces, of which nobody wants to know each.
+    // Items are loaded in many small batches, so such reads share one record.
     const known = of.pathId === undefined ? this.#reads.find((read) => read.kind === kind) : undefined;
     const read = known ?? { kind, ...of, calls: 0, entries: 0, bytes: 0, ms: 0, isDropped: false };
     if (known === undefined) this.#reads.push(read);
@@ -59,7 +59,7 @@ export class QueryTrace {
     return read;
   }
 
-  /** Lets work read that may come to nothing (`undefined` or `false`): then no index was used for it. */
+  /** Runs `work`. If it gives up, by returning `undefined` or `false`, marks its index reads as dropped. */
   async attempt<T>(work: () => Promise<T>): Promise<T> {
     const first = this.#reads.length;
     const result = await work();
@@ -68,7 +68,7 @@ export class QueryTrace {
     return result;
   }
 
-  /** Counts the time of some work for a part, but for what other parts take meanwhile. */
+  /** Charges the time of `work` to `part`, except for the time of nested parts. */
   during<T>(part: Timed, work: () => T): T {
     const outer = this.#turnTo(part);
     try {
@@ -78,7 +78,7 @@ export class QueryTrace {
     }
   }
 
-  /** The same of work that is waited for; nothing else of the page may go on beside it. */
+  /** Like `during` for asynchronous work. No other work of the page may run concurrently. */
   async waiting<T>(part: Timed, work: () => Promise<T>): Promise<T> {
     const outer = this.#turnTo(part);
     try {

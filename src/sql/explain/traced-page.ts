@@ -8,21 +8,21 @@ import type { OperatorTimes } from './operator-times.ts';
 import { QueryTrace } from './query-trace.ts';
 
 /**
- * What somebody wants to know of a page: how long it read, which indexes it used, or all of its plan. Only
- * the last takes time for each row.
+ * How much to report about a page: its read times, the indexes it used, or its whole plan. Only the plan
+ * costs time for each row.
  */
 export type TraceDetail = 'times' | 'indexes' | 'plan';
 
 export interface TracedPage {
   readonly page: QueryPage;
-  /** Waited for indexes, and for items, in milliseconds. */
+  /** The time spent waiting for indexes, and for items, in milliseconds. */
   readonly indexLookupMs: number;
   readonly documentLoadMs: number;
   /** Undefined when only times are wanted. */
   readonly explanation: Explanation | undefined;
 }
 
-/** As `executePage`, and tells what it did. `nowMs` never steps back. */
+/** Like `executePage`, but also reports what the page did. `nowMs` must be monotonic. */
 export async function tracedPage(
   compiled: CompiledQuery,
   options: ExecuteOptions,
@@ -39,7 +39,7 @@ export async function tracedPage(
   let indexLookupMs = 0;
   let documentLoadMs = 0;
   for (const { kind, ms } of trace.reads) {
-    // A list of all items reads them on its way.
+    // Listing all items also reads their texts.
     if (kind === 'item load' || kind === 'item list') documentLoadMs += ms;
     else indexLookupMs += ms;
   }
@@ -47,7 +47,7 @@ export async function tracedPage(
   return { page, indexLookupMs, documentLoadMs, explanation };
 }
 
-/** Executes with all measured that is not of an execution's own. */
+/** Executes the page, and measures the time outside the execution: pauses and user-defined functions. */
 function measured(
   compiled: CompiledQuery,
   { pause, callFunctions }: ExecuteOptions,
@@ -63,11 +63,11 @@ function measured(
       },
     }),
   };
-  // What is left when all else is measured.
+  // A blocking query's operator is charged for all time that no other part takes.
   return compiled.isGathering ? operators.waiting(gatheringOf(compiled), () => execute(also)) : execute(also);
 }
 
-/** What a query does that has to read all items before it has rows. */
+/** The operator that makes a query blocking. */
 function gatheringOf({ block }: CompiledQuery): 'group' | 'distinct' {
   for (let at: Block | undefined = block; at !== undefined; at = at.inner?.block)
     if (at.grouping !== undefined) return 'group';
