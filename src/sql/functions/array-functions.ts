@@ -40,7 +40,9 @@ function* containsSteps(array: Value, sought: Value): Steps<boolean | undefined>
   return yield* someSteps(array, (element) => equalSteps(element, sought));
 }
 
-/** Whether `holds` for an element. Others have their turn after each piece, whatever an element takes. */
+/**
+ * Whether `holds` is true for any element. Yields after a fixed number of elements, however cheap they are.
+ */
 function* someSteps(array: readonly Json[], holds: (element: Json) => Steps<boolean>): Steps<boolean> {
   let place = 0;
   for (const element of array) {
@@ -52,7 +54,7 @@ function* someSteps(array: readonly Json[], holds: (element: Json) => Steps<bool
 
 const PIECE_OF_OBJECTS = 512;
 
-/** What it takes to look for values in an array. */
+/** The effort of searching an array for the values. */
 function containsEffort(array: Value, ...sought: Value[]): number {
   if (!Array.isArray(array)) return 0;
   let effort = 0;
@@ -137,10 +139,10 @@ function slice(...operands: Value[]): Value {
   return isWholeNumber(length) ? array.slice(from, from + Math.max(0, length)) : undefined;
 }
 
-/** Elements that are copied natively as fast as one is looked at. */
+/** The number of elements that a native copy handles for one unit of effort. */
 const COPIED_LIKE_ELEMENT = 8;
 
-/** Of an array that has numbers only. */
+/** Defines a function of an array that holds only numbers. */
 function ofNumbers(name: string, about: string, evaluate: (numbers: readonly number[]) => Steps<Value>) {
   return stepwise(`${name}(array)`, about, {
     effort: lengthOf,
@@ -178,7 +180,7 @@ function* median(numbers: readonly number[]): Steps<Value> {
   return finite(((sorted[lower] as number) + (sorted[upper] as number)) / 2);
 }
 
-/** The element of a non-empty array of primitives that comes first in the order of types, times `sign`. */
+/** Defines the minimum (`sign` 1) or maximum (-1) of an array of primitives, in the order of types. */
 function extreme(name: string, about: string, sign: 1 | -1): BuiltInFunction {
   return stepwise(`${name}(array)`, about, {
     effort: lengthOf,
@@ -196,7 +198,7 @@ function extreme(name: string, about: string, sign: 1 | -1): BuiltInFunction {
   });
 }
 
-/** Elements that are told apart deeply. */
+/** A set of JSON values under deep equality. */
 class ElementSet {
   readonly #primitives = new Set<Json>();
   readonly #texts = new Set<string>();
@@ -205,12 +207,12 @@ class ElementSet {
     return this.#primitives.size + this.#texts.size;
   }
 
-  /** `key`: of `keySteps`. */
+  /** `key` comes from `forEachKey`. */
   has(element: Json, key: string): boolean {
     return isPrimitive(element) ? this.#primitives.has(element) : this.#texts.has(key);
   }
 
-  /** Whether no equal one was added before. */
+  /** Adds an element, and returns whether it is new. */
   add(element: Json, key: string): boolean {
     const before = this.size;
     if (isPrimitive(element)) this.#primitives.add(element);
@@ -219,12 +221,14 @@ class ElementSet {
   }
 }
 
-/** Does something with each element and its key: the same text for equal ones that are no primitives. */
+/**
+ * Calls `take` with each element and its key. Equal arrays or objects share a key; a primitive's is empty.
+ */
 function* forEachKey(array: readonly Json[], take: (element: Json, key: string) => void): Steps<void> {
   let place = 0;
   for (const element of array) {
     const isOne = isPrimitive(element);
-    // Not the whole text: thousands of small elements may each have one string of megabytes.
+    // Use a digest, not the text: thousands of small elements may each refer to one string of megabytes.
     take(element, isOne ? '' : yield* identitySteps(element));
     if (++place % (isOne ? PIECE : PIECE_OF_OBJECTS) === 0) yield;
   }
@@ -236,7 +240,7 @@ function* setOf(array: readonly Json[]): Steps<ElementSet> {
   return set;
 }
 
-/** Elements without repetitions, in order, of which `holds` is true. */
+/** The distinct elements that satisfy `holds`, in order. */
 function* kept(
   arrays: readonly (readonly Json[])[],
   holds: (element: Json, key: string) => boolean,
@@ -251,7 +255,7 @@ function* kept(
   return found;
 }
 
-/** Sets are arrays whose elements are told apart deeply; what is given twice counts once. */
+/** Defines a function of two arrays as sets: elements are compared deeply, and duplicates count once. */
 function ofSets(
   name: string,
   about: string,
@@ -277,12 +281,12 @@ function* isSameSet(a: readonly Json[], b: readonly Json[]): Steps<boolean> {
 
 function* objectToArray(...operands: Value[]): Steps<Value> {
   const [object, keyName = 'k', valueName = 'v'] = operands;
-  // A name that was given and is missing is not the same as one that was not given.
+  // A name that is passed as undefined makes the result undefined; an omitted one has a default.
   if (operands.slice(1).some((name) => typeof name !== 'string')) return undefined;
   if (!isJsonObject(object) || typeof keyName !== 'string' || typeof valueName !== 'string') return undefined;
   const pairs: Json[] = [];
   for (const name of namesOf(object)) {
-    // A literal takes any name as plain data; objects that grow name by name are several times as large.
+    // Computed keys store any name as plain data, and a literal is several times smaller than a grown object.
     pairs.push({ [keyName]: name, [valueName]: object[name] as Json });
     if (pairs.length % PIECE === 0) yield;
   }

@@ -1,27 +1,29 @@
+/** The types of built-in functions, and the helpers with which each family defines its own. */
+
 import { assert, finish, type Steps } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import type { DocumentPath } from '../binder/document-path.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
 
 /**
- * A built-in scalar function. A wrong or missing argument gives undefined, except where a family says
- * otherwise (type checks answer false); nothing is ever thrown for a value, save for a pattern that the
- * regular expressions here cannot express, and for options of VectorDistance that are none.
+ * A built-in scalar function. A wrong or missing argument gives undefined, unless its family says otherwise
+ * (type checks return false). No value makes it throw, except an unsupported regular expression or date
+ * format, and invalid options of VectorDistance.
  */
 export type BuiltInFunction = PureFunction | EnvironmentFunction;
 
 interface Description {
   /** Upper case. */
   readonly name: string;
-  /** As in `LOG(number[, base])`: what is in brackets may be left out, `...` stands for any number more. */
+  /** As in `LOG(number[, base])`: brackets mark optional arguments, and `...` any number of further ones. */
   readonly signature: string;
-  /** What it gives, for the reference page. */
+  /** Describes the result, for the reference page. */
   readonly about: string;
-  /** Whether so many arguments may be given. */
+  /** Whether the function accepts this number of arguments. */
   readonly accepts: (count: number) => boolean;
-  /** How many arguments it takes, in the words of the error that says so. */
+  /** The accepted number of arguments, as the error message words it. */
   readonly arity: string;
-  /** It gets longs as they are; other functions get the nearest double. */
+  /** Set if the function receives 64-bit integers exactly; other functions get the nearest double. */
   readonly takesLongs?: true;
 }
 
@@ -31,31 +33,31 @@ interface Description {
 export interface PureFunction extends Description {
   readonly volatility: 'immutable';
   /**
-   * Makes the evaluator of one call in a query's text. It may keep what it made of an argument (a pattern, a
-   * polygon) for the rows that follow; see `lastPrepared`.
+   * Creates the evaluator for one call site. It may cache a prepared argument, such as a pattern or a
+   * polygon, for later rows; see `lastPrepared`.
    */
   readonly bind: () => Evaluate;
-  /** For those that take long when an operand is large; made for each call in a text. */
+  /** Creates the long form for one call site. Present if large operands make the function expensive. */
   readonly long?: () => LongForm;
 }
 
 export type Evaluate = (...operands: Value[]) => Value;
 
-/** The same function in pieces. */
+/** The form of a function that can yield, for large operands. */
 export interface LongForm {
-  /** About what a call takes, in the unit of `EFFORT_AT_ONCE`. Asked when an operand is more than small. */
+  /** Estimates a call's cost, in the unit of `EFFORT_AT_ONCE`. Consulted only if an operand is not small. */
   readonly effort: (...operands: Value[]) => number;
   readonly steps: (...operands: Value[]) => Steps<Value>;
-  /** Small operands can take long too. */
+  /** Set if small operands can be expensive too, so that `effort` is always consulted. */
   readonly isAlwaysCounted?: boolean;
 }
 
-/** A function of its arguments that is always done in steps, which end at once for small ones. */
+/** Defines a pure function by its long form alone. For small operands the steps end without yielding. */
 export function stepwise(signature: string, about: string, long: LongForm): PureFunction {
   return bound(signature, about, () => long);
 }
 
-/** The same of which each call in a text gets an evaluator of its own. */
+/** Like `stepwise`, but each call site gets its own long form, which may keep state. */
 export function bound(signature: string, about: string, long: () => LongForm): PureFunction {
   const bind = () => {
     const { steps } = long();
@@ -64,15 +66,15 @@ export function bound(signature: string, about: string, long: () => LongForm): P
   return { ...describe(signature, about), volatility: 'immutable', bind, long };
 }
 
-/** Gives a function a second form, for large operands. */
+/** Adds a long form to a pure function. */
 export function withLong(found: BuiltInFunction, long: LongForm): BuiltInFunction {
   assert(found.volatility === 'immutable', 'others have no such form');
   return { ...found, long: () => long };
 }
 
 /**
- * Tells what a function takes that is done natively, at one go: one call is no matter, but thousands for a
- * row are.
+ * Adds a cost estimate to a native function that cannot yield. One call is harmless, but thousands in one row
+ * must yield between them.
  */
 export function withEffort(found: PureFunction, effort: LongForm['effort']): BuiltInFunction {
   const evaluate = found.bind();
@@ -85,7 +87,7 @@ export function withEffort(found: PureFunction, effort: LongForm['effort']): Bui
   });
 }
 
-/** Effort of looking at each element and character of the operands, not at what is in elements. */
+/** The total length of the string and array operands. The contents of elements are not counted. */
 export function lengthOf(...operands: Value[]): number {
   let length = 0;
   for (const operand of operands) {
@@ -101,27 +103,27 @@ export function lengthOf(...operands: Value[]): number {
 export interface EnvironmentFunction extends Description {
   readonly volatility: 'stable' | 'volatile';
   readonly bind: (call: CallSite) => EvaluateIn;
-  /** For those with an operand that is refused, if it stands in the text, before there are rows. */
+  /** Describes an options operand. If it is a literal, it is validated at compile time. */
   readonly options?: OptionsOperand;
 }
 
 export interface OptionsOperand {
   readonly place: number;
-  /** What is wrong with it, a sentence; undefined when nothing is. */
+  /** A sentence that says why the value is invalid; undefined if it is valid. */
   readonly problemOf: (given: Value) => string | undefined;
-  /** The code of such a fault: see `QueryFault`. */
+  /** The error code: see `QueryFault`. */
   readonly code: string;
 }
 
-/** What a query's text says of one call. */
+/** What is known about one call at compile time. */
 export interface CallSite {
-  /** For each operand the property of the item that it is; undefined for other expressions. */
+  /** For each operand, the item property that it denotes; undefined for any other expression. */
   readonly paths: readonly (DocumentPath | undefined)[];
 }
 
 export interface EvaluateIn {
   (environment: QueryEnvironment, ...operands: Value[]): Value;
-  /** For those that take long when an operand is large. */
+  /** Present if large operands make the function expensive. */
   readonly long?: LongFormIn;
 }
 
@@ -146,7 +148,7 @@ export function pure(signature: string, about: string, evaluate: Evaluate): Pure
   return { ...describe(signature, about), volatility: 'immutable', bind: () => evaluate };
 }
 
-/** A function of its arguments of which each call in a text gets an evaluator of its own. */
+/** Defines a pure function whose call sites each get their own evaluator. */
 export function prepared(signature: string, about: string, bind: () => Evaluate): BuiltInFunction {
   return { ...describe(signature, about), volatility: 'immutable', bind };
 }
@@ -160,7 +162,7 @@ export function stable(
   return { ...describe(signature, about), volatility: 'stable', bind };
 }
 
-/** A function that may give another value each time. */
+/** A function that may return a different value on each call. */
 export function volatile(signature: string, about: string, evaluate: EvaluateIn): BuiltInFunction {
   return { ...describe(signature, about), volatility: 'volatile', bind: () => evaluate };
 }
@@ -183,7 +185,7 @@ function describe(signature: string, about: string): Description {
   return { name, signature, about, accepts, arity };
 }
 
-/** Remembers what `prepare` made of the argument seen last: nearly every call has one for all its rows. */
+/** Memoizes `prepare` for the latest argument, since nearly every call passes the same one for all rows. */
 export function lastPrepared<K extends Value, P>(prepare: (argument: K) => P): (argument: K) => P {
   let lastArgument: K | undefined;
   let last: { readonly prepared: P } | undefined;
@@ -196,27 +198,27 @@ export function lastPrepared<K extends Value, P>(prepare: (argument: K) => P): (
   };
 }
 
-/** Longest text that concatenation or replacement makes, in UTF-16 units; beyond it there is no value. */
+/** The longest result of a concatenation or replacement, in UTF-16 units. A longer one is undefined. */
 export const TEXT_LENGTH_MAX = 16_777_216;
 /** Longest array that a function makes. */
 export const ARRAY_LENGTH_MAX = 1_048_576;
 
-/** The texts in one; undefined when that is too long: a query of a few bytes must not fill the memory. */
+/** Joins the strings; undefined if the result is too long, so that a short query cannot exhaust memory. */
 export function joined(texts: readonly string[], separator = ''): string | undefined {
   let length = Math.max(0, texts.length - 1) * separator.length;
   for (const text of texts) length += text.length;
   return length > TEXT_LENGTH_MAX ? undefined : texts.join(separator);
 }
 
-/** Characters that are copied as fast as one element is looked at. */
+/** The number of characters that a native copy handles for one unit of effort. */
 const COPIED_LIKE_ELEMENT = 64;
 
-/** What it takes to copy texts, or to compare them. */
+/** The effort of copying or comparing strings. */
 export function copyingEffort(...texts: Value[]): number {
   return lengthOf(...texts) / COPIED_LIKE_ELEMENT;
 }
 
-/** Numbers leave the language only when JSON can hold them. */
+/** Turns NaN and the infinities, which JSON cannot represent, into undefined. */
 export function finite(value: number): number | undefined {
   return Number.isFinite(value) ? value : undefined;
 }
@@ -225,7 +227,7 @@ export function isWholeNumber(value: Value): value is number {
   return typeof value === 'number' && Number.isInteger(value);
 }
 
-/** OR and AND of the language over what `holds` says of each part; one part decides, undefined does not. */
+/** `anyOf` and `allOf` are three-valued OR and AND: one decisive part wins even if others are undefined. */
 export function anyOf(parts: readonly Value[], holds: (part: Value) => Value): Value {
   return combine(parts, holds, true);
 }

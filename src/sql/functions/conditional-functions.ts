@@ -5,7 +5,7 @@ function choose(index: Value, ...values: Value[]): Value {
   return isWholeNumber(index) ? values[index - 1] : undefined;
 }
 
-/** They choose among their arguments, whatever those are. */
+/** Functions that return one of their arguments, of any type. */
 export const CONDITIONAL_FUNCTIONS: FunctionFamily = {
   title: 'Conditional',
   functions: [

@@ -19,12 +19,14 @@ function parseJson(text: string): Value {
   }
 }
 
-/** From the text of a value of one type; undefined for any other text. Spaces around it do not matter. */
+/**
+ * Defines a conversion from the JSON text of one type; any other text gives undefined. Ignores outer spaces.
+ */
 function fromText(name: string, about: string, parse: (text: string) => Value): BuiltInFunction {
   return pure(`${name}(text)`, about, (text) => (typeof text === 'string' ? parse(text) : undefined));
 }
 
-/** An array or object from its text, in pieces. */
+/** Defines a conversion from the JSON text of an array or object, which is parsed in steps. */
 function ofNested(name: string, about: string, isWanted: (value: Value) => boolean): BuiltInFunction {
   return stepwise(`${name}(text)`, about, {
     effort: lengthOf,
@@ -34,7 +36,7 @@ function ofNested(name: string, about: string, isWanted: (value: Value) => boole
         const value = yield* parseSteps(text);
         let isInRange = true;
         const look = (part: Json) => {
-          // `1e400` is read as infinity, which is no value: it would be written as null.
+          // `1e400` parses as Infinity, which is not a value: it would be serialized as null.
           if (typeof part === 'number' && !Number.isFinite(part)) isInRange = false;
         };
         return isWanted(value) && (yield* plainParts(value, look)) && isInRange ? value : undefined;
@@ -46,7 +48,7 @@ function ofNested(name: string, about: string, isWanted: (value: Value) => boole
   });
 }
 
-// A text of megabytes that begins like an array is not read as one, only to be none of these.
+// Check the first character, to avoid parsing a huge array only to find that it has the wrong type.
 const LIKE_NUMBER = /^[ \t\n\r]*[-0-9]/;
 const LIKE_WORD = /^[ \t\n\r]*[tfn]/;
 

@@ -1,7 +1,7 @@
 import { DatabaseError } from '../../errors/index.ts';
 import { type Instant, toFields } from './date-time.ts';
 
-/** Longer ones would be made ready, and written, at one go. */
+/** A format is compiled and applied without yielding, so its length is limited. */
 const FORMAT_LENGTH_MAX = 4_096;
 
 const DAYS = ['Sunday', 'Monday', 'Tuesday', 'Wednesday', 'Thursday', 'Friday', 'Saturday'] as const;
@@ -17,15 +17,15 @@ interface FormattedFields extends ReturnType<typeof toFields> {
   readonly weekday: number;
 }
 
-/** A date format made ready. */
+/** A compiled date format. */
 export type DateFormat = readonly Piece[];
 
 /**
- * The custom format specifiers of .NET in its invariant culture: `d` to `dddd`, `f` to `fffffff`, `F` to
- * `FFFFFFF` (without trailing zeros), `g`, `h`, `H`, `K`, `m`, `M` to `MMMM`, `s`, `t`, `y` to `yyyy`, `z`.
- * More of a letter are like the longest of these.
- * `\` takes the next character as it is, quotes take what is between them; everything else stands for itself.
- * Undefined for a format that ends inside quotes or behind `\`.
+ * Compiles the custom format specifiers of .NET, in its invariant culture: `d` to `dddd`, `f` to `fffffff`,
+ * `F` to `FFFFFFF` (without trailing zeros), `g`, `h`, `H`, `K`, `m`, `M` to `MMMM`, `s`, `t`, `y` to `yyyy`,
+ * `z`. A longer run of a letter acts like its longest form. `\` escapes the next character, and quotes
+ * enclose literal text; every other character is literal. Returns undefined for a format that ends inside
+ * quotes or after `\`.
  *
  * @throws DatabaseError `BadRequest` when it has more than 4,096 characters.
  */
@@ -101,7 +101,7 @@ function specifier(character: string, count: number): Piece {
     case 'z':
       return () => ['+0', '+00', '+00:00'][Math.min(count, 3) - 1] ?? '';
     case '%':
-      // It makes one letter a format; letters are nothing else here.
+      // In .NET, `%` marks a single letter as a custom specifier. Here every letter is one already.
       return () => '';
     default:
       return literal(character.repeat(count));

@@ -176,7 +176,7 @@ function formatting(): Evaluate {
   };
 }
 
-/** Reads the clock of the page, or that of the whole query for those called static. */
+/** Defines a function that reads the page's start time, and its STATIC twin, which reads the query's. */
 function current(name: string, about: string, read: (ms: number) => Value): BuiltInFunction[] {
   const ofPage: EvaluateIn = ({ nowMs }) => read(nowMs);
   const ofQuery: EvaluateIn = ({ startedMs }) => read(startedMs);
@@ -202,7 +202,7 @@ function fromNow(sign: 1 | -1): EvaluateIn {
   };
 }
 
-/** Dates and times are texts in ISO 8601, in UTC; what comes out has seven digits behind the point. */
+/** Dates and times are ISO 8601 strings in UTC. Results have seven fractional digits. */
 export const DATE_TIME_FUNCTIONS: FunctionFamily = {
   title: 'Dates and times',
   functions: [

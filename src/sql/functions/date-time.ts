@@ -1,11 +1,11 @@
 /**
- * Dates and times of the proleptic Gregorian calendar in UTC, years 1 to 9999, in ticks of 100 nanoseconds
- * since 1970. Ticks of today have more than 53 bits, hence two numbers: most functions need one of them.
+ * An instant of the proleptic Gregorian calendar in UTC, in the years 1 to 9999, with a precision of one tick
+ * (100 ns). Today's tick count exceeds 53 bits, so it is split in two numbers; most functions need only one.
  */
 export interface Instant {
   /** Whole milliseconds since 1970; negative before. */
   readonly ms: number;
-  /** Ticks beyond them: 0 to 9,999. */
+  /** The ticks within that millisecond: 0 to 9,999. */
   readonly ticks: number;
 }
 
@@ -46,7 +46,9 @@ export function parseDateTime(text: string): Instant | undefined {
   return instant !== undefined && isInRange(instant) ? instant : undefined;
 }
 
-/** `YYYY-MM-DD`, with or without `Thh:mm:ss[.f…]` and `Z`; undefined for any other text, or no such day. */
+/**
+ * Parses `YYYY-MM-DD`, with optional `Thh:mm:ss[.f…]` and `Z`; undefined for other text or an invalid date.
+ */
 export function parseUtcDateTime(text: string): Instant | undefined {
   const match = DATE_TIME.exec(text);
   if (match === null) return undefined;
@@ -62,7 +64,7 @@ export function parseUtcDateTime(text: string): Instant | undefined {
   });
 }
 
-/** Undefined when a field is not whole or out of its range: no day is carried over. */
+/** Undefined if a field is not an integer in its range. Overflow does not carry into the next field. */
 export function fromFields(fields: CalendarFields): Instant | undefined {
   const { year, month, day, hour = 0, minute = 0, second = 0, fraction = 0 } = fields;
   const isWithin =
@@ -74,7 +76,7 @@ export function fromFields(fields: CalendarFields): Instant | undefined {
     isBetween(second, 0, 59) &&
     isBetween(fraction, 0, 9_999_999);
   if (!isWithin) return undefined;
-  // Date.UTC takes years below 100 for years of the last century.
+  // `Date.UTC` would map the years 0 to 99 to 1900 to 1999.
   const date = new Date(0);
   date.setUTCFullYear(year, month - 1, day);
   date.setUTCHours(hour, minute, second, Math.floor(fraction / TICKS_PER_MS));
@@ -108,7 +110,7 @@ export function formatDateTime({ ms, ticks }: Instant): string {
   return `${new Date(ms).toISOString().slice(0, -1)}${String(ticks).padStart(4, '0')}Z`;
 }
 
-/** All of it in ticks since 1970. */
+/** The instant in ticks since 1970. */
 export function toTicks({ ms, ticks }: Instant): bigint {
   return BigInt(ms) * BigInt(TICKS_PER_MS) + BigInt(ticks);
 }
@@ -121,7 +123,7 @@ export function fromTicks(ticks: bigint): Instant | undefined {
   return isInRange(instant) ? instant : undefined;
 }
 
-/** `months` later, on the same day or the last one that the month has; undefined outside the years. */
+/** Adds months, and clamps the day to the month's last. Undefined outside the years 1 to 9999. */
 export function addMonths(instant: Instant, months: number): Instant | undefined {
   const fields = toFields(instant);
   const count = fields.year * 12 + (fields.month - 1) + months;

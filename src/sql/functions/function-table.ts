@@ -29,7 +29,7 @@ export const FUNCTION_FAMILIES: readonly FunctionFamily[] = [
   VECTOR_FUNCTIONS,
 ];
 
-/** Second spellings of a name that the service knows too. */
+/** Alternative function names that the service also accepts. */
 export const FUNCTION_ALIASES: Readonly<Record<string, string>> = {
   CONTAINSALLCI: 'CONTAINS_ALL_CI',
   CONTAINSALLCS: 'CONTAINS_ALL_CS',
@@ -52,8 +52,8 @@ for (const [alias, name] of Object.entries(FUNCTION_ALIASES)) {
   if (found !== undefined) FUNCTIONS.set(alias, found);
 }
 
-/** Undefined for a name (in any case) that is no function. */
+/** Looks a function up by name, ignoring case. */
 export function findFunction(name: string): BuiltInFunction | undefined {
-  // Most are written like this.
+  // Most names are already in upper case.
   return FUNCTIONS.get(name) ?? FUNCTIONS.get(name.toUpperCase());
 }

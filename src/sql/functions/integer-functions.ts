@@ -5,10 +5,10 @@ import { type BuiltInFunction, type FunctionFamily, pure, takingLongs } from './
 const BITS = 64;
 const LIMIT = 2 ** (BITS - 1);
 
-/** Of one integer or two; the second of one is 0. What does not fit in 64 bits wraps round. */
+/** A unary operation gets 0 as `y`. A result that overflows 64 bits wraps around. */
 type IntegerOperation = (x: bigint, y: bigint) => bigint | undefined;
 
-/** The value as an integer of 64 bits; undefined when it is none. */
+/** The value as a 64-bit integer; undefined if it is not one. */
 function toInteger(value: Value): bigint | undefined {
   const integer = integerOfNumber(value);
   if (integer === undefined || BigInt.asIntN(BITS, integer) === integer) return integer;

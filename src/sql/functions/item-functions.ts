@@ -10,7 +10,9 @@ function documentId(item: Value): Value {
   return rid?.kind === 'document' ? rid.number : undefined;
 }
 
-/** Nobody outside the service knows its numbers; what can be relied on is that equal values have one. */
+/**
+ * The service's hash function is not published. Callers can rely only on equal values having equal hashes.
+ */
 function* hash(value: Value): Steps<Value> {
   if (value === undefined || !isPrimitive(value)) return undefined;
   return (yield* digestSteps(yield* jsonSteps(value))).digest().readUInt32BE();

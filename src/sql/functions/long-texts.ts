@@ -1,10 +1,10 @@
-/** What is done with all of a long text, in pieces that break no pair of surrogates. */
+/** Transforms long strings in steps, in pieces that never split a surrogate pair. */
 import { endOfPiece, isHigh, isLow, type Steps } from '../../base/index.ts';
 
-/** UTF-16 units between two moments at which others may have their turn. */
+/** The UTF-16 units processed between two yields. */
 const PIECE = 16_384;
 
-/** Changes a text piece by piece. */
+/** Applies `change` to each piece of the string, and concatenates the results. */
 export function* changedSteps(text: string, change: (piece: string) => string): Steps<string> {
   if (text.length <= PIECE) return change(text);
   const pieces: string[] = [];
@@ -30,7 +30,7 @@ export function* reversedSteps(text: string): Steps<string> {
   return pieces.reverse().join('');
 }
 
-/** Without the characters of a set at the ends named. */
+/** Trims the characters of `set` from the chosen ends. */
 export function* trimmedSteps(
   text: string,
   set: ReadonlySet<string>,

@@ -23,7 +23,7 @@ function roundTo(round: (x: number) => number): (...operands: Value[]) => Value 
     if (operands.length < 2) return finite(round(x));
     if (typeof digits !== 'number' || !Number.isInteger(digits)) return undefined;
     const shifted = shift(x, digits);
-    // A number so large has no digits there.
+    // A number this large has no digits at that position.
     return Number.isFinite(shifted) ? finite(shift(round(shifted), -digits)) : x;
   };
 }
@@ -48,7 +48,7 @@ function log(...operands: Value[]): Value {
   return finite(Math.log2(x) / Math.log2(base));
 }
 
-/** The greatest multiple of `size` that is not above x; below it for a negative size. */
+/** Rounds x down to a multiple of `size`; up if `size` is negative. */
 function numberBin(...operands: Value[]): Value {
   const [x, size] = operands.length < 2 ? [operands[0], 1] : operands;
   if (typeof x !== 'number' || typeof size !== 'number') return undefined;

@@ -1,3 +1,5 @@
+/** The regular expression functions, and the estimates that decide when a search must yield. */
+
 import { detached, type Steps } from '../../base/index.ts';
 import {
   areAllShort,
@@ -28,7 +30,7 @@ interface Call {
   readonly group: number;
 }
 
-/** A search that was begun to learn whether it is brief. */
+/** A search that was started to learn whether it is short. `ended` holds its result if it was. */
 interface Trial extends Call {
   readonly ended: { readonly value: Value } | undefined;
 }
@@ -42,8 +44,8 @@ function endWithin(steps: Steps<Value>, pieces: number): Trial['ended'] {
 }
 
 /**
- * (text, pattern[, modifiers[, group]]): undefined for anything but texts, for patterns that are none, and
- * for groups that the pattern does not have.
+ * Defines a function of (text, pattern[, modifiers[, group]]). Its result is undefined for an operand that is
+ * not a string, an invalid pattern, or a group that the pattern lacks.
  */
 function ofRegex(
   signature: string,
@@ -52,7 +54,7 @@ function ofRegex(
   finds: 'whether' | 'first' | 'all',
 ): BuiltInFunction {
   return bound(signature, about, () => {
-    /** Of the compiling that was done for the present call. */
+    /** The effort spent compiling the pattern for the current call. */
     let compiling = 0;
     const preparer = (modifiers: string) =>
       lastPrepared((pattern: string) => {
@@ -75,10 +77,10 @@ function ofRegex(
       checkCost(pattern, regex, text, group);
       return { regex, text, group };
     };
-    // One that is given and undefined is not the same as one that is left out.
+    // An operand that is passed as undefined makes the result undefined; an omitted one has a default.
     const checked = (operands: readonly Value[]): Call | undefined =>
       operands.includes(undefined) ? undefined : callOf(operands);
-    /** The last search that `effort` had to try. Its call, and each replay of the row, find it here. */
+    /** The last search that `effort` had to try. The call itself, and each replay of the row, reuse it. */
     let trial: Trial | undefined;
     const trialOf = ({ regex, text, group }: Call) =>
       trial?.regex === regex && trial.group === group && trial.text === text ? trial : undefined;
@@ -96,7 +98,7 @@ function ofRegex(
       const known = isAutomaton(regex) ? effortOf(regex, text, group) : EFFORT_OF_PIECE;
       const mayRescan = finds === 'all' && isShort(regex, text, group) && !areAllShort(regex, text, group);
       if (isAutomaton(regex) && !mayRescan) return compiling + known;
-      // Nobody knows beforehand how much a search backtracks or rescans: most end within the first pieces.
+      // The cost of backtracking or rescanning cannot be predicted, so try: most searches end in a few steps.
       trial = trialOf(call) ?? {
         regex,
         text,
@@ -109,18 +111,18 @@ function ofRegex(
   });
 }
 
-/** Of a search that tries one way after the other and ends soon. */
+/** The effort charged for a backtracking search that ends within its trial. */
 const EFFORT_OF_PIECE = EFFORT_AT_ONCE / 16;
 
 /** Enough for one pass over any short text, with up to a thousand matches. */
 const PIECES_OF_ALL_MATCHES = 40;
 
-/** Of compiling, for a character of the pattern or an instruction: about a microsecond when measured. */
+/** The effort of compiling one pattern character or instruction: measured at about a microsecond. */
 const EFFORT_OF_COMPILED_PART = 24;
 
 /**
- * What it took to make a pattern ready, or to find that it is none. It is over when it is counted, so it is
- * never by itself a reason to put off its call, for which a batch may have to refuse a condition.
+ * The effort of compiling a pattern, valid or not. The work is already done when it is counted, so the cap
+ * keeps it from deferring the call by itself: a batch may have to reject a deferred condition.
  */
 function effortOfCompiling(pattern: string, regex: Regex | undefined): number {
   const instructions =
@@ -142,12 +144,12 @@ function* extract(regex: Regex, text: string, group: number): Steps<Value> {
   return match && partOf(text, search.group(group));
 }
 
-/** What a group took of the text; undefined when it took no part. */
+/** The text that a group captured; undefined if the group did not participate in the match. */
 function partOf(text: string, part: string | null | undefined): string | undefined {
   return typeof part === 'string' ? detached(part, text) : undefined;
 }
 
-/** Matches in which the group took no part are left out, as undefined is of every array. */
+/** Omits matches in which the group did not participate, because arrays cannot hold undefined. */
 function* extractAll(regex: Regex, text: string, group: number): Steps<Value> {
   const found: string[] = [];
   const keep = (part: string | null | undefined) =>
@@ -169,7 +171,7 @@ function* extractAll(regex: Regex, text: string, group: number): Steps<Value> {
   return found;
 }
 
-/** Matches between two moments at which others may have their turn. */
+/** The matches found between two yields. */
 const MATCHES_PER_STEP = 32;
 
 /** Patterns are those of PCRE; modifiers are `m`, `s`, `i`, `x`. */

@@ -1,8 +1,7 @@
 /**
- * Full text and vectors. What a text means depends on the language of its property, and what two vectors
- * mean to each other on the distance function of theirs: both stand in the container's policies, so these
- * functions know which property they are called with. Without a policy they work all the same, with its
- * defaults; indexes only make them faster.
+ * Full-text and vector functions. A text is analyzed in the language of its property, and vectors are
+ * compared by the distance function of theirs. The container's policies set both, so these functions are told
+ * which property they are called with. Without a policy they use defaults; indexes only make them faster.
  */
 import { finish, type Json, type Steps } from '../../base/index.ts';
 import {
@@ -31,7 +30,7 @@ import {
 } from './built-in-function.ts';
 import { checkBruteForce, optionsProblem, vectorOptionsReader } from './vector-options.ts';
 
-/** The language in which the container has the property's texts. */
+/** The language that the container's policy sets for the property. */
 export function languageOf(
   { search }: Pick<QueryEnvironment, 'search'>,
   path: DocumentPath | undefined,
@@ -40,7 +39,7 @@ export function languageOf(
   return property?.language ?? search.defaultLanguage;
 }
 
-/** What the container says of the vectors at the path. */
+/** The container's vector embedding policy for the path. */
 export function embeddingAt(
   { search }: Pick<QueryEnvironment, 'search'>,
   path: DocumentPath | undefined,
@@ -48,7 +47,7 @@ export function embeddingAt(
   return path && search.embeddings.find((each) => isSamePath(each.path, path));
 }
 
-/** What depends on the environment, worked out once for an execution. */
+/** Memoizes `prepare` for the latest environment, and so runs it once per execution. */
 function perEnvironment<T>(
   prepare: (environment: QueryEnvironment) => T,
 ): (environment: QueryEnvironment) => T {
@@ -59,7 +58,7 @@ function perEnvironment<T>(
   };
 }
 
-/** Phrases that calls of one place in a query look for: usually the same few in every row. */
+/** The analyzed phrases cached for one call site. Usually every row has the same few. */
 const PHRASES_MAX = 64;
 
 /** Reads texts and phrases in the language of one property. */
@@ -82,10 +81,10 @@ class PropertyReader {
   }
 }
 
-/** What reading a character takes, in the unit of effort. */
+/** The effort of analyzing one character. */
 const EFFORT_OF_CHARACTER = 2;
 
-/** A function of a property's text, which comes first, and of further operands. */
+/** Defines a function whose first operand is a property's text. */
 function textFunction(
   signature: string,
   about: string,
@@ -149,7 +148,7 @@ function* score(text: AnalyzedText, reader: PropertyReader, operands: readonly V
   for (const phrase of phrases) occurrences.push(yield* occurrenceSteps(text, yield* reader.phrase(phrase)));
   const all = { documentCount, wordCount, hitCounts };
   const found = bm25Score({ wordCount: countWords(text), occurrences }, all);
-  // Anybody can write statistics that no texts have.
+  // A caller can pass impossible statistics, which may give NaN or Infinity.
   return Number.isFinite(found) ? found : undefined;
 }
 
@@ -179,7 +178,7 @@ const vectorDistance: EnvironmentFunction['bind'] = ({ paths }) => {
 
 const VECTOR_OPTIONS: OptionsOperand = { place: 3, problemOf: optionsProblem, code: 'SC2213' };
 
-/** Names that start with `_` stand in the queries that a plan hands to clients. */
+/** Names that start with `_` are internal: they appear in the rewritten queries of client plans. */
 export const FULL_TEXT_FUNCTIONS: FunctionFamily = {
   title: 'Full text',
   functions: [

@@ -1,3 +1,7 @@
+/**
+ * The ST_ functions, which wrap `index/spatial` with a cache of parsed geometries and with cost estimates.
+ */
+
 import type { Json, Steps } from '../../base/index.ts';
 import {
   EARTH,
@@ -27,11 +31,11 @@ interface LastShape {
   readonly value: Json;
   readonly surface: Surface;
   readonly parsed: ParsedShape;
-  /** Whether it has so many points that relations with another such one may take long. */
+  /** Whether it has so many points that comparing it with another such geometry may be expensive. */
   readonly isLong: boolean;
 }
 
-/** Reads geometries; the one read last is remembered. */
+/** Parses geometries, and caches the latest one. */
 class ShapeReader {
   #last: LastShape | undefined;
 
@@ -52,28 +56,28 @@ class ShapeReader {
     return parsed;
   }
 
-  /** What reading takes, in the unit of effort; nothing for what was read last. */
+  /** The effort of parsing a value; 0 for the cached one. */
   effort(value: Value): number {
     return this.#last !== undefined && this.#last.value === value ? 0 : EFFORT_OF_PLACE * effortOf(value);
   }
 
-  /** Whether relations with another geometry may take long. The same one comes with nearly every row. */
+  /** Whether the geometry has many points. Cached, because nearly every row passes the same one. */
   isLong(value: Value): boolean {
     const last = this.#last;
     return last !== undefined && last.value === value ? last.isLong : effortOf(value) > EFFORT_OF_SMALL;
   }
 }
 
-/** What reading a number of a geometry takes in comparison with looking at one. */
+/** The cost of parsing a coordinate, relative to just visiting it. */
 const EFFORT_OF_PLACE = 4;
-/** Of a geometry of some tens of points. */
+/** The effort of a geometry with a few dozen points. */
 const EFFORT_OF_SMALL = 1_024;
 
 function ofShape(
   signature: string,
   about: string,
   evaluate: (parsed: ParsedShape) => Value,
-  /** What takes long besides reading. */
+  /** The form that can yield, if the function is expensive even after parsing. */
   steps?: (shape: Shape) => Steps<Value>,
 ): BuiltInFunction {
   return stable(signature, about, () => {
@@ -95,7 +99,7 @@ function ofShape(
   });
 }
 
-/** Undefined unless both are valid. */
+/** Defines a function of two geometries. Its result is undefined unless both are valid. */
 function ofTwoShapes(
   name: string,
   about: string,
@@ -137,13 +141,13 @@ function ofTwoShapes(
   });
 }
 
-/** Pieces of a relation that are tried at one go, a fraction of a millisecond each. */
+/** The steps of a trial that run without yielding, each a fraction of a millisecond. */
 const PIECES_TRIED = 8;
 const EFFORT_OF_PIECE = 1_024;
 
 /**
- * A relation of a geometry of many points and a small one. It is mostly known after one piece, and takes
- * long now and then: to tell, one has to begin.
+ * A trial run of a function of one large and one small geometry. It usually ends in one step but is sometimes
+ * long, and only starting it can tell.
  */
 class Trial {
   #geospatialType: GeospatialType | undefined;
@@ -151,14 +155,14 @@ class Trial {
   #second: Value;
   isDone = false;
   value: Value;
-  /** Of what was done; more than may be done at once when that did not suffice. */
+  /** The effort spent; above `EFFORT_AT_ONCE` if the trial did not finish. */
   effort = 0;
 
   isOf({ geospatialType }: QueryEnvironment, first: Json, second: Json): boolean {
     return this.#first === first && this.#second === second && this.#geospatialType === geospatialType;
   }
 
-  /** Does some of the steps, and gives the effort. Other executions of the text have the same trial. */
+  /** Runs the first steps, and returns the effort. All executions of the compiled query share this object. */
   begin({ geospatialType }: QueryEnvironment, first: Json, second: Json, steps: Steps<Value>): number {
     this.#geospatialType = geospatialType;
     [this.#first, this.#second, this.isDone] = [first, second, false];

@@ -25,8 +25,8 @@ import { changedSteps, reversed, reversedSteps, trimmedSteps } from './long-text
 const REPLICATED_LENGTH_MAX = 10_000;
 
 /**
- * Lower and upper case character by character, as the service does it: `ß` has no upper case of one character
- * and stays, and a sigma is lowered alike wherever it stands.
+ * Changes case character by character, as the service does: `ß` has no one-character upper case and stays as
+ * it is, and a sigma has the same lower case in every position.
  */
 function lowered(text: string): string {
   const lower = text.toLowerCase();
@@ -47,7 +47,7 @@ function mapCharacters(text: string, change: 'toLowerCase' | 'toUpperCase'): str
   return mapped;
 }
 
-/** Upper or lower case, in the one or the other. */
+/** Defines UPPER or LOWER. */
 function ofCase(name: string, about: string, change: (text: string) => string): BuiltInFunction {
   return withLong(ofText(name, about, change), {
     effort: caseEffort,
@@ -57,7 +57,7 @@ function ofCase(name: string, about: string, change: (text: string) => string): 
   });
 }
 
-/** Texts whose length changes with their case are changed character by character. */
+/** Twice the length: a string whose length changes with its case needs a second pass, by character. */
 function caseEffort(...texts: Value[]): number {
   return 2 * lengthOf(...texts);
 }
@@ -66,7 +66,7 @@ function ofText(name: string, about: string, evaluate: (text: string) => Value):
   return pure(`${name}(text)`, about, (text) => (typeof text === 'string' ? evaluate(text) : undefined));
 }
 
-/** How a part is sought in a text. */
+/** A substring test, with its cost estimate. */
 interface Search {
   readonly atOnce: (text: string, part: string) => boolean;
   readonly steps?: (text: string, part: string) => Steps<boolean>;
@@ -81,7 +81,7 @@ const CONTAINS: Search = {
   effort: searchEffort,
 };
 
-/** One that looks at the part once. */
+/** A test that compares the part only once. */
 function comparing(atOnce: Search['atOnce']): Search {
   return { atOnce, effort: (_, part) => copyingEffort(part) };
 }
@@ -117,7 +117,7 @@ function ofTwoTexts(name: string, about: string, search: Search): BuiltInFunctio
   });
 }
 
-/** Whether the text has any, or all, of some parts. */
+/** Defines a test of whether the text contains any, or all, of the parts. */
 function ofParts(
   name: string,
   about: string,
@@ -164,7 +164,7 @@ function* indexOf(...operands: Value[]): Steps<Value> {
   return isWholeNumber(start) ? yield* placeSteps(text, part, start) : undefined;
 }
 
-/** With `end`, what is found lies between the start of the text and that place, both included. */
+/** With `end`, the match must end at or before that index. */
 function* lastIndexOf(...operands: Value[]): Steps<Value> {
   const [text, part, end] = operands;
   if (typeof text !== 'string' || typeof part !== 'string') return undefined;
@@ -174,7 +174,7 @@ function* lastIndexOf(...operands: Value[]): Steps<Value> {
   return from < 0 ? -1 : yield* lastPlaceSteps(text, part, from);
 }
 
-/** What it takes to find a part in a text. */
+/** The effort of a substring search. */
 function placeEffort(text: Value, part: Value): number {
   return typeof text === 'string' && typeof part === 'string' ? searchEffort(text, part) : 0;
 }
@@ -191,24 +191,24 @@ function right(text: Value, length: Value): Value {
   return length <= 0 ? '' : detached(text.slice(-length), text);
 }
 
-/** Pieces that are copied in no time. */
+/** Copying up to this many characters is not charged any effort. */
 const SHORT_PIECE = 1_024;
 
-/** A function that copies no more characters than its last operand says. */
+/** Defines a substring function, which copies at most as many characters as its last operand says. */
 function cutting(signature: string, about: string, evaluate: Evaluate): BuiltInFunction {
   return withEffort(pure(signature, about, evaluate), (text, start, length = start) =>
     typeof length === 'number' && length > SHORT_PIECE ? Math.min(copyingEffort(text), length / 64) : 0,
   );
 }
 
-/** A part so short is found natively in no time. */
+/** For a part up to this length, the native search is always fast. */
 const NATIVE_PART_MAX = 4;
 
-/** The texts between the places of a part, which is not empty. */
+/** Splits the text at each occurrence of `part`, which must not be empty. */
 function* splitSteps(text: string, part: string): Steps<string[]> {
   if (searchEffort(text, part) + text.length < PIECE) return text.split(part);
   const parts: string[] = [];
-  // A search of a long part begins with a table of it: between two places of it there is time for that.
+  // Each search for a long part builds a table of it; that is affordable once per occurrence.
   for (let from = 0; ; ) {
     const place =
       part.length <= NATIVE_PART_MAX ? text.indexOf(part, from) : yield* placeSteps(text, part, from);
@@ -228,7 +228,7 @@ function* replaceAll(text: Value, find: Value, replacement: Value): Steps<Value>
   return length > TEXT_LENGTH_MAX ? undefined : yield* joinedSteps(parts, replacement);
 }
 
-/** With the longest text that may come of it: what takes little effort is not counted as memory either. */
+/** Includes the longest possible result, because a call of little effort is not charged for memory either. */
 function replaceEffort(text: Value, find: Value, replacement: Value): number {
   const placesMax = lengthOf(text) / Math.max(1, lengthOf(find));
   return lengthOf(text, find, replacement) + placesMax * copyingEffort(replacement);
@@ -268,7 +268,9 @@ function* stringSplit(text: Value, separator: Value): Steps<Value> {
   return yield* detachedParts(yield* splitSteps(text, separator), text, separator.length);
 }
 
-/** What stands on one side of an occurrence of the part; undefined without one. */
+/**
+ * Defines a function that returns the text before or after an occurrence of the part; undefined without one.
+ */
 function sideOf(
   name: string,
   about: string,
@@ -286,7 +288,7 @@ function sideOf(
   });
 }
 
-/** Removes white space, or the characters given, from the ends named. */
+/** Defines a function that trims white space, or the given characters, from the chosen ends. */
 function trimming(name: string, about: string, ends: { start: boolean; end: boolean }): BuiltInFunction {
   return stepwise(`${name}(text[, characters])`, about, {
     effort: lengthOf,
@@ -308,7 +310,7 @@ function trimming(name: string, about: string, ends: { start: boolean; end: bool
   });
 }
 
-/** Characters, or texts, between two moments at which others may have their turn. */
+/** The characters, or strings, processed between two yields. */
 const PIECE = 4_096;
 
 /** Positions and lengths count UTF-16 units from 0; comparisons are ordinal. */

@@ -8,8 +8,8 @@ function typeCheck(name: string, about: string, holds: (value: Value) => boolean
 }
 
 /**
- * Bound of the integers of 64 bits. The greatest of them, 2^63 - 1, becomes 2^63 as a double: the two cannot
- * be told apart, and the one that people write is the integer.
+ * The bound of 64-bit integers. As a double, the greatest one, 2^63 - 1, rounds to 2^63. So 2^63 counts as an
+ * integer, since that is what a user most likely wrote.
  */
 const INTEGER_LIMIT = 2 ** 63;
 

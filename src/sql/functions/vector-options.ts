@@ -4,10 +4,10 @@ import { VECTOR_DATA_TYPES, VECTOR_DISTANCE_FUNCTIONS, type VectorEmbedding } fr
 import type { Value } from '../../scan/index.ts';
 import { lastPrepared } from './built-in-function.ts';
 
-/** What the third and fourth operand of VectorDistance say, beyond the property's policy. */
+/** The options of a VectorDistance call, which override the property's policy. */
 export interface VectorOptions {
   readonly distanceFunction: VectorEmbedding['distanceFunction'];
-  /** How much wider than the result a search looks: 1 to 100. */
+  /** The size of the search's candidate list, as a multiple of the result size: 1 to 100. */
   readonly searchListSizeMultiplier: number;
 }
 
@@ -16,7 +16,7 @@ const SEARCH_LIST_SIZE_MULTIPLIER_DEFAULT = 10;
 interface Option {
   readonly isValid: (value: Json) => boolean;
   readonly takes: string;
-  /** Of numbers: the least and the greatest. */
+  /** For a numeric option, its inclusive bounds. */
   readonly range?: readonly [min: number, max: number];
 }
 
@@ -35,7 +35,7 @@ function between(min: number, max: number): Option {
   };
 }
 
-/** All that are documented; here nothing depends on those that `VectorOptions` lacks. */
+/** All documented options. Those that `VectorOptions` lacks are validated but have no effect. */
 const OPTIONS = new Map<string, Option>([
   ['distanceFunction', oneOf(VECTOR_DISTANCE_FUNCTIONS)],
   ['dataType', oneOf(VECTOR_DATA_TYPES)],
@@ -44,7 +44,7 @@ const OPTIONS = new Map<string, Option>([
   ['filterPriority', between(0, 1)],
 ]);
 
-/** What is wrong with the options, a sentence; undefined when nothing is. */
+/** A sentence that says why the options are invalid; undefined if they are valid. */
 export function optionsProblem(given: Value): string | undefined {
   if (given === undefined) return undefined;
   if (!isJsonObject(given)) return 'VectorDistance: the options, its fourth argument, are an object.';
@@ -79,8 +79,8 @@ function checkOptions(given: Value): Partial<VectorOptions> {
 }
 
 /**
- * Makes the options of one call complete with the property's policy.
- * @throws DatabaseError `BadRequest` for what is given and no option: a slip would go unnoticed.
+ * Returns a function that completes a call's options from the property's policy.
+ * @throws DatabaseError `BadRequest` for an unknown or invalid option, so that a typo does not go unnoticed.
  */
 export function vectorOptionsReader(): (given: Value, embedding?: VectorEmbedding) => VectorOptions {
   const check = lastPrepared(checkOptions);
