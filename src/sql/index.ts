@@ -1,4 +1,25 @@
-/** The SQL query engine: parses a query, plans it over the indexes and executes it into pages of rows. */
+/**
+ * The SQL query engine: turns the text of a query into pages of JSON rows.
+ *
+ * Queries share one thread with every other request, and any server must be able to produce a query's next
+ * page. So a query has to yield to the event loop often, even within one row; its memory has to be bounded;
+ * and its position has to fit into a small continuation token.
+ *
+ * A query passes through the folders in this order:
+ * - `syntax` parses the text into an immutable tree.
+ * - `binder` resolves names, and has `eval` compile each expression into a closure. The result is cached.
+ * - `planner` finds the parts of WHERE and ORDER BY that indexes can serve, as an `Access` of `scan`.
+ * - `execution` loads the candidate items, evaluates the closures and fills one page.
+ *
+ * `functions` holds the built-in functions, and `explain` reports what an execution did. `client-plan` writes
+ * the plans that clients follow to merge the rows of several partition key ranges.
+ *
+ * Long work is a generator (`Steps`, in functions named `…Steps`), which the caller either runs to its end or
+ * interleaves with other requests. A closure cannot yield, so it defers expensive work and is then evaluated
+ * again: see `eval/long-work.ts`.
+ *
+ * Read `execution/execute.ts` first, then `binder/compiled-query.ts`.
+ */
 
 export { type CompiledQuery, compileQuery, prepareQuery } from './binder/compiled-query.ts';
 export {

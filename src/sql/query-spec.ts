@@ -13,6 +13,6 @@ export interface ResumeFilter {
   readonly values: readonly { readonly item?: Json }[];
   /** The item to resume at, among those with these values. */
   readonly rid?: string;
-  /** Whether the rows at that position are left out too. */
+  /** Whether the rows at that position are skipped too. */
   readonly exclude: boolean;
 }
