@@ -2,11 +2,11 @@ import { assert } from '../base/index.ts';
 import { LARGE_ENTRY_BYTES_MAX, type Lsn, type PartitionNumber } from './log.ts';
 import type { PartitionState } from './partition-table.ts';
 
-/** All entries of one append are one write. */
+/** The entries of one append are written in a single write. */
 const APPEND_BYTES_MAX = 1 << 30;
 const PARTITION_MAX = 2 ** 32 - 1;
 
-/** Both engines refuse the same arguments; no client's request can lead to them, so they are bugs. */
+/** Shared by all engines. No client request can produce these arguments, so a failure is a bug. */
 export function checkAppend(
   partition: PartitionNumber,
   expectedTail: Lsn,
@@ -25,7 +25,7 @@ export function checkAppend(
   assert(bytes <= APPEND_BYTES_MAX, 'an append has at most 1 GiB');
 }
 
-/** @throws RangeError below the head of the log; `state` is undefined for one that never existed. */
+/** @throws RangeError below the head of the log. `state` is undefined for a partition that never existed. */
 export function checkRead(state: PartitionState | undefined, fromLsn: Lsn): void {
   const head = state?.head ?? 1;
   if (!(fromLsn >= head)) throw new RangeError(`the log starts at entry ${head}, ${fromLsn} is before that`);

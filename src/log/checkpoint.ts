@@ -3,9 +3,10 @@ import { PartitionTable } from './partition-table.ts';
 import type { SegmentExtent } from './segment-footer.ts';
 
 /**
- * What a segment says of everything before it, in its first frame: which older segments must exist and how
- * far each of them goes, and the marks and tails of all partitions. So the newest segment alone tells the
- * state of the log, a missing or shortened older one is noticed, and old frames need not be kept.
+ * A summary of everything before a segment, stored as its first frame: the older segments that must exist,
+ * their extents, and the heads and tails of all partitions. So recovery replays only the newest segment,
+ * notices a missing or shortened older one, and needs no old frames. This is not the checkpoint of a
+ * partition's store that `partition/checkpoint` writes.
  */
 export interface Checkpoint {
   readonly segments: readonly SegmentRecord[];

@@ -46,7 +46,7 @@ interface EntryRange {
   readonly last: Lsn;
 }
 
-/** The retained entries of one partition. `state` collects their places in the new file. */
+/** The retained entries of one partition. `state` collects their offsets in the new file. */
 type Retained = LogRecord & { readonly state: PartitionState };
 
 export class Compaction {
@@ -96,7 +96,7 @@ export class Compaction {
     }
   }
 
-  /** By rising partition; undefined if the entries take more than `bytesMax`. */
+  /** The retained entries, in partition order; undefined if they take more than `bytesMax`. */
   async #readRetained(sources: readonly SealedSegment[], bytesMax: number): Promise<Retained[] | undefined> {
     const { table } = this.#parts;
     const ranges = new Map<PartitionNumber, EntryRange & { ownFirst: Lsn }>();
@@ -166,7 +166,7 @@ function dataBytes({ extent }: SealedSegment): number {
   return extent.dataEnd - DATA_START;
 }
 
-/** With a new `mark`, no frame of the new file passes for one of the original. */
+/** Encodes the new file. Its new `mark` ensures that none of its frames is valid as one of the original. */
 function encodeCompacted(
   original: SealedSegment,
   records: readonly Retained[],

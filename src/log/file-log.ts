@@ -19,10 +19,12 @@ import { TailCache } from './tail-cache.ts';
 
 export interface FileLogOptions {
   readonly disk: Disk;
-  /** Made if need be; holds nothing but this log. */
+  /** Created if it is missing. It must hold nothing but this log. */
   readonly directory: string;
   readonly runtime: Pick<Runtime, 'soon' | 'after' | 'uuid'>;
-  /** Length of a segment, which is what trimming frees. Default 64 MiB; a larger append gets a larger one. */
+  /**
+   * The size of a segment, the unit that trimming frees. Default 64 MiB; a larger append gets a larger one.
+   */
   readonly segmentBytes?: number;
   /** Memory for the newest entries, which replication reads again soon. Default 16 MiB. */
   readonly tailCacheBytes?: number;
@@ -31,11 +33,11 @@ export interface FileLogOptions {
 }
 
 export interface FileLog extends Log {
-  /** What the log keeps on disk. */
+  /** The log's disk usage. */
   retention(): LogRetention;
   /**
-   * Reads all sealed segments once, at a low pace; resolves with what cannot be read any more, nothing else
-   * happens. Resolves early when the log is closed. One call at a time.
+   * Slowly reads all sealed segments once, and resolves with the damage that it found. It repairs nothing,
+   * and resolves early if the log is closed. Calls must not overlap.
    */
   scrub(): Promise<LogDamagedError[]>;
 }
@@ -43,21 +45,21 @@ export interface FileLog extends Log {
 export interface LogRetention {
   readonly segments: number;
   readonly sizeBytes: number;
-  /** Without the space that is allocated ahead. */
+  /** Excludes preallocated space. */
   readonly usedBytes: number;
 }
 
 const SEGMENT_BYTES = 64 << 20;
 const TAIL_CACHE_BYTES = 16 << 20;
 /**
- * The embedded engine: all partitions of a node in one stream of segment files, one write and one sync for
- * everything that came in while the sync before was under way (see GroupCommit for the order of things).
+ * Opens the embedded log in a folder, and recovers from any crash. All partitions of a node share one stream
+ * of segment files. Everything that arrives during one sync goes out in the next write and sync: see
+ * `GroupCommit`.
  *
- * Opens the log in a folder, recovering what a crash left. Entries that `read` gives are views of larger
- * buffers: copy those that live long.
+ * The entries that `read` returns are views of larger buffers: copy any that you retain.
  *
- * @throws LogLockedError when it is open already, LogDamagedError naming segment and offset when something
- * that was durable cannot be read, LogVersionError when a newer version wrote it.
+ * @throws LogLockedError if the log is already open, LogDamagedError with segment and offset if durable data
+ * cannot be read, LogVersionError if a newer version wrote it.
  */
 export async function openFileLog(options: FileLogOptions): Promise<FileLog> {
   const { disk, directory } = options;
@@ -73,12 +75,12 @@ export async function openFileLog(options: FileLogOptions): Promise<FileLog> {
   }
 }
 
-/** Whether `openFileLog` would find a log in the folder, instead of beginning one. */
+/** Whether the folder holds a log, so that `openFileLog` would not create a new one. */
 export async function hasFileLog(disk: Disk, directory: string): Promise<boolean> {
   return (await disk.list(directory)).some((name) => segmentNumber(name) !== undefined);
 }
 
-/** What the parts of an open log are. */
+/** The recovered state from which a log is constructed. */
 interface Parts {
   readonly options: FileLogOptions;
   readonly unlock: () => Promise<void>;
@@ -111,7 +113,7 @@ class SegmentLog implements FileLog {
     const active = recovered?.active ?? activate(await supply.take(1, nextSegmentBytes(0, segmentBytes)), 0);
     const { table = new PartitionTable(), sealed = [] } = recovered ?? {};
     const log = new SegmentLog({ options, unlock, table, supply, sealed, active });
-    // A crash can come between the trim that made a segment useless and the end of the segment.
+    // A crash may have come between a trim and the deletion of the segments that it freed.
     log.#collect().catch(() => undefined);
     return log;
   }
@@ -209,7 +211,7 @@ class SegmentLog implements FileLog {
   async #compact(): Promise<void> {
     try {
       await this.#compaction.run();
-      // A trim passes over the segments that are being compacted.
+      // A trim skips the segments that are being compacted.
       await this.#collect();
     } finally {
       this.#compacting = undefined;
@@ -236,17 +238,17 @@ class SegmentLog implements FileLog {
 
   async #finish(): Promise<void> {
     this.#scrub.stop();
-    // This group says that nothing follows it: damage to the one before is then never taken for a torn end.
+    // End with a `close` group, so that damage to the last real group is never mistaken for a torn tail.
     await this.#commits.finish({ kind: FrameKind.close, partition: 0, lsn: 0 });
     await this.#compacting?.catch(() => undefined);
     this.#files.close();
-    // A disk that failed may fail here as well; nothing that was promised depends on it any more.
+    // A failed disk may fail again here, but no acknowledged write depends on these calls.
     await this.#supply.close().catch(() => undefined);
     await this.#writer.close().catch(() => undefined);
     await this.#unlock();
   }
 
-  /** Deletes segments that nobody wants any more. */
+  /** Deletes the segments whose entries have all been trimmed or dropped. */
   async #collect(): Promise<void> {
     const useless = this.#writer.sealed.filter(
       (segment) => !segment.isDiscarding && segment.isForgotten(this.#table),
@@ -257,13 +259,13 @@ class SegmentLog implements FileLog {
 
   async #discard(segment: SealedSegment): Promise<void> {
     const { disk, directory } = this.#options;
-    // Its footer may still be on the way.
+    // Its footer may still be being written.
     await this.#writer.settled();
     if (!this.#commits.isOpen) return;
-    // On record before it happens: a segment that is missing without a word is damage.
+    // Log the deletion first: recovery treats a segment that is missing without such a record as damage.
     await this.#commits.write({ kind: FrameKind.discard, partition: 0, lsn: segment.number });
     this.#reader.forget(segment);
-    // One that stays all the same is removed when the log is opened next.
+    // If the removal fails, the next recovery removes the file.
     await disk.remove(segmentPath(directory, segment.number)).catch(() => undefined);
   }
 }

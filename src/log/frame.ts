@@ -1,31 +1,32 @@
 import { crc32 } from 'node:zlib';
 
 /**
- * The bytes of the stream. All integers are big-endian.
+ * The on-disk format of frames and groups. All integers are big-endian.
  *
  *   frame:  crc u32 | length u32 | kind u8 | partition u32 | lsn u48 | payload
- *   group:  a frame of kind `group` (payload: the segment's mark; in place of partition and LSN the bytes of
- *           its body and its number), then its body: one frame for each thing that was written together
+ *   group:  a frame of kind `group`, then a body with one frame for each entry or control record. The group
+ *           frame's payload is the segment's mark, its partition field the body's size, its LSN field the
+ *           group's number.
  *
- * The crc covers all that follows it and starts from the segment's seed, so a frame that lands in another
- * file never passes for one of it. `length` counts what follows it. A length of 0 ends a segment: the space
- * ahead is filled with zeros.
+ * The CRC covers the rest of the frame and is seeded per segment, so a frame that lands in another file is
+ * never valid there. `length` counts the bytes after it. A length of 0 ends a segment, whose unused space is
+ * filled with zeros.
  *
- * A group is one write and one sync, and the next one is written only after that sync. So a group that does
- * not check out is *torn*, never acknowledged, as long as no group follows it; and *damaged* when one does.
+ * A group is one write and one sync, and the next group is written only after that sync. So an invalid group
+ * is *torn*, and was never acknowledged, if no group follows it. It is *damaged* if one does.
  */
 export const FrameKind = {
   group: 1,
   entry: 2,
-  /** Entries of the partition up to and including the LSN may be forgotten. */
+  /** The partition's entries up to and including the LSN may be discarded. */
   trim: 3,
-  /** The partition is no more. */
+  /** The partition is deleted. */
   drop: 4,
-  /** The segment with the number in place of the LSN is about to be deleted. */
+  /** A segment is about to be deleted. The LSN field holds its number. */
   discard: 5,
-  /** All that earlier segments say about marks and tails; first in every segment. */
+  /** The heads and tails of all partitions, and the list of older segments. It opens every segment. */
   checkpoint: 6,
-  /** The log was closed after this group, so nothing follows that was ever written. */
+  /** The log was closed cleanly with this group. */
   close: 7,
   /** The partition's entries are discarded, and its next entry follows the LSN. */
   start: 8,
@@ -67,14 +68,14 @@ export function writeFrame(
   return end;
 }
 
-/** Where the frame at `offset` ends by its own account, unchecked; undefined when none can look like this. */
+/** The end of the frame at `offset`, by its unverified length; undefined if no valid frame can be there. */
 export function frameEnd(buffer: Buffer, offset: number): number | undefined {
   if (offset + FRAME_HEADER_BYTES > buffer.length) return undefined;
   const length = buffer.readUInt32BE(offset + LENGTH_OFFSET);
   return length < FRAME_HEADER_BYTES - BODY_OFFSET ? undefined : offset + BODY_OFFSET + length;
 }
 
-/** Whether the bytes from `offset` to `end` carry their checksum. */
+/** Whether the frame from `offset` to `end` matches its checksum. */
 export function isFrameSound(buffer: Buffer, offset: number, end: number, seed: number): boolean {
   return crc32(buffer.subarray(offset + LENGTH_OFFSET, end), seed) === buffer.readUInt32BE(offset);
 }
@@ -91,9 +92,9 @@ export function lsnAt(buffer: Buffer, offset: number): number {
   return buffer.readUIntBE(offset + LSN_OFFSET, 6);
 }
 
-/** What frames of one segment have in common. */
+/** The values that tie frames to one segment. */
 export interface SegmentMark {
-  /** Random bytes in every group header, known to nobody outside: no payload can imitate a group. */
+  /** Random bytes in every group header. Clients never see them, so no payload can imitate a group. */
   readonly mark: Buffer;
   readonly seed: number;
 }
@@ -113,7 +114,7 @@ export function writeGroupHeader(
   return writeFrame(buffer, offset, segment.seed, frame, segment.mark);
 }
 
-/** The group header at `offset`, if one that checks out stands there. */
+/** The group header at `offset`; undefined unless a valid one is there. */
 export function readGroupHeader(
   buffer: Buffer,
   offset: number,
@@ -127,7 +128,7 @@ export function readGroupHeader(
   return { number: lsnAt(buffer, offset), bodyBytes: partitionAt(buffer, offset) };
 }
 
-/** Whether every frame of [start, end) checks out and the last one ends exactly there. */
+/** Whether every frame in [start, end) matches its checksum, and the last one ends exactly at `end`. */
 export function isBodySound(buffer: Buffer, start: number, end: number, seed: number): boolean {
   let position = start;
   while (position < end) {

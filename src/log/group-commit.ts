@@ -7,34 +7,35 @@ import { FencedError, type Lsn, type PartitionNumber } from './log.ts';
 import { type LogRecord, recordBytes } from './log-record.ts';
 import type { PartitionTable } from './partition-table.ts';
 
-/** Longer groups would win nothing more, and make the first append in them wait for the last. */
+/** Larger groups would not raise throughput, and would make their first append wait for the last. */
 const GROUP_BYTES_MAX = 1 << 20;
 
-/** A record that waits for its group, or is in it. */
+/** A record that is queued or being written. */
 interface Work {
   readonly record: LogRecord;
   readonly bytes: number;
   readonly resolve: (tail: Lsn) => void;
   readonly reject: (reason: unknown) => void;
-  /** No group may end between the record before and this one. */
+  /** Set if this record must be in the same group as the previous one. */
   isJoined?: true;
 }
 
-/** Where groups become durable. */
+/** The engine that makes groups durable. */
 export interface GroupTarget {
-  /** Makes all records durable or none; called again only after it resolved. A rejection ends the log. */
+  /** Makes all records durable, or none. Calls never overlap. A rejection fails the log. */
   commit(records: readonly LogRecord[]): Promise<void>;
-  /** A record without entries is durable now. */
+  /** Called when a control record, such as a trim or a drop, has become durable. */
   onNote(record: LogRecord): void;
 }
 
 /**
- * The order of a log: what both engines do before and after bytes become durable.
+ * Group commit, shared by all engines: orders appends, and makes them durable in batches.
  *
- * Three things happen to an append. It is *accepted* when it expects the tail that the appends accepted
- * before it will leave; it is *written* with everything that came in while the group before was under way;
- * it is *durable* when that group is. Then tails advance, appends resolve in the order of acceptance, and
- * listeners are told. Since promises go on later, listeners run before the code that awaited the appends.
+ * An append has three stages. It is *accepted* if its expected tail is the one that all earlier accepted
+ * appends will produce. It is *written* in one group with everything that arrived while the previous group
+ * was in flight. It is *durable* when that group is. Then tails advance, appends resolve in the order of
+ * acceptance, and listeners are called. Promise callbacks run later, so listeners run before the code that
+ * awaited the appends.
  */
 export class GroupCommit {
   readonly failed: Promise<unknown>;
@@ -47,7 +48,7 @@ export class GroupCommit {
   #finished: Promise<void> | undefined;
   #queue: Work[] = [];
   #isWriting = false;
-  /** Resolves when nothing is being written any more. */
+  /** Resolves when no group is being written. */
   #written: Promise<void> = Promise.resolve();
   #groups = 0;
 
@@ -65,7 +66,7 @@ export class GroupCommit {
   }
 
   append(partition: PartitionNumber, expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<Lsn> {
-    // What throws in here rejects the promise.
+    // Anything thrown in here rejects the promise.
     return new Promise((resolve, reject) => {
       checkAppend(partition, expectedTail, entries);
       this.#checkOpen();
@@ -110,7 +111,7 @@ export class GroupCommit {
     await this.write({ kind: FrameKind.start, partition, lsn });
   }
 
-  /** Ends a partition, durably; appends that were accepted before are not affected. */
+  /** Durably deletes a partition. Appends that were accepted earlier still complete. */
   async drop(partition: PartitionNumber): Promise<void> {
     this.#checkOpen();
     if (this.#table.isDropped(partition)) return;
@@ -127,7 +128,7 @@ export class GroupCommit {
   }
 
   onDurable(listener: (partitions: readonly PartitionNumber[]) => void): () => void {
-    // Wrapped, so that one function given twice is two listeners, each with its own removal.
+    // Wrap it, so that a function registered twice is two listeners that can be removed separately.
     const own = (partitions: readonly PartitionNumber[]): void => listener(partitions);
     this.#listeners.add(own);
     return () => {
@@ -135,7 +136,7 @@ export class GroupCommit {
     };
   }
 
-  /** After a failed write or sync nobody knows what is durable, so nothing is promised any more. */
+  /** Fails the log for good. After a failed write or sync, it is unknown what is durable. */
   fail(reason: unknown): void {
     this.#failure ??= { reason };
     this.#declareFailed(reason);
@@ -143,8 +144,9 @@ export class GroupCommit {
   }
 
   /**
-   * Takes nothing more; resolves when all that was accepted is durable and `last` too, or the log failed, and
-   * nothing is being written any more: also after a failure a group may be on its way to a file.
+   * Stops accepting records. Resolves when all accepted records and `last` are durable, or the log has
+   * failed. Either way it waits for the group in flight, which may still be writing to a file after a
+   * failure.
    */
   finish(last: LogRecord): Promise<void> {
     if (this.#finished === undefined) {
@@ -173,7 +175,7 @@ export class GroupCommit {
       const group = this.#takeGroup();
       try {
         await this.#target.commit(group.map((work) => work.record));
-        // Something else may have failed meanwhile, on the same disk.
+        // Another write to the same disk, such as a footer, may have failed meanwhile.
         if (this.#failure !== undefined) throw this.#failure.reason;
         this.#settle(group);
       } catch (error) {
@@ -181,7 +183,7 @@ export class GroupCommit {
         this.fail(error);
         return;
       }
-      // Those who waited for this group get to append again, so that the next one holds them all.
+      // Let this group's callers append again, so that the next group includes all of them.
       await new Promise<void>((resolve) => this.#runtime.soon(resolve));
     }
     this.#isWriting = false;
@@ -221,7 +223,7 @@ export class GroupCommit {
     if (kind === FrameKind.trim && state !== undefined) state.head = Math.max(state.head, lsn + 1);
     if (kind === FrameKind.start) state?.startAt(lsn);
     if (kind === FrameKind.drop) {
-      // For readers that are under way.
+      // Reads in flight still hold this state, and must see its entries as trimmed.
       if (state !== undefined) state.head = state.tail + 1;
       this.#table.drop(partition);
     }

@@ -1,4 +1,21 @@
-/** The durable ordered log: its interface and its engines. */
+/**
+ * The durable, totally ordered log of each partition: the source of truth for everything else.
+ *
+ * An append may be acknowledged only once it would survive a power loss, and a sync is slow. So all
+ * partitions of a node share one physical stream, and `GroupCommit` makes everything that arrived during one
+ * sync durable with the next. Only one group is ever in flight. That lets recovery tell a torn tail, which
+ * was never acknowledged and is dropped, from damage to durable data, which is reported.
+ *
+ * Three engines implement `Log`:
+ * - `file-log.ts` writes checksummed segment files (`frame.ts` has the format, `recovery.ts` reads it back).
+ * - `remote` keeps the stream in PostgreSQL or etcd. Each group is a compare-and-swap, which fences a deposed
+ *   leader and renews the current leader's lease. `objects` moves old batches and checkpoints to S3.
+ * - `memory-log.ts` serves the simulator, which can cut its power during a sync.
+ *
+ * A `BlobStore` beside the log holds the checkpoints that stand in for trimmed entries.
+ *
+ * Read `log.ts` first for the contract, then `group-commit.ts`.
+ */
 
 export {
   BLOCK_HEADER_BYTES,

@@ -1,15 +1,15 @@
 import { FRAME_HEADER_BYTES, type FrameKind } from './frame.ts';
 import type { PartitionState } from './partition-table.ts';
 
-/** One thing to make durable: consecutive entries of a partition, or a note of the log's own. */
+/** A unit to make durable: consecutive entries of one partition, or a control record such as a trim. */
 export interface LogRecord {
   readonly kind: FrameKind;
   readonly partition: number;
-  /** Of the first payload. */
+  /** For entries, the LSN of the first payload. */
   readonly lsn: number;
-  /** One frame for each; undefined: one frame without payload. */
+  /** Each payload becomes one frame. If undefined, the record is one frame without a payload. */
   readonly payloads?: readonly Uint8Array[];
-  /** Of the partition, for entries. */
+  /** For entries, the state of their partition. */
   readonly state?: PartitionState;
 }
 

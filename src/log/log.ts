@@ -9,7 +9,7 @@ export type PartitionNumber = number;
 
 /** The maximum size of one entry. */
 export const ENTRY_BYTES_MAX = 16 << 20;
-/** For an entry with a large item. No log takes a longer entry. */
+/** The limit for an entry with a large item. No log accepts a longer entry. */
 export const LARGE_ENTRY_BYTES_MAX = 384 << 20;
 
 /** The log does not end at the expected tail: another writer appended, so the caller is no longer leader. */

@@ -8,13 +8,15 @@ import type { Log, Lsn, PartitionNumber } from './log.ts';
 import type { LogRecord } from './log-record.ts';
 import { PartitionTable } from './partition-table.ts';
 
-/** What came of the group that was being synced when the power went. Earlier ones are safe, later gone. */
+/**
+ * What happens to the group that is being synced at a power loss. Earlier groups survive; later ones do not.
+ */
 export type UnsyncedFate =
-  /** None of its bytes arrived. */
+  /** None of its bytes reached the disk. */
   | 'lost'
-  /** Some did: recovery finds that its checksum is wrong and drops all of it. */
+  /** Some did: recovery finds a wrong checksum and drops the whole group. */
   | 'torn'
-  /** All did: its entries are there after the restart, though nobody was told so. */
+  /** All did: its entries exist after the restart, although they were never acknowledged. */
   | 'kept';
 
 interface Shelf {
@@ -28,18 +30,18 @@ interface UnsyncedGroup {
   readonly checksum: number;
 }
 
-/** What memory logs write to: outlives them, as a disk outlives a process. One log uses it at a time. */
+/** The simulated disk of a memory log, which survives that log's power loss. One log uses it at a time. */
 export class MemoryMedium {
   readonly #shelves = new Map<PartitionNumber, Shelf>();
   readonly #dropped = new Set<PartitionNumber>();
   #unsynced: UnsyncedGroup | undefined;
 
-  /** The entries of a partition, the first one with the LSN of its head. */
+  /** The retained entries of a partition, starting at its head. */
   entriesOf(partition: PartitionNumber): readonly Uint8Array[] {
     return this.#shelves.get(partition)?.entries ?? [];
   }
 
-  /** What a copy of the disk holds that is made now. */
+  /** A copy of the durable state, like a disk image taken now. */
   copy(): MemoryMedium {
     const copy = new MemoryMedium();
     for (const [partition, { head, entries }] of this.#shelves) {
@@ -69,14 +71,14 @@ export class MemoryMedium {
     }
   }
 
-  /** Leaves what the power loss left of a group that was written and not synced. */
+  /** Applies a power loss to a group that was written but not synced. */
   abandon(records: readonly LogRecord[], fate: UnsyncedFate): void {
     if (fate === 'lost') return;
     const checksum = checksumOf(records);
     this.#unsynced = { records: fate === 'torn' ? tear(records) : records, checksum };
   }
 
-  /** The state that a log starts with, after it has judged what was abandoned. */
+  /** Keeps the unsynced group if it is intact, and returns the state that a new log starts with. */
   recover(): PartitionTable {
     const unsynced = this.#unsynced;
     this.#unsynced = undefined;
@@ -96,26 +98,25 @@ export class MemoryMedium {
 }
 
 export interface MemoryLogOptions {
-  /** Where the time of syncs comes from. Default: real time. */
+  /** The clock that times syncs. Default: real time. */
   readonly runtime?: Pick<Runtime, 'soon' | 'after'>;
-  /** How long a sync takes, in milliseconds. Default 0, which still takes a turn. */
+  /** The duration of a sync, in milliseconds. Default 0, which still takes one turn of the event loop. */
   readonly syncMs?: number;
-  /** What an earlier log left. */
+  /** The medium of an earlier log, to recover from. */
   readonly medium?: MemoryMedium;
 }
 
 /** For simulations, and for copies that need not outlive a process. What is not synced can be lost. */
 export interface MemoryLog extends Log {
-  /** For the next log, after `powerLoss` or `close`. */
+  /** Pass this to the next log, after `powerLoss` or `close`. */
   readonly medium: MemoryMedium;
-  /** How long syncs take from the next one on, in milliseconds. */
+  /** The duration of future syncs, in milliseconds. */
   syncMs: number;
-  /** The next sync fails, and the log with it, as a file would. */
+  /** Makes the next sync fail, which fails the log as it would a file log. */
   failNextSync(reason: unknown): void;
   /**
-   * Takes the power away. From now on this log answers nothing, neither good nor bad, as a dead process does;
-   * all that it acknowledged is in `medium`.
-   * Returns whether a group was waiting for its sync: only that one meets `fate`.
+   * Simulates a power loss. From now on no call settles, as in a dead process; everything acknowledged is in
+   * `medium`. Returns whether a group was waiting for its sync: `fate` applies only to that group.
    */
   powerLoss(fate: UnsyncedFate): boolean;
 }
@@ -249,7 +250,7 @@ function checksumOf(records: readonly LogRecord[]): number {
   return checksum;
 }
 
-/** What a write is like of which the last sectors never arrived. */
+/** Simulates a torn write, whose last sectors never reached the disk. */
 function tear(records: readonly LogRecord[]): readonly LogRecord[] {
   const torn = [...records];
   const last = torn.pop();

@@ -1,22 +1,27 @@
 import { assert, type ByteReader, type ByteWriter } from '../base/index.ts';
 import type { Lsn, PartitionNumber } from './log.ts';
 
-/** How far apart, in bytes of the stream, two places to start reading a partition from are at least. */
+/**
+ * The minimum distance, in bytes, between two points of one partition. A point is an (LSN, offset) pair in a
+ * segment's sparse index, from which a reader scans forward.
+ */
 export const POINT_DISTANCE = 4096;
 
-/** One partition's log, as far as memory knows it: a few numbers, since a node has thousands of them. */
+/**
+ * The in-memory state of one partition's log. It is only a few numbers, since a node has thousands of them.
+ */
 export class PartitionState {
   readonly number: PartitionNumber;
-  /** Oldest entry that is kept. */
+  /** The oldest retained entry. */
   head: Lsn = 1;
   /** Last durable entry. */
   tail: Lsn = 0;
-  /** Last entry that was accepted; ahead of `tail` while appends are under way. */
+  /** The last accepted entry; ahead of `tail` while appends are in flight. */
   acceptedTail: Lsn = 0;
   isDropping = false;
   /** The last group with entries of this partition, as GroupCommit counts them since the log was opened. */
   lastGroup = 0;
-  /** LSN, offset, LSN, offset, … in the segment that is being written; undefined when none is in it. */
+  /** The points in the active segment, as LSN, offset, LSN, offset, …; undefined if it has no entry there. */
   points: number[] | undefined;
 
   constructor(number: PartitionNumber) {
@@ -31,14 +36,14 @@ export class PartitionState {
     this.points = undefined;
   }
 
-  /** Remembers where an entry stands in the segment that is being written. */
+  /** Notes an entry's offset in the active segment, and adds a point if the last one is far enough back. */
   place(lsn: Lsn, offset: number): void {
     if (this.points === undefined) this.points = [lsn, offset];
     else if (offset >= (this.points.at(-1) ?? 0) + POINT_DISTANCE) this.points.push(lsn, offset);
   }
 }
 
-/** All partitions of a log, and the numbers of those that are no more. */
+/** The states of a log's partitions, and the numbers of the dropped ones. */
 export class PartitionTable {
   readonly #states = new Map<PartitionNumber, PartitionState>();
   readonly #dropped = new Set<PartitionNumber>();
@@ -53,7 +58,7 @@ export class PartitionTable {
     return this.#dropped.has(number);
   }
 
-  /** The state of `number`, made if need be. */
+  /** The state of a partition, created if it is new. */
   obtain(number: PartitionNumber): PartitionState {
     let state = this.#states.get(number);
     if (state === undefined) {
@@ -71,7 +76,7 @@ export class PartitionTable {
     this.#dropped.add(number);
   }
 
-  /** Whether none of the partition's entries up to `lsn` is wanted any more. */
+  /** Whether all the partition's entries up to `lsn` have been trimmed or dropped. */
   isForgotten(number: PartitionNumber, lsn: Lsn): boolean {
     const state = this.#states.get(number);
     return state === undefined ? this.#dropped.has(number) : state.head > lsn;
@@ -81,14 +86,16 @@ export class PartitionTable {
     return this.#states.values();
   }
 
-  /** Numbers of all partitions that hold an entry or did once. */
+  /** The numbers of all partitions that have ever had a durable entry, except dropped ones. */
   durable(): PartitionNumber[] {
     const found: PartitionNumber[] = [];
     for (const state of this.#states.values()) if (state.tail > 0) found.push(state.number);
     return found;
   }
 
-  /** Marks and tails of all durable entries, by rising number. */
+  /**
+   * Writes the durable heads and tails, then the dropped partitions. Numbers are sorted and delta-encoded.
+   */
   encode(writer: ByteWriter): void {
     const durable = [...this.#states.values()].filter((state) => state.tail > 0);
     writer.uint(durable.length);

@@ -25,15 +25,15 @@ import { FileWindow, inspectRemains, scanGroups, writeZeros } from './segment-sc
 import { type ActiveSegment, writeFooter } from './stream-writer.ts';
 
 /**
- * Makes sense of the files of a log.
+ * Recovers the state of a log from its files.
  *
- * The newest segment that holds a group is the active one. Its first frame is a checkpoint: which older
- * segments there must be, and the state of every partition at its beginning. Its other frames bring that up
- * to date. Of the older segments only the footers are read; those without one are scanned.
+ * The active segment is the newest one that holds a group. Its first frame is a checkpoint, which lists the
+ * older segments and the state of every partition at that point. Replaying its other frames brings that state
+ * up to date. Of the older segments only the footers are read; a segment without one is scanned.
  *
- * Nothing is dropped but the torn remains of the one group that was under way, which was never acknowledged,
- * because groups are written one at a time. That this group is the last one is proved by there being no
- * group behind it; otherwise what cannot be read was durable once, and the log refuses to open.
+ * Recovery drops only the torn remains of the last group. Groups are written one at a time, so that group was
+ * never acknowledged. If any group follows the unreadable bytes, they were once durable, and the log refuses
+ * to open.
  */
 export interface RecoveredLog {
   readonly logId: Buffer;
@@ -59,7 +59,7 @@ export async function recover(place: LogLocation): Promise<RecoveredLog | undefi
   try {
     const sealed = await openSealed(place, active.header, replay.segments);
     const wanted = new Set([active.header.number, ...sealed.map((segment) => segment.number)]);
-    // Deleted on record, but the power went before the folder said so.
+    // Remove segments whose deletion was logged, but lost from the directory in a crash.
     for (const number of numbers) {
       if (!wanted.has(number)) await place.disk.remove(segmentPath(place.directory, number));
     }
@@ -76,7 +76,7 @@ interface Newest {
   readonly replay: Replay;
 }
 
-/** The newest segment that holds a group; what was made ahead after it is removed. */
+/** Finds the newest segment that holds a group, and removes the empty, preallocated one after it. */
 async function findActive(place: LogLocation, numbers: readonly number[]): Promise<Newest> {
   let ahead: number | undefined;
   for (const number of numbers.toReversed()) {
@@ -85,7 +85,7 @@ async function findActive(place: LogLocation, numbers: readonly number[]): Promi
       if (ahead !== undefined) await place.disk.remove(segmentPath(place.directory, ahead));
       return newest;
     }
-    // One segment is made ahead; of two without any group one has lost what it held.
+    // Only one segment is ever preallocated, so a second empty one has lost its data.
     if (ahead !== undefined) throw damage(segmentName(number), DATA_START, 'its first group is gone');
     ahead = number;
   }
@@ -94,8 +94,9 @@ async function findActive(place: LogLocation, numbers: readonly number[]): Promi
 }
 
 /**
- * `ahead`: number of the empty segment that was found after this one. Undefined when this one is empty,
- * and then it is left as it is: only the one before it tells whether its first group is torn or damaged.
+ * Replays a segment and clears its torn tail. `ahead` is the number of the empty segment found after it.
+ * Returns undefined and changes nothing if this one is empty: only its predecessor can tell whether its first
+ * group is torn or damaged.
  */
 async function openNewest(
   place: LogLocation,
@@ -120,13 +121,13 @@ async function openNewest(
       throw damage(name, extent.dataEnd, `a later group stands at ${remains.laterGroup}`);
     }
     const { firstGroup, lastGroup, dataEnd: end, lastBytes } = extent;
-    // A log that was made and never written to is one empty segment.
+    // A new log that was never written to consists of one empty segment.
     if (firstGroup === undefined && (number !== 1 || ahead !== undefined)) return undefined;
     await writeZeros(file, end, remains.dirtyEnd);
-    // What a killed process wrote without a sync is whole here, and not yet durable. After a sync that failed
-    // the system even takes it for durable, and would never write it: so it is written again. Only the last
-    // group can be in either state, since nothing is appended after a failure but by way of this place. The
-    // bytes are those that stand there, so nothing tears if the power goes meanwhile.
+    // Write the last group again. A killed process may have left it complete in the page cache but not
+    // durable. After a failed sync the kernel even marks its pages clean, and would never write them. Only
+    // the last group can be in either state, because after a failure every append is preceded by this
+    // recovery. The bytes are identical, so a power loss during the write tears nothing.
     await file.write(end - lastBytes.length, [lastBytes]);
     await file.sync();
     newest = { active: { header, file, capacity: window.size, firstGroup, lastGroup, end }, replay };

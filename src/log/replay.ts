@@ -10,18 +10,18 @@ interface ScannedFrame {
   readonly kind: number;
   readonly partition: number;
   readonly lsn: number;
-  /** In the file. */
+  /** The frame's offset in the file. */
   readonly offset: number;
   readonly payload: Buffer;
 }
 
-/** The state of a log, from the checkpoint and the groups of its newest segment. */
+/** Rebuilds the state of a log from the checkpoint and the groups of its newest segment. */
 export class Replay {
   readonly #name: string;
   readonly #discarded = new Set<number>();
   #checkpoint: Checkpoint | undefined;
 
-  /** `name`: of the segment, for reports. */
+  /** `name` is the segment's file name, for error messages. */
   constructor(name: string) {
     this.#name = name;
   }
@@ -95,9 +95,7 @@ export class Replay {
   }
 }
 
-/**
- * The rows of a segment's footer, from its groups. @throws LogDamagedError where the groups end too early.
- */
+/** Rebuilds a segment's footer rows by scanning its groups. @throws LogDamagedError if they end too early. */
 export async function collectRows(
   file: Pick<DiskFile, 'read'>,
   header: SegmentHeader,
@@ -122,7 +120,7 @@ export async function collectRows(
     .sort((a, b) => a.partition - b.partition);
 }
 
-/** The frames of a group whose checksums were found right. */
+/** The frames of a group whose checksums have been verified. */
 function* frames(group: ScannedGroup): Generator<ScannedFrame> {
   const { buffer, start } = group;
   let position = start;

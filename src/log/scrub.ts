@@ -5,13 +5,13 @@ import type { SealedSegment } from './sealed-segment.ts';
 import type { SegmentFiles } from './segment-files.ts';
 import { readHeader, segmentName } from './segment-header.ts';
 
-/** 4 MiB a second: a full segment takes 16 seconds, and nobody waits for it. */
+/** 4 MiB a second: a full segment takes 16 seconds, which is fine for background work. */
 const BYTES_PER_MS = 4096;
 
 /**
- * Reads what nobody asks for. Opening a log looks at the footers of sealed segments alone, and their entries
- * are read when another region starts over, which may be years later: bytes that have rotted meanwhile should
- * be known while others still hold what they said.
+ * Verifies sealed segments in the background. Opening a log reads only their footers, and their entries may
+ * go unread for years, until another region starts over. Bit rot should be found while other regions still
+ * hold the data.
  */
 export class Scrub {
   readonly #files: SegmentFiles;
@@ -24,7 +24,7 @@ export class Scrub {
     this.#runtime = runtime;
   }
 
-  /** What is wrong with these segments, one finding for each; those up to where it was stopped. */
+  /** Returns at most one error for each segment. After `stop`, returns the errors found so far. */
   async run(segments: readonly SealedSegment[]): Promise<LogDamagedError[]> {
     const found: LogDamagedError[] = [];
     for (const segment of segments) {
@@ -35,7 +35,7 @@ export class Scrub {
     return found;
   }
 
-  /** Reads nothing more. */
+  /** Ends the current run, and all later ones. */
   stop(): void {
     this.#isStopped = true;
     this.#wake?.();
@@ -44,12 +44,12 @@ export class Scrub {
   async #check(segment: SealedSegment): Promise<LogDamagedError | undefined> {
     try {
       const file = this.#paced(segment);
-      // Reads go by the header in memory, but the next start needs the one on disk.
+      // Reads use the header in memory, but the next start needs the one on disk.
       await readHeader(file, segment.number);
       await collectRows(file, segment.header, segment.extent);
       return undefined;
     } catch (error) {
-      // One that is being deleted cannot be read, and need not be.
+      // A segment that is being deleted or replaced may be unreadable, which does not matter.
       if (segment.isDiscarding) return undefined;
       if (error instanceof LogDamagedError) return error;
       const reason = error instanceof Error ? error.message : String(error);
@@ -59,7 +59,7 @@ export class Scrub {
     }
   }
 
-  /** The segment's file, at a pace at which others hardly notice. */
+  /** The segment's file, with reads throttled so that other I/O is hardly affected. */
   #paced({ number }: SealedSegment): Pick<DiskFile, 'read'> {
     return {
       read: async (position, length) => {

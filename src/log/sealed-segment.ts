@@ -4,7 +4,7 @@ import type { PartitionState, PartitionTable } from './partition-table.ts';
 import { type Footer, POINT_BYTES, ROW_BYTES, type SegmentExtent } from './segment-footer.ts';
 import type { SegmentHeader } from './segment-header.ts';
 
-/** Places to start reading one partition from, in one segment, by rising LSN. */
+/** One partition's sparse index in one segment: (LSN, offset) pairs to start reading from, by rising LSN. */
 export interface Points {
   readonly count: number;
   lsn(index: number): Lsn;
@@ -32,7 +32,7 @@ export function listedPoints(list: readonly number[]): Points {
   };
 }
 
-/** A segment that is full: its rows stay in memory (20 bytes a partition), its points on disk. */
+/** A full, immutable segment. Its footer rows stay in memory (20 bytes a partition), its points on disk. */
 export class SealedSegment {
   readonly header: SegmentHeader;
   readonly extent: SegmentExtent;
@@ -43,7 +43,7 @@ export class SealedSegment {
   /** The file is being deleted, or replaced by compaction. */
   isDiscarding = false;
   readonly #rows: Buffer;
-  /** Rows before this one are forgotten for ever, since marks only rise. */
+  /** All rows before this one are fully trimmed, and stay so because heads only rise. */
   #oldestWanted = 0;
 
   constructor(
@@ -74,12 +74,12 @@ export class SealedSegment {
     return this.header.number;
   }
 
-  /** Where the points stand in the file. */
+  /** The offset of the points in the file. */
   get pointsStart(): number {
     return this.extent.dataEnd + this.#rows.length;
   }
 
-  /** Bytes of the file once its footer is written, about. */
+  /** The approximate size of the file once its footer is written. */
   get sizeBytes(): number {
     return this.pointsStart + this.pointsBytes;
   }
@@ -122,7 +122,7 @@ export class SealedSegment {
     };
   }
 
-  /** Whether nobody wants any entry of this segment any more. */
+  /** Whether every entry of this segment has been trimmed or dropped. */
   isForgotten(table: PartitionTable): boolean {
     while (this.#oldestWanted < this.rowCount && this.#isRowForgotten(this.#oldestWanted, table)) {
       this.#oldestWanted++;
@@ -130,7 +130,7 @@ export class SealedSegment {
     return this.#oldestWanted === this.rowCount;
   }
 
-  /** For each partition that still wants entries of this segment, their range. */
+  /** For each partition with retained entries in this segment, their LSN range. */
   retained(table: PartitionTable): { state: PartitionState; first: Lsn; last: Lsn }[] {
     const ranges = [];
     for (let row = this.#oldestWanted; row < this.rowCount; row++) {
@@ -155,9 +155,9 @@ export class SealedSegment {
 }
 
 /**
- * Where an entry of a partition stands, if any of the segments has it, which are given oldest first. Found by
- * halves, so that reading a long log from its beginning does not look through all of it each time; a segment
- * without the partition tells nothing, and the one before it is asked.
+ * Finds the segment and footer row of an entry; `segments` are oldest first. It uses binary search, so that
+ * reading a long log from its start does not scan all segments for each read. A probed segment that lacks the
+ * partition decides nothing, so the search steps back to the one before it.
  */
 export function findEntry(
   segments: readonly SealedSegment[],

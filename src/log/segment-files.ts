@@ -9,11 +9,11 @@ interface OpenFile {
   isDoomed: boolean;
 }
 
-/** Segments opened for reading: few at a time, and never closed under a reader. */
+/** A small cache of segment files that are open for reading. A file is never closed during a read. */
 export class SegmentFiles {
   readonly #disk: Disk;
   readonly #directory: string;
-  /** Coldest first. */
+  /** Least recently used first. */
   readonly #open = new Map<number, OpenFile>();
   #isClosed = false;
 
@@ -38,7 +38,7 @@ export class SegmentFiles {
     }
   }
 
-  /** The file is deleted or replaced; readers that are under way finish. */
+  /** Call this when a file is deleted or replaced. Reads in flight still finish. */
   forget(segment: number): void {
     const entry = this.#open.get(segment);
     if (entry === undefined) return;
@@ -54,7 +54,7 @@ export class SegmentFiles {
 
   #start(segment: number): OpenFile {
     const file = this.#disk.open(segmentPath(this.#directory, segment), 'read');
-    // A reader that was under way at the end goes on to other segments, and nobody else will close those.
+    // A reader that outlives `close` may open further segments, so those close after their read.
     return { file, users: 0, isDoomed: this.#isClosed };
   }
 
@@ -70,7 +70,7 @@ export class SegmentFiles {
 
   #release(segment: number, entry: OpenFile): void {
     if (this.#open.get(segment) === entry) this.#open.delete(segment);
-    // Closing a file that was only read loses nothing, and one that never opened has nothing to close.
+    // Errors are harmless: the file was only read, or never opened.
     entry.file.then((file) => file.close()).catch(() => undefined);
   }
 }

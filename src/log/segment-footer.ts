@@ -2,20 +2,22 @@ import { crc32 } from 'node:zlib';
 import { MARK_BYTES } from './frame.ts';
 
 /**
- * What closes a segment that is full: for each partition in it the range of LSNs and some places to start
- * reading from, so that opening a log reads a few KB of each old segment instead of all of it.
+ * The footer of a sealed segment. For each partition it holds the range of LSNs and a sparse index of offsets
+ * (points), so that opening a log reads a few KB of each old segment instead of all of it.
  *
  *   rows, by rising partition:  partition u32 | first lsn u48 | last lsn u48 | byte of its points u32
  *   points, by row:             lsn - first lsn u32 | offset u32
  *   trailer, ends the file:     magic 8 | crc u32 | rows crc u32 | points crc u32 | rows u32
  *                               points bytes u32 | first group u48 | last group u48 | data end u32 | mark 8
  *
- * A footer is a convenience: when it is missing or torn the segment is scanned and gets a new one.
+ * A footer is redundant: if it is missing or torn, recovery scans the segment and writes a new one.
  */
 export interface FooterRow {
   readonly partition: number;
   readonly lastLsn: number;
-  /** LSN, offset, LSN, offset, … of places to start from; the first one is the partition's first entry. */
+  /**
+   * The points, as LSN, offset, LSN, offset, …. The first one is the partition's first entry in the segment.
+   */
   readonly points: readonly number[];
 }
 

@@ -6,8 +6,8 @@ import { LogDamagedError, LogVersionError } from './log.ts';
 import type { SegmentExtent } from './segment-footer.ts';
 
 /**
- * The first 4 KiB of a segment file, written before the file gets its name and never again: a header that
- * does not check out is damage, never an unfinished start. The first 64 bytes keep their meaning in all
+ * The first 4 KiB of a segment file. They are written once, before the file gets its name, so an invalid
+ * header is always damage and never an unfinished write. The first 64 bytes keep their meaning in all
  * formats, so that any version can tell a newer file from a damaged one.
  *
  *   magic 8 | format u32 | crc u32 | segment number u48 | mark 8 | log id 16 | data end u32 | zeros
@@ -25,7 +25,7 @@ export interface SegmentHeader extends SegmentMark {
 const PLAIN_FORMAT = 1;
 const COMPACTED_FORMAT = 2;
 const HEADER_BYTES = 64;
-/** Where the first group stands: on a page that later writes never share with the header. */
+/** The offset of the first group. The header has a page to itself, so that no later write can tear it. */
 export const DATA_START = 4096;
 
 const MAGIC = Buffer.from('ORRERYLG', 'latin1');
@@ -36,7 +36,7 @@ export function compactedExtent(dataEnd: number): SegmentExtent {
   return { firstGroup: 1, lastGroup: 1, dataEnd };
 }
 
-/** `format` is another one only in tests of what happens then. */
+/** Only tests pass `format`, to simulate a newer version. */
 export function encodeSegmentHeader(
   header: Omit<SegmentHeader, 'seed'> & { readonly format?: number },
 ): Buffer {
@@ -87,7 +87,7 @@ function headerCrc(bytes: Buffer): number {
   return crc32(head);
 }
 
-/** Random bytes out of a GUID: its first 4 and last 4 bytes, where no bits are fixed. */
+/** Eight random bytes from a UUID: its first 4 and last 4, which have no fixed bits. */
 export function markOf(uuid: string): Buffer {
   const digits = uuid.replaceAll('-', '');
   return Buffer.from(digits.slice(0, 8) + digits.slice(24), 'hex');
@@ -107,7 +107,7 @@ export function segmentNumber(name: string): number | undefined {
   return match === null ? undefined : Number(match[1]);
 }
 
-/** Every report of damage names the file and the place, for the operator who must look at it. */
+/** Every damage error names the file and the offset, for the operator who must inspect it. */
 export function damage(name: string, offset: number, reason: string): LogDamagedError {
   return new LogDamagedError(`log segment ${name} is damaged at offset ${offset}: ${reason}`);
 }

@@ -1,3 +1,5 @@
+/** Scans the groups of a segment file, and classifies the bytes that follow the last valid one. */
+
 import type { DiskFile } from '../runtime/index.ts';
 import { FRAME_HEADER_BYTES, GROUP_HEADER_BYTES, isBodySound, readGroupHeader } from './frame.ts';
 import { DATA_START, type SegmentHeader } from './segment-header.ts';
@@ -42,7 +44,7 @@ export interface ScannedGroup {
   readonly buffer: Buffer;
   readonly start: number;
   readonly end: number;
-  /** Where in the file `start` is. */
+  /** The file offset that corresponds to `start`. */
   readonly offset: number;
 }
 
@@ -51,11 +53,11 @@ export interface ScannedExtent {
   readonly firstGroup: number | undefined;
   readonly lastGroup: number;
   readonly dataEnd: number;
-  /** The last group with its header, which ends at `dataEnd`; nothing when there is none. */
+  /** The last group with its header, which ends at `dataEnd`; empty if there is none. */
   readonly lastBytes: Buffer;
 }
 
-/** Visits the groups of a segment in order, up to the first that does not check out or does not follow on. */
+/** Visits the groups of a segment in order, and stops at the first that is invalid or out of sequence. */
 export async function scanGroups(
   window: FileWindow,
   header: SegmentHeader,
@@ -71,7 +73,7 @@ export async function scanGroups(
     const group = readGroupHeader(head, 0, header);
     if (group === undefined || (firstGroup !== undefined && group.number !== lastGroup + 1)) break;
     const bytes = GROUP_HEADER_BYTES + group.bodyBytes;
-    // An unbelievable length must not become an unbelievable buffer.
+    // Do not allocate a buffer for a length that exceeds the file.
     if (position + bytes > window.size) break;
     const buffer = window.peek(position, bytes) ?? (await window.load(position, bytes));
     if (buffer.length < bytes || !isBodySound(buffer, GROUP_HEADER_BYTES, bytes, header.seed)) break;
@@ -91,13 +93,13 @@ export async function scanGroups(
 }
 
 export interface TornTail {
-  /** Where a group stands that was written after the next one: what is missing was durable once. */
+  /** The offset of a group written after the unreadable one. It proves that the missing data was durable. */
   readonly laterGroup: number | undefined;
-  /** After the last byte that is not zero; the end of the good groups when there is none. */
+  /** An offset after the last non-zero byte; the end of the valid groups if only zeros follow them. */
   readonly dirtyEnd: number;
 }
 
-/** What stands behind the good groups of a segment. */
+/** Examines the bytes after a segment's valid groups, to tell a torn tail from damage. */
 export async function inspectRemains(
   window: FileWindow,
   header: SegmentHeader,
@@ -105,7 +107,7 @@ export async function inspectRemains(
 ): Promise<TornTail> {
   const from = good.dataEnd;
   let dirtyEnd = from;
-  // Windows overlap by a header, so that one across their border is seen.
+  // Chunks overlap by one header, so that a header on their boundary is seen.
   const step = WINDOW_BYTES - GROUP_HEADER_BYTES;
   for (let position = from; position < window.size; position += step) {
     const chunk = await window.file.read(position, Math.min(WINDOW_BYTES, window.size - position));
@@ -115,7 +117,7 @@ export async function inspectRemains(
       const start = at - FRAME_HEADER_BYTES;
       const group = readGroupHeader(chunk, start, header);
       if (group === undefined) continue;
-      // The group that would be next is the one that is torn; only a later one proves anything.
+      // The next group in sequence is the torn one; only a later group proves damage.
       const isNext = good.firstGroup === undefined || group.number === good.lastGroup + 1;
       if (position + start > from || !isNext) return { laterGroup: position + start, dirtyEnd };
     }

@@ -12,12 +12,12 @@ import {
 import { writeZeros } from './segment-scan.ts';
 
 /**
- * How much is filled and synced at a time, and the rest between: disks take one sync after the other, so an
- * append may have to wait for a step. At most 64 MiB/s; a log that takes in more hurries it.
+ * The bytes zeroed and synced in one step, and the pause between steps. A disk serializes syncs, so an append
+ * may have to wait for one step. This gives at most 64 MiB/s; a faster log makes the fill urgent.
  */
 const STEP_BYTES = 256 << 10;
 const REST_MS = 4;
-/** The same when somebody waits, who gets no less than that. */
+/** The step size once a writer is waiting, and the smallest segment that such a writer gets. */
 const URGENT_STEP_BYTES = 4 << 20;
 export const UNFINISHED = '.new';
 
@@ -25,22 +25,22 @@ export const UNFINISHED = '.new';
 export interface NewSegment {
   readonly header: SegmentHeader;
   readonly file: DiskFile;
-  /** Length of the file; groups may go beyond it, but then each sync must write the inode too. */
+  /** The file's size. Groups may extend beyond it, but then each sync must write the inode too. */
   readonly capacity: number;
 }
 
 interface Preparation {
   readonly number: number;
   readonly bytes: number;
-  /** Somebody waits: take what is filled already. */
+  /** Set once a writer is waiting: the fill stops pausing, and ends early. */
   isUrgent: boolean;
-  /** Ends the rest between two steps. */
+  /** Cuts the pause between two steps short. */
   wake: (() => void) | undefined;
   readonly segment: Promise<NewSegment>;
 }
 
 /**
- * Makes segments ahead of need. Filled with zeros beforehand they take appends 1.4 to 1.6 times as fast,
+ * Preallocates segments. A file that is already filled with zeros takes appends 1.4 to 1.6 times as fast,
  * because a sync then need not write the inode as well.
  */
 export class SegmentSupply {
@@ -66,7 +66,7 @@ export class SegmentSupply {
     this.#logId = parts.logId;
   }
 
-  /** Starts to make segment `number` in the background, unless that is under way. */
+  /** Starts creating segment `number` in the background, unless that has begun. */
   prepare(number: number, bytes: number): void {
     if (this.#next !== undefined || this.#isClosed) return;
     const preparation: Preparation = {
@@ -76,14 +76,14 @@ export class SegmentSupply {
       wake: undefined,
       segment: Promise.resolve().then(() => this.#make(preparation)),
     };
-    // A failure counts when the segment is needed; until then the disk may recover, or somebody make room.
+    // A failure matters only when the segment is needed; until then the disk may recover or be given space.
     preparation.segment.catch(() => {
       if (this.#next === preparation && !preparation.isUrgent) this.#next = undefined;
     });
     this.#next = preparation;
   }
 
-  /** Segment `number`, at once if it is prepared. */
+  /** Returns segment `number`, immediately if it is already prepared. */
   async take(number: number, bytes: number): Promise<NewSegment> {
     if (this.#next === undefined) this.prepare(number, bytes);
     const preparation = this.#next;
@@ -96,7 +96,7 @@ export class SegmentSupply {
     return segment;
   }
 
-  /** Gives up what is prepared and not taken. */
+  /** Deletes the prepared segment, if it was not taken. */
   async close(): Promise<void> {
     this.#isClosed = true;
     const preparation = this.#next;
@@ -118,7 +118,7 @@ export class SegmentSupply {
       const header = { number: preparation.number, mark, seed: seedOf(mark), logId: this.#logId };
       await file.write(0, [encodeSegmentHeader(header)]);
       const capacity = await this.#fill(file, preparation);
-      // The name comes last: a file that has it is complete.
+      // Rename last, so that a file with a segment's name is always complete.
       await this.#disk.rename(unfinished, path);
       await this.#disk.syncDirectory(this.#directory);
       return { header, file, capacity };
@@ -160,7 +160,7 @@ function hurry(preparation: Preparation): void {
   preparation.wake?.();
 }
 
-/** Removes segments that were still being made when the process ended. */
+/** Removes segments that were still being created when the process ended. */
 export async function removeUnfinished(
   disk: Disk,
   directory: string,

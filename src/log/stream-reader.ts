@@ -21,11 +21,11 @@ import type { TailCache } from './tail-cache.ts';
 
 const READ_BYTES_MIN = 16 << 10;
 const READ_BYTES_MAX = 1 << 20;
-/** Reading over this many foreign bytes costs less than a second read. */
+/** Reading through this many bytes of other partitions costs less than a second read. */
 const GAP_BYTES_MAX = 32 << 10;
 const POINTS_CACHE_BYTES = 8 << 20;
 
-/** A segment as readers see it, whether full or still being written. */
+/** A segment as readers see it, whether sealed or active. */
 interface ReadableSegment {
   readonly segment: number;
   readonly seed: number;
@@ -41,11 +41,14 @@ interface ReadableSegment {
 interface Chunk {
   readonly buffer: Buffer;
   readonly start: number;
-  /** They are what was written, and will be overwritten; those from the disk are to be checked, and stay. */
+  /**
+   * Cached bytes need no checksum, but must be copied before the cache reuses them. Disk bytes are the
+   * reverse.
+   */
   readonly isCached: boolean;
 }
 
-/** One call of `read`: what was found so far. */
+/** The progress of one `read` call. */
 interface ReadBatch {
   readonly state: PartitionState;
   readonly bytesMax: number;
@@ -54,7 +57,7 @@ interface ReadBatch {
   next: Lsn;
 }
 
-/** Finds the entries of one partition among those of all others. */
+/** Reads one partition's entries from the stream that all partitions share. */
 export class StreamReader {
   readonly #files: SegmentFiles;
   readonly #cache: TailCache;
@@ -89,7 +92,7 @@ export class StreamReader {
         // Compaction may have moved the entry during the read.
         await this.#replacing;
         if (replacements !== this.#replacements) continue;
-        // Trimmed while we read, files and all; what was found before that is still right.
+        // A trim may have deleted the file during the read. The entries found before that are still valid.
         if (harvest.next >= state.head) throw error;
         if (harvest.entries.length === 0) throw new RangeError(`entry ${harvest.next} is trimmed`);
         break;
@@ -98,7 +101,7 @@ export class StreamReader {
     return harvest.entries;
   }
 
-  /** Lets go of what is kept for a segment that is deleted or replaced. */
+  /** Drops the cached file and points of a segment that is deleted or replaced. */
   forget(segment: SealedSegment): void {
     this.#replacements++;
     this.#files.forget(segment.number);
@@ -144,7 +147,7 @@ export class StreamReader {
     return points;
   }
 
-  /** Points can be lost without any entry being lost: they are found anew among the entries. */
+  /** Rebuilds damaged points by scanning the segment, whose entries may all be intact. */
   async #findPoints(segment: SealedSegment): Promise<Buffer> {
     const { number, header, extent, pointsStart, pointsCrc } = segment;
     const file = {
@@ -167,20 +170,20 @@ export class StreamReader {
     await this.#readFrom(place, harvest, Math.min(tail, place.lastLsn));
   }
 
-  /** Takes what `place` holds, as far as the harvest wants it. */
+  /** Reads entries from one segment, up to `last` or the batch's byte limit. */
   async #readFrom(place: ReadableSegment, harvest: ReadBatch, last: Lsn): Promise<void> {
     const cursor = new Cursor(place.points, lastPointAt(place.points, harvest.next));
     let needed = 0;
     for (;;) {
       const length = Math.max(needed, chunkLength(place, cursor.point, harvest.bytesMax - harvest.bytes));
-      // Nothing is waited for between a look into the cache and the end of its use.
+      // There must be no `await` between getting a cached chunk and its last use.
       const chunk =
         this.#cachedChunk(place, cursor.offset) ?? (await this.#readChunk(place, cursor.offset, length));
       needed = takeEntries(place, cursor, chunk, harvest, last);
       if (needed === DONE) return;
       const isWhole = chunk.isCached || chunk.buffer.length < length;
-      // A frame that is cut off is read again from its start; one that is cut off there, and not for
-      // want of asking, is not what it says it is.
+      // A frame that the chunk cuts off is read again from its start. If it is still incomplete although
+      // enough bytes were requested, its length is corrupt.
       const isStuck = cursor.offset === chunk.start && (needed <= length || isWhole);
       if (needed === DAMAGED || isStuck) throw firstDamage(place, chunk, harvest.next);
     }
@@ -201,7 +204,7 @@ function isHungry(harvest: ReadBatch): boolean {
   return harvest.entries.length === 0 || harvest.bytes < harvest.bytesMax;
 }
 
-/** How much to read from a point on: up to the budget, but not over long stretches of foreign entries. */
+/** How much to read from a point: up to the budget, but not across long runs of other partitions' entries. */
 function chunkLength({ points }: ReadableSegment, first: number, budget: number): number {
   const limit = Math.min(Math.max(budget, READ_BYTES_MIN), READ_BYTES_MAX);
   const start = points.offset(first);
@@ -214,7 +217,7 @@ function chunkLength({ points }: ReadableSegment, first: number, budget: number)
   return end - start + POINT_DISTANCE;
 }
 
-/** A position among the frames of a segment, led by the points of one partition. */
+/** A position among a segment's frames, which uses one partition's points to skip the others' entries. */
 class Cursor {
   readonly #points: Points;
   point: number;
@@ -228,8 +231,8 @@ class Cursor {
   }
 
   /**
-   * Goes to the frame at `offset`, or to the next point if that comes first: between two points all entries
-   * of the partition begin less than POINT_DISTANCE after the first one. False when there is no further one.
+   * Moves to the frame at `offset`, or skips to the next point: each entry of the partition begins less than
+   * POINT_DISTANCE after a point. Returns false if there is no next point.
    */
   advance(offset: number): boolean {
     this.offset = offset;
@@ -249,8 +252,8 @@ const DONE = 0;
 const DAMAGED = -1;
 
 /**
- * Walks the frames of a chunk and moves the partition's entries to the harvest. Returns DONE, DAMAGED, or
- * how many bytes from the cursor on it takes to go on.
+ * Walks the frames of a chunk and adds the partition's entries to `harvest`. Returns DONE, DAMAGED, or the
+ * number of bytes from the cursor that it needs to continue.
  */
 function takeEntries(
   place: ReadableSegment,
@@ -279,13 +282,13 @@ function takeEntries(
         if (harvest.next > last) return DONE;
       }
     }
-    // Entries are still to come, so a length that leads to the end of the groups is wrong.
+    // More entries are expected, so a length that leads to the end of the data is corrupt.
     if (!cursor.advance(start + end) || cursor.offset >= place.dataEnd) return DAMAGED;
   }
   return DONE;
 }
 
-/** Names the first frame of a chunk that does not check out. */
+/** The error for the first invalid frame of a chunk. */
 function firstDamage(place: ReadableSegment, chunk: Chunk, lsn: Lsn): Error {
   let position = 0;
   for (;;) {

@@ -25,19 +25,19 @@ export interface ActiveSegment {
 
 const FIRST_SEGMENT_BYTES = 4 << 20;
 
-/** Length of the segment after one of `bytes`: logs begin small, so that an idle one takes little space. */
+/** The size of the segment after one of `bytes`. Logs start small, so that an idle one takes little space. */
 export function nextSegmentBytes(bytes: number, segmentBytes: number): number {
   return Math.min(segmentBytes, Math.max(FIRST_SEGMENT_BYTES, 2 * bytes));
 }
 
-/** A new segment in which nothing is written yet. */
+/** Makes a new, empty segment the active one. */
 export function activate(segment: NewSegment, lastGroup: number): ActiveSegment {
   return { ...segment, firstGroup: undefined, lastGroup, end: DATA_START };
 }
 
 /**
- * Puts a footer behind the last group and ends the file there. The trailer goes last, alone: where it is
- * whole, so is all that it speaks of, and opening a log need not read that to be sure.
+ * Writes a footer after the last group and truncates the file there. The trailer is synced last and alone, so
+ * an intact trailer proves that the rest is complete, and recovery need not read the points.
  */
 export async function writeFooter(file: DiskFile, extent: SegmentExtent, footer: Footer): Promise<void> {
   const { rows, points, trailer } = footer;
@@ -49,7 +49,7 @@ export async function writeFooter(file: DiskFile, extent: SegmentExtent, footer:
   await file.sync();
 }
 
-/** Writes groups one after the other, one sync each, into one segment after the other. */
+/** Writes groups in order, with one sync each, and rolls over to a new segment when one is full. */
 export class StreamWriter {
   /** Oldest first. */
   readonly sealed: SealedSegment[];
@@ -99,7 +99,7 @@ export class StreamWriter {
     active.end += bytes;
     active.lastGroup = number;
     active.firstGroup ??= number;
-    // Not before the new segment's first group is durable: a footer is proof that a next segment exists.
+    // Seal only after the new segment's first group is durable: a footer proves that a next segment exists.
     if (footer !== undefined) this.#seal(full, footer);
     if (active.end > active.capacity / 2) {
       const next = nextSegmentBytes(active.capacity, this.#segmentBytes);
@@ -107,7 +107,7 @@ export class StreamWriter {
     }
   }
 
-  /** Resolves once no footer is being written any more. */
+  /** Resolves when no footer is being written. */
   async settled(): Promise<void> {
     await this.#sealing;
   }
@@ -123,7 +123,10 @@ export class StreamWriter {
     await this.#active.file.close();
   }
 
-  /** Goes to a new segment if the active one cannot take `bytes` more; returns the old one's footer if so. */
+  /**
+   * Rolls over to a new segment if the active one lacks room for `bytes`, and then returns the old one's
+   * footer.
+   */
   async #makeRoom(bytes: number): Promise<Footer | undefined> {
     const full = this.#active;
     const { header, end, firstGroup, lastGroup, capacity } = full;
@@ -156,7 +159,7 @@ export class StreamWriter {
   }
 }
 
-/** The footer rows of all partitions with entries in the active segment, which starts anew after this. */
+/** Takes the footer rows of all partitions with entries in the active segment, and resets their points. */
 function takeRows(table: PartitionTable): FooterRow[] {
   const rows: FooterRow[] = [];
   for (const state of [...table.states(), ...table.droppedFromActive.splice(0)]) {
@@ -167,7 +170,7 @@ function takeRows(table: PartitionTable): FooterRow[] {
   return rows.sort((a, b) => a.partition - b.partition);
 }
 
-/** Fills `buffer` with a group that will stand at the segment's `end`, and notes where its entries are. */
+/** Encodes a group that will be written at the segment's `end`, and records the offsets of its entries. */
 export function composeGroup(
   buffer: Buffer,
   active: Pick<ActiveSegment, 'header' | 'end'>,

@@ -9,15 +9,15 @@ interface Arena {
 }
 
 /**
- * The newest bytes of the stream. Groups are put together in it, written to disk from it, and read from it
- * by whoever follows the tail. Its memory is used again and again: left to the garbage collector it would
- * be all that is ever written, in pieces that live long enough to need a major collection each few seconds.
+ * The newest bytes of the stream. Groups are encoded in it, written to disk from it, and read from it by
+ * readers that follow the tail. It recycles its buffers. Otherwise every byte written would be allocated in
+ * buffers that live long enough to force a major garbage collection every few seconds.
  */
 export class TailCache {
   readonly #bytesMax: number;
   readonly #arenas: Arena[] = [];
   #bytes = 0;
-  /** Of the arena that was let go last. */
+  /** The buffer of the last evicted arena, kept for reuse. */
   #free: Buffer | undefined;
 
   constructor(bytesMax: number) {
@@ -25,8 +25,8 @@ export class TailCache {
   }
 
   /**
-   * Space to put `bytes` together that will stand at `offset` of `segment`. What was reserved before is on
-   * the disk by then: its memory may be given anew.
+   * Reserves space for the `bytes` that will be written at `offset` of `segment`. Earlier reservations must
+   * be on disk by now, because their memory may be reused.
    */
   reserve(segment: number, offset: number, bytes: number): Buffer {
     let arena = this.#arenas.at(-1);
@@ -43,11 +43,11 @@ export class TailCache {
   }
 
   /**
-   * All cached bytes from `offset` of `segment` on; undefined when the byte there is not cached. They hold
-   * until something is reserved: take what you need before you wait for anything.
+   * All cached bytes from `offset` of `segment` on; undefined if that offset is not cached. They are valid
+   * only until the next `reserve`, so copy what you need before any `await`.
    */
   find(segment: number, offset: number): Buffer | undefined {
-    // From the newest back: whoever reads from here reads near the tail.
+    // Search from the newest, because readers of the cache are near the tail.
     for (let index = this.#arenas.length - 1; index >= 0; index--) {
       const arena = this.#arenas[index];
       if (arena === undefined || arena.segment < segment) return undefined;

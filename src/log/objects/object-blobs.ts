@@ -8,7 +8,7 @@ const MOVED_BYTES = 16 << 20;
 
 interface OpenBlob {
   readonly unsynced: UnsyncedBytes;
-  /** Infinite while it is being saved. */
+  /** Infinity while the blob is being saved. */
   idleSinceMs: number;
   saving?: Promise<unknown>;
 }
@@ -22,7 +22,7 @@ export class ObjectBlobs implements BlobStore {
   readonly #inline: BlobStore;
   readonly #rows: ObjectRows;
   readonly #open = new Map<string, OpenBlob>();
-  /** Without it, all that is written stays in the database. */
+  /** While this is undefined, everything written stays in the database. */
   uploads: Uploads | undefined;
 
   constructor(storage: ObjectStorage, inline: BlobStore, rows: ObjectRows) {
@@ -39,7 +39,7 @@ export class ObjectBlobs implements BlobStore {
     return this.#open.get(name)?.unsynced.stop ?? this.#inline.size(name);
   }
 
-  /** @throws ObjectOutageError, and never gives fewer bytes because of an object. */
+  /** @throws ObjectOutageError if an object cannot be read. That never results in a short read. */
   read(name: string, offset: number, length: number): Promise<Buffer> {
     return this.#read(name, this.#open.get(name)?.unsynced, offset, length);
   }
@@ -59,7 +59,7 @@ export class ObjectBlobs implements BlobStore {
     if (this.uploads === undefined) return this.#inline.write(name, offset, bytes);
     await this.#open.get(name)?.saving;
     const { runtime, limits } = this.#storage;
-    // During an outage a checkpoint ends at its first block.
+    // During an outage, fail a checkpoint at its first large write instead of buffering it.
     if (offset + bytes.length > limits.inlineBytes) this.#storage.demand('write');
     const unsynced = UnsyncedBytes.written(this.#open.get(name)?.unsynced, offset, bytes);
     this.#open.set(name, { unsynced, idleSinceMs: runtime.monotonicMs() });
@@ -75,7 +75,9 @@ export class ObjectBlobs implements BlobStore {
     await this.#save(name, blob.unsynced).finally(() => this.#open.delete(name));
   }
 
-  /** Syncs the ends of interrupted copies, to free their memory. After a failure it keeps the bytes. */
+  /**
+   * Syncs idle blobs, such as interrupted copies, to free their memory. After a failure it keeps the bytes.
+   */
   async saveIdle(): Promise<void> {
     const { runtime } = this.#storage;
     for (const [name, blob] of this.#open) {
@@ -102,7 +104,10 @@ export class ObjectBlobs implements BlobStore {
     );
   }
 
-  /** A write at `offset` also replaces the inline end before it, and a row that it would cut. */
+  /**
+   * Where a write at `offset` must start rewriting: it absorbs the inline tail before it, or a row that it
+   * cuts.
+   */
   async #rewriteFrom(name: string, offset: number): Promise<number> {
     if (offset === 0) return 0;
     const row = await this.#rows.rowAt(name, offset - 1, 0);
@@ -130,7 +135,10 @@ export class ObjectBlobs implements BlobStore {
     this.#open.delete(name);
   }
 
-  /** Uploads what was written inline, by an import or before uploads began, of blobs that never change. */
+  /**
+   * Moves the inline rows of immutable blobs to objects. They come from imports, or from before uploads
+   * began.
+   */
   async moveOut(isFinal: (name: string) => boolean): Promise<void> {
     const { inlineBytes, tailBytes } = this.#storage.limits;
     const rows = (await this.#rows.inlineRows(inlineBytes + tailBytes)).filter(({ name }) => isFinal(name));

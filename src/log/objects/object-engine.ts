@@ -19,7 +19,7 @@ export class ObjectEngine implements LogEngine {
   readonly slice?: NonNullable<LogEngine['slice']>;
   /** A purge and a pack that ran together could deadlock on their rows. */
   readonly #deletions = new SerialQueue();
-  /** Rises when a pack begins to replace rows, and when it has. */
+  /** Incremented before and after a pack replaces rows, so it is odd during one. */
   #packSteps = 0;
 
   constructor(database: LogEngine, storage: ObjectStorage, stream: string) {
@@ -51,7 +51,10 @@ export class ObjectEngine implements LogEngine {
     return batches;
   }
 
-  /** A pack may delete the slices of a large batch under its reader, which must not end the term. */
+  /**
+   * Retries a read that overlapped a pack, which may delete a large batch's slices. An error would end the
+   * term.
+   */
   async #readRows(partition: PartitionNumber, fromLsn: Lsn, bytesMax: number): Promise<Batch[]> {
     const steps = this.#packSteps;
     return this.database.read(partition, fromLsn, bytesMax).catch((error: unknown) => {

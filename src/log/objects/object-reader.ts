@@ -8,9 +8,9 @@ import { type ByteRange, getRange, type ObjectStore } from './object-store.ts';
 const WINDOW_BYTES = [8 << 20, 4 << 20, 2 << 20, 1 << 20] as const;
 const LEAST_BYTES = WINDOW_BYTES[3];
 const CACHE_BYTES = 96 << 20;
-/** A reader's current and next window, and the end of its last object until the cache evicts it. */
+/** The windows that one reader occupies: its current one, the next, and the end of its previous object. */
 const WINDOWS_PER_READER = 3;
-/** An object that none of this many reads asked for has been abandoned. */
+/** An object counts as abandoned after this many reads of other objects. */
 const ABANDONED_READS = 256;
 const ENTRY_BYTES = 256;
 
@@ -35,14 +35,14 @@ export class ObjectReader {
     this.#noteRead(key, offset + length >= sizeBytes);
     const { start, stop, bytes } = this.#window(key, sizeBytes, offset);
     if (2 * (offset + length) >= start + stop) {
-      // The window that the reader has left must not push out one that another reader still needs.
+      // Evict the previous window now, so that it cannot push out one that another reader still needs.
       if (start > 0) for (const size of WINDOW_BYTES) this.#cache.delete(nameOf(key, start - size, start));
       if (stop < sizeBytes) this.#window(key, sizeBytes, stop);
     }
     return (await bytes).subarray(offset - start, offset - start + length);
   }
 
-  /** Calls `load` unless its result is cached or on its way. A failure is not cached. */
+  /** Calls `load` unless its result is cached or pending. A failure is not cached. */
   cached<T>(name: string, weightBytes: number, load: () => Promise<T>): Promise<T> {
     const known = this.#cache.get(name);
     if (known !== undefined) return known as Promise<T>;

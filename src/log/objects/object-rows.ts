@@ -1,4 +1,6 @@
-/** What a log's database has to offer so that its checkpoints and old batches can live in objects. */
+/**
+ * The operations that a log's database must provide for its checkpoints and old batches to live in objects.
+ */
 import { DatabaseError } from '../../errors/index.ts';
 import type { Batch } from '../remote/log-engine.ts';
 import type { ByteRange } from './object-store.ts';
@@ -24,15 +26,15 @@ export interface ObjectRows {
     offset: number,
     length: number,
   ): Promise<Pointer | (ByteRange & { data: Buffer }) | undefined>;
-  /** Replaces a blob from the start of a row, or from its end, by a pointer and the inline bytes after it. */
+  /** Replaces a blob from `pointer.start`, a row boundary, with the pointer followed by an inline `tail`. */
   link(name: string, pointer: Pointer, tail: Uint8Array): Promise<void>;
   /** Puts a pointer in place of the inline rows of its range. No effect if they are gone. */
   moveOut(name: string, pointer: Pointer): Promise<void>;
   /** Puts a reference in place of the batches of its LSNs. No effect if they are gone. */
   pack(reference: Batch): Promise<void>;
-  /** The inline rows, in order, of the blobs that have more than `bytesMin` in them. */
+  /** The inline rows, in order, of the blobs whose inline rows total more than `bytesMin`. */
   inlineRows(bytesMin: number): Promise<InlineRow[]>;
-  /** The keys in all pointers and references, at one moment. */
+  /** The object keys in all pointers and pack references, from one snapshot. */
   keys(): Promise<string[]>;
   /** The bytes of all batches and blobs that the database holds itself. */
   heldBytes(): Promise<number>;
@@ -48,7 +50,7 @@ export class ObjectOutageError extends DatabaseError {
   }
 }
 
-/** For a node without a store that meets a pointer or a reference. */
+/** The error of a node that meets a pointer or a pack reference, but has no object store. */
 export function lacksStore(): ObjectOutageError {
   return new ObjectOutageError('The data is in object storage, but the node was started without --objects.');
 }

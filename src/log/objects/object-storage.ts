@@ -9,7 +9,10 @@ const MINUTE_MS = 60_000;
 const LIMITS = {
   /** A blob up to this size stays in the database. */
   inlineBytes: 64 << 10,
-  /** So does the end of a larger one. It has a checkpoint's manifest, so a shard opens during an outage. */
+  /**
+   * This much of a larger blob's end stays too. It holds a checkpoint's manifest, so a shard opens in an
+   * outage.
+   */
   tailBytes: 8 << 10,
   /** Batches are packed at this age, once a partition has `inlineBytes` of them. */
   packAfterMs: 10 * MINUTE_MS,
@@ -37,20 +40,26 @@ export interface Outage {
 
 type Access = 'read' | 'write';
 
-/** What all writers of a node may keep in memory, and the least that one may. An upload copies it once. */
+/**
+ * The memory for the unsynced bytes of all a node's writers, and the minimum for one. An upload copies it
+ * once.
+ */
 const UNSYNCED_BYTES = { total: 64 << 20, min: 1 << 20 };
-/** A blob that nobody has written to for this long counts as abandoned. */
+/** A blob that has not been written to for this long counts as abandoned. */
 export const IDLE_MS = 30_000;
 const PROBE = 'probe';
 const PROBE_MS = { well: MINUTE_MS, failing: 1_000 };
-/** A problem that no probe confirms, such as a missing object, is shown for this long after it last came. */
+/**
+ * A problem that no probe confirms, such as a missing object, is reported for this long after it last
+ * occurred.
+ */
 const SHOWN_MS = 5_000;
-/** Problems that come closer together than this belong to one outage. */
+/** Problems closer together than this count as one outage. */
 const GAP_MS = 45_000;
 
 /**
- * A node's use of its object store. After a failure, reads or writes fail at once until a probe succeeds, so
- * that a store which hangs holds up no replication and no pass of trimming.
+ * A node's object store, behind a circuit breaker. After a failure, reads or writes fail immediately until a
+ * probe succeeds, so that a hanging store blocks neither replication nor trimming.
  */
 export class ObjectStorage {
   readonly runtime: Runtime;
@@ -62,7 +71,7 @@ export class ObjectStorage {
   readonly #writers = new Map<string, number>();
   readonly #failing = new Set<Access>();
   #trouble: { readonly sinceMs: number; readonly lastMs: number; readonly problem: string } | undefined;
-  /** The problem in the node's log, until its end is logged. */
+  /** The problem that was logged, until its end has been logged too. */
   #logged: string | undefined;
   #cancelProbe: Cancel | undefined;
   #isClosed = false;
@@ -142,7 +151,10 @@ export class ObjectStorage {
     this.#cancelProbe = this.runtime.after(delayMs, () => void this.#probe());
   }
 
-  /** Also finds a wrong setting at the start, and an outage of an idle cluster. */
+  /**
+   * Tests reads and writes. It also detects a wrong setting at startup, and an outage while the cluster is
+   * idle.
+   */
   async #probe(): Promise<void> {
     this.#cancelProbe = undefined;
     const attempt = (access: Access, work: Promise<unknown>) =>

@@ -6,7 +6,7 @@ export interface StoredObject {
   readonly etag: string;
 }
 
-/** Any object of a server. */
+/** The address of any object on the server, in any bucket. */
 export interface ObjectAddress {
   readonly bucket: string;
   readonly key: string;
@@ -31,7 +31,10 @@ export interface ObjectStore {
   /** Has the server copy one of its objects, which may be in another bucket. */
   copy(source: ObjectAddress, key: string): Promise<void>;
   put(key: string, bytes: Uint8Array): Promise<void>;
-  /** Writes if the object has `etag`, or without one is missing. Gives the new etag, or else undefined. */
+  /**
+   * A conditional write: the object must have `etag` or, without one, be missing. The new etag, else
+   * undefined.
+   */
   replace(key: string, bytes: Uint8Array, etag: string | undefined): Promise<string | undefined>;
   /** The object, or those of its bytes that lie in a range. Undefined if it is missing. */
   get(key: string, range?: ByteRange): Promise<StoredObject | undefined>;

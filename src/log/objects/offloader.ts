@@ -27,10 +27,12 @@ export interface OffloadRules {
 
 /** Batches are packed in this many rounds within `packAfterMs`. */
 const ROUNDS = 4;
-/** Measuring scans the tail, so it may take this share of the time. */
+/** Measuring scans the stream's rows, so it is limited to this share of the time. */
 const MEASURING_SHARE = 1 / 50;
 
-/** A leader's work with objects, for one term: it packs old batches, and deletes what no row points to. */
+/**
+ * A leader's background work for one term: packs old batches into objects, and deletes unreferenced objects.
+ */
 export class Offloader {
   readonly blobs: ObjectBlobs;
   readonly #engine: ObjectEngine;
@@ -40,7 +42,7 @@ export class Offloader {
   #rules: OffloadRules | undefined;
   /** The tails of the logs at the start of each round, which tell the age of a batch. */
   readonly #rounds: { readonly atMs: number; readonly tails: ReadonlyMap<PartitionNumber, Lsn> }[] = [];
-  /** By partition: up to where the batches are old enough, are packed, and were last looked at. */
+  /** For each partition, the last LSN that is old enough to pack, that is packed, and that was examined. */
   readonly #progress = new Map<PartitionNumber, { due: Lsn; packed: Lsn; seen: Lsn }>();
   readonly #dueAtMs: Record<'measure' | 'round' | 'moveOut' | 'collect', number>;
   #waitingBytes = 0;
@@ -52,7 +54,7 @@ export class Offloader {
     this.#log = log;
     this.#rows = engine.objectRows(claim);
     this.blobs = engine.blobs(claim);
-    // With the identity, a stream of the same name in another database has other objects.
+    // The identity keeps apart the objects of a stream with the same name in another database.
     const prefix = `${stream}/${identity}/`;
     this.#uploads = new Uploads({ storage, rows: this.#rows, prefix, confirm: () => log.flush() });
     const nowMs = storage.runtime.monotonicMs();
@@ -87,7 +89,10 @@ export class Offloader {
     await this.#uploads.collect(Number.NEGATIVE_INFINITY);
   }
 
-  /** Does what is due. Call it every second or so. One job's failure stops no other, and is thrown last. */
+  /**
+   * Runs the jobs that are due; call it about once a second. A failure stops no other job, and is thrown
+   * last.
+   */
   async tick(): Promise<void> {
     const { runtime, limits } = this.#engine.storage;
     const failures: unknown[] = [];
@@ -147,7 +152,7 @@ export class Offloader {
       storage.demand('write');
       const fromLsn = Math.max(progress.packed + 1, this.#log.head(partition));
       const { batches, bytes, reached, isLast } = await this.#gather(partition, fromLsn, progress.due);
-      // Too little for an object waits for more.
+      // Batches that are too small for an object wait for more.
       const waits = isLast && bytes < storage.limits.inlineBytes;
       if (!waits && batches.length > 0) await this.#upload(batches);
       progress.packed = waits ? (batches[0]?.firstLsn ?? reached + 1) - 1 : reached;
@@ -167,7 +172,8 @@ export class Offloader {
       for (const row of rows) {
         if (row.lastLsn > dueLsn) return run;
         const isPacked = packReferenceOf(row) !== undefined;
-        // A trim has overtaken the read, or a pack whose outcome was unknown has happened.
+        // A gap means that a trim overtook the read. A packed row comes from a pack whose outcome was
+        // unknown.
         const endsRun = isPacked || row.firstLsn !== run.reached + 1;
         if (endsRun && run.batches.length > 0) return { ...run, isLast: false };
         run.reached = row.lastLsn;

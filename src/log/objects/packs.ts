@@ -53,6 +53,6 @@ export function readPack(
     if (crc32(bytes) !== checksum) throw new MissingObjectError(`${store.url}/${key} fails its checksum`);
     return decodePack(partition, bytes);
   };
-  // Small batches take about as much memory again as objects.
+  // Decoding small batches about doubles their memory.
   return storage.use('read', () => reader.cached(key, 2 * sizeBytes, load));
 }

@@ -42,7 +42,7 @@ export class S3Store implements ObjectStore {
   readonly #runtime: Runtime;
   readonly #location: ObjectLocation;
   readonly #client: ByteClient;
-  /** What every key begins with. */
+  /** The prefix of every key. */
   readonly #root: string;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   #isClosed = false;
@@ -69,7 +69,7 @@ export class S3Store implements ObjectStore {
   async copy(source: ObjectAddress, key: string): Promise<void> {
     const headers = { 'x-amz-copy-source': pathOf(source) };
     const response = await this.#send({ method: 'PUT', target: this.#targetOf(key), headers });
-    // S3 reports a copy that fails late in the body of a 200.
+    // S3 reports a late failure of a copy in the body of a 200 response.
     if (response.status !== 200 || !response.body.includes('</CopyObjectResult>'))
       throw this.#refusal(`a copy from the bucket ${source.bucket}`, response);
   }
@@ -128,7 +128,7 @@ export class S3Store implements ObjectStore {
     return pathOf(this.addressOf(key));
   }
 
-  /** Repeats a request after a broken connection or a passing refusal, but not after a timeout. */
+  /** Retries after a broken connection or a transient error, but not after a timeout. */
   async #send(request: ByteRequest): Promise<ByteResponse> {
     const hash = Buffer.from(await subtle.digest('SHA-256', request.body ?? EMPTY)).toString('hex');
     for (let attempt = 1; ; attempt++) {
@@ -189,7 +189,7 @@ function isMissing(response: ByteResponse): boolean {
   return response.status === 404 && codeOf(response) === 'NoSuchKey';
 }
 
-/** 409: two conditional writes have met. */
+/** Whether the error is transient. 409 means that two conditional writes collided. */
 function isPassing({ status }: ByteResponse): boolean {
   return [409, 429, 500, 502, 503, 504].includes(status);
 }

@@ -5,20 +5,20 @@ import { MissingObjectError, ObjectStoreError } from './object-store.ts';
 export interface UploadsOptions {
   readonly storage: ObjectStorage;
   readonly rows: ObjectRows;
-  /** What the keys of the stream's objects begin with. */
+  /** The prefix of the keys of the stream's objects. */
   readonly prefix: string;
-  /** Resolves if the leader still leads, and a majority has all that the database has shown so far. */
+  /** Resolves if this node still leads, and everything read from the database so far is on a majority. */
   readonly confirm: () => Promise<void>;
 }
 
 const UUID = /^[\da-f-]{36}$/;
-/** A backup copies what was staged for it within this time. */
+/** A backup must copy its staged objects within this time. */
 const STAGED_MS = 5 * 60_000;
 
 /** The objects of one stream during one term: it creates them, and deletes those that no row points to. */
 export class Uploads {
   readonly #options: UploadsOptions;
-  /** When each upload began whose commit is not acknowledged, and so may yet happen. */
+  /** The start time of each upload whose commit is not acknowledged, and so may still happen. */
   readonly #uncommitted = new Map<string, number>();
   readonly #staged = new Map<string, number>();
   #isRightStore = false;
@@ -87,7 +87,7 @@ export class Uploads {
     const garbage = new Set<string>();
     await storage.use('read', async () => {
       for await (const { key, modifiedMs } of store.list(prefix)) {
-        // Before the rows are read: an upload that is acknowledged after that would be in neither place.
+        // Check this before reading the rows: an upload acknowledged in between would be in neither place.
         const isPending = this.#uncommitted.has(key) || this.#staged.has(key);
         const isOld = runtime.nowMs() - modifiedMs > ageMsMin;
         if (isOld && !isPending && UUID.test(key.slice(prefix.length))) garbage.add(key);

@@ -6,13 +6,13 @@ export interface EngineHealth {
   readonly streamingStandbys?: number;
   /** The transactions that have begun since PostgreSQL's oldest snapshot was taken. */
   readonly snapshotAge?: number;
-  /** Each names a problem and its cure. The text stays the same while the problem does. */
+  /** Each warning names a problem and its fix. Its text stays the same while the problem lasts. */
   readonly warnings: readonly string[];
 }
 
 export type PostgresFigures = Required<Omit<EngineHealth, 'warnings'>>;
 
-/** Each commit steps over the versions of its stream's row that a snapshot keeps. */
+/** An old snapshot slows each commit, which must step over the dead versions of its stream's row. */
 const SNAPSHOT_AGE_MAX = 10_000;
 const STANDBYS_MIN = 2;
 
@@ -45,7 +45,7 @@ const ETCD_TLS_PARAMETERS = ['ca', 'cert', 'key'];
 
 export interface EtcdFindings {
   readonly url: URL | undefined;
-  /** Of the members that answered. */
+  /** The versions of the members that answered. */
   readonly versions: readonly string[];
   /** Whether the revision ETCD_REVISIONS_MAX before the newest can still be read. */
   readonly hasLongHistory: boolean;

@@ -134,7 +134,7 @@ export class EtcdEngine implements LogEngine {
     });
   }
 
-  /** etcd does not tell its settings, so only its history shows that nothing compacts it. */
+  /** etcd does not expose its settings, so only a long history reveals that auto-compaction is off. */
   async #hasLongHistory(): Promise<boolean> {
     const key = this.#key(HEAD);
     const { header } = await this.#call<{ header: { revision: string } }>('range', { key });

@@ -8,7 +8,7 @@ const TIMEOUT_MS = 3_000;
 const UNAUTHORIZED = /invalid auth token|user name is empty|permission denied"|revision .* is old/;
 const SIGN_IN = 'etcd has authentication on; put USER:PASSWORD@ before the hosts of the URL';
 
-/** By the message of etcd or of TLS, neither of which names the setting at fault. */
+/** Fixes, keyed by the error message of etcd or TLS, neither of which names the setting at fault. */
 const CURES: readonly (readonly [RegExp, string])[] = [
   [/^status 404: 404 page/, "etcd's JSON gateway is off; set enable-grpc-gateway: true in its --config-file"],
   [
@@ -57,7 +57,7 @@ export class EtcdMember {
     return ((await this.#client.request('GET', '/version')) as { etcdserver: string }).etcdserver;
   }
 
-  /** Describes a failure of `post`, with its cure where one is known. */
+  /** Describes a failure of `post`, with its fix if one is known. */
   errorOf(error: unknown): LogEngineError {
     const { code, message } = error as NodeJS.ErrnoException;
     const lacksLogin = this.#login === undefined && UNAUTHORIZED.test(message);

@@ -48,7 +48,7 @@ export class LogCandidate {
   #checkNothingLost({ identity, term, seq, claim }: StreamHead): void {
     this.#acknowledgedSeq = Math.max(this.#acknowledgedSeq, this.#log?.position.seq ?? 0);
     this.#log = undefined;
-    // A stream that was created anew is empty, which its users notice and judge themselves.
+    // A recreated stream is empty. Its users detect and handle that themselves.
     if (identity !== this.#seen?.head.identity) {
       this.#acknowledgedSeq = 0;
       this.#ownTerm = 0;

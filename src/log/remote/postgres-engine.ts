@@ -125,7 +125,7 @@ export class PostgresEngine implements LogEngine {
     this.#primary.close();
   }
 
-  /** Runs a statement that also returns the settings under which it ran, and judges them. */
+  /** Runs a statement that also returns the server's durability settings, and rejects if they are unsafe. */
   async #checked<Row>(statement: Statement, values: unknown[]): Promise<Row | undefined> {
     const [row] = await this.#primary.query<Row & DurabilitySettings>('commit', statement, values);
     const problem = row && durabilityProblem(row, this.#options.durability ?? 'majority', this.#hostCount);

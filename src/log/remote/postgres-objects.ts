@@ -14,7 +14,7 @@ import { LogEngineError } from './log-engine.ts';
 import { IS_LEADER, IS_POINTER, LEADER, OF_BLOB, READ_BYTES_MAX } from './postgres-blobs.ts';
 import type { PostgresPrimary } from './postgres-primary.ts';
 
-/** S3's limit. PostgreSQL knows a value's length without fetching it, so only short batches are looked at. */
+/** S3's limit. PostgreSQL knows a value's length without fetching it, so only short batches are inspected. */
 const KEY_BYTES_MAX = 1024;
 const IS_REFERENCE = `
   CASE WHEN part >= 0 AND length(data) BETWEEN ${KEY_OFFSET} AND ${KEY_OFFSET + KEY_BYTES_MAX}

@@ -9,7 +9,7 @@ const LANES = {
   commit: { max: 1, query_timeout: 5_000 },
   bulk: { max: 2, query_timeout: 30_000 },
 };
-/** A statement that carries a large entry gets the time to send it at this rate too. */
+/** A statement's timeout grows by the time to send its parameters at this rate. */
 const BYTES_PER_MS = 4_000;
 /** While a commit waits for dead standbys, claims must not pile up behind its row lock. */
 const LOCK_TIMEOUT_MS = 2_000;
@@ -127,7 +127,7 @@ class Member {
       client.off('notice', onNotice).release();
       return rows;
     } catch (error) {
-      // Before the pool gives its place to a statement that is waiting.
+      // Fail the member before the pool hands the freed slot to a waiting statement.
       if (lane === 'commit') this.fail(explain(error));
       client.release(true);
       throw error;

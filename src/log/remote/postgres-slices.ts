@@ -8,7 +8,7 @@
 import type { Batch, SlicedBatch } from './log-engine.ts';
 
 const SLICE_BYTES = 1 << 20;
-/** In place of a batch's format, which follows its checksum. */
+/** Marks a reference. It takes the place of a batch's format byte, after the checksum. */
 const REFERENCE_FORMAT = 0xff;
 const FORMAT_OFFSET = 4;
 const SEQ_BYTES = 6;

@@ -12,7 +12,7 @@ type Tls = Exclude<pg.ClientConfig['ssl'], boolean | undefined>;
 const MODES = 'disable, allow, prefer, require, verify-ca or verify-full';
 const TLS_PARAMETERS = ['ssl', 'sslrootcert', 'sslcert', 'sslkey', 'sslnegotiation'];
 
-/** By the code of Node.js's error. */
+/** Fixes, keyed by the code of Node.js's error. */
 const CURES: readonly (readonly [RegExp, string])[] = [
   [/UNABLE_TO_(VERIFY|GET_ISSUER)|SELF_SIGNED/, "name the server's authority with sslrootcert=FILE"],
   [/ALTNAME_INVALID/, "use a host that the server's certificate names, or sslmode=verify-ca"],
@@ -67,7 +67,7 @@ export function refusesTransport(error: unknown): boolean {
   return code === '28000' || message === 'The server does not support SSL connections';
 }
 
-/** The driver's message, with the cure for a certificate that was not accepted. */
+/** The driver's message, with the fix for a rejected certificate. */
 export function explain(error: unknown): string {
   const { code = '', message } = error as NodeJS.ErrnoException;
   const cure = CURES.find(([pattern]) => pattern.test(code))?.[1];

@@ -62,7 +62,7 @@ export class RemoteLog extends StreamView implements Log {
     return this.#position;
   }
 
-  /** Whether no other node can have claimed the log. */
+  /** Whether the lease is valid, so that no other node can have claimed the log. */
   holdsLease(): boolean {
     const { runtime, leaseMs } = this.#options;
     return this.#commits.isOpen && runtime.monotonicMs() < this.#renewedAtMs + leaseMs;

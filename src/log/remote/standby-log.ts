@@ -3,7 +3,7 @@ import type { Log, Lsn, PartitionNumber } from '../log.ts';
 import { type Batch, LogEngineError, type StreamSnapshot } from './log-engine.ts';
 import { StreamView } from './stream-view.ts';
 
-/** A read-only log that shows only what the leader is known to have had acknowledged. */
+/** A standby's read-only view of the log. It shows only groups that are known to have been acknowledged. */
 export class StandbyLog extends StreamView implements Log {
   readonly failed = new Promise<never>(() => undefined);
   readonly append = refuse;
