@@ -10,7 +10,7 @@ export interface EngineSnapshot {
 /** Between two writes, all readers share one snapshot of LevelDB: making one costs as much as a lookup. */
 export class EngineSnapshots {
   readonly #level: Level;
-  /** Counts as one of its own users. */
+  /** The shared snapshot. This field counts as one of its users. */
   #current: EngineSnapshot | undefined;
   #writes = 0;
 
@@ -18,7 +18,7 @@ export class EngineSnapshots {
     this.#level = level;
   }
 
-  /** A snapshot of the store as it is now, to be released. */
+  /** A snapshot of the current state. The caller must `release` it. */
   take(): EngineSnapshot {
     if (this.#writes > 0) return { snapshot: this.#level.snapshot(), users: 1 };
     this.#current ??= { snapshot: this.#level.snapshot(), users: 1 };
@@ -30,7 +30,7 @@ export class EngineSnapshots {
     return --taken.users === 0 ? taken.snapshot.close() : undefined;
   }
 
-  /** Runs a write. Nobody knows at which moment it takes effect, so no snapshot is shared meanwhile. */
+  /** Runs a write. It may take effect at any moment, so no snapshot is shared until it ends. */
   async during(write: () => Promise<void>): Promise<void> {
     const outdated = this.#current;
     this.#current = undefined;

@@ -1,11 +1,11 @@
 /** Translates LevelDB's errors into the store's. */
 import { StoreDamagedError, StoreFailedError, StoreLockedError, StoreShortageError } from './store.ts';
 
-/** LevelDB's words for a table or log that is missing or unreadable. */
+/** LevelDB's message for a table or log that is missing or unreadable. */
 const LOST_FILE = /^IO error: .*\.(ldb|log): (No such file or directory|Input\/output error|I\/O error)$/;
-/** LevelDB reports ENOSPC, EDQUOT, EMFILE, ENFILE and ENOMEM only in the system's words. */
+/** LevelDB reports ENOSPC, EDQUOT, EMFILE, ENFILE and ENOMEM only by their system messages. */
 const SHORTAGE = /No space left on device|quota exceeded|Too many open files|Cannot allocate memory/;
-/** Node.js reports the same by code. */
+/** Node.js reports such shortages by code. */
 const SHORTAGE_CODES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOMEM'];
 
 /** StoreDamagedError for an error in which LevelDB reports damage; any other error as it is. */

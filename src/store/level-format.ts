@@ -1,4 +1,4 @@
-/** As much of LevelDB's file formats as it takes to verify every table block. */
+/** Decodes the parts of LevelDB's file formats that are needed to verify every table block. */
 import { maskedCrc32c } from '../base/index.ts';
 import { StoreDamagedError } from './store.ts';
 
@@ -23,7 +23,7 @@ export interface BlockHandle {
   readonly length: number;
 }
 
-/** What the manifest says of a table. */
+/** A table's entry in the manifest. */
 export interface TableRecord {
   readonly level: number;
   readonly name: string;

@@ -10,8 +10,8 @@ import { fromStored } from './stored-value.ts';
 import { RESERVED } from './write-marks.ts';
 
 /**
- * Bytes that one call into the engine may gather for a cursor. Its default is the size of a few items; and a
- * call that gives thousands makes buffers for all of them in one turn of the event loop.
+ * The bytes that one call into the engine may gather for a cursor. The default fits only a few items, whereas
+ * a call that returns thousands allocates all their buffers in one turn of the event loop.
  */
 const CURSOR_BYTES = 128 << 10;
 export const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
@@ -123,7 +123,7 @@ class LevelCursor implements StoreCursor {
   readonly #parts: LevelParts;
   readonly #options: SnapshotOptions;
   readonly #onClose: () => void;
-  /** Made after the first verification, because making it opens tables. */
+  /** Created after the first verification, because creating it opens tables. */
   #iterator: ReturnType<Level['iterator']> | undefined;
   /** What remains of the range; undefined at its end. */
   #rest: KeySpan | undefined;

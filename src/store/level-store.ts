@@ -1,11 +1,12 @@
 /**
- * The store on disk: LevelDB by way of classic-level.
+ * The store on disk: LevelDB, through classic-level.
  *
- * An LSM tree, because index keys fall all over the key space and a B-tree would rewrite a page for each.
- * Every batch is synced: LevelDB's recovery skips damaged records, so after a power cut an unsynced position
- * key could be there while earlier batches are not. Whatever still gets lost in the middle, the marks tell
- * (write-marks.ts). Checksums find damaged bytes (stored-value.ts, read-verifier.ts). On macOS the
- * store depends on both: LevelDB's plain fsync does not flush the drive's cache there.
+ * It is an LSM tree because index keys are scattered over the key space, and a B-tree would rewrite a page
+ * for each. Every batch is synced: LevelDB's recovery skips damaged records, so after a power loss an
+ * unsynced batch with the log position could survive while earlier batches do not. Marks detect any batch
+ * that is still lost in the middle (write-marks.ts), and checksums detect damaged bytes (stored-value.ts,
+ * read-verifier.ts). On macOS the store depends on both, because LevelDB's plain fsync does not flush the
+ * drive's cache there.
  */
 import { join } from 'node:path';
 import { type ChainedBatch, ClassicLevel } from 'classic-level';
@@ -49,29 +50,29 @@ const GRADUAL_FILES = 128;
 const FORMAT_KEY = Buffer.concat([RESERVED, Buffer.from('format')]);
 const SNAPSHOT_POLL_MS = 50;
 
-/** It copies each key and value at once, and is closed by its write. */
+/** A batch copies each key and value immediately, and is closed by its write. */
 type LevelBatch = ChainedBatch<Level, Uint8Array, Uint8Array>;
 
 export interface LevelStoreOptions {
-  /** Made when missing, with its parents. */
+  /** Created if it is missing, with its parents. */
   readonly directory: string;
-  /** What the keys and values mean now; a whole number from 1. Default 1. */
+  /** The version of the caller's keys and values; an integer from 1. Default 1. */
   readonly formatVersion?: number;
   /**
-   * Rewrites what version `from` left behind; may run again after a crash. Without it an older store is
-   * refused with StoreFailedError, since it can be built anew from the log.
+   * Migrates the data of version `from`; it may run again after a crash. Without it, an older store is
+   * rejected with StoreFailedError, since it can be rebuilt from the log.
    */
   readonly upgrade?: (store: Store, from: number) => Promise<void>;
-  /** Two of them may be in memory. Larger: fewer write stalls, slower opening. Default 16 MiB. */
+  /** Two write buffers may be in memory. Larger: fewer write stalls, slower opening. Default 16 MiB. */
   readonly writeBufferBytes?: number;
   /** Uncompressed blocks kept for reads. Default 8 MiB. */
   readonly cacheBytes?: number;
 }
 
 /**
- * @throws StoreLockedError when the directory is open elsewhere, StoreVersionError when a newer version
- * wrote it, StoreShortageError for want of disk space, descriptors or memory, StoreFailedError when it is
- * damaged: then `destroyLevelStore` and build it anew.
+ * @throws StoreLockedError if the directory is open elsewhere, StoreVersionError if a newer version wrote it,
+ * StoreShortageError for lack of disk space, descriptors or memory, StoreFailedError if it is damaged: then
+ * call `destroyLevelStore` and rebuild it.
  */
 export async function openLevelStore(options: LevelStoreOptions): Promise<Store> {
   const files = { disk: createNodeDisk(), directory: options.directory };
@@ -171,7 +172,9 @@ class LevelStore implements Store {
   readonly #replaced: ReplacedTables;
   readonly #level: Level;
   readonly #life: StoreLife;
-  /** LevelDB writes on the thread pool, so two writes under way could land in either order. */
+  /**
+   * Serializes writes. LevelDB runs them on the thread pool, so concurrent ones could land in either order.
+   */
   readonly #turns = new SerialQueue();
   /** Number of the last batch; see write-marks.ts. */
   #lastBatch: number;
@@ -231,7 +234,7 @@ class LevelStore implements Store {
     await batch.commit();
   }
 
-  /** The engine copies what it is given at once, so nothing of a batch waits in our memory. */
+  /** The engine copies each write immediately, so a batch holds nothing on the JavaScript heap. */
   batch(): StoreBatch {
     this.#life.check();
     let batch: LevelBatch | undefined = this.#level.batch();
@@ -323,8 +326,8 @@ class LevelStore implements Store {
   }
 
   /**
-   * LevelDB deletes what a compaction has replaced in one go, and under the lock that `get` needs: the event
-   * loop would stand still for as long as the disk takes, 40 ms and more.
+   * LevelDB deletes a compaction's input files all at once, under the lock that `get` needs. That would block
+   * the event loop for as long as the disk takes, 40 ms or more.
    */
   deleteGradually(): void {
     const directory = this.#level.location;
@@ -354,7 +357,7 @@ class LevelStore implements Store {
 
   async #apply(batch: LevelBatch): Promise<void> {
     if (batch.length === 0) return;
-    // A batch that was waiting behind one that failed must not reach the disk: it would leave a hole.
+    // A batch queued behind a failed one must not reach the disk: it would leave a gap.
     this.#life.checkFailure();
     if (this.#full !== undefined) throw this.#full;
     try {
@@ -379,7 +382,10 @@ async function removeUnusedTables(files: TableFiles): Promise<void> {
     if (name.endsWith('.ldb') && !live.has(name)) await disk.remove(join(directory, name));
 }
 
-/** The write-ahead logs, then tables and their links, youngest first. Their numbers never come again. */
+/**
+ * The files that LevelDB is likely to delete soonest: the write-ahead logs, then tables and their links,
+ * newest first. File numbers are never reused.
+ */
 function soonestToGo(names: readonly string[]): string[] {
   const tables = names.filter((name) => /^\d+\.ldb(\.link)?$/.test(name));
   tables.sort((a, b) => Number.parseInt(b, 10) - Number.parseInt(a, 10));

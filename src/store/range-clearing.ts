@@ -4,7 +4,7 @@ const CHUNK_KEYS = 1000;
 
 /** `Store.clear` in chunks that do not hold up other writers for long. Returns the bytes that it deleted. */
 export async function clearRange(store: Store, from: Uint8Array, to: Uint8Array): Promise<number> {
-  // Takes its turn behind the writes called before, so that the snapshot shows them.
+  // Wait for all earlier writes, so that the snapshot includes them.
   await store.write([]);
   const snapshot = store.snapshot();
   const cursor = snapshot.scan({ from, to });

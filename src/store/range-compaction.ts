@@ -3,7 +3,7 @@ import type { LevelParts } from './level-reads.ts';
 import type { TableSet } from './table-set.ts';
 import { RESERVED } from './write-marks.ts';
 
-/** Tables in one call of LevelDB, which closing the store has to wait for. */
+/** The tables compacted in one LevelDB call. Closing the store has to wait for that call. */
 const TABLES_AT_ONCE = 8;
 const AFTER_ALL_KEYS = Buffer.concat([RESERVED, RESERVED]);
 /** A call blocks a thread of Node's pool, and LevelDB has one compaction thread for the whole process. */

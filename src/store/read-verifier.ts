@@ -13,7 +13,7 @@ import type { Run, TableSet } from './table-set.ts';
 
 /** A table that is younger than this is still in the page cache as LevelDB wrote it. */
 const REFRESH_MS = 1;
-/** How long verification may hold the event loop. */
+/** How long verification may block the event loop before it yields. */
 const TURN_MS = 2;
 /** An iterator's seek and look-ahead can touch this many blocks that give it no record. */
 const MARGIN_BLOCKS = 3;
@@ -33,7 +33,7 @@ interface Reach {
 
 const UNLIMITED: Reach = { records: Number.POSITIVE_INFINITY, bytes: Number.POSITIVE_INFINITY };
 
-/** Every method throws StoreDamagedError, or the disk's error. */
+/** Every method may throw StoreDamagedError, or the disk's error. */
 export class ReadVerifier {
   readonly #tables: TableSet;
   readonly #runtime: Pick<Runtime, 'monotonicMs' | 'soon'>;
@@ -49,7 +49,7 @@ export class ReadVerifier {
     const sources: TableFile[] = [];
     this.#verifyKey(key, this.#begin(), sources);
     const value = read();
-    // A record has a checksum of its own, and with one source no other table's version can show through.
+    // A found record has its own checksum, and with one source table no older version can be exposed.
     if (value === undefined || sources.length > 1) for (const table of sources) table.verifyIfChanged();
     return value;
   }
@@ -143,7 +143,7 @@ export class ReadVerifier {
   }
 }
 
-/** The place of the first table that ends at `key` or later. */
+/** The index of the first table that ends at `key` or later. */
 function firstReaching(run: Run, key: Uint8Array): number {
   return firstWhere(run.length, (place) => compareBytes((run[place] as TableFile).record.largest, key) >= 0);
 }

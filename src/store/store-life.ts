@@ -1,7 +1,7 @@
 import { assert } from '../base/index.ts';
 import { StoreDamagedError, StoreFailedError } from './store.ts';
 
-/** Whether a store may still be used, and by how many it is: what every engine has to keep count of. */
+/** Tracks whether a store is usable, and counts the users that its closing must wait for. */
 export class StoreLife {
   #failure: { readonly cause: unknown } | undefined;
   #isClosing = false;
@@ -23,19 +23,19 @@ export class StoreLife {
     if (this.#isClosing) throw new StoreFailedError('the store is closed');
   }
 
-  /** For those who entered before `end`. @throws StoreFailedError once the store failed. */
+  /** For users that entered before `end`. @throws StoreFailedError once the store has failed. */
   checkFailure(): void {
     if (this.#failure !== undefined) throw this.#failedError();
   }
 
-  /** Notes that the engine cannot be trusted any more; the result is to be thrown. The first cause stays. */
+  /** Marks the store as failed, and returns the error to throw. The first cause is kept. */
   fail(cause: unknown): StoreFailedError {
     this.#failure ??= { cause };
     if (cause instanceof StoreDamagedError) this.#onDamage(cause);
     return this.#failedError();
   }
 
-  /** Somebody needs the engine to stay open until `leave`. */
+  /** Keeps the engine open until the matching `leave`. */
   enter(): void {
     this.#users += 1;
   }
@@ -46,7 +46,7 @@ export class StoreLife {
     if (this.#users === 0) for (const resolve of this.#onUnused.splice(0)) resolve();
   }
 
-  /** Lets nobody new in, and resolves once all have left. */
+  /** Rejects new users, and resolves once all current ones have left. */
   async end(): Promise<void> {
     this.#isClosing = true;
     if (this.#users > 0) await new Promise<void>((resolve) => this.#onUnused.push(resolve));

@@ -37,12 +37,12 @@ export class StoreShortageError extends Error {
 }
 
 /**
- * Ordered key-value store for materialized views, which can be discarded and rebuilt from the log.
- * Every method rejects (or throws) with StoreFailedError once the engine reported damage, a full disk or the
- * like, and after `close`.
+ * Ordered key-value store for materialized views, which can be discarded and rebuilt from the log. Every
+ * method rejects (or throws) with StoreFailedError once the engine has reported a failure, such as damage or
+ * a full disk, and after `close`.
  *
- * Callers' duties: keys have at least one byte and sort below eight bytes 0xFF; what is handed to `write` or
- * `getMany` is not changed until it resolves; buffers that come from the store are never changed.
+ * Keys must have at least one byte, and sort below eight 0xFF bytes. Callers must not mutate the arguments of
+ * `write` or `getMany` until the call resolves, and must never mutate a buffer that the store returns.
  */
 export interface Store {
   /** Undefined for the tests' store in memory. */
@@ -68,7 +68,7 @@ export interface Store {
   close(): Promise<void>;
 }
 
-/** What only a store on disk has. */
+/** The operations that only a store on disk has. */
 export interface StoreFiles {
   /** Resolves when the store finds damage, in a read or in the background. */
   readonly damaged: Promise<StoreDamagedError>;

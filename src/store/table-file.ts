@@ -40,7 +40,10 @@ export interface TableListener {
   onLoaded(table: TableFile): void;
 }
 
-/** Methods that verify throw StoreDamagedError, or the disk's error. They pass over a deleted table. */
+/**
+ * One table file. Its verifying methods throw StoreDamagedError or the disk's error, and skip a deleted
+ * table.
+ */
 export class TableFile {
   record: TableRecord;
   /** A compaction has copied the table's records into other tables. */

@@ -75,7 +75,7 @@ export class TableIndex {
   }
 }
 
-/** Binary search: the first of `count` places from which `holds` is true, or `count`. */
+/** Binary search: the first index below `count` from which `holds` is true, or `count`. */
 export function firstWhere(count: number, holds: (place: number) => boolean): number {
   let low = 0;
   for (let high = count; low < high; ) {

@@ -12,7 +12,7 @@ const INDEXES_MAX = 2000;
 /** Tables in key order that do not overlap. */
 export type Run = readonly TableFile[];
 
-/** Hears of damage that the store finds in the background, without waiting for a read. */
+/** Receives damage that the store finds in the background, and not in a read. */
 export type DamageListener = (damage: StoreDamagedError) => void;
 
 /**
@@ -45,7 +45,7 @@ export class TableSet implements TableListener {
     this.#unwatchManifest = this.#watch(manifest, () => this.refresh());
   }
 
-  /** Takes in what LevelDB has added to the manifest. */
+  /** Applies the edits that LevelDB has appended to the manifest. */
   refresh(): void {
     const start = this.#manifestBytes;
     const length = this.#manifest.status().size - start;
@@ -152,7 +152,7 @@ function byKeys({ record: a }: TableFile, { record: b }: TableFile): number {
   return compareBytes(a.smallest, b.smallest) || compareBytes(a.largest, b.largest);
 }
 
-/** Adds a table to a bounded queue, and returns the table that has to leave. */
+/** Adds a table to a bounded queue, and returns the evicted table, if any. */
 function admit(queue: Set<TableFile>, table: TableFile, sizeMax: number): TableFile | undefined {
   if (queue.add(table).size <= sizeMax) return undefined;
   const [oldest] = queue;

@@ -17,9 +17,9 @@ import {
 import { StoreDamagedError } from './store.ts';
 
 const READ_BYTES = 256 << 10;
-/** Before each read of a scrub: at most 4 MiB a second. */
+/** The pause before each read of a scrub, which limits it to 4 MiB a second. */
 const SCRUB_PAUSE_MS = 64;
-/** Before each pass of a scrub. */
+/** The pause before each pass of a scrub. */
 const SCRUB_INTERVAL_MS = 60_000;
 
 /** Added to a table's name for its hard link (table-links.ts). LevelDB ignores such files. */

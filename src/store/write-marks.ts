@@ -1,21 +1,23 @@
 /**
- * Proof that no write was lost in the middle.
+ * Detects a batch that was lost while later ones survived.
  *
- * LevelDB recovers from what it can read: a damaged record of its write-ahead log, or a manifest whose end
- * is cut off, costs single batches without a word, while later ones (and a position kept in them) survive.
- * So each batch sets a mark with its number and deletes that of the batch before. One that is lost leaves
- * that mark behind for ever, however many follow: on opening there must be no more than one. The first batch
- * has none before it, but holds the format version, which is missed as well.
+ * LevelDB recovers whatever it can read. A damaged record in its write-ahead log, or a truncated manifest,
+ * silently loses single batches, while later ones, and the log position stored in them, survive. So each
+ * batch writes a mark with its number and deletes the previous batch's mark. A lost batch leaves that
+ * previous mark behind for ever, so on opening there must be at most one. The first batch has no predecessor,
+ * but it holds the format version, whose absence is detected too.
  */
 
-/** Every key of the engine's own starts with this; keys of callers sort below it. */
+/** The prefix of the store's internal keys. Callers' keys sort below it. */
 export const RESERVED = Buffer.alloc(8, 0xff);
 
-/** Not 'm', where earlier versions have a ring of marks: their stores are to be told by their format. */
+/**
+ * Not 'm', under which earlier versions kept a ring of marks: the format version must identify their stores.
+ */
 const MARK = Buffer.concat([RESERVED, Buffer.from('n')]);
 const NUMBER_BYTES = 6;
 
-/** Any will do, but for an empty one (stored-value.ts). */
+/** Any value works, except an empty one (stored-value.ts). */
 export const MARK_VALUE = Buffer.of(1);
 
 /** The mark of batch `n` (from 1). */
@@ -27,8 +29,8 @@ export function markKey(n: number): Buffer {
 }
 
 /**
- * The number of the last batch, 0 when there was none, given all pairs whose keys start with RESERVED;
- * undefined when an earlier batch is missing.
+ * The number of the last batch, or 0 if there was none; undefined if an earlier batch is missing. `pairs` are
+ * all records whose keys start with RESERVED.
  */
 export function lastMark(pairs: readonly (readonly [key: Buffer, value: Buffer])[]): number | undefined {
   const marks = pairs.map(([key]) => key).filter((key) => key.subarray(0, MARK.length).equals(MARK));
