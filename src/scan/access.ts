@@ -2,8 +2,8 @@ import { assert, finish, prefixEnd, SpreadMap, StepCounter, type Steps } from '.
 import type { IndexedValue, Spellings } from '../index/index.ts';
 
 /**
- * A condition bound to the indexes of a container and to parameter values: which numbers can satisfy it.
- * `isExact`: every number found does, so the items need not be looked at.
+ * An access path: a condition bound to a container's indexes and to parameter values. It describes the item
+ * numbers that can satisfy the condition. If `isExact` is set, all of them do, so the items need no test.
  */
 export type Access =
   /** No restriction; exact when the condition holds for every item. */
@@ -13,16 +13,16 @@ export type Access =
   | PointsAccess
   | FilterAccess
   | ExceptAccess
-  /** `terms` are scans, ands and ors, two or more. */
+  /** Has two or more `terms`. */
   | { readonly kind: 'and' | 'or'; readonly terms: readonly Access[]; readonly isExact: boolean };
 
 export interface ScanAccess {
   readonly kind: 'scan';
   readonly pathId: Buffer;
   readonly range: { readonly from: Buffer; readonly to: Buffer };
-  /** All postings have one encoded value, `range.from`: they stand in the order of their numbers. */
+  /** Whether all postings have the one encoded value `range.from`, and so are ordered by item number. */
   readonly isPoint: boolean;
-  /** An item can have several postings at the path. */
+  /** Whether an item can have several postings at the path. */
   readonly isBelowArray: boolean;
   readonly isExact: boolean;
 }
@@ -31,23 +31,25 @@ export interface ScanAccess {
 export interface PointsAccess {
   readonly kind: 'points';
   readonly pathId: Buffer;
-  /** Encoded, each once, by their text: one character for each byte. */
+  /** The distinct encoded values, keyed by their bytes as a latin1 string. */
   readonly values: Pick<SpreadMap<Buffer>, 'size' | 'has' | 'values'>;
-  /** From the first of them to the last. */
+  /** Spans from the least value to the greatest. */
   readonly range: { readonly from: Buffer; readonly to: Buffer };
   readonly isExact: boolean;
 }
 
-/** Items with a value at a path that satisfies a condition. `narrowed` takes none below an array. */
+/**
+ * The items whose value at a path satisfies a predicate. `narrowed` assumes that the path is not in an array.
+ */
 export interface FilterAccess {
   readonly kind: 'filter';
   readonly pathId: Buffer;
   readonly range: { readonly from: Buffer; readonly to: Buffer };
-  /** Undefined when only the item can tell. */
+  /** Tests one index value. Returns undefined if the item itself must be tested. */
   readonly holds: (value: IndexedValue) => boolean | undefined;
   /** If set, the condition holds only for values that start with one of these. */
   readonly spellings?: Spellings | undefined;
-  /** As far as values tell; gathering them finds out. */
+  /** Exact only if `holds` decides every value, which gathering finds out. */
   readonly isExact: boolean;
 }
 
@@ -59,13 +61,13 @@ export interface ExceptAccess {
   readonly isExact: boolean;
 }
 
-/** More points of a path than this are looked for together. */
+/** More equality terms than this on one path are combined into a `PointsAccess`. */
 export const POINTS_MIN = 16;
 
-/** Which of its values an item has does not matter. */
+/** Collects the distinct encoded values of a `PointsAccess`. */
 export class PointValues {
   readonly #values = new SpreadMap<Buffer>();
-  // As text they are compared at a fraction of the cost.
+  // Strings compare at a fraction of the cost of buffers.
   #first: string | undefined;
   #last = '';
 
@@ -80,7 +82,7 @@ export class PointValues {
     this.#values.set(text, value);
   }
 
-  /** There are some. */
+  /** The access for these values at a path. At least one value must have been added. */
   at(pathId: Buffer, isExact: boolean): PointsAccess {
     const [from, last] = [this.#values.get(this.#first ?? ''), this.#values.get(this.#last)];
     assert(from !== undefined && last !== undefined, 'points have values');
@@ -90,7 +92,7 @@ export class PointValues {
 }
 
 export const EVERYTHING: Access = { kind: 'everything', isExact: true };
-/** Nothing is known before the items are read. */
+/** No index helps: every item must be read and tested. */
 export const UNKNOWN: Access = { kind: 'everything', isExact: false };
 export const NOTHING: Access = { kind: 'nothing', isExact: true };
 
@@ -98,7 +100,7 @@ export const NOTHING: Access = { kind: 'nothing', isExact: true };
 export function intersection(terms: readonly Access[]): Access {
   const restricting: Access[] = [];
   let isExact = true;
-  // By loops: this is done for each execution, and closures took twice as long.
+  // Plain loops: this runs for every execution, and closures took twice as long.
   for (const term of terms) {
     if (term.kind === 'nothing') return NOTHING;
     isExact &&= term.isExact;
@@ -112,10 +114,10 @@ export function intersection(terms: readonly Access[]): Access {
   return { kind: 'and', terms: restricting, isExact };
 }
 
-/** Terms that are gone through at one go. */
+/** The terms processed between two yields. */
 const TERMS_PER_STEP = 512;
 
-/** A union of many terms, with the points of one path taken together. */
+/** A union of many terms, in which the equalities on each path are combined. */
 function* gatherSteps(terms: readonly Access[], isExact: boolean): Steps<Access> {
   const byPath = new Map<string, { readonly pathId: Buffer; readonly points: ScanAccess[] }>();
   const rest: Access[] = [];
@@ -157,9 +159,9 @@ export function union(terms: readonly Access[]): Access {
   return finish(unionSteps(terms));
 }
 
-/** The same, of many terms piece by piece. */
+/** Like `union`, but yields between steps. */
 export function* unionSteps(terms: readonly Access[]): Steps<Access> {
-  // A union that is not exact as a whole may consist of terms that are: looking at them alone is not enough.
+  // An inexact union may consist of exact terms, so take `isExact` from each term before flattening it.
   let isExact = true;
   let isUnknown = false;
   const possible: Access[] = [];

@@ -18,44 +18,40 @@ import type { PostingMeter } from './posting-meter.ts';
 import type { ItemNumber } from './source.ts';
 
 /**
- * From an access to the numbers worth loading, always in rising order: rows come in the order of insertion
- * whatever index found them, so a page can go on after the last number of the page before.
+ * Turns an access path into the item numbers worth loading, always in ascending order. So rows come in
+ * insertion order whichever index found them, and a page can resume after the previous page's last number.
  *
- * Ranges and unions do not come in that order. They are gathered and sorted, within bounds; what exceeds
- * them matches so many items that reading all items in order, with a filter, fills a page soon enough.
+ * Ranges and unions are not stored in that order, so they are gathered and sorted, up to a limit. A condition
+ * beyond that limit matches so many items that a filtered scan of all items soon fills a page.
  */
 export interface Candidates {
   readonly numbers: NumberStream;
-  /** Every number read last satisfies the condition. */
+  /** Whether all the numbers of the latest batch satisfy the condition. */
   readonly isExact: boolean;
-  /** Every candidate lies in the range of partition keys asked for. */
+  /** Whether every candidate lies in the requested partition key range. */
   readonly isConfined: boolean;
   /**
-   * All of them, from some number on, where an index was asked for them, or that they are too many: pages to
-   * come need not ask again.
+   * The list of candidates, if it was gathered, or `many` if it was too long. Later pages can reuse either.
    */
   readonly gathered?: Gathered | 'many';
   /**
-   * Tells how many of the numbers read last were loaded, and how many of those were kept; may change the
-   * rest.
+   * Reports how many of the latest numbers were loaded, and how many matched. This may switch the strategy.
    */
   observe?(loaded: number, kept: number): void;
 }
 
-/** Gathered when there is no page that could be full before. */
+/** The gathering limit for a query that reads all matches, and so cannot stop at a full page. */
 const GATHER_WHOLE_MAX = 1_000_000;
-/** Gathered without a second thought, before any item is read. */
+/** Up to this many postings are always gathered, before any item is read. */
 const GATHER_CHEAPLY_MAX = 2_048;
-/**
- * Items read before deciding whether gathering would pay, and the share of them that must be kept if not.
- */
+/** After `SAMPLE_SIZE` items, gathering is tried if fewer than one in `SAMPLE_KEPT_SHARE` matched. */
 const SAMPLE_SIZE = 128;
 const SAMPLE_KEPT_SHARE = 16;
-/** What is too much to gather is thought of again when so many times as many items were read in vain. */
+/** If gathering exceeds its limit, it is tried again after this many times as many items were read. */
 const NEXT_SAMPLE = 4;
-/** To look at all values of an index may cost so many times what the items read in vain did so far. */
+/** Testing an index's values may cost this many times as much as the items read so far. */
 const VALUES_BUDGET = 4;
-/** Unions of more points are gathered, not merged. */
+/** A union of more equalities than this is gathered, not merged as streams. */
 const MERGE_MAX = 16;
 
 export async function chooseCandidates(
@@ -85,13 +81,13 @@ export function listed(gathered: Gathered, after: ItemNumber = -1): Candidates {
   return { ...gathered, gathered, numbers: new GatheredNumbers(gathered.numbers.subarray(place)) };
 }
 
-/** Whether choosing candidates may take long: what they are has to be gathered. */
+/** Whether choosing candidates may involve gathering, which can be expensive. */
 export function mayGather({ access, epkRange }: Pick<CandidateScope, 'access' | 'epkRange'>): boolean {
   if (access.kind === 'everything' || access.kind === 'nothing') return false;
   return epkRange !== undefined || access.kind !== 'scan' || !access.isPoint;
 }
 
-/** What is left when indexes do not restrict enough: a stream in order, to be filtered. */
+/** The fallback when indexes are not selective enough: an ordered superset, which the caller must filter. */
 function filteredStream(scope: CandidateScope): NumberStream {
   const { access, epkRange } = scope;
   if (epkRange === undefined && access.kind === 'and') {
@@ -104,9 +100,9 @@ function filteredStream(scope: CandidateScope): NumberStream {
 }
 
 /**
- * For conditions with many postings: reads items in order and watches how many are kept. When most are, a
- * page is full before gathering would have ended. When few are, it gathers after all, beyond what it has
- * read; and when that is too much, it reads on.
+ * An adaptive strategy for conditions with many postings. It reads items in order and watches how many match.
+ * If most do, the page is full before gathering would have ended. If few do, it gathers the remaining
+ * candidates after all; if those exceed the limit, it keeps scanning.
  */
 class SampledCandidates implements Candidates, NumberStream {
   readonly isConfined = true;
@@ -160,7 +156,7 @@ class SampledCandidates implements Candidates, NumberStream {
     const gathered = await scope.meter.attempt(async () => {
       const found = await gatherCandidates(scope, gatherMax(this.#observed));
       this.#isDecided = found !== undefined;
-      // Candidates outside the range of keys would break the promise of `isConfined`.
+      // Candidates outside the key range would violate `isConfined`.
       return found?.isConfined === true ? found : undefined;
     });
     if (gathered === undefined) return;
@@ -204,7 +200,7 @@ class MeteredNumbers implements NumberStream {
   }
 }
 
-/** A stream for an access that can be read in the order of numbers without gathering. */
+/** A stream for an access that the index stores in item number order; undefined for any other. */
 function orderedStream(scope: CandidateScope, access: Access): NumberStream | undefined {
   const { source, after, meter } = scope;
   if (access.kind === 'scan' && access.isPoint) {

@@ -24,7 +24,7 @@ const POSTINGS_PER_VALUE = 9;
 const POSTINGS_PER_ROW = 4;
 /** Postings after which the number of distinct values is first estimated. */
 const SAMPLE_POSTINGS = 64;
-/** Fewer items are loaded just as fast. */
+/** Below this many rows, loading the items is just as fast. */
 const ROWS_MIN = 128;
 /** Limits rows times columns, item numbers included. A cell takes 4 to 13 bytes. */
 const CELLS_MAX = 5_000_000;
@@ -33,7 +33,7 @@ const ROWS_MAX = CELLS_MAX / 2;
 const DICTIONARY_BYTES_MAX = 96 * 1024 * 1024;
 /** The memory of a value besides its encoded bytes. */
 const VALUE_BYTES = 24;
-/** Columns gain nothing if more than one in so many items must be loaded anyway. */
+/** Columns gain nothing if more than one item in this many must be loaded anyway. */
 const OPAQUE_SHARE = 4;
 const LIST_CHUNK = 1_024;
 const ROWS_PER_TURN = 65_536;
@@ -45,7 +45,7 @@ function areColumnsWorthwhile(source: QuerySource, paths: Paths, rows: number): 
   for (const path of paths) {
     const { id, segments } = indexedPath(path);
     if (!source.indexer.coverage(segments).indexed || path.some(isInheritedName)) return false;
-    // The upper bound counts whole blocks of each run, even for a path without postings.
+    // Use the lower bound: the upper one counts whole blocks of each run, even for a path without postings.
     postings += source.estimate({ pathId: id, range: definedRange() }).atLeast;
   }
   return postings <= rows * POSTINGS_PER_ITEM;
@@ -194,7 +194,7 @@ class ColumnReader {
     return { path, codes, values };
   }
 
-  /** Gives each value of a block to its rows. Values that no row has stay out of the dictionary. */
+  /** Assigns each value of a block to its rows. Values that no row has stay out of the dictionary. */
   #scatter(block: ValueBlock, codes: Uint32Array, values: IndexedValue[]): void {
     const { numbers, numberOffsets } = block;
     const decoded = decodeValues(block);

@@ -1,4 +1,4 @@
-/** Properties of many items in dictionary-encoded columns, and the ways to work on their rows. */
+/** Properties of many items as dictionary-encoded columns, with helpers to rebuild and memoize rows. */
 import type { JsonObject } from '../base/index.ts';
 import type { IndexedValue } from '../index/index.ts';
 
@@ -13,7 +13,7 @@ export interface Column {
 
 /** Plain data. Rows are items in the order of their numbers. */
 export interface ColumnTable {
-  /** Without the columns in which no row has a value. */
+  /** Omits the columns in which no row has a value. */
   readonly columns: readonly Column[];
   /** For each row, 1 if the columns cannot stand in for its item, which must then be loaded. */
   readonly isOpaque: Uint8Array;
@@ -36,7 +36,7 @@ export function itemOfRow(columns: readonly Column[], row: number): JsonObject {
   return item;
 }
 
-/** Results that a memo holds at most. */
+/** The maximum number of results in a memo. */
 const MEMO_SLOTS_MAX = 65_536;
 
 /**

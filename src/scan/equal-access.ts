@@ -1,4 +1,4 @@
-/** Where indexes have the items whose value at a path is equal to one value, or to any of several. */
+/** Access paths for equality: the items whose value at a path equals one value, or any of several. */
 import type { Json, StepCounter, Steps } from '../base/index.ts';
 import {
   ARRAY_ELEMENT,
@@ -14,12 +14,12 @@ import type { IndexCoverage } from './indexed-path.ts';
 import { type IndexedPath, indexedPath } from './indexed-path.ts';
 import type { Value } from './values.ts';
 
-/** Parts by which an array or object is looked for. */
+/** The maximum number of elements or members by which an array or object is looked up. */
 const PARTS_SOUGHT_MAX = 8;
-/** Arrays and objects of more shapes than this are looked for as what they are, not by their parts. */
+/** Beyond this many shapes, further arrays and objects are looked up only by their type. */
 const SHAPES_MAX = 16;
 
-/** The entries of a path with a value in the range; nothing without a range. */
+/** The entries of a path with a value in the range; `NOTHING` if the range is undefined or empty. */
 export function scanPath(
   path: IndexedPath,
   range: IndexRange | undefined,
@@ -44,12 +44,12 @@ export function equalTo(path: IndexedPath, value: Value, indexes: IndexCoverage)
   return intersection([found, ...parts]);
 }
 
-/** The same of a few values. */
+/** Like `equalTo`, for any of a few values. */
 export function equalToAny(path: IndexedPath, values: readonly Value[], indexes: IndexCoverage): Access {
   return union(values.map((value) => equalTo(path, value, indexes)));
 }
 
-/** The same of any number of values. */
+/** Like `equalToAny` for a long list, and yields between steps. */
 export function* equalToManySteps(
   path: IndexedPath,
   list: readonly Value[],
@@ -78,7 +78,10 @@ function hasParts(value: Value): value is Json & object {
   return typeof value === 'object' && value !== null;
 }
 
-/** An index has of arrays and objects only that they are there: what is equal to one has its parts, too. */
+/**
+ * The first elements or members. An index stores only the type of an array or object, so these narrow the
+ * search.
+ */
 function partsOf(value: Json & object): [PathStep, Json][] {
   if (Array.isArray(value)) {
     return value.slice(0, PARTS_SOUGHT_MAX).map((element) => [ARRAY_ELEMENT, element]);
@@ -95,16 +98,16 @@ function partPath({ segments }: IndexedPath, step: PathStep): IndexedPath {
   return indexedPath([...segments, step]);
 }
 
-/** Arrays of one length, or objects with the same members. */
+/** Arrays of one length, or objects with the same member names. */
 interface Shape {
-  /** Of the bare type. */
+  /** The range of the bare type, array or object. */
   readonly range: IndexRange;
   readonly parts: readonly { readonly path: IndexedPath; readonly values: PointValues }[];
 }
 
 /**
- * Many arrays and objects, mostly alike: those of one shape are looked for together, by the values that each
- * of their parts may have.
+ * Groups many arrays and objects by shape. Those of one shape are looked up together, by the set of values
+ * that each of their parts may have.
  */
 class Shapes {
   readonly #path: IndexedPath;
@@ -114,7 +117,7 @@ class Shapes {
     this.#path = path;
   }
 
-  /** False when it has no parts, or there are too many shapes. */
+  /** Returns false if the value has no parts, or there are too many shapes. */
   add(value: Json & object): boolean {
     const parts = partsOf(value);
     const name = JSON.stringify(Array.isArray(value) ? parts.length : parts.map(([step]) => step));
@@ -129,7 +132,7 @@ class Shapes {
     return true;
   }
 
-  /** One for each shape. */
+  /** One access for each shape. */
   access(indexes: IndexCoverage): Access[] {
     return [...this.#shapes.values()].map(({ range, parts }) => {
       const known = parts.filter(({ path }) => indexes.coverage(path.segments).indexed);

@@ -175,7 +175,7 @@ function wordsAccess(filter: Extract<Filter, { kind: 'words' }>, { indexes, sear
   ]);
 }
 
-/** The terms that follow `word` up to a character beyond ASCII. */
+/** The terms that match `word` up to a non-ASCII character, and so may be an accented form of it. */
 function accentedScans(path: IndexedPath, word: string): Access[] {
   const [ascii = ''] = /^[ -~]{0,32}/.exec(word) ?? [];
   return Array.from({ length: ascii.length + 1 }, (_, length) => {

@@ -1,4 +1,4 @@
-/** From an access to all the numbers that it finds, sorted, as long as they are not too many. */
+/** Gathers the item numbers of an access path into a sorted list, within a limit on the postings read. */
 import { prefixEnd } from '../base/index.ts';
 import { decodeValues, type ValueBlock } from '../index/index.ts';
 import type { EpkRange } from '../resource/index.ts';
@@ -9,54 +9,54 @@ import type { Estimate, IndexScope, ItemNumber, QuerySource } from './source.ts'
 import { filteredRanges } from './spelled-ranges.ts';
 import { valueBlocks } from './value-blocks.ts';
 
-/** What candidates are chosen for. */
+/** The request for which candidates are chosen. */
 export interface CandidateScope {
   readonly source: QuerySource;
   readonly access: Access;
-  /** Only items with a partition key in it are wanted. */
+  /** Restricts the candidates to this range of effective partition keys. */
   readonly epkRange: EpkRange | undefined;
-  /** Only numbers above it are wanted; -1 for all. */
+  /** Restricts the candidates to numbers above this one; -1 for all. */
   readonly after: ItemNumber;
   readonly meter: PostingMeter;
-  /** Many numbers will be passed over before any item is read. */
+  /** Set if many numbers will be skipped, so that their items should not be prefetched. */
   readonly isBare?: boolean;
-  /** Without an answer in time, items are read in order. */
+  /** Set if gathering may be abandoned when time is short; the caller then scans items in order. */
   readonly isOptional?: boolean;
-  /** All items that satisfy the condition will be read, not just the first ones. */
+  /** Set if all matching items will be read, not just the first ones. */
   readonly isWhole?: boolean;
-  /** Postings worth reading to be spared the loading of one item. */
+  /** The number of postings worth reading to avoid loading one item. */
   readonly postingsPerLoad?: number;
-  /** Entries whose values may be looked at one by one; see `VALUES_PER_LOAD`. */
+  /** The limit on entries whose values are tested one by one; see `VALUES_PER_LOAD`. */
   readonly valuesMax?: number;
-  /** Postings that may be gone through to find the items without one, if that is limited. */
+  /** The limit on postings read to find the items that lack one (an `except` access). */
   readonly passedMax?: number;
 }
 
-/** Postings that are read to find out which vectors to compare. */
+/** The limit on postings read to choose the vectors to compare. */
 export const GATHER_MAX = 20_000;
-/** Loading and filtering an item costs about as much as so many postings. */
+/** Loading and filtering an item costs about as much as this many postings. */
 const POSTINGS_LIKE_LOAD = 40;
-/** Postings worth reading to be spared an item, perhaps: how many it spares is not known before. */
+/** The default of `postingsPerLoad`. It is below an item's cost, since the reading may not save the load. */
 const POSTINGS_PER_LOAD = 16;
-/** Postings that are read as soon as a few items were loaded in vain. */
+/** The minimum gathering limit, once a sample of loaded items had few matches. */
 const GATHER_SOON_MAX = 50_000;
-/** Entries read side by side, of which a condition looks at the values, cost as much as one item. */
+/** Testing this many consecutive index values costs as much as loading one item. */
 export const VALUES_PER_LOAD = 16;
-/** Items that are kept while those without their entries are looked for. */
+/** The limit on the item numbers that an `except` access holds in order to exclude them. */
 const EXCEPTED_MAX = 2_500_000;
 const GATHER_CHUNK = 1_024;
-/** Terms of a chain of AND that are thought of; the others are left to the items. */
+/** The terms of an AND that are considered. The others are tested on the items. */
 const RESTRICTIONS_MAX = 64;
-/** Values that a common condition tests in one go. */
+/** The values that a condition of typical cost tests in one step. */
 const VALUES_PER_STEP = 64;
 const NUMBER_BYTES = 8;
 
-/** How many values cost as much as one item, when the condition takes its time for either. */
+/** How many values cost as much as one item, given that an expensive condition slows both. */
 export function valuesPerLoad({ weight }: Pick<PostingMeter, 'weight'>): number {
   return weight / (1 / VALUES_PER_LOAD + weight - 1);
 }
 
-/** Postings that may be read once so many items were loaded of which few were wanted. */
+/** The gathering limit, in postings, after this many items were loaded with few matches. */
 export function gatherMax(loadedInVain: number): number {
   return Math.max(GATHER_SOON_MAX, loadedInVain * POSTINGS_LIKE_LOAD);
 }
@@ -73,10 +73,10 @@ export interface Gathered {
 }
 
 /**
- * The candidates as a sorted list; undefined when no term has at most `limit` postings, or time is short. The
- * smallest are read first, as far as indexes know; the others are then worth reading only as far as that
- * costs less than loading the smallest's items. Rejects with DatabaseError `BadRequest` when they do not fit
- * into the memory of the query.
+ * The candidates as a sorted list; undefined if no term has at most `limit` postings, or time is short. Terms
+ * are read in order of their estimated size. A later term is read only if that costs less than loading the
+ * items of the smallest result so far. Rejects with DatabaseError `BadRequest` if the candidates exceed the
+ * query's memory.
  */
 export async function gatherCandidates(scope: CandidateScope, limit: number): Promise<Gathered | undefined> {
   const { memory } = scope.meter;
@@ -87,7 +87,7 @@ export async function gatherCandidates(scope: CandidateScope, limit: number): Pr
     kept = (gathered?.numbers.length ?? 0) * NUMBER_BYTES;
     return gathered;
   } finally {
-    // What was gathered on the way is garbage now.
+    // Release the memory of the intermediate lists.
     memory?.release(Math.max(0, memory.used - before - kept));
   }
 }
@@ -98,7 +98,7 @@ async function gatherRestrictions(scope: CandidateScope, limit: number): Promise
   const worth = scope.postingsPerLoad ?? POSTINGS_PER_LOAD;
   let least = Number.POSITIVE_INFINITY;
   for (const restriction of restrictions) {
-    // Once one is known, another saves at most the loading of that one's items.
+    // Once one term is known, another can save at most the loading of that term's items.
     const affordable = Math.min(limit, least * worth);
     if (affordable < 1 || restriction.size.atLeast > affordable) continue;
     const found = await scope.meter.attempt(() =>
@@ -118,7 +118,7 @@ function within(scope: CandidateScope, passedMax: number): CandidateScope {
   return { ...scope, passedMax };
 }
 
-/** The smallest first. */
+/** The terms and the key range, with their estimated sizes, smallest first. */
 async function restrictionsOf({ access, epkRange, source, meter }: CandidateScope): Promise<Restriction[]> {
   await meter.began();
   let terms = (access.kind === 'and' ? access.terms : [access]).filter((term) => term.kind !== 'everything');
@@ -136,15 +136,15 @@ async function restrictionsOf({ access, epkRange, source, meter }: CandidateScop
   return restrictions.sort((a, b) => a.size.atMost - b.size.atMost);
 }
 
-/** What is likely to find few items first. */
+/** The kinds of access, from the most selective to the least. */
 const KINDS: readonly Access['kind'][] = ['nothing', 'scan', 'points', 'and', 'or', 'filter', 'except'];
-/** What an estimate costs, in postings. */
+/** The cost of one estimate, in postings. */
 const ESTIMATE_POSTINGS = 64;
 
-/** Larger unions are not estimated term by term, and of larger intersections only some. */
+/** A larger union is not estimated term by term, and a larger intersection only by its first terms. */
 const ESTIMATED_TERMS_MAX = 64;
 
-/** Between which bounds the items of an access lie, or its postings. */
+/** Lower and upper bounds on the number of items, or postings, that an access finds. */
 export function estimateAccess(source: QuerySource, access: Access): Estimate {
   switch (access.kind) {
     case 'nothing':
@@ -156,10 +156,10 @@ export function estimateAccess(source: QuerySource, access: Access): Estimate {
     case 'filter':
       return { atLeast: 0, atMost: source.estimate(access).atMost };
     case 'points':
-      // To ask for each of them would take longer than to read a few.
+      // Estimating each value would take longer than reading a few.
       return { atLeast: 0, atMost: source.estimate(access).atMost };
     case 'except': {
-      // There may be few of them, but to know which takes going through all.
+      // The result may be small, but finding it takes a pass over all items.
       const { atLeast, atMost } = source.estimate(undefined);
       return { atLeast: Math.max(0, atLeast - source.estimate(access).atMost), atMost };
     }
@@ -168,7 +168,7 @@ export function estimateAccess(source: QuerySource, access: Access): Estimate {
       return { atLeast: 0, atMost: Math.min(...sizes.map((size) => size.atMost)) };
     }
     case 'or': {
-      // It takes a while to ask for thousands.
+      // Estimating thousands of terms would be slow.
       if (access.terms.length > ESTIMATED_TERMS_MAX) {
         return { atLeast: 0, atMost: source.estimate(undefined).atMost };
       }
@@ -190,7 +190,7 @@ async function combine(
       numbers === undefined ? result.numbers : await intersectSorted(numbers, result.numbers, meter.turn);
   }
   const isConfined = restrictions.every((each) => each.kind !== 'epk' || results.has(each));
-  // Terms that were not thought of are none of the restrictions.
+  // Terms beyond RESTRICTIONS_MAX are not among the restrictions, so count the terms of the access itself.
   const conditions = access.kind === 'and' ? access.terms.length : access.kind === 'everything' ? 0 : 1;
   const hasAll = results.size >= conditions + (epkRange !== undefined && isConfined ? 1 : 0);
   return {
@@ -200,7 +200,7 @@ async function combine(
   };
 }
 
-/** Numbers of a range of partition keys; undefined when there are more than `limit`. */
+/** The item numbers in a partition key range; undefined if there are more than `limit`, or time is short. */
 async function gatherKeys(
   scope: CandidateScope,
   epkRange: EpkRange,
@@ -339,10 +339,7 @@ function keep(
   meter.memory?.take((end - start) * NUMBER_BYTES);
 }
 
-/**
- * As `gatherScan`, of many values: each is looked up, or all between the first and the last are read,
- * whichever costs less.
- */
+/** Like `gatherScan` for many values. It seeks to each or scans their whole range, whichever costs less. */
 async function gatherPoints(
   scope: CandidateScope,
   access: PointsAccess,
@@ -370,7 +367,7 @@ async function gatherPoints(
   return true;
 }
 
-/** Items whose value at a path satisfies a condition; those whose value an index does not tell may do. */
+/** The items whose value satisfies the predicate, and those whose value the index does not hold exactly. */
 async function gatherFiltered(
   scope: CandidateScope,
   access: FilterAccess,
@@ -397,7 +394,7 @@ async function gatherFiltered(
     }
   };
   for await (const range of filteredRanges(scope, access)) {
-    // A seek that finds other spellings only costs as much as an item.
+    // A seek that finds no matching spelling costs as much as loading an item.
     valuesLeft -= range === undefined ? VALUES_PER_LOAD : source.estimate(range).atLeast;
     if (valuesLeft < 0 || isTooLate(scope)) return undefined;
     for await (const block of range === undefined ? [] : valueBlocks(scope, range)) {
@@ -414,7 +411,7 @@ async function gatherFiltered(
   return { numbers: await sortDistinct(numbers, meter.turn), isExact, isConfined: true };
 }
 
-/** All items but those that a range of a path has; undefined when there are more than `limit`. */
+/** All items except those with a value in the range; undefined if there are more than `limit`. */
 async function gatherOthers(
   scope: CandidateScope,
   access: ExceptAccess,
@@ -425,7 +422,7 @@ async function gatherOthers(
   const passed = source.estimate(undefined).atMost + excepted;
   if (excepted > EXCEPTED_MAX || passed > (scope.passedMax ?? Number.POSITIVE_INFINITY)) return undefined;
   if (passed > limit * POSTINGS_LIKE_LOAD) {
-    // Of a few among many, pages would find the first only after reading most items.
+    // The pass is long, so count first. It pays only for a few items, which a scan would be slow to find.
     const count = (await source.count()) - (await source.count(access));
     if (count > limit) return undefined;
   }

@@ -1,4 +1,22 @@
-/** Access paths shared by all query languages: item sources, index lookups, candidates and ordered scans. */
+/**
+ * Finds the items that a condition may match, for every query language.
+ *
+ * A language describes its condition as an `Access`: a tree of index ranges, intersections and unions. This
+ * module turns that into item numbers, which the caller loads from a `QuerySource`, a snapshot of a
+ * partition. An access may find a superset; `isExact` says whether the caller can skip its own test.
+ *
+ * The difficulty is that an index is not always the cheaper route, and that estimates are rough. So costs are
+ * counted in postings (index entries), every lookup has a budget, and a scan changes its strategy as it
+ * learns how many items match. That is safe because every strategy gives the same items in the same order: by
+ * item number, or by sort value and then item number. A continuation is therefore only a position.
+ *
+ * The main paths:
+ * - `candidates.ts` and `gathering.ts` give matches in item number order.
+ * - `ordered-entries.ts`, `order-choice.ts` and `key-walk.ts` give them in the order of an index.
+ * - `column-reader.ts` reads properties from indexes without loading the items.
+ *
+ * Read `source.ts` first, then `access.ts` and `candidates.ts`.
+ */
 export {
   type Access,
   EVERYTHING,

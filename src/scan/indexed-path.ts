@@ -3,7 +3,7 @@ import { type Indexer, type PathSegment, pathId } from '../index/index.ts';
 /** What an execution needs to know of a container's indexes. */
 export type IndexCoverage = Pick<Indexer, 'coverage' | 'composites'>;
 
-/** A property, or the elements of an array property, as indexes know it. */
+/** The path of a property, or of an array's elements, with its id in the index. */
 export interface IndexedPath {
   readonly segments: readonly PathSegment[];
   readonly id: Buffer;

@@ -16,8 +16,8 @@ import type {
 } from './source.ts';
 
 /**
- * Several partitions read as the one that they came from: their items have different numbers, so a query
- * finds the same rows in the same order as it would have there, and goes on from where it stood.
+ * Reads the children of a split as the one partition that they came from. Their item numbers are disjoint, so
+ * a query finds the same rows in the same order as in the parent, and can resume from the parent's position.
  */
 export class JoinedSource implements QuerySource {
   readonly state: string;
@@ -25,7 +25,9 @@ export class JoinedSource implements QuerySource {
   readonly #sources: readonly QuerySource[];
   readonly #isConcurrent: boolean;
 
-  /** Closes the sources when it is closed. `isConcurrent`: reads them at once, as each takes a round trip. */
+  /**
+   * Closing it closes the sources. `isConcurrent` reads them in parallel, for when each read is a round trip.
+   */
   constructor(sources: readonly QuerySource[], isConcurrent = false) {
     this.#sources = sources;
     this.#isConcurrent = isConcurrent;
@@ -87,7 +89,7 @@ export class JoinedSource implements QuerySource {
     return { atLeast, atMost };
   }
 
-  /** More than were asked for: the nearest of each. */
+  /** Interleaves the nearest items of every source, so it may return more than were asked for. */
   async nearest(request: NearestRequest): Promise<Nearest | undefined> {
     const found = await Promise.all(this.#sources.map((source) => source.nearest?.(request)));
     const all = found.filter((one) => one !== undefined);
@@ -111,8 +113,8 @@ export class JoinedSource implements QuerySource {
 }
 
 /**
- * Partitions that never were one, so that their items may have the same numbers. Each gets a band of its own,
- * by rising key range: which is the order of their rids too.
+ * Joins unrelated partitions, whose item numbers may collide. Each gets its own band of numbers, in the order
+ * of their key ranges, which is also the order of their rids.
  */
 export class SourcesApart extends JoinedSource {
   readonly apart: readonly QuerySource[];
@@ -135,7 +137,7 @@ function comparePostings(a: Posting, b: Posting): number {
   return Buffer.compare(a.value, b.value) || a.number - b.number;
 }
 
-/** What all of them know, and know wholly. */
+/** The indexes that are complete in all the sources. */
 function commonIndexer(indexers: readonly QuerySource['indexer'][]): QuerySource['indexer'] {
   const isEverywhere = ({ id }: CompositeIndex) =>
     indexers.every(({ composites }) => composites.some((one) => one.id.equals(id) && one.isComing !== true));
@@ -153,13 +155,13 @@ function commonIndexer(indexers: readonly QuerySource['indexer'][]): QuerySource
 
 interface Lane<T> {
   readonly cursor: Cursor<T>;
-  /** What was read of it, from `at` on. */
+  /** The latest batch; the elements from `at` on are unconsumed. */
   read: readonly T[];
   at: number;
   isAtEnd: boolean;
 }
 
-/** Cursors that are each in order, as one that is. */
+/** A k-way merge of sorted cursors. */
 class MergedCursor<T> implements Cursor<T> {
   readonly #lanes: readonly Lane<T>[];
   readonly #compare: (a: T, b: T) => number;
@@ -181,7 +183,7 @@ class MergedCursor<T> implements Cursor<T> {
     return merged;
   }
 
-  /** Takes the least until a lane has to be read on; false when there is nothing more. */
+  /** Moves the least elements to `merged` until a lane needs a refill. Returns false when all have ended. */
   #take(merged: T[], count: number): boolean {
     while (merged.length < count) {
       let least: Lane<T> | undefined;

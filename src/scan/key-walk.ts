@@ -9,13 +9,13 @@ export interface KeyEntry {
   readonly number: ItemNumber;
 }
 
-/** A walk goes on after an entry, or from an edge between entries; it has ended at `null`. */
+/** Where a walk resumes: after an entry, or at a key boundary (an edge). `null` means that it has ended. */
 export type WalkPosition = KeyEntry | string | null;
 
-/** Where a walk reads. */
+/** The index ranges that a walk reads. */
 export interface KeyRanges {
   readonly pathId: Buffer;
-  /** Of entries, ascending. */
+  /** The intervals of stored entries, ascending. */
   readonly ranges: KeyIntervals;
   /** Set if the ranges also hold entries outside the bounds. */
   readonly check?:
@@ -23,7 +23,7 @@ export interface KeyRanges {
     | undefined;
 }
 
-/** The points of further parts are found by seeking instead of being multiplied out. */
+/** The limit on the cross product of the parts' values. Further parts are matched by seeking instead. */
 const RANGES_MAX = 1_024;
 const SEEKS_PER_STEP = 16;
 const BATCH_MAX = 1_024;
@@ -61,19 +61,19 @@ export interface WalkOptions extends KeyRanges {
   readonly meter: PostingMeter;
   readonly reverse: boolean;
   readonly start: WalkPosition | undefined;
-  /** Rejects single entries. */
+  /** Filters entries one by one. */
   readonly accepts?: ((key: string) => boolean) | undefined;
-  /** For an entry that is not wanted, the edge at which the next wanted one may lie. */
+  /** For an unwanted entry, the edge to seek to; undefined for a wanted one. */
   readonly skips?: ((key: string) => string | undefined) | undefined;
   /** How many entries to read first; each further read doubles. */
   readonly firstBatch: number;
 }
 
-/** Always close it. */
+/** A skip scan over a sorted index. Always close it. */
 export class KeyWalk {
   /** The next entry within bounds, once it has been read. */
   head: KeyEntry | undefined;
-  /** Everything up to here is dealt with. The head lies after it. */
+  /** Everything up to this position has been consumed. The head lies after it. */
   position: WalkPosition | undefined;
   readonly #options: WalkOptions;
   #cursor: PostingCursor | undefined;
@@ -114,7 +114,7 @@ export class KeyWalk {
     if (steps && this.position === position) this.#seeksBeforeStep = SEEKS_PER_STEP;
   }
 
-  /** Passes the head; with `prefix`, also all entries that start with it. */
+  /** Consumes the head; with `prefix`, also all entries that start with it. */
   advance(prefix?: string): void {
     this.position = this.head;
     if (prefix !== undefined) this.#seek(this.#options.reverse ? prefix : textAfter(prefix));
@@ -144,7 +144,7 @@ export class KeyWalk {
     return source.scanIndex({ reverse, ...scopeOfRange(pathId, range), ...after });
   }
 
-  /** What is left of the range in which the walk goes on. */
+  /** The unread part of the range in which the walk continues. */
   #rangeAhead(): KeyInterval | undefined {
     const { ranges, reverse } = this.#options;
     const { position } = this;

@@ -1,18 +1,18 @@
-/** Conditions on one property that must all hold, as one. */
+/** Merges the terms of an intersection that constrain the same property. */
 import { assert, compareBytes } from '../base/index.ts';
 import { type IndexedValue, intersectRanges, isEmptyRange } from '../index/index.ts';
 import { type Access, type FilterAccess, NOTHING, type ScanAccess } from './access.ts';
 
-/** Up to so many paths are compared one by one, without a Map of their texts for each execution. */
+/** Up to this many paths are found by linear search, which saves building a Map for each execution. */
 const PATHS_COMPARED_MAX = 16;
 
-/** One value for each path, in the order in which paths came. */
+/** One value for each path, in order of first appearance. */
 class ByPath<T> {
   readonly values: T[] = [];
   readonly #ids: Buffer[] = [];
   #places: Map<string, number> | undefined;
 
-  /** Where the value of a path is; at the end, where it has to be added, when there is none yet. */
+  /** The index of a path's value. For a new path it is the end of `values`, where the caller must add it. */
   placeOf(id: Buffer): number {
     const known = this.#places === undefined ? this.#search(id) : this.#places.get(id.toString('latin1'));
     if (known !== undefined) return known;
@@ -33,7 +33,10 @@ class ByPath<T> {
   }
 }
 
-/** Ranges of one property that must all hold, as one; elements of an array may satisfy them one by one. */
+/**
+ * Intersects the ranges, and the filters, on each property. Ranges below an array stay separate, because
+ * different elements may satisfy them.
+ */
 export function narrowed(terms: readonly Access[]): readonly Access[] {
   if (terms.length < 2) return terms;
   const scans = new ByPath<ScanAccess>();
@@ -71,18 +74,18 @@ function scanOfBoth(a: ScanAccess, b: ScanAccess): ScanAccess | undefined {
   );
   if (isEmptyRange(range)) return undefined;
   const { kind, pathId, isBelowArray } = a;
-  // No bound falls inside a point: what a point has in common with another range is the point.
+  // A non-empty intersection of a point with any range is that point.
   return { kind, pathId, range, isPoint: a.isPoint || b.isPoint, isBelowArray, isExact: range.exact };
 }
 
-/** Filters of one property that must all hold, as one: its values are gone through once. */
+/** Combines the filters on one property, so that its values are scanned once. */
 function filterOfAll(filters: readonly FilterAccess[]): Access {
   const [first, second] = filters;
   assert(first !== undefined, 'a path is noted with its filter');
   if (second === undefined) return first;
   let { from, to } = first.range;
   for (const { range } of filters) {
-    // Thousands may have the same bounds, as all do that are about every value.
+    // Compare identity first: thousands of filters may share the same bounds.
     if (range.from !== from && Buffer.compare(range.from, from) > 0) from = range.from;
     if (range.to !== to && Buffer.compare(range.to, to) < 0) to = range.to;
   }

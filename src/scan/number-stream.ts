@@ -2,7 +2,7 @@ import { sortNumbersInTurns } from '../base/index.ts';
 import type { ScanAccess } from './access.ts';
 import type { ItemNumber, NumberCursor, QuerySource } from './source.ts';
 
-/** Sorted numbers gone through before others are asked whether they have waited. */
+/** The sorted numbers processed between two yields. */
 const NUMBERS_PER_TURN = 32_768;
 
 /** Item numbers in rising order, each once. Always close it. */
@@ -33,7 +33,7 @@ export class GatheredNumbers implements NumberStream {
   }
 }
 
-/** The numbers of one value: the index keeps them in the order that is wanted. -1 for `after`: all. */
+/** The numbers above `after` (-1 for all) that have one value. The index already stores them in order. */
 export function pointNumbers(
   source: QuerySource,
   { pathId, range }: ScanAccess,
@@ -65,7 +65,7 @@ export class MergedNumbers implements NumberStream {
       }
       if (least === Number.POSITIVE_INFINITY) break;
       merged.push(least);
-      // Every stream that has it moves on: each number comes once.
+      // Advance every stream that has this number, so that it appears only once.
       for (let i = 0; i < this.#streams.length; i++) {
         if (this.#head(i) === least) this.#places[i] = (this.#places[i] ?? 0) + 1;
       }
@@ -78,7 +78,7 @@ export class MergedNumbers implements NumberStream {
   }
 
   async #refill(stream: number, count: number): Promise<void> {
-    // The last fetch was empty: the stream has ended, asking again costs a needless read.
+    // -1 marks a stream that has ended; asking it again would cost a needless read.
     if (this.#places[stream] === -1) return;
     const fetched = (await this.#streams[stream]?.next(count)) ?? [];
     this.#heads[stream] = fetched;
@@ -96,7 +96,7 @@ function isAscending(numbers: readonly ItemNumber[]): boolean {
   return true;
 }
 
-/** Sorted, without repetitions. `turn` lets others run. */
+/** Sorts and removes duplicates. It awaits `turn` between steps. */
 export async function sortDistinct(
   numbers: readonly ItemNumber[],
   turn: () => Promise<void>,
@@ -132,12 +132,12 @@ export async function intersectSorted(
   return common.subarray(0, length);
 }
 
-/** Place of the first of the sorted numbers that is not lower, at `from` or behind it. */
+/** The index of the first element at or after `from` that is not less than `number`. */
 export function rankOf(numbers: Float64Array, number: ItemNumber, from: number): number {
   let low = from;
   let high = numbers.length;
   if (from > 0) {
-    // Numbers of a common value stand close together.
+    // Gallop: the numbers of a common value lie close together.
     let step = 1;
     for (; low + step < high && (numbers[low + step] as number) < number; step *= 2) low += step;
     high = Math.min(high, low + step + 1);

@@ -1,6 +1,6 @@
 /**
- * The first rows of an order among the matches of a filter: by loading and sorting all matches, or by walking
- * the index of the order and loading only the entries that are matches.
+ * Chooses how to find the first rows of an order among a filter's matches: load and sort all the matches, or
+ * walk the order's index and load only the entries that are matches.
  */
 import { type CandidateScope, type Gathered, gatherCandidates, valuesPerLoad } from './gathering.ts';
 import { rankOf } from './number-stream.ts';
@@ -8,9 +8,9 @@ import type { IndexScope, ItemNumber } from './source.ts';
 
 /** More matches than this are not loaded only to be sorted, unless a walk has failed. */
 export const SORTED_MAX = 1_024;
-/** So few are sorted sooner than a cursor opens. */
+/** Fewer matches than this are sorted faster than a cursor opens. */
 const WALKED_MIN = 32;
-/** Loading an item costs about as much as passing over so many entries, or gathering so many numbers. */
+/** Loading an item costs about as much as skipping this many entries, or gathering this many numbers. */
 const ENTRIES_PER_LOAD = 8;
 const NUMBERS_PER_LOAD = 16;
 const GATHERED_MAX = 250_000;

@@ -1,3 +1,5 @@
+/** The entries of an ORDER BY on one property, from its index or from items sorted in memory. */
+
 import { compareBytes, prefixEnd } from '../base/index.ts';
 import { encodePlace, indexValueAt, isExact } from '../index/index.ts';
 import type { PostingMeter } from './posting-meter.ts';
@@ -12,24 +14,24 @@ export interface OrderedStart {
   readonly order?: { readonly value: Buffer };
 }
 
-/** Where an item stands in an order of several terms. */
+/** An item's position in an order of several terms. */
 export interface SortPosition {
   readonly number: ItemNumber;
   readonly keys: readonly Value[];
 }
 
-/** An item's place in the result of an ordered query. */
+/** An item's position in the result of an ordered query. */
 export interface OrderedEntry {
   readonly number: ItemNumber;
   /** Encoded sort value: see the index's `encodePlace`. */
   readonly value: Buffer;
-  /** The sort value itself, where that does not tell all of it. */
+  /** The full sort value; present only if `value` is lossy. */
   readonly key?: Value;
-  /** When it was loaded on the way. */
+  /** Present if the item has already been loaded. */
   readonly item?: SourceItem;
 }
 
-/** Entries in the order of the query, from where the page before ended. Always close it. */
+/** Entries in the query's order, from the end of the previous page. Always close it. */
 export interface OrderedEntries {
   /** Up to `count` further entries; fewer only at the end. */
   next(count: number): Promise<OrderedEntry[]>;
@@ -43,7 +45,7 @@ export interface KeyedItem {
   readonly item?: SourceItem;
 }
 
-/** Sorts by key, then by number, all of it reversed when descending: what the index would give. */
+/** Sorts in index order: by key, then by item number, both reversed when descending. */
 export function sortKeyed(
   items: KeyedItem[],
   isDescending: boolean,
@@ -54,14 +56,14 @@ export function sortKeyed(
 }
 
 /**
- * Whether values that sort apart can have this encoded value: cut strings and rounded integers. Arrays and
- * objects are equal to each other anyway.
+ * Whether values that sort differently can share this encoding: truncated strings and rounded integers.
+ * Arrays and objects are not lossy, because all arrays sort as equal, and so do all objects.
  */
 export function isLossy(value: Buffer): boolean {
   return value.length > 1 && !isExact(value);
 }
 
-/** The entries of items that are sorted, without those that were consumed. */
+/** The entries of sorted items, without those that were consumed. */
 function entriesOf(sorted: readonly KeyedItem[], isConsumed: IsConsumed | undefined): OrderedEntry[] {
   const entries = sorted.map(({ number, key, item }): OrderedEntry => {
     const value = encodePlace(key);
@@ -71,12 +73,13 @@ function entriesOf(sorted: readonly KeyedItem[], isConsumed: IsConsumed | undefi
   return isConsumed === undefined ? entries : entries.filter((entry) => !isConsumed(entry));
 }
 
-/** Whether earlier pages have dealt with an entry. */
+/** Whether an earlier page consumed the entry. */
 export type IsConsumed = (entry: OrderedEntry) => boolean;
 
 /**
- * Undefined when there was no earlier page. `known`: the last of its items that is still as it was. When
- * there is none, and lossy values leave it open who came first, rows may come twice rather than not at all.
+ * The test for entries up to the previous page's end; undefined on the first page. `known` is the last item
+ * of that page that is unchanged. Without one, an entry that ties on a lossy value counts as unconsumed: a
+ * repeated row is better than a missing one.
  */
 export function consumedIn(
   { after, order }: OrderedStart,
@@ -101,25 +104,25 @@ export interface IndexOrder {
   readonly withMissing: boolean;
   readonly start: OrderedStart;
   readonly isConsumed: IsConsumed | undefined;
-  /** Lossy entries of other items are left out, as their items would have to be loaded. */
+  /** Lossy entries of unwanted items are dropped, to avoid loading those items. */
   readonly isWanted?: ((number: ItemNumber) => boolean) | undefined;
-  /** Reads the sort values of items, in their order. */
+  /** Loads the items' full sort values, in the order of `numbers`. */
   readonly readKeys: (numbers: readonly ItemNumber[]) => Promise<KeyedItem[]>;
   readonly meter: PostingMeter;
 }
 
 /**
- * Reads the index in its own order. Strings and integers that are too long for it stand side by side there
- * and are sorted here.
+ * Reads an index in order. Long strings and integers have lossy entries, which are adjacent but unordered in
+ * the index, so their items are loaded and sorted here.
  */
 export class IndexEntries implements OrderedEntries {
   readonly #order: IndexOrder;
   readonly #cursor: PostingCursor;
-  /** Read from the cursor and not yet looked at. */
+  /** Postings from the cursor; those from `#place` on are unconsumed. */
   #postings: Posting[] = [];
   #place = 0;
   #isExhausted = false;
-  /** Lossy entries, to be given next. */
+  /** Sorted lossy entries, to be returned next. */
   #sorted: OrderedEntry[] = [];
 
   constructor(order: IndexOrder) {
@@ -133,8 +136,8 @@ export class IndexEntries implements OrderedEntries {
     if (position === undefined || isBefore) {
       this.#cursor = source.scanIndex({ ...scan, range });
     } else if (isLossy(position)) {
-      // The whole group is needed once more, to sort it. The place may lie before the range: a client that
-      // goes on from a token of its own narrows the condition, and sends the place of an earlier page.
+      // Read the whole group of equal lossy entries again, to sort it. The position may lie before the range:
+      // a client that resumes from its own token narrows the condition, but sends an earlier page's position.
       const end = prefixEnd(position) ?? range.to;
       const from = !isDescending && compareBytes(position, range.from) > 0 ? position : range.from;
       const to = isDescending && compareBytes(end, range.to) < 0 ? end : range.to;
@@ -172,7 +175,7 @@ export class IndexEntries implements OrderedEntries {
     return this.#postings.length > 0;
   }
 
-  /** Sorts the lossy entries that come next: those that were read, and all that equal the last one. */
+  /** Sorts the next lossy entries: those already buffered, and any further ones that equal the last. */
   async #sortLossy(count: number): Promise<void> {
     const { isDescending, readKeys, isConsumed, isWanted, meter } = this.#order;
     const numbers: ItemNumber[] = [];
@@ -199,7 +202,7 @@ export class IndexEntries implements OrderedEntries {
 }
 
 /**
- * Few items, read and sorted in memory; stands for the same order as IndexEntries, so pages may alternate.
+ * A few items, sorted in memory. The order is that of IndexEntries, so pages may alternate between the two.
  */
 export class SortedEntries implements OrderedEntries {
   readonly #entries: readonly OrderedEntry[];

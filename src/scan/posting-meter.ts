@@ -1,11 +1,11 @@
 import { sortInTurns } from '../base/index.ts';
 
-/** Postings, or numbers, that are read before others are asked whether they have waited for long. */
+/** The postings, or item numbers, read between two yields. */
 const POSTINGS_PER_TURN = 512;
-/** What beginning to read at some place of an index costs, in postings: each of its runs is opened there. */
+/** The cost of a seek, in postings: it opens every run of the index at that position. */
 const SCAN_POSTINGS = 256;
 
-/** What it costs to look at a value with a common condition, in postings. */
+/** The cost of testing one value with a typical condition, in postings. */
 const LOOK_POSTINGS = 2;
 
 /** The memory limit that a scan charges its gathered item numbers to, in bytes. */
@@ -24,22 +24,22 @@ export interface ScanTrace {
 }
 
 export interface PostingMeterOptions {
-  /** Lets others run, if they have waited for long enough. */
+  /** Yields to the event loop if the time slice is used up. */
   readonly turn?: () => Promise<void>;
-  /** Too much time is gone to look up what the page could do without. */
+  /** Whether so much time has passed that optional lookups should be abandoned. */
   readonly isLate?: () => boolean;
-  /** What is gathered counts there. */
+  /** The budget that gathered item numbers are charged to. */
   readonly memory?: MemoryBudget;
-  /** What it costs to look at an item, or one value, with the query's condition; 1 for a common one. */
+  /** The relative cost of testing an item or a value with the query's condition; 1 for a typical one. */
   readonly weight?: number;
-  /** Takes note of what is done. */
+  /** Records the steps for a query plan. */
   readonly trace?: ScanTrace | undefined;
 }
 
-/** Counts what a query reads of indexes, and lets others run when that takes long. */
+/** Counts a query's index work in postings, and yields to the event loop at regular intervals of it. */
 export class PostingMeter {
   postings = 0;
-  /** All work that was noted, in postings. */
+  /** All the work counted so far, in postings; `postings` counts only those that were read. */
   spent = 0;
   readonly turn: () => Promise<void>;
   readonly memory: MemoryBudget | undefined;
@@ -60,38 +60,38 @@ export class PostingMeter {
     return this.#isLate?.() === true;
   }
 
-  /** Notes that so many were read; what it gives, if anything, has to be waited for. */
+  /** Counts postings that were read. Like the next three methods, it returns a promise when it yields. */
   read(count: number): Promise<void> | undefined {
     this.postings += count;
     return this.#spend(count);
   }
 
-  /** Notes that reading begins at another place. */
+  /** Counts a seek. */
   began(): Promise<void> | undefined {
     return this.#spend(SCAN_POSTINGS);
   }
 
-  /** Notes that so many values were looked at with the query's condition. */
+  /** Counts values that were tested with the query's condition. */
   looked(count: number): Promise<void> | undefined {
     return this.#spend(count * this.weight * LOOK_POSTINGS);
   }
 
-  /** Notes work on so many postings that were read before. */
+  /** Counts further work on postings that were already read. */
   worked(count: number): Promise<void> | undefined {
     return this.#spend(count);
   }
 
-  /** Reads what may come to nothing, `undefined` or `false`; then it tells whoever asks for the plan. */
+  /** Runs a read that may give up by returning `undefined` or `false`. The trace then marks it as dropped. */
   attempt<T>(work: () => Promise<T>): Promise<T> {
     return this.#trace === undefined ? work() : this.#trace.attempt(work);
   }
 
-  /** Tells whoever asks for the plan what came of all items together. */
+  /** Tells the trace how many rows a blocking query gathered. */
   noteGathered(count: number): void {
     if (this.#trace !== undefined) this.#trace.gatheredCount = count;
   }
 
-  /** Sorts; long lists piece by piece, while others have their turn. */
+  /** Sorts, and yields between the steps of a long list. */
   sort<T>(items: T[], compare: (a: T, b: T) => number): Promise<T[]> {
     const sort = () => sortInTurns(items, compare, this.turn);
     return this.#trace?.operators?.waiting('sort', sort) ?? sort();
@@ -106,7 +106,7 @@ export class PostingMeter {
   }
 }
 
-/** How many scans cost as much as reading so many postings in one. */
+/** The cost of this many seeks, in postings. */
 export function postingsOfScans(scans: number): number {
   return scans * SCAN_POSTINGS;
 }

@@ -13,15 +13,15 @@ import type {
   ValueCursor,
 } from './source.ts';
 
-/** Numbers from `first` on, `size` of them. */
+/** A range of `size` item numbers that starts at `first`. */
 export interface Band {
   readonly first: ItemNumber;
   readonly size: number;
 }
 
 /**
- * A source whose numbers are moved up into a band, so that it can be joined with others that have the same
- * ones. They are below the band's size. Places that it is asked to go on from may lie in other bands.
+ * Shifts a source's item numbers into a band, so that it can be joined with sources that use the same
+ * numbers. Its own numbers must be below the band's size. A resume position may lie in another band.
  */
 export class ShiftedSource implements QuerySource {
   readonly state: string;
@@ -95,12 +95,12 @@ export class ShiftedSource implements QuerySource {
     return number >= this.#band.first && number - this.#band.first < this.#band.size;
   }
 
-  /** Those that are in the band, as the source knows them. */
+  /** The numbers that lie in the band, shifted back to the source's own. */
   #own(numbers: readonly ItemNumber[]): ItemNumber[] {
     return numbers.filter((number) => this.#holds(number)).map((number) => number - this.#band.first);
   }
 
-  /** In the source's numbers; before all of them or behind all for a place in another band. */
+  /** A position in the source's own numbers. One in another band becomes a position before or after all. */
   #placeOf(number: ItemNumber): ItemNumber {
     return Math.max(-1, Math.min(number - this.#band.first, this.#band.size));
   }

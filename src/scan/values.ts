@@ -8,7 +8,7 @@ import {
   stringifyWithLongs,
 } from '../base/index.ts';
 
-/** What an expression yields: JSON, or undefined for "there is no such thing". A number may be a long. */
+/** The value of an expression: JSON, or undefined for a missing value. A number may be a bigint (a long). */
 export type Value = Json | undefined;
 
 /** Rank of a type in the total order of the language; see `compareForOrder`. */
@@ -53,7 +53,7 @@ export function compareStrings(a: string, b: string): number {
   if (a === b) return 0;
   const length = Math.min(a.length, b.length);
   let i = 0;
-  // What long texts begin with alike is passed natively.
+  // Skip a long common prefix with native comparisons.
   while (length - i > ALIKE_PIECE && a.slice(i, i + ALIKE_PIECE) === b.slice(i, i + ALIKE_PIECE))
     i += ALIKE_PIECE;
   for (; i < length; i++) {
@@ -61,7 +61,7 @@ export function compareStrings(a: string, b: string): number {
     const y = b.charCodeAt(i);
     if (x === y) continue;
     if (x < 0xd800 || y < 0xd800) return x - y;
-    // The difference may be in the second half of a pair, or a half may stand alone.
+    // The difference may be in the low half of a surrogate pair, or in a lone surrogate.
     const start = i > 0 && isHigh(a.charCodeAt(i - 1)) && (isLow(x) || isLow(y)) ? i - 1 : i;
     return (a.codePointAt(start) ?? 0) - (b.codePointAt(start) ?? 0);
   }
@@ -95,7 +95,7 @@ export function isPrimitive(value: Value): value is null | boolean | number | st
   return value !== undefined && (value === null || typeof value !== 'object');
 }
 
-/** The same text for equal values, whatever the order of members: for sets of deep values. */
+/** A string that only deeply equal values share, whatever the order of their members. */
 export function canonicalText(value: Json): string {
   if (typeof value !== 'object' || value === null) return stringifyWithLongs(value);
   if (Array.isArray(value)) return `[${value.map(canonicalText).join(',')}]`;
@@ -104,7 +104,7 @@ export function canonicalText(value: Json): string {
   return `{${members.join(',')}}`;
 }
 
-/** Values are compared and written by recursion: those that come in from outside have at most this depth. */
+/** The maximum depth of a value from outside, because values are compared and serialized recursively. */
 export const VALUE_DEPTH_MAX = 256;
 
 /** An object that takes any member name, `__proto__` too, as plain data. */
@@ -114,7 +114,7 @@ export function emptyObject(): { [name: string]: Json } {
 
 const INHERITED_NAMES = new Set(Object.getOwnPropertyNames(Object.prototype));
 
-/** Whether a plain look-up of `name` could find something that is not in the data. */
+/** Whether a plain lookup of `name` could find an inherited member of Object.prototype. */
 export function isInheritedName(name: string): boolean {
   return INHERITED_NAMES.has(name);
 }
