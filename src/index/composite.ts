@@ -10,14 +10,14 @@ export interface CompositePart {
 }
 
 /**
- * An index over several paths. Every item has one entry: the places of its values (see `placesOf`), one after
- * the other, with all bits flipped where the order descends. It is read from either end, so the first path
- * always ascends here.
+ * An index over several paths. Every item has one entry: its encoded values (see `placesOf`), concatenated,
+ * with all bits flipped for a descending path. The index can be read in either direction, so it is normalized
+ * to have its first path ascending.
  */
 export interface CompositeIndex {
   readonly id: Buffer;
   readonly parts: readonly CompositePart[];
-  /** Not all items have their entry yet: the policy was changed. */
+  /** Set while the index is being built after a policy change, so that some items lack their entry. */
   readonly isComing?: boolean;
 }
 
@@ -42,8 +42,8 @@ export function compositeIndex(parts: readonly CompositePart[]): CompositeIndex 
 }
 
 /**
- * How the index has the order: the same paths in the same sequence, and either all directions as they are or
- * all of them turned round. Undefined when it has not.
+ * The direction in which to read the index for this order. The paths must be the same and in the same
+ * sequence, with all directions equal or all reversed. Undefined if the index cannot serve the order.
  */
 export function orderIn(
   { parts }: CompositeIndex,
@@ -60,11 +60,11 @@ export function orderIn(
   return isTurned ? 'reverse' : 'forward';
 }
 
-/** Bytes that the places of several values may have together. */
+/** The limit on the total size of the encoded values in one entry. */
 export const PLACES_BYTES_MAX = 480;
 const CUT = 0xff;
 
-/** Encoded values, each cut to its share where it is long. */
+/** Encodes sort values, and truncates each long one to its share of `PLACES_BYTES_MAX`. */
 export function placesOf(values: readonly (Json | undefined)[]): Buffer[] {
   const share = placeBytesMax(values.length);
   return values.map((value) => {
@@ -76,12 +76,12 @@ export function placesOf(values: readonly (Json | undefined)[]): Buffer[] {
   });
 }
 
-/** Values whose encoding is not longer are never cut. */
+/** The share of each of `count` values. An encoding up to this length is never truncated. */
 export function placeBytesMax(count: number): number {
   return Math.min(0xff, Math.floor(PLACES_BYTES_MAX / count));
 }
 
-/** What stands in the index for the places of its first values. */
+/** The entry, or entry prefix, for the encoded values of the index's leading paths. */
 export function compositeValue(places: readonly Buffer[], { parts }: Pick<CompositeIndex, 'parts'>): Buffer {
   const value = Buffer.concat(places);
   let at = 0;
@@ -94,8 +94,9 @@ export function compositeValue(places: readonly Buffer[], { parts }: Pick<Compos
 }
 
 /**
- * How far an entry tells where its item stands: up to the end of the first value that is cut or rounded,
- * since what follows decides only among equal ones. Undefined when it tells all.
+ * The length of the prefix of a lossy entry that is known to be in order: up to the end of its first
+ * truncated or rounded value. Later values break ties only among truly equal ones. Undefined for an exact
+ * entry.
  */
 export function toldLength(value: Uint8Array, { parts }: Pick<CompositeIndex, 'parts'>): number | undefined {
   let at = 0;

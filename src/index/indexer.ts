@@ -1,4 +1,4 @@
-/** From an indexing policy to what makes the index entries of items (path-indexer.ts), and back to a text. */
+/** Compiles an indexing policy to an `Indexer` (path-indexer.ts), and serializes its rules as text. */
 import { isJsonObject } from '../base/index.ts';
 import {
   type IndexingPolicy,
@@ -16,27 +16,26 @@ import { type SortedIndex, sortedIndex } from './sorted/sorted-index.ts';
 import { TermList } from './term-list.ts';
 
 export interface Indexer {
-  /** By which rules items have terms: indexers with the same text give every item the same ones. */
+  /** The canonical text of the rules. Indexers with the same text give every item the same terms. */
   readonly rules: string;
   /**
-   * The item's index entries, each once: path id, then encoded value. Objects and arrays have an entry of
-   * their own beside those of what they hold; the words of a full-text index stand at a path of theirs.
-   * Depends on nothing but the policy and what `text`, a JSON object, says. The list holds until any indexer
-   * is asked again.
+   * The item's distinct terms: a path id, then an encoded value. An object or array has a term of its own
+   * besides those of its contents, and full-text words have a path of their own. The result depends only on
+   * the policy and on `text`, a JSON object. The list is valid until the next call on any indexer.
    */
   termsOf(text: Buffer): TermList;
   coverage(segments: readonly PathSegment[]): Coverage;
-  /** Paths of which a vector index is kept. */
+  /** The paths that have a vector index. */
   readonly vectors: readonly VectorEmbedding[];
-  /** Orders over several paths that the policy provides for. */
+  /** The policy's composite indexes. */
   readonly composites: readonly CompositeIndex[];
   /** The indexes of the container's model. `coverage` knows each as its name, then `SORT_KEYS`. */
   readonly sorted: readonly SortedIndex[];
 }
 
 /**
- * `search`: what the container says of vectors and texts, if anything. Of `automatic` nothing is seen here:
- * items that should stay out of the index are not given to it.
+ * `search` holds the container's vector and full-text policies. The policy's `automatic` flag is not read
+ * here: callers do not pass items that should stay out of the index.
  */
 export function compileIndexingPolicy(
   policy: IndexingPolicy,
@@ -67,7 +66,7 @@ function compileIndexer(
   return new PathIndexer({ rules, text, vectors, composites: special.composites, sorted: special.sorted });
 }
 
-/** Of indexes that make something of their own of a value. */
+/** The rules of the indexes that derive their own terms from a value. */
 interface SpecialRules {
   readonly texts: readonly TextRule[];
   readonly geometries: readonly GeometryRule[];
@@ -75,7 +74,7 @@ interface SpecialRules {
   readonly composites: readonly CompositeIndex[];
 }
 
-/** The spatial indexes of a policy; those of geometries inside arrays would answer no condition. */
+/** The spatial indexes of a policy. Paths inside arrays are dropped, since no condition could use them. */
 function geometryRules({ spatialIndexes = [] }: IndexingPolicy): GeometryRule[] {
   const rules = spatialIndexes.flatMap(({ path, boundingBox }) => {
     const { segments } = parseIndexPath(String(path));
@@ -86,7 +85,7 @@ function geometryRules({ spatialIndexes = [] }: IndexingPolicy): GeometryRule[] 
     const space = box === undefined ? 'Earth' : (bounds as [number, number, number, number]);
     return [[names, space, 'without checks'] as const];
   });
-  // Of several on one path the last counts, and the text of the rules does not keep their order.
+  // Keep only the last rule for each path, because the canonical text does not preserve their order.
   return [...new Map(rules.map((rule) => [JSON.stringify(rule[0]), rule])).values()];
 }
 
@@ -111,7 +110,7 @@ function textRules(
 
 const NO_RULES = 'none';
 
-/** What of a policy decides about terms, always in the same order. */
+/** The canonical text of the parts of a policy that determine terms. */
 function rulesText(
   { includedPaths, excludedPaths }: IndexingPolicy,
   { texts, geometries, composites, sorted }: SpecialRules,
@@ -125,7 +124,7 @@ function rulesText(
   return JSON.stringify([pathsOf(includedPaths), pathsOf(excludedPaths), ...special]);
 }
 
-/** An indexer that gives the terms that one with these `rules` gave; knows nothing else of its policy. */
+/** Rebuilds an indexer from its `rules`. It gives the same terms, but knows nothing else of the policy. */
 export function compileIndexRules(rules: string): Indexer {
   if (rules === NO_RULES) return NO_INDEX;
   const [included, excluded, words = [], places = [], orders = [], keyed = []] = JSON.parse(rules) as [

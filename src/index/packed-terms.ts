@@ -3,9 +3,9 @@ import { TERM_LENGTH_MAX, type TermText } from './postings/posting-block.ts';
 import type { TermList } from './term-list.ts';
 
 /**
- * All terms of an item as one text, a character for each byte: the terms one after the other, the length of
- * each in two characters, their count in four. For what outlives the moment: twenty small strings and what
- * they were made from cost the collector several times as much.
+ * All terms of an item as one string, with one character per byte: the concatenated terms, then each term's
+ * length in two characters, then their count in four. It is meant for long-lived terms: twenty small strings,
+ * and the strings that they were sliced from, cost the garbage collector several times as much.
  */
 export type PackedTerms = string;
 
@@ -15,7 +15,7 @@ const LENGTH_CHARACTERS = 2;
 /** An item can have some hundred thousand elements in its arrays. */
 const COUNT_CHARACTERS = 4;
 
-/** The list stays what it is. */
+/** Does not change the terms of the list. */
 export function packTerms(terms: TermList): PackedTerms {
   const { count } = terms;
   if (count === 0) return NO_TERMS;
@@ -28,7 +28,7 @@ export function packTerms(terms: TermList): PackedTerms {
   return bytes.toString('latin1', 0, at);
 }
 
-/** Tells where each term stands in the text, from left to right. */
+/** Calls `visit` with the offset and length of each term, in order. */
 function visitTerms(packed: PackedTerms, visit: (from: number, length: number) => void): void {
   if (packed === NO_TERMS) return;
   const countAt = packed.length - COUNT_CHARACTERS;
@@ -53,8 +53,7 @@ export function findTerms(packed: PackedTerms, start: string, found: TermText[])
 const scratch = Buffer.alloc(TERM_LENGTH_MAX);
 
 /**
- * A term on its own. Where it was cut from a longer text, the engine keeps all of that for it, and takes
- * twice as long to compare it.
+ * Copies a term. A slice would keep its whole parent string alive in V8, and take twice as long to compare.
  */
 function standalone(term: TermText): TermText {
   assert(term.length <= scratch.length, 'blocks are read by terms of 1,024 bytes at the most');

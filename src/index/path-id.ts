@@ -3,22 +3,22 @@ import { murmur3x64Hash128 } from '../base/index.ts';
 /** Stands in a path for every element of an array, whatever its index. */
 export const ARRAY_ELEMENT: unique symbol = Symbol('[]');
 
-/** Ends a path: the words of the text that stands there, each for itself. */
+/** A path suffix for the individual words of the text at the path. */
 export const TEXT_WORDS: unique symbol = Symbol('words');
 
-/** Ends a path: how many words the text has that stands there, as a number. */
+/** A path suffix for the number of words in the text at the path. */
 export const TEXT_LENGTH: unique symbol = Symbol('length');
 
-/** Ends a path: words that the text has more than once, each with how often (see `repeatedWord`). */
+/** A path suffix for the words that occur more than once, with their counts (see `repeatedWords`). */
 export const TEXT_REPEATS: unique symbol = Symbol('repeats');
 
-/** Ends a path: the cells in which the geometry that stands there is. */
+/** A path suffix for the grid cells of the geometry at the path. */
 export const GEOMETRY_CELLS: unique symbol = Symbol('cells');
 
-/** Follows the name of a sorted index: its entries. */
+/** Follows the name of a sorted index, to form the path of its entries. */
 export const SORT_KEYS: unique symbol = Symbol('sort keys');
 
-/** A property name, any element of an array, or what an index makes of the value at a path. */
+/** A property name, any element of an array, or a suffix for terms derived from the value at a path. */
 export type PathSegment =
   | PathStep
   | typeof TEXT_WORDS
@@ -27,12 +27,12 @@ export type PathSegment =
   | typeof GEOMETRY_CELLS
   | typeof SORT_KEYS;
 
-/** What leads from one value to those inside it. */
+/** A step from an object or array to a value inside it. */
 export type PathStep = string | typeof ARRAY_ELEMENT;
 
 export const PATH_ID_BYTES = 8;
 
-/** Id of the item itself, which is at no path. */
+/** The id of the empty path, which is the item itself. */
 export const ROOT_PATH_ID: Buffer = Buffer.alloc(PATH_ID_BYTES);
 
 const KIND_NAME = 0x6e;
@@ -44,7 +44,7 @@ const KIND_CELLS = 0x63;
 const KIND_COMPOSITE = 0x6f;
 const KIND_SORT_KEYS = 0x73;
 
-/** A path that was asked for, and those asked for below it: queries name the same few again and again. */
+/** A node in a trie that caches path ids, since queries name the same few paths repeatedly. */
 interface KnownPath {
   readonly id: Buffer;
   readonly below: Map<PathSegment, KnownPath>;
@@ -55,7 +55,7 @@ const KNOWN_LENGTH_MAX = 64;
 let known: KnownPath = { id: ROOT_PATH_ID, below: new Map() };
 let knownCount = 0;
 
-/** A path's name in index keys: 8 bytes, the same for ever. */
+/** A path's id in index keys: an 8-byte hash. It is stored, so it must never change. */
 export function pathId(segments: readonly PathSegment[]): Buffer {
   let path = known;
   for (const segment of segments) path = path.below.get(segment) ?? pathBelow(path, segment);
@@ -86,7 +86,7 @@ export function childPathId(parent: Buffer, segment: PathSegment): Buffer {
   return idBelow(parent, kindOf(segment), typeof segment === 'string' ? segment : '');
 }
 
-/** Where the entries of a composite index stand; `text` tells its paths and directions. */
+/** The path id of a composite index's entries. `text` lists its paths and directions. */
 export function compositePathId(text: string): Buffer {
   return idBelow(ROOT_PATH_ID, KIND_COMPOSITE, text);
 }
@@ -98,7 +98,7 @@ function idBelow(parent: Buffer, kind: number, name: string): Buffer {
   // UTF-16, since UTF-8 would give all lone surrogates the same bytes.
   text.write(name, PATH_ID_BYTES + 1, 'utf16le');
   const [high, low] = murmur3x64Hash128(text);
-  // Not from the pool, which would keep its short-lived neighbours: ids are kept for long.
+  // Not from Buffer's pool: a long-lived id would pin the pool's slab of short-lived neighbours.
   const id = Buffer.alloc(PATH_ID_BYTES);
   id.writeUInt32BE(high, 0);
   id.writeUInt32BE(low, 4);

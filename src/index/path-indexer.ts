@@ -1,7 +1,7 @@
 /**
- * From the text of an item to its index entries, in one walk along its bytes and down the tree of paths.
- * Values are built only for indexes that make something of their own of them. Items of a container mostly
- * have the same members in the same order, so a name is first taken for the one that stood there last time.
+ * Computes an item's terms in one pass over its JSON bytes, while it descends the tree of paths. Values are
+ * parsed only for indexes that derive their own terms from them. A container's items mostly have the same
+ * members in the same order, so each name is first compared with the one at that position last time.
  */
 import {
   behindSpace,
@@ -44,13 +44,13 @@ const COMMA = 0x2c;
 const CLOSING_BRACKET = 0x5d;
 const OPENING_BRACE = 0x7b;
 
-/** One more for the count of a repeated word. */
+/** Includes one byte for the count of a repeated word. */
 const TERM_BYTES_MAX = PATH_ID_BYTES + VALUE_BYTES_MAX + 1;
 
-/** One for all indexers: it keeps the memory that the largest item has needed. */
+/** Shared by all indexers, because it retains the memory that the largest item needed. */
 const terms = new TermList();
 
-/** An Indexer. */
+/** The implementation of `Indexer`. */
 export class PathIndexer {
   readonly rules: string;
   readonly vectors: readonly VectorEmbedding[];
@@ -60,9 +60,9 @@ export class PathIndexer {
   readonly #compositeFields: FieldExtractor | undefined;
   readonly #pathRules: PathRules;
   #tree: PathTree;
-  /** How many objects were entered. */
+  /** The number of objects entered so far, which gives each an id for `seenIn`. */
   #objects = 0;
-  /** Whether the walk ends where a name may have come twice in an object, and whether it has. */
+  /** Whether the walk aborts at a possibly duplicate member name, and whether it has aborted. */
   #isWary = true;
   #hasGivenUp = false;
 
@@ -97,7 +97,7 @@ export class PathIndexer {
 
   termsOf(text: Buffer): TermList {
     this.#walk(text, true);
-    // Of equal names the last counts, and nothing of the others. Written anew, an item has each once.
+    // Among duplicate names only the last one counts. Re-serializing the item removes the others.
     if (this.#hasGivenUp) this.#walk(Buffer.from(JSON.stringify(JSON.parse(text.toString()))), false);
     if (this.#compositeFields) addComposites(this.composites, this.#compositeFields.read(text));
     if (this.sorted.length > 0) addSorted(this.sorted, this.#readMembers(text));
@@ -115,7 +115,7 @@ export class PathIndexer {
     for (const { id, seenIn } of this.#tree.explicit) if (seenIn <= objectsBefore) addValue(id, undefined);
   }
 
-  /** Like the next two, returns the place behind the value that begins at `from`. */
+  /** Like the next two methods, returns the offset after the value that begins at `from`. */
   #enter(node: PathNode, text: Buffer, from: number, isBelowArray: boolean): number {
     const isNested = isNestedAt(text, from);
     const isObject = text[from] === OPENING_BRACE;
@@ -124,7 +124,7 @@ export class PathIndexer {
       beginTerm(node.id);
       if (to !== undefined) writeIndexText(terms, text, from, to);
       else terms.bytes[terms.length++] = isObject ? TAG_OBJECT : TAG_ARRAY;
-      // Only terms at paths below arrays can come twice.
+      // Only terms below an array can be duplicates.
       if (isBelowArray) terms.endOnce();
       else terms.end();
     }
@@ -147,11 +147,11 @@ export class PathIndexer {
       let child = previous === undefined ? node.first : previous.next;
       if (child?.quoted === undefined || !spells(text, at, child.quoted))
         child = this.#memberOf(node, previous, valueIn(text, at, nameTo) as string);
-      // Behind the colon.
+      // Skip the colon.
       at = behindSpace(text, behindSpace(text, nameTo) + 1);
       if (child === undefined) at = endOfValue(text, at);
       else {
-        // A full tree does not keep what it is asked for, and so cannot tell.
+        // A full tree does not keep new nodes, so it cannot detect duplicate names.
         if (this.#isWary && (child.seenIn === object || this.#tree.isFull)) return this.#giveUp(text);
         child.seenIn = object;
         previous = child;
@@ -174,13 +174,15 @@ export class PathIndexer {
     return at + 1;
   }
 
-  /** Behind the text there is no further member or element, at any level. */
+  /** Aborts the walk. Returning the end of the text ends the loops at every level. */
   #giveUp(text: Buffer): number {
     this.#hasGivenUp = true;
     return text.length;
   }
 
-  /** Undefined when nothing there is indexed. If known before, it is expected behind `previous` next. */
+  /**
+   * A member's node; undefined if nothing there is indexed. A known one is predicted to follow `previous`.
+   */
   #memberOf(node: PathNode, previous: PathNode | undefined, name: string): PathNode | undefined {
     const child = node.children.get(name);
     if (child === undefined) return this.#tree.learn(node, name);
@@ -192,7 +194,7 @@ export class PathIndexer {
   }
 }
 
-/** Not from the pool, which would keep its short-lived neighbours. */
+/** Not from Buffer's pool: a long-lived buffer would pin the pool's slab of short-lived neighbours. */
 function ownBytes(text: string): Buffer {
   return Buffer.alloc(Buffer.byteLength(text), text);
 }
@@ -216,7 +218,7 @@ function addValue(id: Buffer, value: Json | undefined, count?: number): void {
   writeIndexValue(terms, value);
   const isCut = typeof value === 'string' && terms.bytes[terms.length - 1] === STRING_CUT;
   if (count !== undefined) terms.bytes[terms.length++] = count;
-  // Words may differ only behind the cut.
+  // Different words may be equal once truncated.
   if (isCut) terms.endOnce();
   else terms.end();
 }
@@ -230,7 +232,7 @@ function addWords({ id, analyzer, counts, keepsParts }: WordIndex, text: string)
   for (const [word, count] of repeatedWords(words)) addValue(counts.repeatsId, word, count);
 }
 
-/** Cells only propose, so queries see whether a geometry is valid: a write need not wait for that. */
+/** Cells give only candidates, and queries validate each geometry, so a write need not. */
 function addCells({ id, grid, checks }: NonNullable<PathNode['cells']>, value: Json): void {
   const surface = grid === EARTH_GRID ? EARTH : PLANE;
   const parsed = checks ? parseShape(value, surface) : readShape(value, surface);

@@ -4,8 +4,8 @@ import { ARRAY_ELEMENT, type PathStep } from './path-id.ts';
 import type { StopList } from './text/stop-words.ts';
 
 /**
- * What an indexing policy says of one path, in a tree by segments. The more specific rule wins: `/a/?` over
- * `/a/*`, a longer path over a shorter one.
+ * The rules of an indexing policy for one path, as a node in a tree of segments. The more specific rule wins:
+ * `/a/?` over `/a/*`, and a longer path over a shorter one.
  */
 export interface PathRules {
   /** `/a/?`: the value at the path itself. */
@@ -14,30 +14,30 @@ export interface PathRules {
   subtree: boolean | undefined;
   /** Whether the policy itself includes `/a/?`. */
   isExplicit: boolean;
-  /** Of the text at the path, when its words are indexed. */
+  /** The language of the text at the path, if it has a full-text index. */
   language: FullTextLanguage | undefined;
-  /** The words that are left out of it. */
+  /** The stop words that the full-text index omits. */
   stopList: StopList | undefined;
-  /** Whether its length is indexed too, and how often it has a word. */
+  /** Whether the text's length and word frequencies are indexed too. */
   keepsCounts: boolean;
   /** Whether the parts of its words between typographic apostrophes are indexed too. */
   keepsParts: boolean;
-  /** Of the geometry at the path, when it is indexed: bounds of its plane, none on the Earth. */
+  /** For a spatial index at the path: the bounds of its plane, or 'Earth'. */
   geometry: GeometryRule[1] | undefined;
-  /** Whether a geometry that is not valid has no cells. */
+  /** Whether geometries are validated on write, so that an invalid one gets no cells. */
   checksGeometry: boolean;
   readonly children: Map<string, PathRules>;
   element: PathRules | undefined;
 }
 
-/** Always the same or always different for every item, and never looked for by range. */
+/** These are the same for all items or unique to each, and are never searched by range. */
 const NEVER_INDEXED = ['_rid', '_self', '_attachments'];
 /** Indexed unless the policy excludes them by name. */
 const SELDOM_NAMED = ['id', '_ts'];
 
 /**
- * A property whose words are indexed. Earlier versions kept no lengths and no counts, and left out fewer
- * words of English.
+ * A property with a full-text index. The optional flags are absent in the rules of earlier versions, which
+ * stored no lengths or counts, and had fewer English stop words.
  */
 export type TextRule = readonly [
   path: readonly string[],
@@ -48,8 +48,8 @@ export type TextRule = readonly [
 ];
 
 /**
- * A property whose geometry is indexed: on the Earth, or in a plane with these bounds. Earlier versions gave
- * no cells to rings that cross each other, which takes long to see.
+ * A property with a spatial index: on the Earth, or in a plane with these bounds. Earlier versions lack the
+ * flag. They gave no cells to a geometry whose rings cross, which is slow to detect.
  */
 export type GeometryRule = readonly [
   path: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * The rules of a policy, laid out as a tree of paths. It learns a node for every other path that items have,
- * so that in the steady state a path is neither hashed nor held against the rules.
+ * A policy's rules as a tree of paths. The tree also learns a node for every other path that items have, so
+ * that in the steady state no path is hashed or matched against the rules.
  */
 import {
   ARRAY_ELEMENT,
@@ -22,29 +22,29 @@ export interface Coverage {
   /** Whether every item that has a value at the path has an entry for it. */
   readonly indexed: boolean;
   /**
-   * Whether items without a value there have an entry too, for `undefined`: the policy names this very path.
+   * Whether items without a value there have an entry for `undefined`, because the policy names this path.
    */
   readonly explicit: boolean;
-  /** It is not indexed yet, but will be: the policy was changed. */
+  /** Set while the index is being built after a policy change. */
   readonly isComing?: boolean;
-  /** Of words: whether their parts between typographic apostrophes have entries too. */
+  /** For words: whether their parts between typographic apostrophes have entries too. */
   readonly hasParts?: true;
-  /** Of geometries: how their space is cut into cells. */
+  /** For geometries: the grid that divides their space into cells. */
   readonly grid?: CellGrid;
 }
 
-/** Items with ever new property names must not fill the memory. */
+/** Bounds the memory for items that keep bringing new property names. */
 const LEARNED_NODES_MAX = 8192;
-/** Nor must long ones: so many characters of a name count as another node. */
+/** Bounds it for long names too: this many characters count as one more node. */
 const NAME_LENGTH_PER_NODE = 256;
 
 export interface WordIndex {
   readonly id: Buffer;
   readonly analyzer: TextAnalyzer;
-  /** Whether it has the words that queries see in a text. */
+  /** Whether the index uses the current stop words, and so has the words that queries see. */
   readonly isCurrent: boolean;
   readonly keepsParts: boolean;
-  /** Where lengths and repeated words stand; undefined by the rules of earlier versions. */
+  /** The path ids of lengths and repeated words; undefined under the rules of earlier versions. */
   readonly counts: { readonly lengthId: Buffer; readonly repeatsId: Buffer } | undefined;
 }
 
@@ -52,23 +52,23 @@ export interface PathNode {
   readonly id: Buffer;
   /** Whether a value at this path has an entry. */
   readonly isIndexed: boolean;
-  /** Whether paths below, of which the policy says nothing, are indexed. */
+  /** Whether paths below this one that the policy does not mention are indexed. */
   readonly inherits: boolean;
   /** Whether anything below can be indexed. */
   readonly leadsOn: boolean;
   readonly isExplicit: boolean;
   /** How the words of a text at this path are indexed; undefined when they are not. */
   readonly words: WordIndex | undefined;
-  /** The same of a geometry. */
+  /** How a geometry at this path is indexed; undefined when it is not. */
   readonly cells: { readonly id: Buffer; readonly grid: CellGrid; readonly checks: boolean } | undefined;
   readonly children: Map<string, PathNode>;
   element: PathNode | undefined;
-  /** The property's name in quotes, as JSON mostly spells it; undefined until it is met as a known one. */
+  /** The property's name as JSON usually spells it, with quotes; undefined until a lookup finds the node. */
   quoted: Buffer | undefined;
-  /** The member with which the last object at this path began, and the one that followed this member. */
+  /** Predictions: the first member of the last object at this path, and the member that followed this one. */
   first: PathNode | undefined;
   next: PathNode | undefined;
-  /** Number of the last object that had this member. */
+  /** The id of the last object that had this member, which detects duplicate names. */
   seenIn: number;
 }
 
@@ -76,18 +76,18 @@ export class PathTree {
   readonly root: PathNode;
   /** Paths at which an item without a value has an entry too. */
   readonly explicit: PathNode[] = [];
-  /** Whether an id may stand for two paths: whoever wants to can find names with the same hash. */
+  /** Whether two paths share an id. An attacker can find names with the same hash. */
   hasTwins = false;
   readonly #ids = new Set<string>();
   #learned = 0;
 
-  /** `otherIds`: under which terms stand that are of no path. */
+  /** `otherIds` are the ids of composite and sorted indexes, which must be checked for collisions too. */
   constructor(rules: PathRules, otherIds: readonly Buffer[]) {
     for (const id of otherIds) this.#noted(id);
     this.root = this.#build(rules, ROOT_PATH_ID, false);
   }
 
-  /** Whether it has been asked for more paths than it keeps. */
+  /** Whether the tree has reached its limit, and keeps no further nodes. */
   get isFull(): boolean {
     return this.#learned > LEARNED_NODES_MAX;
   }
@@ -113,7 +113,7 @@ export class PathTree {
         return { indexed: cells !== undefined, explicit: false, ...(cells && { grid: cells.grid }) };
       }
       const next = segment === ARRAY_ELEMENT ? node.element : node.children.get(segment);
-      // Words and cells inherit nothing: their index is on one path.
+      // Full-text and spatial indexes are not inherited: each is on exactly one path.
       if (next === undefined) return { indexed: node.inherits && !isSpecial, explicit: false };
       node = next;
     }
@@ -170,7 +170,7 @@ export class PathTree {
     return node;
   }
 
-  /** A node for a path of which the policy says nothing; undefined when nothing there is indexed. */
+  /** Creates a node for a path that the policy does not mention; undefined if nothing there is indexed. */
   learn(parent: PathNode, segment: PathStep): PathNode | undefined {
     if (!parent.inherits) return undefined;
     const node: PathNode = {
@@ -196,7 +196,7 @@ export class PathTree {
   }
 }
 
-/** Whether something there, or below, has terms. */
+/** Whether the node, or anything below it, has terms. */
 function isEntered({ isIndexed, leadsOn, words, cells }: PathNode): boolean {
   return isIndexed || leadsOn || words !== undefined || cells !== undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * The spellings of a text in upper and lower case, as the bytes of index keys. A word of n letters has 2^n of
- * them, so they are never listed: a skip scan asks for the next spelling behind the key that it has found.
+ * The case variants (spellings) of a text, as the bytes of index keys. A word of n letters has 2^n of them,
+ * so they are never listed: a skip scan asks for the next spelling after the key that it has found.
  */
 import { flipped } from './sorted/sort-key.ts';
 
@@ -10,7 +10,7 @@ const BLOCK_SIZE = 256;
 
 let casedByClass: Map<string, string[]> | undefined;
 
-/** The same for all characters that lowering, raising or Unicode's simple folding can make equal. */
+/** A key shared by all characters that lower case, upper case or Unicode's simple folding can make equal. */
 function classOf(character: string): string {
   const [lower = character] = character.toLowerCase();
   return lower.toUpperCase();
@@ -54,7 +54,7 @@ function placeOf(character: string): Place | undefined {
   };
 }
 
-/** By character code, once asked for. */
+/** A cache by character code. */
 const asciiPlaces: (Place | undefined)[] = [];
 
 function cachedPlaceOf(character: string): Place | undefined {
@@ -74,14 +74,14 @@ export interface StringLayout {
 
 /** Keys and spellings are texts with one character for each byte. */
 export class Spellings {
-  /** The alternatives at each place, ascending. None is a prefix of another. */
+  /** The alternatives at each position, ascending. None is a prefix of another. */
   readonly #places: readonly (readonly string[])[];
 
   private constructor(places: readonly (readonly string[])[]) {
     this.#places = places;
   }
 
-  /** Spells only as much of the text as every key holds plainly: uncut, and before any escaped character. */
+  /** Covers only the prefix of the text that every key stores plainly: untruncated, and before any escape. */
   static of(text: string, { tag, bytesMax, end }: StringLayout): Spellings {
     const places: (readonly string[])[] = [[tag]];
     let bytes = 0;
@@ -103,7 +103,7 @@ export class Spellings {
   from(key: string): string | undefined {
     const places = this.#places;
     let at = 0;
-    // The last place at which a spelling can rise above the key.
+    // The last position at which a spelling can exceed the key.
     let [abovePlace, aboveAt, higher] = [-1, 0, ''];
     for (let place = 0; place < places.length; place++) {
       let same: string | undefined;
@@ -138,7 +138,7 @@ function compareAt(text: string, key: string, at: number): number {
   return 0;
 }
 
-/** The text with which each match of a regular expression starts, in some case, if one is known. */
+/** The literal prefix, ignoring case, of every match of an anchored regular expression, if one is known. */
 export function anchoredText(pattern: string, flags: string): string | undefined {
   if (/[^isu]/.test(flags) || pattern.includes('|')) return undefined;
   // What follows the text must not be able to make its last character optional.

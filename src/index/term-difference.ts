@@ -1,11 +1,11 @@
 import type { TermList } from './term-list.ts';
 
-/** Up to so many pairs of terms are compared one by one, which costs less than making texts of them. */
+/** Up to this many pairs of terms are compared directly, which costs less than making strings of them. */
 const PAIRS_MAX = 256;
 
 /**
- * The places of the terms that only one of two versions of an item has. Most properties of a replaced item
- * stay as they were, and then their terms stand at the same places; only the others are looked up.
+ * The indexes of the terms that only one of two versions of an item has. Most properties of a replaced item
+ * are unchanged, and their terms then have the same index in both lists; only the others are looked up.
  */
 export function differingTerms(old: TermList, now: TermList): [gone: number[], fresh: number[]] {
   const oldLeft: number[] = [];

@@ -1,23 +1,23 @@
 import { compareTerms, isSameTerm, type TermBytes, type TermText } from './postings/posting-block.ts';
 import type { ByteSink } from './value-encoding.ts';
 
-/** Comparing a term with so many costs less than making a text of it. */
+/** Comparing a term with this many others costs less than making a string of it. */
 const FEW = 12;
 
-/** Terms one after the other, in memory that is used again. A term is written, and then ended. */
+/** A list of terms in one reusable buffer. To add a term, write its bytes and then call `end`. */
 export class TermList implements ByteSink {
   bytes: Buffer = Buffer.allocUnsafe(256);
-  /** Of the same memory. */
+  /** A view of `bytes`. */
   view = viewOf(this.bytes);
   length = 0;
-  /** Of terms that were ended. */
+  /** The number of completed terms. */
   count = 0;
-  /** Where each term begins, and behind the last. */
+  /** The offset of each term, and the end of the last. */
   readonly #starts = [0];
-  /** The first few of those that `endOnce` has taken. */
+  /** The indexes of the first few terms that `endOnce` accepted. */
   readonly #few: number[] = [];
   #fewCount = 0;
-  /** The others as texts, since buffers have no equality. */
+  /** Its later terms, as strings, because a Set compares buffers by identity. */
   #many: Set<TermText> | undefined;
 
   clear(): void {
@@ -27,24 +27,24 @@ export class TermList implements ByteSink {
     this.#many = undefined;
   }
 
-  /** Where a term begins in the bytes; `place` from 0 to `count`, which tells where the last one ends. */
+  /** The offset of a term in `bytes`. For `place` equal to `count`, the end of the last term. */
   startOf(place: number): number {
     return this.#starts[place] as number;
   }
 
-  /** Makes sure that so many more bytes fit. */
+  /** Ensures that this many more bytes fit. */
   reserve(bytes: number): void {
     if (this.length + bytes <= this.bytes.length) return;
     this.bytes = Buffer.concat([this.bytes], 2 * (this.length + bytes));
     this.view = viewOf(this.bytes);
   }
 
-  /** What was written since the last term is the next. */
+  /** Completes the term whose bytes were written since the last one. */
   end(): void {
     this.#starts[++this.count] = this.length;
   }
 
-  /** The same, unless an equal term was ended in this way before. */
+  /** Like `end`, but drops the term if an earlier `endOnce` accepted an equal one. */
   endOnce(): void {
     const start = this.startOf(this.count);
     if (this.#isRepeated(start)) this.length = start;
@@ -58,7 +58,7 @@ export class TermList implements ByteSink {
       const other = this.startOf(place);
       let left = this.length - start;
       if (this.startOf(place + 1) !== other + left) continue;
-      // From the end: they begin with their path, which is often the same.
+      // Compare from the end: terms begin with their path id, which is often the same.
       while (left > 0 && bytes[start + left - 1] === bytes[other + left - 1]) left--;
       if (left === 0) return true;
     }
@@ -71,7 +71,7 @@ export class TermList implements ByteSink {
     return this.#many.add(bytes.toString('latin1', start, this.length)).size === size;
   }
 
-  /** Adds a term that is these bytes. */
+  /** Adds `source[from..to)` as a term. */
   addBytes(source: Uint8Array, from: number, to: number): void {
     this.reserve(to - from);
     const { bytes, length } = this;
@@ -108,13 +108,13 @@ export class TermList implements ByteSink {
     return compareTerms(this.bytesOf(a), this.bytesOf(b));
   }
 
-  /** Holds until more is written. */
+  /** A view that is valid until the next write. */
   bytesOf(place: number): TermBytes {
     const from = this.startOf(place);
     return { view: this.view, from, length: this.startOf(place + 1) - from };
   }
 
-  /** For keeping. */
+  /** A copy that the caller may keep. */
   textOf(place: number): TermText {
     return this.bytes.toString('latin1', this.startOf(place), this.startOf(place + 1));
   }

@@ -58,7 +58,7 @@ export function* entriesOfBlock(block: ValueBlock): Generator<{ value: Buffer; n
   }
 }
 
-/** Collects postings into one block after the other. */
+/** Collects postings into blocks. It is reusable after `finish`. */
 export class ValueBlockBuilder {
   readonly #hidden: Pick<ReadonlySet<number>, 'has'> | undefined;
   readonly #room: ScratchBuffer = { bytes: Buffer.allocUnsafe(256), length: 0 };

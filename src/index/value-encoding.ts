@@ -8,10 +8,10 @@
  *   string 50, payload, 00: the payload is UTF-8 with 00 and 01 written as 01 01 and 01 02
  *   string 50, payload, FF: the payload is longer than PAYLOAD_MAX and cut there
  *
- * A long has the place of its nearest double, which it shares with its neighbours.
+ * A long (an integer beyond 53 bits) is encoded as its nearest double, which it shares with its neighbours.
  *
- * The order of strings is that of code points. Lone surrogates, which JSON text may hold as escapes, are
- * encoded like other code points, so they keep their place and come back.
+ * Strings sort by code point. Lone surrogates, which JSON text may hold as escapes, are encoded like other
+ * code points, so they sort correctly and survive decoding.
  */
 import { asBuffer, assert, copyBytes, isLong, type Json, valueIn } from '../base/index.ts';
 
@@ -26,7 +26,7 @@ export const TAG_OBJECT = 0x70;
 /** Above every encoded value. */
 export const TAG_END = 0x80;
 
-/** Bytes of a string that an index entry tells apart. */
+/** The bytes of a string that an index entry keeps. */
 export const PAYLOAD_MAX = 200;
 const STRING_END = 0x00;
 export const STRING_CUT = 0xff;
@@ -35,12 +35,12 @@ const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const LOWER_U = 0x75;
 
-/** No value needs more room while it is written: tag, payload, and the rest of a character that is cut. */
+/** The most space that writing a value needs: tag, payload, and the overrun of a truncated character. */
 export const VALUE_BYTES_MAX = 1 + PAYLOAD_MAX + 4;
-/** Bytes of a string that a place in an order tells apart: as many as continuations have room for. */
+/** The bytes of a string that a sort position keeps: as many as a continuation has room for. */
 const PLACE_PAYLOAD_MAX = 478;
 
-/** Bytes that grow at their end. Whoever writes has made sure of the room. */
+/** An append-only buffer. The caller must reserve space before writing. */
 export interface ByteSink {
   bytes: Buffer;
   length: number;
@@ -49,14 +49,14 @@ export interface ByteSink {
 const view = new DataView(new ArrayBuffer(8));
 const scratch: ByteSink = { bytes: Buffer.alloc(1 + PLACE_PAYLOAD_MAX + 4), length: 0 };
 
-/** The value's place in an index. Of arrays and objects that is the bare type, of long strings a prefix. */
+/** Encodes a value for an index. An array or object becomes its bare type, and a long string a prefix. */
 export function encodeIndexValue(value: Json | undefined): Buffer {
   scratch.length = 0;
   writeIndexValue(scratch, value);
   return copyBytes(scratch.bytes, scratch.length);
 }
 
-/** The same with more of a long string than an index has. */
+/** Encodes a sort position (a place): like `encodeIndexValue`, but it keeps more of a long string. */
 export function encodePlace(value: Json | undefined): Buffer {
   if (typeof value !== 'string') return encodeIndexValue(value);
   scratch.length = 0;
@@ -64,7 +64,7 @@ export function encodePlace(value: Json | undefined): Buffer {
   return copyBytes(scratch.bytes, scratch.length);
 }
 
-/** What an index has of a place. */
+/** Truncates the result of `encodePlace` to that of `encodeIndexValue`. */
 export function indexValueAt(place: Buffer): Buffer {
   if (place[0] !== TAG_STRING || place.length <= 1 + PAYLOAD_MAX + 1) return place;
   return Buffer.concat([place.subarray(0, 1 + PAYLOAD_MAX), Buffer.of(STRING_CUT)]);
@@ -78,16 +78,16 @@ export function writeIndexValue(sink: ByteSink, value: Json | undefined): void {
   else sink.bytes[sink.length++] = bareTag(value);
 }
 
-/** The same of the value that stands in JSON text from `from` to `to`, which is no array or object. */
+/** Like `writeIndexValue`, for the scalar at `from` to `to` in a JSON text. */
 export function writeIndexText(sink: ByteSink, text: Buffer, from: number, to: number): void {
   if (text[from] !== QUOTE) writeIndexValue(sink, valueIn(text, from, to));
   else if (!copyPayload(sink, text, from + 1, to - 1)) writeString(sink, beginningIn(text, from, to));
 }
 
-/** As much of a quoted string as decides its payload: a character that is torn apart lies behind the cut. */
+/** Decodes enough of a quoted string to fill its payload. A split character lies beyond the truncation. */
 function beginningIn(text: Buffer, from: number, to: number): string {
   let at = from + 1;
-  // Each byte or escape is a byte of payload at least.
+  // Each byte or escape gives at least one byte of payload.
   for (let left = PAYLOAD_MAX + 4; left > 0 && at < to - 1; left--) {
     if (text[at] === BACKSLASH) at += text[at + 1] === LOWER_U ? 6 : 2;
     else at++;
@@ -95,7 +95,7 @@ function beginningIn(text: Buffer, from: number, to: number): string {
   return JSON.parse(`${text.toString('utf8', from, at)}"`) as string;
 }
 
-/** Without escapes, the bytes of a string in JSON are its payload. False, and nothing is added, with one. */
+/** Copies a JSON string's bytes as its payload. If it has an escape, returns false and appends nothing. */
 function copyPayload(sink: ByteSink, text: Buffer, from: number, to: number): boolean {
   const { bytes } = sink;
   const end = Math.min(to, from + PAYLOAD_MAX);
@@ -126,7 +126,7 @@ function bareTag(value: Exclude<Json, number | string> | undefined): number {
 }
 
 function writeNumber(sink: ByteSink, value: number): void {
-  // Adding zero turns -0 into 0: they are equal, so they must not have two places.
+  // Adding zero turns -0 into 0: they are equal, so they must have one encoding.
   view.setFloat64(0, value + 0);
   const high = view.getInt32(0);
   view.setInt32(0, high < 0 ? ~high : high ^ 0x8000_0000);
@@ -146,11 +146,11 @@ function writeString(sink: ByteSink, text: string, payloadMax = PAYLOAD_MAX): vo
   sink.bytes[sink.length++] = isWhole ? STRING_END : STRING_CUT;
 }
 
-/** Longer texts that are their own payload are copied faster by the runtime. */
+/** A longer string that needs no escaping is copied faster natively. */
 const BY_HAND_MAX = 100;
 const PRINTABLE_ASCII = /^[ -~]*$/;
 
-/** Whether all of `text` went in before `end`; if not, up to 3 bytes may have gone beyond it. */
+/** Returns whether all of `text` fits before `end`. If not, up to 3 bytes may have been written beyond it. */
 function writePayload(sink: ByteSink, text: string, end: number): boolean {
   const { bytes } = sink;
   let at = sink.length;
@@ -186,7 +186,7 @@ function writePayload(sink: ByteSink, text: string, end: number): boolean {
   return i === text.length && at <= end;
 }
 
-/** The payload that all strings beginning with `text` share; undefined when it is cut. */
+/** The payload prefix of all strings that begin with `text`; undefined if it would be truncated. */
 export function stringPayload(text: string): Buffer | undefined {
   scratch.length = 0;
   const isWhole = writePayload(scratch, text, PAYLOAD_MAX);
@@ -208,7 +208,7 @@ export function encodedValueLength(bytes: Uint8Array, offset: number): number {
   return end + 1 - offset;
 }
 
-/** Whether the bytes tell the value whole: false for long strings, longs, arrays and objects. */
+/** Whether the encoding is lossless: false for long strings, longs, arrays and objects. */
 export function isExact(encoded: Uint8Array): boolean {
   const tag = encoded[0];
   if (tag === TAG_STRING) return encoded[encodedValueLength(encoded, 0) - 1] === STRING_END;
@@ -218,7 +218,7 @@ export function isExact(encoded: Uint8Array): boolean {
 
 /**
  * Whether the number whose tag is at `offset` has a magnitude from 2^53 to about 2^64, where several integers
- * share a place. Flipping all its bits does not change the answer.
+ * share an encoding. Flipping all its bits does not change the answer.
  */
 export function isSharedNumberAt(bytes: Uint8Array, offset: number): boolean {
   const high = ((bytes[offset + 1] as number) << 8) | (bytes[offset + 2] as number);
@@ -226,7 +226,7 @@ export function isSharedNumberAt(bytes: Uint8Array, offset: number): boolean {
   return magnitude >= 0x4340 && magnitude <= 0x43f0;
 }
 
-/** The scalar at the front of the bytes; a long is rounded, and all else that is not exact is undefined. */
+/** Decodes the scalar at the start of the bytes. A long is rounded; any other lossy value gives undefined. */
 export function decodeIndexValue(encoded: Uint8Array): Exclude<Json, object> | null | undefined {
   switch (encoded[0]) {
     case TAG_NULL:
@@ -275,7 +275,7 @@ function decodePayload(payload: Uint8Array): string {
   return decodeOddPayload(payload);
 }
 
-/** With escapes, or with lone surrogates, which the runtime's decoder would replace. */
+/** Decodes a payload with escapes, or with lone surrogates, which the native decoder would replace. */
 function decodeOddPayload(payload: Uint8Array): string {
   let text = '';
   for (let i = 0; i < payload.length; ) {

@@ -17,15 +17,14 @@ import {
 } from './value-encoding.ts';
 
 /**
- * The encoded values that can satisfy a predicate, as a half-open interval; empty unless `from` < `to`.
- * Both bounds may also stand in the middle of a key: `to` sorts after everything that starts with a value
- * below it.
+ * The encoded values that can satisfy a predicate, as a half-open interval; empty unless `from` < `to`. The
+ * bounds also work inside a longer key: `to` sorts after everything that starts with a value below it.
  */
 export interface IndexRange {
   readonly from: Buffer;
   /** Exclusive. */
   readonly to: Buffer;
-  /** Whether every value in it satisfies the predicate; if not, the item itself has to be looked at. */
+  /** Whether every value in the range satisfies the predicate. If not, the items must be tested. */
   readonly exact: boolean;
 }
 
@@ -61,7 +60,7 @@ export function rangeAbove(value: Json | undefined, inclusive: boolean): IndexRa
   if (!isOrdered(value)) return EMPTY;
   const bound = encodeIndexValue(value);
   const exact = isExact(bound);
-  // A bound that was cut or rounded shares its place with values on both sides of it.
+  // A truncated or rounded bound shares its encoding with values on both sides of it.
   return { from: inclusive || !exact ? bound : after(bound), to: typeBounds(value).to, exact };
 }
 
@@ -75,7 +74,7 @@ export function rangeBelow(value: Json | undefined, inclusive: boolean): IndexRa
 
 /** Strings that begin with `prefix`. */
 export function prefixRange(prefix: string): IndexRange {
-  // Half a surrogate pair begins strings that go on with the other half; those have one code point there.
+  // A trailing high surrogate is encoded together with its low half in a match, so drop it from the prefix.
   const isHalved = prefix.length > 0 && (prefix.charCodeAt(prefix.length - 1) & 0xfc00) === 0xd800;
   const payload = stringPayload(isHalved ? prefix.slice(0, -1) : prefix);
   if (payload === undefined) return equalRange(prefix);
@@ -100,7 +99,7 @@ export function typeRange(type: IndexedType): IndexRange {
   return TYPE_RANGES[type];
 }
 
-/** Every value there is, null included, undefined not. */
+/** All defined values, including null. */
 export function definedRange(): IndexRange {
   return DEFINED;
 }
@@ -110,7 +109,7 @@ export function allRange(): IndexRange {
   return ALL;
 }
 
-/** What satisfies both, for values of one path that is not below an array. */
+/** The intersection of two ranges. It expresses AND only for a path that is not below an array. */
 export function intersectRanges(a: IndexRange, b: IndexRange): IndexRange {
   const from = compareBytes(a.from, b.from) > 0 ? a.from : b.from;
   const to = compareBytes(a.to, b.to) < 0 ? a.to : b.to;
@@ -130,7 +129,7 @@ function typeBounds(value: null | boolean | number | string): IndexRange {
   return typeRange(value === null ? 'null' : (typeof rounded(value) as 'boolean' | 'number' | 'string'));
 }
 
-/** The first bytes after everything that starts with `encoded`; its tag is never FF, so there are some. */
+/** The first key after all that start with `encoded`. One always exists, because no tag is FF. */
 function after(encoded: Buffer): Buffer {
   return prefixEnd(encoded) ?? Buffer.of(TAG_END);
 }

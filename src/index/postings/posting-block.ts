@@ -1,5 +1,5 @@
 /**
- * A block: postings in the order of their terms, some kilobytes of them, as one value of the store.
+ * A block holds a few kilobytes of postings, sorted by term and prefix-compressed, as one value of the store.
  *
  *   entry    varint bytes shared with the term before, varint further bytes, those bytes,
  *            varint (count of numbers * 2, plus 1 when some are removals),
@@ -31,14 +31,14 @@ export type TermText = string;
 /** No term is longer. */
 export const TERM_LENGTH_MAX = 1_024;
 
-/** A term where it stands in memory. */
+/** A view of a term's bytes in some buffer. */
 export interface TermBytes {
   readonly view: DataView;
   from: number;
   length: number;
 }
 
-/** Memory for one term after the other. */
+/** Allocates a reusable buffer for one term at a time. */
 export function termRoom(): TermBytes {
   const bytes = Buffer.allocUnsafe(TERM_LENGTH_MAX);
   return { view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length), from: 0, length: 0 };
@@ -56,7 +56,7 @@ export interface TermRange {
   readonly to: TermText;
 }
 
-/** `room`: from `termRoom`, and known to hold the first `shared` bytes already. */
+/** Copies a term into `room`, which comes from `termRoom` and already holds its first `shared` bytes. */
 export function copyTerm({ view, from, length }: TermBytes, room: TermBytes, shared = 0): void {
   let at = shared;
   for (; at + 4 <= length; at += 4) room.view.setInt32(at, view.getInt32(from + at, true), true);
@@ -94,13 +94,13 @@ export function termText({ view, from, length }: TermBytes): TermText {
   return Buffer.from(view.buffer, view.byteOffset + from, length).toString('latin1');
 }
 
-/** Entries from one place where reading can begin to the next. */
+/** The entries between two restart points, at which a term is stored whole and reading can begin. */
 const GROUP_ENTRIES = 16;
-/** Both lengths of a term, and the two numbers before a list. */
+/** Room for an entry's four varints: two for the term's lengths, and two before the list. */
 const ENTRY_HEAD_BYTES_MAX = 20;
 
 export class BlockBuilder {
-  /** They begin small: the run of a quiet partition has a few postings. */
+  /** The buffers start small, because the run of a quiet partition has only a few postings. */
   readonly #room: ScratchBuffer = { bytes: Buffer.allocUnsafe(1_024), length: 0 };
   readonly #list: ScratchBuffer = { bytes: Buffer.allocUnsafe(256), length: 0 };
   #groups: number[] = [];
@@ -120,7 +120,7 @@ export class BlockBuilder {
     return !this.isEmpty && isSameTerm(this.#lastTerm, term);
   }
 
-  /** Terms rise strictly; `list[from..to)` is not empty. */
+  /** Terms must be strictly ascending, and `list[from..to)` must not be empty. */
   add(term: TermBytes, list: readonly SignedNumber[], from: number, to: number): void {
     const room = this.#room;
     const withRemovals = hasRemovals(list, from, to);
@@ -160,7 +160,7 @@ export class BlockBuilder {
     copyTerm(term, last, shared);
   }
 
-  /** The block, in memory of its own; the builder is empty again. */
+  /** Returns the block in a new buffer, and resets the builder. */
   finish(): Buffer {
     const room = this.#room;
     const groups = this.#groups;
@@ -176,7 +176,7 @@ export class BlockBuilder {
   }
 }
 
-/** Most lists have a few bytes: a loop is through before the runtime's copy has begun. */
+/** Most lists have a few bytes, for which a loop is faster than a native copy. */
 function append(room: ScratchBuffer, { bytes, length }: ScratchBuffer): void {
   const target = room.bytes;
   const start = room.length;
@@ -196,17 +196,17 @@ function sharedLength(a: TermBytes, b: TermBytes): number {
   return shared;
 }
 
-/** Reads all entries of a block in their order, each into the memory of the one before. */
+/** Reads a block's entries in order. Each one overwrites the previous one's buffers. */
 export class EntryReader {
   readonly term = termRoom();
-  /** The first `count` are the entry's. */
+  /** Only the first `count` belong to the current entry. */
   readonly numbers: SignedNumber[] = [];
   count = 0;
   hasRemovals = false;
   #place: ByteCursor = { bytes: scratch, at: 0 };
   #end = 0;
 
-  /** Stands before the first entry. With a `range`, it reads only the entries in that range. */
+  /** Positions the reader before the first entry. With a `range`, it reads only the entries in that range. */
   open(block: Buffer, range?: TermRange): void {
     this.#end = range === undefined ? entriesEnd(block) : seek(block, range.to);
     this.#place = { bytes: block, at: range === undefined ? 0 : seek(block, range.from) };
@@ -220,7 +220,7 @@ export class EntryReader {
     return this.#place.at >= this.#end;
   }
 
-  /** False behind the last entry. */
+  /** Advances to the next entry; false after the last. */
   next(): boolean {
     const place = this.#place;
     if (place.at >= this.#end) return false;
@@ -261,7 +261,7 @@ function groupStart(block: Buffer, group: number): number {
   return group < groupCountOf(block) ? uint16At(block, end + 2 * group) : end;
 }
 
-/** A term while it is put together. */
+/** The buffer in which a prefix-compressed term is rebuilt. */
 const scratch = Buffer.alloc(TERM_LENGTH_MAX);
 
 /** Reads the term of an entry into `scratch`, which holds the term before it. Returns its length. */
@@ -298,7 +298,7 @@ function groupBefore(block: Buffer, term: TermText): number {
   return Math.max(0, low - 1);
 }
 
-/** Where the first entry begins whose term is not below `term`. */
+/** The offset of the first entry whose term is not below `term`. */
 function seek(block: Buffer, term: TermText): number {
   const end = entriesEnd(block);
   const place = { bytes: block, at: groupStart(block, groupBefore(block, term)) };
@@ -310,7 +310,7 @@ function seek(block: Buffer, term: TermText): number {
   return end;
 }
 
-/** One group of a block: its entries' terms, and where their lists are. */
+/** One restart group of a block: its entries' terms, and the offsets of their lists. */
 export interface EntryGroup {
   readonly terms: readonly TermText[];
   readonly listPlaces: readonly number[];
@@ -318,7 +318,7 @@ export interface EntryGroup {
   readonly isPartial: boolean;
 }
 
-/** Reading of a block. */
+/** Random access to the entries of a block. */
 export class PostingBlock {
   readonly groupCount: number;
   readonly #bytes: Buffer;
@@ -335,8 +335,8 @@ export class PostingBlock {
   }
 
   /**
-   * Terms outside the range are not decoded: those below read as '', and `to` stands for all above.
-   * `stopsEarly`: behind the first term that is not below.
+   * Decodes a group. A term below the range reads as '', and one above it as `to`. With `stopsEarly`,
+   * decoding ends after the first term that is not below the range.
    */
   readGroup(group: number, { from, to }: TermRange, stopsEarly = false): EntryGroup {
     const bytes = this.#bytes;
@@ -356,7 +356,7 @@ export class PostingBlock {
     return { terms, listPlaces, isPartial: stopsEarly && place.at < end };
   }
 
-  /** Numbers with terms in [from, to): those added, less those taken away. */
+  /** The net number of postings with terms in [from, to): additions minus removals. */
   sumBetween(from: TermText, to: TermText): number {
     const bytes = this.#bytes;
     const end = seek(bytes, to);
@@ -376,7 +376,7 @@ export class PostingBlock {
     return sum;
   }
 
-  /** The list of an entry that `readGroup` told of. */
+  /** Decodes the list at an offset that `readGroup` returned. */
   readList(at: number): SignedNumber[] {
     const place: ByteCursor = { bytes: this.#bytes, at };
     const head = readVarint(place);

@@ -7,31 +7,31 @@ import { type Fences, RunBuilder } from './posting-run.ts';
 import { compareSigned, type SignedNumber } from './signed-numbers.ts';
 import { TermTable } from './term-table.ts';
 
-/** Postings put into blocks before others are asked whether they have waited. */
+/** The postings encoded between two yields. */
 const POSTINGS_PER_TURN = 512;
-/** Terms of one path that are sorted at one go. */
+/** Up to this many terms of one path are sorted without yielding. */
 const SORTED_AT_ONCE = 4_096;
 
 /**
- * Collects what a batch of changes means for an index, and makes a run of it. A batch lives long enough for
- * its objects to grow old, so neither a term nor a posting is one: they are places in a few lists, which are
- * used again for the next run.
+ * Collects the postings of a batch of changes, and builds a run from them. A batch lives long enough for its
+ * objects to reach V8's old generation. So terms and postings are not objects but indexes into a few arrays,
+ * which the next run reuses.
  */
 export class PostingGatherer {
   /** How many postings were collected. */
   size = 0;
   readonly #table = new TermTable();
   readonly #paths = new TermTable();
-  /** Of each term, by its number in the table: how many postings it has, and the last of them. */
+  /** For each term, by its number in the table: its count of postings, and the index of the last one. */
   readonly #counts: number[] = [];
   readonly #lasts: number[] = [];
-  /** Of each posting: its item, and the posting of the same term before it. */
+  /** For each posting: its signed item number, and the index of the same term's previous posting. */
   readonly #numbers: SignedNumber[] = [];
   readonly #formers: number[] = [];
   #list: SignedNumber[] = [];
-  /** For a term that comes as a text. */
+  /** Scratch space for a term that is passed as a string. */
   readonly #single = new TermList();
-  /** For the terms that an item had. */
+  /** Scratch space for an item's old terms. */
   readonly #old = new TermList();
 
   get isEmpty(): boolean {
@@ -45,17 +45,19 @@ export class PostingGatherer {
     this.addAll(this.#single, number);
   }
 
-  /** The item `number` now has all these. */
+  /** Adds a posting of the item `number` for each term. */
   addAll(terms: TermList, number: number): void {
     for (let place = 0; place < terms.count; place++) this.#addOne(terms, place, number);
   }
 
-  /** The item `number`, which had all these, has none of them any more. */
+  /** Adds a removal of the item `number` for each term. */
   removeAll(terms: TermList, number: number): void {
     this.addAll(terms, -1 - number);
   }
 
-  /** The item `number` had `old`, and now has what `termsNow` returns, which may overwrite that list. */
+  /**
+   * Records the difference between an item's `old` terms and those of `termsNow`, which may overwrite `old`.
+   */
   replaceAll(old: TermList, termsNow: () => TermList, number: number): void {
     this.#old.copyFrom(old);
     const now = termsNow();
@@ -79,7 +81,9 @@ export class PostingGatherer {
     this.add(term, -1 - number);
   }
 
-  /** All of it as a run, after which it is empty; `emit` gets the blocks in order. `turn` lets others run. */
+  /**
+   * Builds the run and resets the gatherer. `emit` gets the blocks in order; `turn` is awaited between steps.
+   */
   async build(
     emit: (place: number, block: Buffer) => void,
     turn: () => Promise<void>,
@@ -109,7 +113,7 @@ export class PostingGatherer {
     return { fences, bytes: builder.bytes };
   }
 
-  /** Numbers of terms, by rising paths: those of one path are fewer, and have often come in their order. */
+  /** Groups the term numbers by ascending path. Each group is smaller to sort, and often already in order. */
   #termsByPath(): number[][] {
     const { terms } = this.#table;
     const byPath: number[][] = [];
@@ -122,7 +126,7 @@ export class PostingGatherer {
     return byPath.sort((a, b) => terms.compare(a[0] as number, b[0] as number));
   }
 
-  /** Leaves the numbers of a term, rising, at the beginning of `#list`; returns how many they are. */
+  /** Puts a term's item numbers, ascending, at the start of `#list`, and returns their count. */
   #listNumbers(term: number): number {
     const list = this.#list;
     const count = this.#counts[term] as number;

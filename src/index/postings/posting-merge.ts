@@ -3,10 +3,10 @@ import type { TermText } from './posting-block.ts';
 import type { RunCursor } from './run-cursor.ts';
 import { compareSigned, numberIn, type SignedNumber, sumEqual } from './signed-numbers.ts';
 
-/** Shorter lists are cheaper to copy than to hand out one by one. */
+/** A shorter list is cheaper to copy than to return as a part of its own. */
 const UNCOPIED_MIN = 64;
 
-/** Numbers of one term; a term with many comes in several parts, one after the other. */
+/** Item numbers of one term. A term with many comes in several consecutive parts. */
 export interface TermPart {
   readonly term: TermText;
   /** In the order of reading; not empty. */
@@ -14,12 +14,12 @@ export interface TermPart {
 }
 
 /**
- * The sum of several runs, read side by side in order. Like its cursors it reads nothing itself: while
- * `lacking` has cursors, each must be supplied with the block it wants.
+ * Merges several runs in order, and cancels removals against additions. Like its cursors, it does no I/O:
+ * while `lacking` has cursors, the caller must supply each with the block that it wants.
  */
 export class PostingMerge {
   readonly #reverse: boolean;
-  /** Cursors with a head, by their terms. */
+  /** The cursors that are at an entry, sorted by its term. */
   readonly #front: RunCursor[] = [];
   #lacking: RunCursor[] = [];
 
@@ -32,7 +32,7 @@ export class PostingMerge {
     return this.#lacking;
   }
 
-  /** Takes note that each of `lacking` was supplied. */
+  /** Call this after supplying every cursor of `lacking`. */
   supplied(): void {
     const cursors = this.#lacking;
     this.#lacking = [];
@@ -63,12 +63,12 @@ export class PostingMerge {
   }
 
   /**
-   * Of cursors that show one term: all numbers, or, where a list goes on in a block that is not here yet,
-   * those up to the end of what is. Summed.
+   * Merges the numbers of the first `equal` cursors, which are at the same term. If a list continues in a
+   * block that is not loaded yet, it stops at that list's last loaded number.
    */
   #takeEqual(equal: number): readonly SignedNumber[] {
     const sign = this.#reverse ? -1 : 1;
-    // Runs of new items have stretches of numbers of their own: taken in this order, they need no sorting.
+    // Runs of new items cover disjoint ranges of numbers, so in this order they need no sorting.
     const cursors = byFirstNumber(this.#front, equal, sign);
     let bound = Number.POSITIVE_INFINITY;
     for (const { numbers, goesOn } of cursors) {
@@ -109,7 +109,7 @@ export class PostingMerge {
     this.#sink(0);
   }
 
-  /** Moves the cursor at `from` to its place among those behind it; out of the front if it has no head. */
+  /** Moves the cursor at `from` back to its sorted position, or out of the front if it is at no entry. */
   #sink(from: number): void {
     const front = this.#front;
     const cursor = front[from] as RunCursor;

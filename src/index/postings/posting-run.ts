@@ -1,7 +1,8 @@
 /**
- * A run: postings that were written together, sorted by term and number, cut into blocks. Runs never change;
- * what an index says is the sum of its runs. Of each block the run knows where it begins and how many items
- * it adds, so a reader opens only the blocks it needs, and counts those in the middle of a range unread.
+ * A run: postings that were written together, sorted by term and item number, and cut into blocks. Runs are
+ * immutable, and an index is the sum of its runs. A run's fences hold each block's first posting and net
+ * count. So a reader opens only the blocks it needs, and counts those in the middle of a range without
+ * reading them.
  */
 import { assert } from '../../base/index.ts';
 import { BlockBuilder, type TermBytes, type TermText, termText } from './posting-block.ts';
@@ -15,19 +16,19 @@ import {
   writeVarint,
 } from './signed-numbers.ts';
 
-/** What a run knows of each of its blocks, by place. */
+/** The summary of each block of a run, by block number. */
 export interface Fences {
   /** The first term. */
   readonly terms: readonly TermText[];
-  /** The number that comes first with it. */
+  /** The first item number of that term in the block. */
   readonly numbers: readonly number[];
-  /** Numbers added, less those taken away. */
+  /** The net number of postings: additions minus removals. */
   readonly sums: readonly number[];
 }
 
-/** Blocks are cut when they have so many bytes: like the store's own, and cheap to search. */
+/** A block is cut at this size, which is close to the store's own blocks and cheap to search. */
 const BLOCK_BYTES = 8_192;
-/** A longer list goes on in the next block. */
+/** A longer list continues in the next block. */
 const PART_NUMBERS = 2_048;
 
 /** Takes postings in order and makes blocks of them. */
@@ -60,12 +61,14 @@ export class RunBuilder {
     return this.#terms.length;
   }
 
-  /** Terms rise; a term that comes again goes on with higher numbers. Of `list` the first `count`, not 0. */
+  /**
+   * Adds the first `count` numbers, at least one. Terms must ascend; a repeated term needs higher numbers.
+   */
   add(term: TermBytes, list: readonly SignedNumber[], count = list.length): void {
     for (let from = 0; from < count; from += this.#partNumbers) {
       const to = Math.min(count, from + this.#partNumbers);
       this.#addPart(term, list, from, to);
-      // A term stands in a block once, so one that goes on begins another.
+      // A term occurs only once in a block, so its continuation starts a new one.
       if (to < count) this.#cut();
     }
     if (this.#block.bytes >= this.#blockBytes) this.#cut();
@@ -99,7 +102,7 @@ export class RunBuilder {
   }
 }
 
-/** Of a run with one block nothing needs to be known: it is always looked into. */
+/** The fences of a run with a single block, which need no first term because the block is always opened. */
 export function soleFence(sum: number): Fences {
   return { terms: [''], numbers: [0], sums: [sum] };
 }
@@ -146,13 +149,13 @@ export function decodeFences(bytes: Buffer): Fences {
   return { terms, numbers, sums };
 }
 
-/** A place among postings: before the number of that term. */
+/** A position among postings, just before this term and item number. */
 export interface PostingPosition {
   readonly term: TermText;
   readonly number: number;
 }
 
-/** How many blocks begin before the place, or at it too if `inclusive`. */
+/** How many blocks begin before the position, or at it too if `inclusive`. */
 export function blocksBefore({ terms, numbers }: Fences, place: PostingPosition, inclusive: boolean): number {
   let low = 0;
   let high = terms.length;
@@ -169,7 +172,7 @@ export function blocksBefore({ terms, numbers }: Fences, place: PostingPosition,
   return low;
 }
 
-/** Which blocks a range of terms lies in: those in the middle hold nothing else. */
+/** The blocks that overlap a range of terms. Those in the middle lie wholly inside it. */
 export interface BlockSpan {
   readonly first: number;
   /** Exclusive. */
@@ -182,8 +185,8 @@ export function blocksWithin(fences: Fences, from: TermText, to: TermText): Bloc
 }
 
 /**
- * Between which bounds the count of numbers with terms in the range lies: the blocks in the middle, and with
- * those at its edges.
+ * Bounds on the number of postings in a range of terms. The lower one counts the blocks in the middle, and
+ * the upper one adds the two at the edges.
  */
 export function estimateWithin(
   fences: Fences,

@@ -7,16 +7,16 @@ export interface PostingRange {
   readonly from: TermText;
   /** Exclusive. */
   readonly to: TermText;
-  /** From the end to the beginning, numbers within a term too. */
+  /** Reads backwards, including the numbers within a term. */
   readonly reverse?: boolean;
-  /** Only what comes after it, in the order of reading; its term is in the range. */
+  /** Starts after this posting, in the order of reading. Its term must be in the range. */
   readonly after?: { readonly term: TermText; readonly number: number };
 }
 
 /**
- * Walks the postings of one run. It reads nothing itself: when it needs a block, `wanted` says which, and it
- * goes on once `supply` has brought it. At the head stands an entry: a term and its numbers, those of a
- * reversed range falling.
+ * Iterates over the postings of one run. It does no I/O: when it needs a block, `wanted` names it, and the
+ * caller passes it to `supply`. The cursor's head is one entry: a term and its numbers, descending in
+ * reverse.
  */
 export class RunCursor {
   /** The block it needs; undefined while it has a head, and at its end. */
@@ -25,13 +25,13 @@ export class RunCursor {
   term: TermText | undefined;
   /** Whether the next block may have further numbers of the term. */
   goesOn = false;
-  /** Signed numbers at the head; the reader may take from it by moving `place`. */
+  /** The head's signed numbers. The caller consumes them by advancing `place`. */
   numbers: SignedNumber[] = [];
   place = 0;
   readonly #fences: Fences;
   readonly #range: PostingRange;
   readonly #reverse: boolean;
-  /** The first block that is of no use any more, in the direction of reading. */
+  /** The first block beyond the range, in the direction of reading. */
   readonly #endBlock: number;
   #blockPlace: number;
   #block: PostingBlock | undefined;
@@ -65,7 +65,7 @@ export class RunCursor {
     }
   }
 
-  /** Brings the block that was wanted. */
+  /** Provides the block that `wanted` names. */
   supply(bytes: Buffer): void {
     const block = new PostingBlock(bytes);
     const isFirst = this.#block === undefined;
@@ -85,12 +85,12 @@ export class RunCursor {
 
   #seek(block: PostingBlock): void {
     const { from, to, after } = this.#range;
-    // A group's last entries may lie behind the place: those are passed by, one by one.
+    // The group may begin before the target; `#settle` skips those entries one by one.
     const target = after?.term ?? (this.#reverse ? to : from);
     this.#groupPlace = block.groupBefore(this.#reverse && after !== undefined ? `${target}\0` : target);
     if (this.#reverse) this.#enterGroup(block);
     else {
-      // Of most runs, a short scan takes no entry or only the first.
+      // A short scan takes at most one entry from most runs, so decode no further than that.
       this.#group = block.readGroup(this.#groupPlace, { from: target, to }, true);
       this.#entry = this.#group.terms.length - 1;
     }
@@ -127,7 +127,7 @@ export class RunCursor {
     this.wanted = isThere ? this.#blockPlace : undefined;
   }
 
-  /** Passes by what is out of range, and shows the entry where it stands. */
+  /** Skips entries outside the range, and makes the next one the head. */
   #settle(): void {
     const { from, to } = this.#range;
     for (;;) {
@@ -145,7 +145,7 @@ export class RunCursor {
     this.place = 0;
   }
 
-  /** False when nothing of the entry is left after the place to start from. */
+  /** Makes the current entry the head; false if none of its numbers comes after the start position. */
   #show(term: TermText): boolean {
     const { after } = this.#range;
     if (after !== undefined && (this.#reverse ? term > after.term : term < after.term)) return false;

@@ -14,26 +14,28 @@ import {
 import type { RunBuilder } from './posting-run.ts';
 import { hasRemovals, numberIn, type SignedNumber } from './signed-numbers.ts';
 
-/** Numbers of a term that are gathered before they go into a block. */
+/** The numbers of a term that are buffered before they are passed to the builder. */
 const PART_NUMBERS = 2_048;
-/** An entry is as much work as so many postings. */
+/** The fixed cost of an entry, in postings. */
 const POSTINGS_PER_ENTRY = 8;
 
-/** Where the merger is in one run. */
+/** The merger's position in one run. */
 interface Head {
-  /** Among the runs. */
+  /** The run's index; 0 is the oldest. */
   readonly age: number;
   readonly entry: EntryReader;
-  /** Of the next number of the entry. */
+  /** The index of the entry's next number. */
   place: number;
   blocksLeft: number;
 }
 
-/** It reads nothing itself: while it `lacks` the next block of a run, that must be supplied. */
+/**
+ * A k-way merge of runs. It does no I/O: while it `lacks` a run's next block, the caller must `supply` it.
+ */
 export class RunMerger {
   readonly #builder: Pick<RunBuilder, 'add'>;
   readonly #isOldest: boolean;
-  /** By term, then next number, then age: so what gives and what takes away a posting comes in turns. */
+  /** Sorted by term, next number and age, so that additions and removals of one posting alternate. */
   readonly #front: Head[] = [];
   readonly #lacking: Head[];
   /** The term whose numbers are being gathered. */
@@ -43,8 +45,8 @@ export class RunMerger {
   #mayHaveRemovals = false;
 
   /**
-   * `blockCounts`: of consecutive runs, oldest first. `isOldest`: the index has none before them, so nothing
-   * can be left that takes away.
+   * `blockCounts` are those of consecutive runs, oldest first. `isOldest` means that the index has no older
+   * run, so that no removal may remain in the output.
    */
   constructor(blockCounts: readonly number[], builder: Pick<RunBuilder, 'add'>, isOldest: boolean) {
     this.#builder = builder;
@@ -57,12 +59,12 @@ export class RunMerger {
     }));
   }
 
-  /** Which run's next block it needs, by its place among them; undefined when none. */
+  /** The index of the run whose next block is needed; undefined if none is. */
   get lacks(): number | undefined {
     return this.#lacking[0]?.age;
   }
 
-  /** Whether the builder has got everything. */
+  /** Whether everything has been passed to the builder. */
   get isDone(): boolean {
     return this.#front.length === 0 && this.#lacking.length === 0;
   }
@@ -78,7 +80,7 @@ export class RunMerger {
     if (this.isDone) this.#flush();
   }
 
-  /** Merges about so many postings; fewer when it lacks a block, or is done. */
+  /** Merges about this many postings; fewer if it lacks a block, or is done. */
   work(postings: number): void {
     for (let done = 0; done < postings && this.#lacking.length === 0; ) {
       const head = this.#front[0];
@@ -90,7 +92,7 @@ export class RunMerger {
     if (this.isDone) this.#flush();
   }
 
-  /** Takes the numbers of the first head that come before the second; one at least. Returns how many. */
+  /** Takes the first head's numbers that precede the second head, at least one. Returns how many. */
   #take(head: Head, second: Head | undefined): number {
     const { entry, place: from } = head;
     const isShared = second !== undefined && isSameTerm(entry.term, second.entry.term);
@@ -140,7 +142,7 @@ export class RunMerger {
     this.#count = 0;
   }
 
-  /** The first head goes to its next entry. */
+  /** Advances the first head to its next entry. */
   #advance(head: Head): void {
     head.place = 0;
     if (head.entry.next()) this.#sink(head);
@@ -150,7 +152,7 @@ export class RunMerger {
     }
   }
 
-  /** Moves the first head to its place. */
+  /** Moves the first head to its sorted position. */
   #sink(head: Head): void {
     const front = this.#front;
     let low = 1;

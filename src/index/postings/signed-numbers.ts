@@ -1,9 +1,9 @@
 /**
- * The numbers of the items that have a term, as postings keep them: rising, each once. A number that a run
- * takes away (an older run gave it) stands there as `-1 - number`, so one list tells both.
+ * The posting list of one term: distinct item numbers, ascending. A removal, which cancels an older run's
+ * posting, is stored as `-1 - number`, so one list holds both additions and removals.
  *
- * Numbers are insertion sequences times 1024 plus an origin, so what changes from one to the next is mostly
- * the sequence:
+ * An item number is its insertion sequence times 1024 plus its origin. Neighbours mostly differ only in the
+ * sequence, so the list is delta-encoded:
  *
  *   first   varint sequence, varint origin
  *   others  varint (difference of the sequences * 2), or, when the origin is another one, that plus 1 and
@@ -13,16 +13,16 @@
  */
 import { assert } from '../../base/index.ts';
 
-/** A number, or -1 minus a number that is taken away. */
+/** An item number, or -1 minus the number for a removal. */
 export type SignedNumber = number;
 
-/** Sequence steps are multiples of this, see merge's `Incarnation`. */
+/** An item number is its sequence times this, plus its origin: see merge's `Incarnation`. */
 const ORIGINS = 1024;
 
 /** No encoded number needs more room. */
 export const NUMBER_BYTES_MAX = 11;
 
-/** Bytes that grow at their end. */
+/** A growable, append-only buffer. */
 export interface ScratchBuffer {
   bytes: Buffer;
   length: number;
@@ -54,7 +54,7 @@ export function writeVarint(room: ScratchBuffer, value: number): void {
   room.length = at;
 }
 
-/** A place in bytes that moves forward as they are read. */
+/** A read position in a buffer. */
 export interface ByteCursor {
   readonly bytes: Uint8Array;
   at: number;
@@ -164,14 +164,14 @@ function readAdditions(place: ByteCursor, count: number, list: SignedNumber[]): 
   return list;
 }
 
-/** Rising by number. */
+/** Orders by item number, whatever the sign. */
 export function compareSigned(a: SignedNumber, b: SignedNumber): number {
   return numberIn(a) - numberIn(b);
 }
 
 /**
- * In place, in either order: numbers that stand together become one, or none when one gives what another
- * takes away.
+ * Cancels additions against removals of the same number, in place. The list may be sorted in either
+ * direction.
  */
 export function sumEqual(sorted: SignedNumber[]): SignedNumber[] {
   let length = 0;

@@ -2,31 +2,32 @@ import { assert, fmix32 } from '../../base/index.ts';
 import { TermList } from '../term-list.ts';
 import { TERM_LENGTH_MAX, type TermText } from './posting-block.ts';
 
-/** Numbers in a slot: the term's hash, and its number plus one; 0 in a free slot. */
+/** The integers in a slot: the term's hash, and its number plus one, or 0 if the slot is free. */
 const SLOT = 2;
-/** Slots that are tried for a term; those that find none, by chance or by design, go into a Map. */
+/** The slots probed for a term. A term that finds none free, by chance or by attack, goes into a Map. */
 const PROBES_MAX = 32;
 
 /**
- * Numbers terms in the order in which they first come. They are bytes, and mostly known already: to find that
- * out a Map needs a string of each, and calls into the runtime to hash and compare it.
+ * Interns terms: numbers them in order of first appearance, in an open-addressing hash table. Terms are
+ * bytes, and most are already known. A Map would need a string for each, and native calls to hash and compare
+ * it.
  */
 export class TermTable {
-  /** By their numbers. */
+  /** The terms, indexed by their numbers. */
   readonly terms = new TermList();
   #slots = new Int32Array(SLOT * 8);
   readonly #crowded = new Map<TermText, number>();
 
   /** Forgets all terms, and keeps its memory. */
   clear(): void {
-    // Few terms must not pay for wiping what many have needed.
+    // Shrink a mostly empty table, so that a small batch does not pay for clearing a large one's slots.
     if (16 * SLOT * this.terms.count < this.#slots.length) this.#slots = new Int32Array(SLOT * 8);
     else this.#slots.fill(0);
     this.terms.clear();
     this.#crowded.clear();
   }
 
-  /** Of the term that is these bytes of the list. */
+  /** The number of the term in `list.bytes[from..to)`, which is added if it is new. */
   numberOf(list: TermList, from: number, to: number): number {
     if (2 * SLOT * this.terms.count >= this.#slots.length) this.#grow();
     const hash = hashOf(list.view, from, to);

@@ -10,7 +10,7 @@ interface Weights {
 }
 
 export interface CollationKey {
-  /** One byte for each character. No key is a prefix of another. */
+  /** One character for each byte. No key is a prefix of another. */
   readonly key: string;
   /** `unordered`: the key decides equality only. `unknown`: it decides nothing. */
   readonly fit: 'exact' | 'unordered' | 'unknown';
@@ -23,7 +23,7 @@ const LEVEL_END = '\x01';
 const RARE = 0xc0;
 const UNLISTED = '\xfe';
 const IGNORED: Weights = { primary: '', secondary: '', tertiary: '', isOrdered: true };
-/** Blocks of characters that stand for others. Unicode keeps their normal forms stable. */
+/** Unicode blocks of compatibility characters. Unicode keeps their normal forms stable. */
 const DECOMPOSABLE = new RegExp(
   '[\\u1d2c-\\u1dbf\\u1f00-\\u1ffe\\u2070-\\u209c\\u2100-\\u2189\\u2460-\\u24ea\\u3131-\\u318e' +
     '\\u3200-\\u33ff\\uf900-\\ufad9\\ufb13-\\ufdfc\\ufe30-\\ufefc\\uff61-\\uffee\\u{1d400}-\\u{1d7ff}]',
@@ -79,7 +79,7 @@ export class CollationKeys {
     }
   }
 
-  /** Most strings are ASCII. They need no normalization and no strings in between. */
+  /** A fast path for ASCII strings, which need no normalization and no intermediate strings. */
   #asciiKeyOf(text: string): string | undefined {
     const { length } = text;
     if (length > ASCII_LENGTH_MAX) return undefined;

@@ -1,4 +1,4 @@
-/** The keys of a unique index under a collation. They decide only equality, but of all characters. */
+/** The keys of a unique index under a collation. They decide only equality, but do so for all characters. */
 import type { EqualCharacters } from '../../resource/index.ts';
 import type { CollationKey, CollationKeys } from './collation-keys.ts';
 

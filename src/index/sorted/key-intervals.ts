@@ -46,7 +46,7 @@ export function complementOf(intervals: KeyIntervals): KeyIntervals {
   return (gaps as [string, string][]).filter(([low, high]) => low < high);
 }
 
-/** The place of the first interval that ends after `key`. */
+/** The index of the first interval that ends after `key`. */
 export function placeOfKey(intervals: KeyIntervals, key: string): number {
   let low = 0;
   for (let high = intervals.length; low < high; ) {

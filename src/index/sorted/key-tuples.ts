@@ -5,22 +5,22 @@ import { type Annotated, elementsOf, OBJECT_ID, TRAITS } from './sort-key.ts';
 
 type Path = readonly string[];
 
-/** One path on its way down an item. */
+/** The state of one path's descent into an item. */
 interface Descent {
   readonly node: Annotated;
   readonly path: Path;
-  /** The steps taken. */
+  /** The number of path steps taken. */
   readonly depth: number;
-  /** The arrays entered. */
+  /** The number of arrays entered. */
   readonly arrays: number;
   /** Set once the value is final: an array inside an array stays whole. */
   readonly isDone?: boolean;
 }
 
 export interface KeyTuples {
-  /** A value for each path. */
+  /** Each tuple has one value for each path. */
   readonly tuples: readonly (readonly Annotated[])[];
-  /** For each path. */
+  /** The `TRAITS` bits of each path. */
   readonly traits: number[];
 }
 

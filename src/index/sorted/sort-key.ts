@@ -29,7 +29,10 @@ export const KEY_TAGS = {
   maxKey: '\x20',
 } as const;
 
-/** What some item has at a part of an index, as bits. Each limits what a plan may assume. */
+/**
+ * Bit flags for the kinds of value that some item has at a part of an index. Each limits what a plan may
+ * assume.
+ */
 export const TRAITS = {
   /** An array is on the path. */
   array: 1,
@@ -37,7 +40,7 @@ export const TRAITS = {
   nested: 2,
   /** The key is cut short. */
   cut: 4,
-  /** A number or string has a type that its key does not tell. */
+  /** A number or string has a BSON type that its key does not preserve. */
   typed: 8,
   /** The key decides equality, but not order. */
   unordered: 16,
@@ -200,7 +203,7 @@ function doubleKey(value: number): string {
   return high < 0 ? uint32Key(~high) + uint32Key(~low) : uint32Key(high ^ 0x8000_0000) + uint32Key(low);
 }
 
-/** A number that no double holds follows the double below it, with its decimal digits. */
+/** The key of a number that no double holds exactly: that of the double below it, then its decimal digits. */
 function numeralKey(numeral: string): string {
   const nearest = Number(numeral);
   const digits = digitsKey(numeral);

@@ -1,6 +1,6 @@
 /**
  * An index in BSON order over one or more paths. An entry is a section byte, then the sort key of each part
- * with a zero byte behind it. A descending part has all its bits flipped.
+ * followed by a zero byte. A descending part has all its bits flipped.
  */
 import { createHash } from 'node:crypto';
 import { behindSpace, endOfString, endOfValue, type JsonObject, spells, valueIn } from '../../base/index.ts';

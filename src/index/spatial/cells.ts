@@ -1,14 +1,14 @@
 /**
- * Where geometries are, as index terms. The space of `Position.at` is halved along each axis again and again;
- * a geometry's terms are the few cells, about as large as itself, that its box touches. Cells are named by
- * the halves that lead to them, so everything inside a cell starts with its name, and what is larger has a
- * name that the cell's starts with. On the Earth that space is the cube around it: there are no poles and
- * no date line. Cells only propose; whether geometries meet is always seen from themselves.
+ * Index terms for geometries, on a hierarchical grid. The space of `Position.at` is halved repeatedly along
+ * each axis. A geometry's terms are the few cells, of about its own size, that its bounding box touches. A
+ * cell's name lists the halves that lead to it, so it is a prefix of the names of all cells inside it. On the
+ * Earth the space is the enclosing cube, so the poles and the date line need no special case. Cells give only
+ * candidates: the geometries themselves are always tested.
  */
 import type { Shape } from './shape.ts';
 import type { Box, Vector } from './surface.ts';
 
-/** A space that is cut into cells. What lies outside of it counts to the cells at its edge. */
+/** The bounds of a space that is divided into cells. A point outside belongs to the nearest edge cell. */
 export interface CellGrid {
   readonly low: readonly number[];
   readonly high: readonly number[];
@@ -17,11 +17,11 @@ export interface CellGrid {
 /** Directions from the centre of the Earth. */
 export const EARTH_GRID: CellGrid = { low: [-1, -1, -1], high: [1, 1, 1] };
 
-/** Cells are halved so often: on the Earth down to 200 metres. */
+/** The number of halvings: on the Earth, down to cells of 200 metres. */
 const LEVELS = 16;
-/** A search looks into so many cells at the most, each with everything inside. */
+/** The maximum number of cells that a search scans, each with all the cells inside it. */
 const SEARCH_CELLS_MAX = 24;
-/** Of everything: the name of the whole space. */
+/** The name of the root cell, which is the whole space. */
 const WHOLE = '';
 
 /** The names of the cells that a geometry is in. */
@@ -32,15 +32,15 @@ export function cellsOf(shape: Shape, grid: CellGrid): string[] {
   return [...cover.cells()];
 }
 
-/** Where geometries may be that come as near to `shape` as `reach`, in the units of the space. */
+/** The cells that may hold geometries within `reach` of a shape, in the units of the space. */
 export interface CellSearch {
-  /** Cells to be searched with all inside them. */
+  /** Cells to search together with all the cells inside them. */
   readonly inside: readonly string[];
-  /** Larger cells around them. */
+  /** Their ancestors, which hold larger geometries. */
   readonly around: readonly string[];
 }
 
-/** Undefined when it may be anywhere. */
+/** Undefined if the search would cover the whole space. */
 export function searchCells(shape: Shape, reach: number, grid: CellGrid): CellSearch | undefined {
   const near = boxOf(shape);
   if (near === undefined || !Number.isFinite(reach)) return undefined;
@@ -55,14 +55,13 @@ export function searchCells(shape: Shape, reach: number, grid: CellGrid): CellSe
   return inside.includes(WHOLE) ? undefined : { inside, around: [...around] };
 }
 
-/** Undefined when it has no bounds. */
+/** The shape's bounding box; undefined if it is unbounded. */
 function boxOf(shape: Shape): Box | undefined {
-  // The box of a MultiPolygon without polygons ends before it begins: no walk over cells gets to its end.
+  // An empty MultiPolygon has an inverted box, over which a walk of the cells would never end.
   if (shape.box !== undefined) return shape.box.min[0] <= shape.box.max[0] ? shape.box : undefined;
   if (shape.areas.some((area) => area.isInverse)) return undefined;
-  // On the Earth an area bulges beyond the box of its rim. It lies in the cap around the middle of its
-  // corners
-  // that reaches to the farthest of them, if that is less than a hemisphere.
+  // On the Earth an area bulges beyond the box of its boundary. It lies in the spherical cap around the mean
+  // of its vertices that reaches the farthest one, provided that the cap is smaller than a hemisphere.
   let box: Box | undefined;
   for (const { outer } of shape.areas) {
     const cap = capAround(outer.positions.map(({ at }) => at));
@@ -144,7 +143,7 @@ function coverAt({ min, max }: Box, { low, high }: CellGrid, level: number): Cov
   const placeOf = (value: number, axis: number) => {
     const from = low[axis] as number;
     const place = Math.floor(((value - from) / ((high[axis] as number) - from)) * cells);
-    // Both differences may be infinite. Along such an axis all else is in the first cell too.
+    // Both differences may be infinite, which gives NaN. On such an axis all finite values are in cell 0 too.
     return Number.isNaN(place) ? 0 : Math.min(cells - 1, Math.max(0, place));
   };
   const first = low.map((_, axis) => placeOf(min[axis] as number, axis));
@@ -152,7 +151,7 @@ function coverAt({ min, max }: Box, { low, high }: CellGrid, level: number): Cov
   return new Cover(level, first, last);
 }
 
-/** From the first halves to the last: one digit for each level, one bit of it for each axis. */
+/** A cell's name, coarsest level first: one digit for each level, with one bit for each axis. */
 function nameOf(at: readonly number[], level: number): string {
   let name = '';
   for (let bit = level - 1; bit >= 0; bit--) {

@@ -1,10 +1,10 @@
 /**
- * The WGS-84 ellipsoid. Lines between places are great ellipses, where a plane through the centre of the
- * Earth meets its surface: seen from the centre they are great circles, so which side something is on, and
- * what crosses what, is exact geometry of directions. Lengths and areas are those of the ellipsoid, from
- * GeographicLib; its geodesics stray from great ellipses by less than the figures of use here.
+ * Geometry on the WGS-84 ellipsoid. Segments are arcs of great ellipses, in which a plane through the Earth's
+ * centre meets its surface. Seen from the centre they are great circles, so side and crossing tests are exact
+ * geometry of direction vectors. Lengths and areas are those of the ellipsoid, from GeographicLib. Its
+ * geodesics differ from great ellipses by less than the precision that matters here.
  */
-// It is CommonJS, and Node finds no names in it but the default.
+// The package is CommonJS, and Node.js finds only its default export.
 import { finish, lazyPackage, StepCounter, type Steps } from '../../base/index.ts';
 import {
   type Box,
@@ -22,29 +22,29 @@ const geographiclib = lazyPackage<typeof import('geographiclib-geodesic')>('geog
 const RADIUS = 6_378_137;
 const ELLIPTICITY = 1 / 298.257223563;
 const POLAR_RADIUS = RADIUS * (1 - ELLIPTICITY);
-/** Of geocentric to geodetic latitude, as tangents. */
+/** The ratio of the tangent of the geocentric latitude to that of the geodetic latitude. */
 const FLATTENING = (1 - ELLIPTICITY) ** 2;
 const MEAN_RADIUS = 6_371_008.8;
 /**
- * An arc of a great ellipse is no longer than its angle at the centre times this: the slope of the ellipsoid
- * against the sphere around it adds less than 6 millionths.
+ * An arc of a great ellipse is no longer than its central angle times this: the ellipsoid's slope against the
+ * enclosing sphere adds less than 6 millionths.
  */
 const METRES_PER_RADIAN_MAX = RADIUS * 1.000_01;
-/** Nowhere is the Earth flatter than at the poles, where it curves as a sphere of 6,399,594 metres does. */
+/** An upper bound on the radius of curvature, which is greatest at the poles: 6,399,594 metres. */
 const FLATTEST_RADIUS = 6_410_000;
-/** And nowhere rounder than at the equator from north to south. */
+/** The least radius of curvature: at the equator, from north to south. */
 const ROUNDEST_RADIUS = POLAR_RADIUS ** 2 / RADIUS;
-/** Beyond this sagitta a segment is too bent to be taken for its chord. */
+/** Beyond this sagitta a segment is too curved to be approximated by its chord. */
 const SAGITTA_MAX_METRES = 10_000;
 const DEGREE = Math.PI / 180;
 
-/** Radians; 6 micrometres. Directions have 16 digits, products of three of them lose some. */
+/** In radians: 6 micrometres. Directions have 16 digits, and triple products lose some of them. */
 const TOLERANCE = 1e-12;
-/** Least cosine between a corner and the middle of a ring, which has to fit into a hemisphere. */
+/** The least cosine between a vertex and the centre of its ring, which must fit into a hemisphere. */
 const RING_COSINE_MIN = 1e-3;
-/** Sides of a ring that are measured between two turns of others: some tenths of a millisecond. */
+/** The edges of a ring measured between two yields: a few tenths of a millisecond. */
 const GEODESICS_BETWEEN_TURNS = 64;
-/** Corners of a ring that are gone through between two turns of others. */
+/** The vertices of a ring visited between two yields. */
 const CORNERS_BETWEEN_TURNS = 256;
 const FOOT_PRECISION_METRES = 1e-4;
 const FOOT_STEPS_MAX = 20;
@@ -70,11 +70,11 @@ export const EARTH: Surface = {
   isSame: (p, q) => chord(p.at, q.at) <= TOLERANCE,
 
   segment(a, b) {
-    // By their difference, which is exact for neighbours: a product of directions that are almost the same
-    // has lost the digits that tell them apart, and a segment of some metres would miss its own ends.
+    // Use the difference, which is exact for nearby points. The cross product of two nearly equal directions
+    // loses the digits that distinguish them, so a segment a few metres long would miss its own ends.
     const normal = cross(a.at, mixedBy(b.at, 1, a.at, -1));
     const sine = length(normal);
-    // Opposite places are joined by every meridian between them.
+    // Antipodal points have no unique shortest line.
     if (sine <= TOLERANCE) return undefined;
     return new EarthSegment(a, b, scaled(normal, 1 / sine), Math.atan2(sine, dot(a.at, b.at)));
   },
@@ -82,7 +82,7 @@ export const EARTH: Surface = {
   crossing(s, t) {
     const [fromA, fromB] = [t.side(s.a), t.side(s.b)];
     const share = fromA / (fromA - fromB);
-    // On the chord first: its plane through the centre is the segment's.
+    // Intersect the chord, which lies in the segment's plane through the centre, and project outwards.
     return positionOf(unit(mixed(s.a.at, s.b.at, share)));
   },
 
@@ -96,7 +96,7 @@ export const EARTH: Surface = {
     return Geodesic.WGS84.Inverse(p.y, p.x, q.y, q.x, Geodesic.DISTANCE).s12 ?? 0;
   },
 
-  // Every way on the ground is at least as far from the centre as the poles are.
+  // Every path on the surface is at least the polar radius away from the centre.
   leastDistance: (gap) => POLAR_RADIUS * angleOf(gap),
 
   ball(middle, reach) {
@@ -111,7 +111,7 @@ class EarthSegment implements Segment {
   readonly a: Position;
   readonly b: Position;
   readonly box: Box;
-  /** Of the plane that it lies in; the left side is where it points to. */
+  /** The normal of the segment's plane. It points to the segment's left. */
   readonly #normal: Vector;
   readonly #angle: number;
 
@@ -120,7 +120,7 @@ class EarthSegment implements Segment {
     this.b = b;
     this.#normal = normal;
     this.#angle = angle;
-    // An arc rises above its chord by so much.
+    // The margin is the height of the arc above its chord.
     this.box = boxAround(a.at, b.at, 1 - Math.cos(this.#angle / 2) + TOLERANCE);
   }
 
@@ -133,7 +133,7 @@ class EarthSegment implements Segment {
     return this.side(position) === 0 && this.#isBeside(position.at);
   }
 
-  /** Whether the nearest place of the whole great ellipse is on the segment. */
+  /** Whether the nearest point of the whole great ellipse lies on the segment. */
   #isBeside(at: Vector): boolean {
     return (
       dot(cross(this.a.at, at), this.#normal) >= -TOLERANCE &&
@@ -156,7 +156,7 @@ class EarthSegment implements Segment {
     return unit(mixedBy(this.a.at, Math.cos(angle), ahead, Math.sin(angle)));
   }
 
-  /** By the angle at the centre, or straight through the ground: each is the better one somewhere. */
+  /** The greater of two lower bounds: by the central angle, and by the straight line through the Earth. */
   leastDistanceTo({ at }: Position): number {
     const angle = this.#isBeside(at)
       ? Math.asin(Math.min(1, Math.abs(dot(this.#normal, at))))
@@ -173,7 +173,7 @@ class EarthSegment implements Segment {
     return Math.max(POLAR_RADIUS * angle, bent);
   }
 
-  /** By walking towards the foot of the perpendicular, as a sphere would have it from each place on. */
+  /** Iterates towards the foot of the perpendicular, with a spherical approximation at each step. */
   distanceTo(to: Position): number {
     let fraction = Math.min(1, Math.max(0, this.fractionOf(to)));
     for (let step = 0; ; step++) {
@@ -198,7 +198,7 @@ class EarthRing implements Ring {
   readonly isClockwise: boolean;
   #areaOnLeft: number | undefined;
   readonly #plane: TouchingPlane;
-  /** Of the corner farthest from the middle; sides bend towards the middle, never away from it. */
+  /** The cosine of the vertex farthest from the centre. Edges bend towards the centre, never away. */
   readonly #rimCosine: number;
   readonly #flat: FlatRing;
 
@@ -220,7 +220,7 @@ class EarthRing implements Ring {
     return this.isClockwise ? SURFACE_AREA - this.areaOnLeft : this.areaOnLeft;
   }
 
-  /** Few ask for it, and each side is a geodesic. */
+  /** Computes the area on demand: few queries need it, and each edge costs a geodesic. */
   *measureSteps(): Steps<void> {
     const polygon = geographiclib().Geodesic.WGS84.Polygon(false);
     const counter = new StepCounter(GEODESICS_BETWEEN_TURNS);
@@ -244,7 +244,9 @@ class EarthRing implements Ring {
   }
 }
 
-/** Projects from the centre on a plane that touches the middle: great circles become straight lines. */
+/**
+ * The gnomonic projection onto the plane that is tangent at `middle`: great circles become straight lines.
+ */
 class TouchingPlane {
   readonly middle: Vector;
   readonly #east: Vector;
@@ -284,7 +286,7 @@ function* earthRingSteps(segments: readonly Segment[], middle: Vector): Steps<Ea
   return new EarthRing(segments, positions, { plane, points, rimCosine });
 }
 
-/** Of the whole ellipsoid: 4π times the square of the authalic radius. */
+/** The area of the whole ellipsoid: 4π times the square of the authalic radius. */
 const SURFACE_AREA = surfaceArea();
 
 function surfaceArea(): number {
@@ -292,7 +294,7 @@ function surfaceArea(): number {
   return 2 * Math.PI * RADIUS ** 2 * (1 + (FLATTENING / eccentricity) * Math.atanh(eccentricity));
 }
 
-/** The middle of the corners, weighted by the sides; undefined when a corner is too far from it. */
+/** The centre of a ring, weighted by edge length; undefined if a vertex is too far from it. */
 function* middleSteps(segments: readonly Segment[]): Steps<Vector | undefined> {
   const counter = new StepCounter(CORNERS_BETWEEN_TURNS);
   let sum: Vector = [0, 0, 0];
@@ -307,7 +309,7 @@ function* middleSteps(segments: readonly Segment[]): Steps<Vector | undefined> {
   return segments.every(({ a }) => dot(a.at, middle) >= RING_COSINE_MIN) ? middle : undefined;
 }
 
-/** Which way one goes on the ground, and how far, when the direction from the centre turns by `turning`. */
+/** The azimuth and speed on the surface when the direction from the centre changes by `turning`. */
 function headingAt(
   { x, y }: Position,
   direction: Vector,
@@ -335,12 +337,12 @@ function positionOf(direction: Vector): Position {
   };
 }
 
-/** The angle at the centre between directions that are so far apart. */
+/** The central angle between two unit vectors that are `gap` apart. */
 function angleOf(gap: number): number {
   return 2 * Math.asin(Math.min(1, gap / 2));
 }
 
-/** Metres from the centre. */
+/** The surface point in a direction, in metres from the centre. */
 function inSpace(direction: Vector): Vector {
   const across = direction[0] ** 2 + direction[1] ** 2;
   return scaled(direction, 1 / Math.sqrt(across / RADIUS ** 2 + direction[2] ** 2 / POLAR_RADIUS ** 2));

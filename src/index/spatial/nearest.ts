@@ -1,19 +1,19 @@
 /**
- * How near two shapes come that do not meet. The nearest places are a corner of one and a place on a segment
- * of the other, but the exact distance of such a pair costs some ten microseconds on the Earth, and there are
- * as many pairs as the product of the corners. So pairs of runs of segments go into a queue by what they are
- * apart at the least; the first in the queue is taken apart, down to single pairs, whose distance is
- * calculated when nothing in the queue can be nearer.
+ * The distance between two shapes that do not intersect, by best-first branch and bound. The nearest points
+ * are a vertex of one shape and a point on a segment of the other. The exact distance of such a pair costs
+ * about ten microseconds on the Earth, and the number of pairs is the product of the vertex counts. So pairs
+ * of tree nodes are queued by a lower bound on their distance. The first pair in the queue is split, down to
+ * single pairs, whose distance is computed only when nothing in the queue can be nearer.
  */
 import type { Steps } from '../../base/index.ts';
 import { type PairKind, PairQueue } from './pair-queue.ts';
 import type { SegmentTree } from './segment-tree.ts';
 import type { Box, Position, Segment, Surface } from './surface.ts';
 
-/** A segment, or a place: a segment without length. */
+/** A segment, or a point as a segment of zero length. */
 export type Piece = Pick<Segment, 'a' | 'b' | 'box' | 'distanceTo' | 'leastDistanceTo'>;
 
-/** One place as a piece. */
+/** A single point as a `Piece`. */
 export class Spot implements Piece {
   readonly a: Position;
   readonly box: Box;
@@ -39,11 +39,11 @@ export class Spot implements Piece {
   }
 }
 
-/** Steps between two turns of others, and how many steps it is to take a pair apart or to measure it. */
+/** The steps between two yields, and the cost in steps of splitting two leaves or measuring a pair. */
 const STEPS_BETWEEN_TURNS = 2_000;
 const STEPS_OF_LEAVES = 30;
 const STEPS_OF_DISTANCE = 100;
-/** What the bound by boxes lacks on the Earth at the most, as a share of the distance. */
+/** The most by which the bound from boxes falls short on the Earth, as a share of the distance. */
 const BOX_SLACK = 0.003;
 
 /** Metres, or units of the plane. */
@@ -75,7 +75,7 @@ class Search {
     this.#add('boxes', 1, 1, 0);
   }
 
-  /** Does one thing more, and tells how many steps it was; 0 when the best is known. */
+  /** Processes the next pair, and returns its cost in steps; 0 once `best` is final. */
   step(): number {
     const pair = this.#queue.take();
     if (pair === undefined || pair.least >= this.best) return 0;
@@ -89,7 +89,7 @@ class Search {
         return STEPS_OF_DISTANCE;
       case 'boxes': {
         const sizes = this.#a.halfSize(i) + this.#b.halfSize(j);
-        // From afar the boxes tell less than the middles do.
+        // For distant nodes, the distance between their centres gives a tighter bound than their boxes.
         if (this.#surface.leastDistance(Math.min(1, sizes)) < least * BOX_SLACK) {
           const byMiddles = this.#leastByMiddles(i, j);
           if (byMiddles > least) {
@@ -123,10 +123,10 @@ class Search {
     return 2;
   }
 
-  /** `least`: of the pair that this one is a part of. */
+  /** `least` is the lower bound of the parent pair. */
   #add(kind: PairKind, u: number, v: number, least: number): void {
     const gap = this.#a.gap(u, this.#b, v);
-    // There are no segments in a leaf beyond the last.
+    // A padding leaf has no segments, and so an infinite gap.
     if (gap === Infinity) return;
     const bound = Math.max(least, this.#surface.leastDistance(gap));
     if (bound < this.best) this.#queue.add(bound, kind, u, v);
@@ -140,7 +140,7 @@ class Search {
         const t = b.segments[j] as Piece;
         this.#addCorner('corner of a', i, j, Math.max(least, t.leastDistanceTo(s.a)));
         this.#addCorner('corner of b', i, j, Math.max(least, s.leastDistanceTo(t.a)));
-        // In a ring the end of the last is the beginning of the first.
+        // Each segment contributes its start, so the last one must add its end too.
         if (i === a.segments.length - 1)
           this.#addCorner('corner of a', i + 1, j, Math.max(least, t.leastDistanceTo(s.b)));
         if (j === b.segments.length - 1)
@@ -155,7 +155,7 @@ class Search {
   }
 }
 
-/** Where a segment begins, or, one place further, the last one ends. */
+/** The start of the segment at `place` or, one past the last segment, its end. */
 function cornerOf({ segments }: SegmentTree<Piece>, place: number): Position {
   return place < segments.length ? (segments[place] as Piece).a : (segments[place - 1] as Piece).b;
 }

@@ -1,8 +1,11 @@
-/** `boxes` and `balls`: nodes of two trees, apart by what their boxes or the balls around them tell. */
+/**
+ * `boxes` and `balls` pair two tree nodes, bounded by their boxes or enclosing balls; the others a vertex and
+ * a segment.
+ */
 export type PairKind = 'boxes' | 'balls' | 'corner of a' | 'corner of b';
 
 export interface Pair {
-  /** What they are apart at the least. */
+  /** A lower bound on the pair's distance. */
   readonly least: number;
   readonly kind: PairKind;
   readonly i: number;

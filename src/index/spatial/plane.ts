@@ -10,10 +10,10 @@ import {
   unionOf,
 } from './surface.ts';
 
-/** Distances below this part of the coordinates' size are none. */
+/** A distance below this share of the coordinates' magnitude counts as zero. */
 const TOLERANCE = 1e-12;
 
-/** Units mean whatever the user means by them. */
+/** The Euclidean plane, in whatever units the user's coordinates have. */
 export const PLANE: Surface = {
   hasInverseAreas: false,
 
@@ -31,7 +31,7 @@ export const PLANE: Surface = {
   },
 
   *ringSteps(segments) {
-    // Its corners are gone through a few times.
+    // The constructor makes several passes over the vertices.
     yield;
     return new PlaneRing(segments);
   },
@@ -117,7 +117,7 @@ class PlaneRing implements Ring {
     this.areaInside = Math.abs(area);
   }
 
-  /** A plane has no other side: which way a ring goes means nothing. */
+  /** On a plane the orientation of a ring does not matter: it always bounds its inside. */
   get areaOnLeft(): number {
     return this.areaInside;
   }

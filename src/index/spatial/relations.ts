@@ -1,43 +1,45 @@
+/** The spatial predicates and measures: intersects, within, distance and area. */
+
 import { finish, StepCounter, type Steps } from '../../base/index.ts';
 import { nearestSteps, type Piece, Spot } from './nearest.ts';
 import { SegmentTree, somePairSteps } from './segment-tree.ts';
 import { type Area, type Boundary, type Shape, sideOf } from './shape.ts';
 import { boxesMeet, meeting, type Position, type Segment, type Surface } from './surface.ts';
 
-/** Parts of a segment that are shorter than this share of it are none. */
+/** A part of a segment that is shorter than this share of it is ignored. */
 const SHARE_MIN = 1e-9;
 /**
- * Pairs of segments that are compared between two turns of others: less than a tenth of a millisecond, but
- * some milliseconds when the code has never run before.
+ * The pairs of segments compared between two yields: under a tenth of a millisecond, but a few milliseconds
+ * before the code is warm.
  */
 const PAIRS_BETWEEN_TURNS = 500;
-/** To look for a place in an area is as much work as so many pairs, and now and then much more. */
+/** A point-in-area test costs about as much as this many pairs, and occasionally much more. */
 const PAIRS_LIKE_PLACE = 20;
 
-/** Whether they have a place in common, boundaries included. */
+/** Whether the shapes share a point, including their boundaries. */
 export function shapesIntersect(a: Shape, b: Shape): boolean {
   return a.points.length + b.points.length > 0 ? meetInPlace(a, b) : finish(shapesIntersectSteps(a, b));
 }
 
-/** `shapesIntersect` that can be left in the middle. */
+/** Like `shapesIntersect`, but yields between steps. */
 export function* shapesIntersectSteps(a: Shape, b: Shape): Steps<boolean> {
   if (a.points.length + b.points.length > 0) return meetInPlace(a, b);
   if (areApart(a, b)) return false;
   const meet = (i: number, j: number): boolean =>
     meeting(a.tree.segments[i] as Segment, b.tree.segments[j] as Segment) !== 'apart';
   if (yield* somePairSteps(a.tree, b.tree, meet)) return true;
-  // Without a boundary in common, one lies in the other altogether or they are apart.
+  // The boundaries do not meet, so either one shape contains a part of the other or they are disjoint.
   return (yield* startsInSteps(a, b)) || (yield* startsInSteps(b, a));
 }
 
-/** Whether they intersect, where one of them is a place. */
+/** Whether the shapes intersect, if one of them is a point. */
 function meetInPlace(a: Shape, b: Shape): boolean {
   if (areApart(a, b)) return false;
   const [point, other] = a.points.length > 0 ? [a.points[0], b] : [b.points[0], a];
   return point !== undefined && isOn(other, point);
 }
 
-/** Whether some part of `a` has its first place in an area of `b`. */
+/** Whether the first vertex of some line or ring of `a` lies in an area of `b`. */
 function* startsInSteps(a: Shape, b: Shape): Steps<boolean> {
   const counter = new StepCounter(PAIRS_BETWEEN_TURNS);
   const rings = a.areas.flatMap((area) => [area.outer, ...area.holes]);
@@ -49,12 +51,12 @@ function* startsInSteps(a: Shape, b: Shape): Steps<boolean> {
   return false;
 }
 
-/** Whether the place belongs to an area of the shape, boundary included. */
+/** Whether the point lies in an area of the shape, including its boundary. */
 function isInSome(shape: Shape, position: Position): boolean {
   return shape.areas.some((area) => sideOf(area, position) !== 'outside');
 }
 
-/** Whether the place belongs to the shape, boundary included. */
+/** Whether the point lies on the shape, including its boundary. */
 function isOn(shape: Shape, position: Position): boolean {
   return (
     shape.points.some((point) => shape.surface.isSame(point, position)) ||
@@ -75,7 +77,7 @@ export function isShapeWithin(a: Shape, b: Shape): boolean {
   return finish(isShapeWithinSteps(a, b));
 }
 
-/** `isShapeWithin` that can be left in the middle. */
+/** Like `isShapeWithin`, but yields between steps. */
 export function* isShapeWithinSteps(a: Shape, b: Shape): Steps<boolean> {
   const [point] = a.points;
   if (point !== undefined) return isPlaceWithin(point, a, b);
@@ -89,7 +91,7 @@ function isPlaceWithin(place: Position, a: Shape, b: Shape): boolean {
   return !areApart(a, b) && (b.areas.length > 0 || isOn(b, place)) && isInterior(b, place);
 }
 
-/** Surely; false says nothing. */
+/** Whether the bounding boxes prove the shapes disjoint. False is inconclusive. */
 function areApart(a: Shape, b: Shape): boolean {
   return a.box !== undefined && b.box !== undefined && !boxesMeet(a.box, b.box);
 }
@@ -108,7 +110,7 @@ function* areLinesWithinSteps(a: Shape, b: Shape): Steps<boolean> {
   return isInside;
 }
 
-/** Not for what is only on a boundary: the rim of an area, an end of a line. */
+/** Whether a point of the shape is in its interior: not on an area's boundary, nor at the end of a line. */
 function isInterior(shape: Shape, position: Position): boolean {
   if (shape.areas.length > 0) return shape.areas.some((area) => sideOf(area, position) === 'inside');
   if (shape.points.length > 0) return true;
@@ -130,7 +132,7 @@ function* isAreaWithinSteps(area: Area, shape: Shape): Steps<boolean> {
       if (counter.isDue()) yield;
     }
   }
-  // What bounds the other must not run through this one, and neither lies in a hole of the other.
+  // The other shape's boundary must not pass through this area, and this area must not fill one of its holes.
   for (const segment of shape.tree.segments) {
     for (const part of partsOf(segment, area.boundary, shape.surface, counter)) {
       if (sideOf(area, part) === 'inside') return false;
@@ -141,7 +143,7 @@ function* isAreaWithinSteps(area: Area, shape: Shape): Steps<boolean> {
   return isInSome(shape, insideOf(area, shape));
 }
 
-/** A place just inside, beside the middle of a side. */
+/** A point just inside the area, next to the midpoint of an edge. */
 function insideOf(area: Area, { surface }: Shape): Position {
   const segment = area.outer.segments[0] as Segment;
   const middle = segment.positionAt(0.5);
@@ -167,7 +169,7 @@ function wholeOf({ tree }: Shape): Cutting {
   return { some: (box, holds) => tree.some(box, 0, tree.segments.length, holds) };
 }
 
-/** A place of each of the parts into which a boundary cuts a segment. */
+/** One sample point from each of the parts into which a boundary cuts a segment. */
 function partsOf(segment: Segment, boundary: Cutting, surface: Surface, counter: StepCounter): Position[] {
   const cuts = [0, 1];
   let isMet = false;
@@ -183,7 +185,7 @@ function partsOf(segment: Segment, boundary: Cutting, surface: Surface, counter:
     else if (how === 'touching') for (const end of [other.a, other.b]) if (segment.covers(end)) cutAt(end);
     return false;
   });
-  // What no boundary touches is on one side of it, wherever one looks.
+  // A segment that no boundary touches lies wholly on one side, so any point of it will do.
   if (!isMet) return [segment.a];
   cuts.sort((x, y) => x - y);
   const found: Position[] = [];
@@ -201,7 +203,7 @@ export function shapeDistance(a: Shape, b: Shape): number {
   return finish(shapeDistanceSteps(a, b));
 }
 
-/** `shapeDistance` that can be left in the middle. */
+/** Like `shapeDistance`, but yields between steps. */
 export function* shapeDistanceSteps(a: Shape, b: Shape): Steps<number> {
   if (yield* shapesIntersectSteps(a, b)) return 0;
   return yield* nearestSteps(piecesOf(a), piecesOf(b), a.surface);
@@ -221,7 +223,7 @@ export function shapeArea(shape: Shape): number {
   return sum;
 }
 
-/** `shapeArea` that can be left in the middle. */
+/** Like `shapeArea`, but yields between steps. */
 export function* shapeAreaSteps(shape: Shape): Steps<number> {
   for (const { outer, holes } of shape.areas)
     for (const ring of [outer, ...holes]) if (ring.measureSteps !== undefined) yield* ring.measureSteps();

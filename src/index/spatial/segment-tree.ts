@@ -1,45 +1,45 @@
 import { finish, StepCounter, type Steps } from '../../base/index.ts';
 import { type Box, boxesMeet, type Vector } from './surface.ts';
 
-/** What a tree is made of: segments of a shape, or a place. */
+/** An element of a tree: a segment of a shape, or a point. */
 export interface Boxed {
   readonly box: Box;
 }
 
-/** So many neighbours share a leaf. */
+/** The number of consecutive segments in a leaf. */
 const RUN = 4;
 /** Minimum and maximum on three axes. */
 const SIDES = 6;
-/** Pairs of boxes between two turns of others: some tenth of a millisecond. */
+/** The pairs of boxes compared between two yields: about a tenth of a millisecond. */
 const PAIRS_BETWEEN_TURNS = 1_000;
 
-/** Boxes that are put into others between two turns. */
+/** The boxes merged between two yields. */
 const BOXES_BETWEEN_TURNS = 512;
 
 /**
- * Boxes around runs of neighbouring segments, around runs of such runs and so on, up to all of them: whole
- * runs are seen to be too far away at once. Neighbours in a line or ring are near each other, so their order
- * is a good one already. Node 1 is the root; the children of node n are 2n and 2n + 1.
+ * A bounding volume hierarchy over a shape's segments, which rules out whole runs of them at once.
+ * Consecutive segments of a line or ring are close together, so they need no sorting. Node 1 is the root; the
+ * children of node n are 2n and 2n + 1.
  */
 export class SegmentTree<T extends Boxed> {
   readonly segments: readonly T[];
-  /** The first leaf; also how many there are. */
+  /** The number of the first leaf, which is also the number of leaves. */
   readonly leaf: number;
   readonly #boxes: number[];
 
-  /** `boxes`: of `boxesSteps`. */
+  /** `boxes` comes from `boxesSteps`. */
   constructor(segments: readonly T[], boxes = finish(boxesSteps(segments))) {
     this.segments = segments;
     this.leaf = boxes.length / SIDES / 2;
     this.#boxes = boxes;
   }
 
-  /** The place of a leaf's first segment. */
+  /** The index of a leaf's first segment. */
   firstOf(leaf: number): number {
     return (leaf - this.leaf) * RUN;
   }
 
-  /** Behind the place of a leaf's last segment. */
+  /** The index after a leaf's last segment. */
   endOf(leaf: number): number {
     return Math.min(this.segments.length, (leaf - this.leaf + 1) * RUN);
   }
@@ -54,7 +54,7 @@ export class SegmentTree<T extends Boxed> {
     ];
   }
 
-  /** Around everything. */
+  /** The bounding box of all segments. */
   get box(): Box {
     const [x, y, z, toX, toY, toZ] = this.#boxes.slice(SIDES, 2 * SIDES) as [
       number,
@@ -101,7 +101,7 @@ export class SegmentTree<T extends Boxed> {
     );
   }
 
-  /** Whether the box of a node has something in common with one from `min` to `max`. */
+  /** Whether a node's box overlaps the given one. */
   #meetsBox(node: number, { min, max }: Box): boolean {
     const [p, i] = [this.#boxes, node * SIDES];
     return (
@@ -114,7 +114,7 @@ export class SegmentTree<T extends Boxed> {
     );
   }
 
-  /** Whether `holds` is true of a segment from `from` to before `to` whose box meets this one. */
+  /** Whether `holds` is true for any segment in [from, to) whose box overlaps `box`. */
   some(box: Box, from: number, to: number, holds: (segment: T) => boolean): boolean {
     const { segments } = this;
     if (segments.length <= RUN) {
@@ -145,7 +145,7 @@ export class SegmentTree<T extends Boxed> {
   }
 }
 
-/** The sides of all boxes of a tree. It can be left in the middle. */
+/** Computes the bounds of all nodes of a tree, and yields between steps. */
 export function* boxesSteps(segments: readonly Boxed[]): Steps<number[]> {
   const leaves = Math.max(1, Math.ceil(segments.length / RUN));
   const leaf = 2 ** Math.ceil(Math.log2(leaves));
@@ -183,8 +183,8 @@ interface Search<T> {
 }
 
 /**
- * Whether `holds` is true of the places of two segments whose boxes meet, one of each tree. For a tree and
- * itself each pair comes once, the lower place first.
+ * Whether `holds` is true for the indexes of any two segments, one from each tree, whose boxes overlap. If
+ * both trees are the same, each pair is tested once, with the lower index first.
  */
 export function* somePairSteps<T extends Boxed>(
   a: SegmentTree<T>,

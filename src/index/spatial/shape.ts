@@ -1,3 +1,5 @@
+/** Parses and validates GeoJSON geometries. */
+
 import {
   finish,
   isJsonObject,
@@ -18,10 +20,13 @@ import {
   type Surface,
 } from './surface.ts';
 
-/** A pole has all longitudes, and 180 degrees are -180: their directions differ in the last digits. */
+/**
+ * Pads a point's box. One point has several coordinates at a pole or at ±180°, whose directions differ
+ * slightly.
+ */
 const PLACE_MARGIN = 1e-12;
 
-/** A GeoJSON geometry, checked and made ready: points, lines or areas on one surface. */
+/** A parsed GeoJSON geometry: points, lines or areas on one surface. */
 export interface Shape {
   readonly surface: Surface;
   readonly points: readonly Position[];
@@ -29,7 +34,7 @@ export interface Shape {
   readonly areas: readonly Area[];
   /** All segments of the lines, or of all rings: each area's together, the outer ring first. */
   readonly tree: SegmentTree<Segment>;
-  /** Undefined when it is not bounded: it has an area that is everything but something. */
+  /** Undefined for areas on the Earth, which bulge beyond their boundary or may be inverse. */
   readonly box: Box | undefined;
 }
 
@@ -47,14 +52,14 @@ export interface Area {
   readonly boundary: Boundary;
 }
 
-/** So many segments are asked one by one before a tree is worth its walk. */
+/** Up to this many segments are tested one by one, which is cheaper than walking the tree. */
 const FEW = 8;
 
 /** Segments of a shape that bound one of its areas, or are one ring. */
 export class Boundary {
   readonly tree: SegmentTree<Segment>;
   readonly from: number;
-  /** Behind the last. */
+  /** Exclusive. */
   readonly to: number;
 
   constructor(tree: SegmentTree<Segment>, from: number, to: number) {
@@ -67,7 +72,7 @@ export class Boundary {
     return this.tree.some(box, this.from, this.to, holds);
   }
 
-  /** Whether the place is on it. */
+  /** Whether the point lies on the boundary. */
   covers(position: Position): boolean {
     const { from, to } = this;
     if (to - from <= FEW) {
@@ -85,19 +90,21 @@ export type ParsedShape =
   | { readonly kind: 'shape'; readonly shape: Shape }
   | { readonly kind: 'invalid'; readonly reason: string };
 
-/** More than the service takes; the work of checking grows with them. */
+/** More than the service accepts. The cost of validation grows with the positions. */
 const POSITIONS_MAX = 4_096;
-/** Positions that are read between two turns of others: some tenths of a millisecond. */
+/** The positions parsed between two yields: a few tenths of a millisecond. */
 const POSITIONS_BETWEEN_TURNS = 256;
-/** Places that are looked for in an area between two turns of others. */
+/** The point-in-area tests between two yields. */
 const PLACES_BETWEEN_TURNS = 100;
 
-/** Points, LineStrings, Polygons and MultiPolygons; anything else is invalid, with the reason. */
+/**
+ * Parses and validates a Point, LineString, Polygon or MultiPolygon. Anything else is invalid, with a reason.
+ */
 export function parseShape(value: Json, surface: Surface, positionsMax?: number): ParsedShape {
   return finish(parseShapeSteps(value, surface, positionsMax));
 }
 
-/** `parseShape` that can be left in the middle. */
+/** Like `parseShape`, but yields between steps. */
 export function* parseShapeSteps(value: Json, surface: Surface, positionsMax?: number): Steps<ParsedShape> {
   const parsed = yield* readShapeSteps(value, surface, positionsMax);
   if (parsed.kind === 'invalid' || parsed.shape.areas.length === 0) return parsed;
@@ -110,12 +117,14 @@ export function* parseShapeSteps(value: Json, surface: Surface, positionsMax?: n
   }
 }
 
-/** `parseShape` that takes the rings of areas for what they should be: a few milliseconds at the most. */
+/**
+ * Like `parseShape`, but does not check that rings are simple and disjoint. Takes a few milliseconds at most.
+ */
 export function readShape(value: Json, surface: Surface): ParsedShape {
   return finish(readShapeSteps(value, surface));
 }
 
-/** `readShape` that can be left in the middle. */
+/** Like `readShape`, but yields between steps. */
 export function* readShapeSteps(
   value: Json,
   surface: Surface,
@@ -189,7 +198,7 @@ class ShapeReader {
       from = to;
       return { outer, holes, isInverse: this.#surface.hasInverseAreas && outer.isClockwise, boundary };
     });
-    // Seen from the centre of the Earth, an area bulges beyond the box of its rim.
+    // On the Earth, an area bulges beyond the box of its boundary.
     const box = this.#surface.hasInverseAreas ? undefined : tree.box;
     return { surface: this.#surface, points: [], lines: [], areas, tree, box };
   }
@@ -216,7 +225,7 @@ class ShapeReader {
     return positions;
   }
 
-  /** Repeated positions count once: they bound nothing. */
+  /** Consecutive equal positions count once, since they form no segment. */
   *#segmentsSteps(positions: readonly Position[]): Steps<Segment[]> {
     const segments: Segment[] = [];
     const counter = new StepCounter(POSITIONS_BETWEEN_TURNS);
@@ -258,7 +267,7 @@ class ShapeReader {
     if (segments.length < 3) refuse('A ring of a Polygon must have three different positions.');
     const ring = yield* this.#surface.ringSteps(segments);
     if (ring === undefined) refuse('A ring of a Polygon must fit into a hemisphere.');
-    // Whoever gets it goes through all of them again.
+    // The caller makes another pass over all the segments.
     if (segments.length > POSITIONS_BETWEEN_TURNS) yield;
     return ring;
   }
@@ -293,7 +302,7 @@ interface PlacedRing {
   readonly area: Area;
   readonly ring: Ring;
   readonly isOuter: boolean;
-  /** The places of its segments in the shape. */
+  /** The range of its segments in the shape's tree. */
   readonly from: number;
   readonly to: number;
 }
@@ -315,14 +324,14 @@ function* checkMeetingsSteps(tree: SegmentTree<Segment>, rings: readonly PlacedR
     const [s, t] = [tree.segments[i] as Segment, tree.segments[j] as Segment];
     const [one, other] = [ringOf[i] ?? first, ringOf[j] ?? first];
     if (one === other) checkSimple(s, t, j === i + 1, i === one.from && j === one.to - 1);
-    // Rings of one polygon, and areas, may touch at places, and no more.
+    // Different rings may touch, but not cross.
     else if (meeting(s, t) === 'crossing')
       refuse(one.area === other.area ? 'The rings of a Polygon must not cross.' : OVERLAP);
     return false;
   });
 }
 
-/** No two segments of a ring have more in common than the corner between neighbours. */
+/** Checks that two segments of a ring share nothing but the vertex between neighbours. */
 function checkSimple(s: Segment, t: Segment, isNext: boolean, isPrevious: boolean): void {
   if (isNext || isPrevious) {
     const [before, after] = isNext ? [s, t] : [t, s];
@@ -352,9 +361,9 @@ function* hasCornerInsideSteps(a: Area, b: Area, counter: StepCounter): Steps<bo
   return false;
 }
 
-/** Where a place is in respect of an area. */
+/** Locates a point relative to an area. */
 export function sideOf(area: Area, position: Position): 'inside' | 'boundary' | 'outside' {
-  // What is far from the outer ring is far from the holes, unless the area is the outside.
+  // A point far from the outer ring is outside, unless the area is inverse.
   if (!area.isInverse && area.outer.isFarFrom(position)) return 'outside';
   if (area.boundary.covers(position)) return 'boundary';
   if (area.outer.encloses(position) === area.isInverse) return 'outside';

@@ -1,12 +1,12 @@
 /**
- * What geometry needs to know of the ground it is on. There are two: the Earth, where coordinates are degrees
- * and lines bend, and a plane. Everything above them (`shape.ts`, `relations.ts`) is the same for both.
+ * The interface between geometry and the surface that it lies on. There are two surfaces: the Earth, where
+ * coordinates are degrees and segments are curved, and a plane. `shape.ts` and `relations.ts` serve both.
  */
 import type { Steps } from '../../base/index.ts';
 
 export type Vector = readonly [x: number, y: number, z: number];
 
-/** A place. */
+/** A point on the surface. */
 export interface Position {
   /** As given: longitude and latitude in degrees, or the coordinates of a plane. */
   readonly x: number;
@@ -15,34 +15,34 @@ export interface Position {
   readonly at: Vector;
 }
 
-/** A box in the space of `Position.at` that has everything of something inside. */
+/** An axis-aligned bounding box in the space of `Position.at`. */
 export interface Box {
   readonly min: Vector;
   readonly max: Vector;
 }
 
-/** All places within a distance. */
+/** All points within a distance of a centre. */
 export interface Ball {
   readonly middle: Position;
   /** Metres, or units of the plane. */
   readonly radius: number;
 }
 
-/** The shortest line between two places. */
+/** The shortest line between two points. */
 export interface Segment {
   readonly a: Position;
   readonly b: Position;
   readonly box: Box;
   /** Positive on the left, negative on the right, 0 on the whole line through a and b, within tolerance. */
   side(position: Position): number;
-  /** Whether the place is on the segment, ends included, within tolerance. */
+  /** Whether the point is on the segment, including its ends, within tolerance. */
   covers(position: Position): boolean;
-  /** Where along the segment a place is that it covers: 0 at a, 1 at b. */
+  /** The position of a point of the segment along it: 0 at a, 1 at b. */
   fractionOf(position: Position): number;
   positionAt(fraction: number): Position;
   /** Metres, or units of the plane. */
   distanceTo(position: Position): number;
-  /** No more than `distanceTo`, not much less, and much faster. */
+  /** A tight lower bound on `distanceTo`, which is much faster to compute. */
   leastDistanceTo(position: Position): number;
 }
 
@@ -52,32 +52,32 @@ export interface Ring {
   readonly segments: readonly Segment[];
   /** Whether the inside lies on the right of its segments. */
   readonly isClockwise: boolean;
-  /** Surely neither on it nor inside; false says nothing. */
+  /** Whether the point is certainly outside the ring. False is inconclusive. */
   isFarFrom(position: Position): boolean;
-  /** For places that no segment covers. */
+  /** Whether the point is inside. It must not lie on the ring. */
   encloses(position: Position): boolean;
-  /** Of the region on the left of its segments: square metres, or units of the plane. */
+  /** The area of the region on the left of its segments: square metres, or units of the plane. */
   readonly areaOnLeft: number;
   readonly areaInside: number;
-  /** There when measuring takes long: after it the areas are known. */
+  /** Present if measuring is expensive. After it has run, reading the areas is cheap. */
   measureSteps?(): Steps<void>;
 }
 
 export interface Surface {
-  /** Why these are no coordinates; undefined when they are. */
+  /** Why the coordinates are invalid; undefined if they are valid. */
   faultOf(x: number, y: number): string | undefined;
   position(x: number, y: number): Position;
   isSame(p: Position, q: Position): boolean;
   /** Undefined when no single shortest line joins them. */
   segment(a: Position, b: Position): Segment | undefined;
-  /** Where two segments cross that are known to. */
+  /** The intersection point of two segments that are known to cross. */
   crossing(s: Segment, t: Segment): Position;
-  /** `positions` without the repeated last one; undefined when it is too large for the surface. */
+  /** Builds a ring from closed segments; undefined if it is too large for the surface. */
   ringSteps(segments: readonly Segment[]): Steps<Ring | undefined>;
   distance(p: Position, q: Position): number;
-  /** What places are apart at the least that are so far from each other in the space of `Position.at`. */
+  /** A lower bound on the surface distance of points that are `gap` apart in the space of `Position.at`. */
   leastDistance(gap: number): number;
-  /** Has everything inside that is no farther than `reach` from `middle` in the space of `Position.at`. */
+  /** A ball that contains every point within `reach` of `middle` in the space of `Position.at`. */
   ball(middle: Vector, reach: number): Ball;
   /** Whether a clockwise outer ring means everything but its inside. */
   readonly hasInverseAreas: boolean;
@@ -106,7 +106,7 @@ export function boxesMeet(a: Box, b: Box): boolean {
   );
 }
 
-/** The box around two places, and `margin` more. */
+/** The bounding box of two points, enlarged by `margin`. */
 export function boxAround(p: Vector, q: Vector, margin: number): Box {
   return {
     min: [Math.min(p[0], q[0]) - margin, Math.min(p[1], q[1]) - margin, Math.min(p[2], q[2]) - margin],
@@ -126,14 +126,14 @@ export function unionOf(boxes: readonly Box[]): Box {
   return { min, max };
 }
 
-/** Sides of a flat ring that are passed over together. */
+/** The edges of a flat ring that a containment test can skip together. */
 const STRETCH = 32;
 
-/** A polygon of flat coordinates: what lies in it, and which way it goes. */
+/** A polygon in flat coordinates, for containment and orientation tests. */
 export class FlatRing {
   readonly #xs: Float64Array;
   readonly #ys: Float64Array;
-  /** Of each stretch of a long ring the least and the greatest y, made when first needed. */
+  /** The least and greatest y of each stretch of a long ring, computed on first use. */
   #stretches: Float64Array | undefined;
 
   constructor(points: readonly (readonly [x: number, y: number])[]) {
@@ -154,7 +154,7 @@ export class FlatRing {
     let twice = 0;
     let ax = 0;
     let ay = 0;
-    // From the first corner, so that places far from the origin lose no digits.
+    // Measure from the first vertex, so that a ring far from the origin loses no precision.
     for (let i = 1; i < xs.length; i++) {
       const bx = (xs[i] as number) - x0;
       const by = (ys[i] as number) - y0;
@@ -165,7 +165,7 @@ export class FlatRing {
     return twice / 2;
   }
 
-  /** By counting the sides that a ray from the point crosses; not for points on a side. */
+  /** Ray casting: counts the edges that a ray from the point crosses. The point must not lie on an edge. */
   encloses(x: number, y: number): boolean {
     const [xs, ys] = [this.#xs, this.#ys];
     if (xs.length <= 2 * STRETCH) return isOdd(crossed(xs, ys, 0, xs.length, x, y));
@@ -184,7 +184,7 @@ function isOdd(count: number): boolean {
   return count % 2 === 1;
 }
 
-/** How many of the sides that end at the corners from `from` to before `to` a ray from the place crosses. */
+/** How many of the edges that end at the vertices in [from, to) a ray from the point crosses. */
 function crossed(xs: Float64Array, ys: Float64Array, from: number, to: number, x: number, y: number): number {
   let count = 0;
   for (let i = from, j = from === 0 ? xs.length - 1 : from - 1; i < to; j = i++) {
@@ -199,7 +199,7 @@ function crossed(xs: Float64Array, ys: Float64Array, from: number, to: number, x
 function stretchesOf(ys: Float64Array): Float64Array {
   const stretches = new Float64Array(2 * Math.ceil(ys.length / STRETCH));
   for (let at = 0, from = 0; at < stretches.length; at += 2, from += STRETCH) {
-    // The first side of a stretch begins at the corner before it.
+    // The first edge of a stretch begins at the previous vertex.
     let least = ys[from === 0 ? ys.length - 1 : from - 1] as number;
     let most = least;
     for (let i = from; i < Math.min(ys.length, from + STRETCH); i++) {

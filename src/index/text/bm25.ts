@@ -5,9 +5,9 @@
 const SATURATION = 1.2;
 const LENGTH_WEIGHT = 0.75;
 
-/** What has to be known of all texts together. */
+/** The statistics of the whole corpus. */
 export interface TextStatistics {
-  /** Items looked at. */
+  /** The number of items. */
   readonly documentCount: number;
   /** Words in all texts. */
   readonly wordCount: number;
@@ -15,10 +15,10 @@ export interface TextStatistics {
   readonly hitCounts: readonly number[];
 }
 
-/** What has to be known of one text. */
+/** The statistics of one text. */
 export interface TextFrequencies {
   readonly wordCount: number;
-  /** For each phrase, how often it stands in the text. */
+  /** For each phrase, how often it occurs in the text. */
   readonly occurrences: readonly number[];
 }
 

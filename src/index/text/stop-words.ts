@@ -1,19 +1,16 @@
 import type { FullTextLanguage } from '../../resource/index.ts';
 
-/**
- * Indexes made by earlier versions left out fewer English words; their terms are known until they are
- * converted.
- */
+/** Earlier versions had fewer English stop words. Their list is kept for indexes that are not yet rebuilt. */
 export type StopList = FullTextLanguage | 'en before SMART';
 
 /**
- * Words too common to tell texts apart: articles, pronouns, prepositions, conjunctions and the commonest
- * auxiliary verbs. Lower case, as they stand in a text. To change a list changes what indexes hold: see
- * `TextRule`.
+ * Stop words, which are too common to distinguish texts: articles, pronouns, prepositions, conjunctions and
+ * the commonest auxiliary verbs. They are in lower case and not stemmed. Changing a list changes what indexes
+ * hold: see `TextRule`.
  *
- * The English ones are those of the SMART system (Salton, Cornell, 1971). With them texts have the lengths by
- * which all orders come out that the tests of the service's .NET client expect; with the lists of Snowball,
- * Lucene, NLTK and ISO they do not.
+ * The English list is that of the SMART system (Salton, Cornell, 1971). It gives the text lengths that
+ * produce every ranking that the tests of the service's .NET client expect; the lists of Snowball, Lucene,
+ * NLTK and ISO do not.
  */
 const LISTS: Readonly<Record<StopList, string>> = {
   en:

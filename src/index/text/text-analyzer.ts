@@ -1,7 +1,7 @@
 /**
- * From a text to the terms by which it is found: words in lower case, without stop words, reduced to their
- * stems. The same analyser must read what is stored and what is looked for; indexes hold its output, so a
- * change of any step here needs them to be built anew.
+ * Turns a text into its search terms: words in lower case, without stop words, and stemmed. Stored texts and
+ * queries must use the same analyser. Indexes hold its output, so a change to any step requires rebuilding
+ * them.
  */
 import { finish, lazyPackage, StepCounter, type Steps } from '../../base/index.ts';
 import type { FullTextLanguage } from '../../resource/index.ts';
@@ -24,14 +24,14 @@ const STEMMERS: Readonly<Record<FullTextLanguage, ReturnType<typeof stemmerOf>>>
 };
 
 const HAS_LETTER = /\p{L}/u;
-/** Articles and pronouns that lose their vowel and lean on the next word. */
+/** Elided articles and pronouns, such as `l'`, which are stripped from the start of a word. */
 const ELISIONS: Readonly<Partial<Record<FullTextLanguage, RegExp>>> = {
   fr: /^(?:[cdjlmnst]|qu|jusqu|lorsqu|puisqu|quoiqu)'/,
   it: /^(?:[cdlmstv]|un|gl|all|dall|dell|nell|sull|quell|quest|bell)'/,
 };
-/** Stems remembered: most texts draw on some ten thousand words. */
+/** The size of the cache of stems. Most texts use a vocabulary of a few tens of thousands of words. */
 const STEMS_MAX = 50_000;
-/** Texts remembered with their terms: one row asks several times for few properties. */
+/** The size of the cache of analyzed texts: one row analyzes the same few properties several times. */
 const RECENT_TEXTS = 4;
 
 export class TextAnalyzer {
@@ -53,7 +53,7 @@ export class TextAnalyzer {
     return finish(this.analyzeSteps(text));
   }
 
-  /** Reads a long text piece by piece; `analyze` finds it then. */
+  /** Like `analyze`, but yields between the pieces of a long text. The result is cached for `analyze`. */
   *analyzeSteps(text: string): Steps<AnalyzedText> {
     for (const known of this.#recent) if (known.text === text) return known.terms;
     const terms: (string | undefined)[] = [];
@@ -69,7 +69,7 @@ export class TextAnalyzer {
   #termOf(given: string): string | undefined {
     const cut = given.slice(0, WORD_LENGTH_MAX);
     if (this.#terms.has(cut)) return this.#terms.get(cut);
-    // A copy: for a word that was cut from a text, the engine keeps all of that.
+    // Copy the word: as a slice, it would keep its whole text alive in V8.
     const word = Buffer.from(cut, 'utf16le').toString('utf16le');
     const term = this.#makeTerm(word);
     if (this.#terms.size >= STEMS_MAX) this.#terms.clear();
@@ -89,7 +89,7 @@ export class TextAnalyzer {
 
 const analyzers = new Map<StopList, TextAnalyzer>();
 
-/** One analyser serves all containers of a language, and what it remembers. */
+/** All containers with the same stop list share one analyser, and its caches. */
 export function analyzerFor(language: FullTextLanguage, stopList: StopList = language): TextAnalyzer {
   let analyzer = analyzers.get(stopList);
   if (analyzer === undefined) {
@@ -99,25 +99,25 @@ export function analyzerFor(language: FullTextLanguage, stopList: StopList = lan
   return analyzer;
 }
 
-/** Terms without the places of stop words. */
+/** The number of terms, without stop words. */
 export function countWords(terms: AnalyzedText): number {
   let count = 0;
   for (const term of terms) if (term !== undefined) count++;
   return count;
 }
 
-/** Words compared between two moments at which others may have their turn. */
+/** The words compared between two yields. */
 const COMPARED_PER_STEP = 131_072;
 
 /**
- * What is looked for: words that must stand one after the other, as far apart as in `phrase`; empty when it
- * has only stop words or no word at all, and then it is found nowhere.
+ * Analyzes a search phrase. A match needs its words in order, with the same gaps for stop words. The result
+ * is empty, and matches nothing, if the phrase has only stop words or no word at all.
  */
 export function analyzePhrase(analyzer: TextAnalyzer, phrase: string): AnalyzedText {
   return withoutEnds(analyzer.analyze(phrase));
 }
 
-/** The same piece by piece. */
+/** Like `analyzePhrase`, but yields between steps. */
 export function* analyzePhraseSteps(analyzer: TextAnalyzer, phrase: string): Steps<AnalyzedText> {
   return withoutEnds(yield* analyzer.analyzeSteps(phrase));
 }
@@ -128,7 +128,7 @@ function withoutEnds(terms: AnalyzedText): AnalyzedText {
   return terms.slice(first, terms.findLastIndex((term) => term !== undefined) + 1);
 }
 
-/** How often the phrase stands in the text; occurrences may overlap. */
+/** How often the phrase occurs in the text; occurrences may overlap. */
 export function countOccurrences(text: AnalyzedText, phrase: AnalyzedText): number {
   return finish(occurrenceSteps(text, phrase));
 }
@@ -141,7 +141,9 @@ export function* containsPhraseSteps(text: AnalyzedText, phrase: AnalyzedText): 
   return (yield* occurrenceSteps(text, phrase, 1)) > 0;
 }
 
-/** Counts occurrences up to `most`. A long phrase in a text that repeats its beginning takes long. */
+/**
+ * Counts occurrences up to `most`. It yields, since a long phrase is slow in a text that repeats its start.
+ */
 export function* occurrenceSteps(
   text: AnalyzedText,
   phrase: AnalyzedText,
@@ -162,17 +164,17 @@ export function* occurrenceSteps(
     if (compared.isDue()) yield;
     seen = place + 1;
   }
-  // Of a text with thousands of words, another phrase may be looked for next.
+  // Count the rest of the scan too, because the caller may search a long text for another phrase next.
   compared.add(text.length - seen);
   if (compared.isDue()) yield;
   return count;
 }
 
-/** How much of the phrase stands at a place of the text where it fits in. */
+/** The length of the phrase's prefix that matches at `place`. The phrase must fit into the text there. */
 function commonLength(text: AnalyzedText, phrase: AnalyzedText, place: number): number {
   for (let i = 1; i < phrase.length; i++) {
     const wanted = phrase[i];
-    // Any word may stand where the phrase has a stop word.
+    // A stop word in the phrase matches any word.
     if (wanted !== undefined && text[place + i] !== wanted) return i;
   }
   return phrase.length;

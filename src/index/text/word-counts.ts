@@ -1,14 +1,14 @@
 /**
- * How often a text has a word, as index entries: a word that it has more than once has another entry, the
- * encoded word with the count behind it in one byte.
+ * Word frequencies as index entries. A word that occurs more than once in a text gets a second entry: the
+ * encoded word, followed by its count in one byte.
  */
 import { prefixEnd } from '../../base/index.ts';
 import { encodeIndexValue } from '../value-encoding.ts';
 
-/** So often or more: only the text tells how often. */
+/** Counts saturate at this value; the true count must then be read from the text. */
 export const COUNT_MAX = 0xff;
 
-/** Words that stand several times among the words of a text, with how often, COUNT_MAX at the most. */
+/** The words that occur more than once, with their counts capped at COUNT_MAX. */
 export function repeatedWords(words: readonly (string | undefined)[]): Map<string, number> {
   const counts = new Map<string, number>();
   for (const word of words) if (word !== undefined) counts.set(word, (counts.get(word) ?? 0) + 1);

@@ -1,11 +1,10 @@
 /**
- * The words of a text, in lower case. A long text is read piece by piece, to the words that it has as a
- * whole.
+ * Splits a text into lower-case words. A long text is processed in pieces, with the same result as a whole.
  */
 
 /**
- * Letters, digits and marks, with apostrophes inside. Chinese and Japanese are written without spaces: each
- * character stands for itself there, and phrases find the words.
+ * A word is letters, digits and marks, with apostrophes inside. Chinese and Japanese are written without
+ * spaces, so each of their characters is a word, and a phrase search finds the real words.
  */
 const IDEOGRAPH = '[\\p{Script=Han}\\p{Script=Hiragana}]';
 const WORD = new RegExp(
@@ -15,18 +14,16 @@ const WORD = new RegExp(
 const ASCII_WORD = /[a-z0-9]+(?:'[a-z]+)*/g;
 const ASCII_ONLY = /^[\0-\x7f]*$/;
 
-/**
- * No language has longer words; what is longer (encoded data, say) is cut, as it would be in an index key.
- */
+/** No language has longer words. A longer one, such as encoded data, is truncated as in an index key. */
 export const WORD_LENGTH_MAX = 128;
 const BEGINNING = new RegExp(`^.{${WORD_LENGTH_MAX}}`, 'su');
 
-/** UTF-16 units read between two moments at which others may have their turn; twice as many at the most. */
+/** The UTF-16 units processed between two yields; a piece may have up to twice as many. */
 export const PIECE = 4_096;
 /**
- * What stands by itself: it does not combine with what is before it, is no sigma, and none of what a sigma
- * looks past to see whether it ends its word (marks, the apostrophe, `.`, `:`). Between two of these a text
- * can be cut.
+ * A character whose normalization and case need no context. It does not combine with the previous one, is not
+ * a sigma, and is not skipped by the final-sigma rule (as marks, the apostrophe, `.` and `:` are). A text can
+ * be cut between two such characters.
  */
 const PLAIN =
   '(?:[A-ZА-ЯΑ-ΡΤ-Ω \\t\\r\\n!"#$%&()*+,\\-/;<=>?@[\\\\\\]_{|}~]|' +
@@ -34,14 +31,14 @@ const PLAIN =
   '(?![\\u1160-\\u11ff\\u{16d40}-\\u{16d7f}]|\\p{Changes_When_NFKC_Casefolded})' +
   '[\\p{Ll}\\p{Lo}\\p{Nd}\\p{So}])';
 const CUT = new RegExp(`${PLAIN}(?=${PLAIN})`, 'u');
-/** Marks on one letter are put in order, in a time that grows with the square of their number. */
+/** Normalization sorts the marks on one letter, in time that is quadratic in their number. */
 const MANY_MARKS = /[\p{M}ﾞﾟ]{64}/u;
 const STRETCH = /.{1,256}/gsu;
 const HIGH_SURROGATE = /[\ud800-\udbff]$/;
 
 /**
- * The words of one piece after the other. `length`: UTF-16 units that a piece has at least, unless it is the
- * last one; none has twice as many.
+ * Yields the words of each piece in turn. Every piece but the last has at least `length` UTF-16 units, and
+ * all have fewer than twice as many.
  */
 export function* wordsByPieces(text: string, length = PIECE): Generator<readonly string[], void, undefined> {
   let open = '';
@@ -65,8 +62,7 @@ function endOfPiece(text: string, from: number, length: number): number {
   const most = from + 2 * length - 1;
   const cut = CUT.exec(text.slice(from + length - 1, most));
   if (cut !== null) return from + length - 1 + cut.index + cut[0].length;
-  // Nobody writes so: thousands of marks on a letter, or of sigmas. These are cut anywhere, always in the
-  // same way.
+  // No real text has thousands of marks or sigmas in a row. Cut it at an arbitrary but deterministic point.
   if (most >= text.length) return text.length;
   return HIGH_SURROGATE.test(text.slice(from, most)) ? most - 1 : most;
 }
@@ -81,8 +77,8 @@ function lowerCase(text: string): string {
 }
 
 /**
- * What has to be known of a word that goes on in the next piece: what counts, and that no digit follows an
- * apostrophe.
+ * Shortens a word that continues in the next piece. It keeps the prefix that counts, and whether the word has
+ * an apostrophe, after which no digit can continue it.
  */
 function beginningOf(word: string): string {
   const beginning = BEGINNING.exec(word)?.[0];

@@ -1,4 +1,4 @@
-/** Slots with their distances, the nearest (or farthest) on top. */
+/** A binary heap of slots by distance, with the nearest or the farthest on top. */
 export class DistanceHeap {
   readonly #sign: 1 | -1;
   #distances = new Float64Array(64);

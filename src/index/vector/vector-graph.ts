@@ -1,28 +1,28 @@
 /**
- * A hierarchical navigable small world: every vector is linked to a few near ones, and every sixteenth also
- * on the level above, every sixteenth of those on the next, and so on. A search walks from the top towards
- * the query, level by level, and on the lowest keeps a beam of the best. See Malkov and Yashunin,
- * "Efficient and robust approximate nearest neighbor search using Hierarchical Navigable Small World
- * graphs" (2018), whose algorithms 1 to 5 these are.
+ * A hierarchical navigable small world (HNSW) graph. Every vector is linked to a few near ones. One in
+ * sixteen is also on the level above, one in sixteen of those on the next, and so on. A search descends
+ * greedily from the top level, and runs a beam search on the lowest. This implements algorithms 1 to 5 of
+ * Malkov and Yashunin, "Efficient and robust approximate nearest neighbor search using Hierarchical Navigable
+ * Small World graphs" (2018).
  *
- * Removed vectors stay as bridges until a repair links their neighbours to each other; that is how
+ * Removed vectors stay as bridges until a repair links their neighbours to each other. That is how
  * "FreshDiskANN" (Singh et al., 2021) keeps its recall under change.
  */
 import { assert, finish, StepCounter, type Steps } from '../../base/index.ts';
 import { DistanceHeap } from './distance-heap.ts';
 import type { PreparedQuery, Slot, VectorSet } from './vector-set.ts';
 
-/** Links of a vector on a level above the lowest; twice as many there. */
+/** The links of a vector on each upper level. The lowest level has twice as many. */
 const LINKS = 16;
 const LINKS_LOWEST = 2 * LINKS;
-/** Beam while a vector looks for its neighbours. */
+/** The beam width with which a new vector searches for its neighbours. */
 const BUILD_BEAM = 100;
 /** Memory of one vector's links, those on upper levels and marks included. */
 export const GRAPH_BYTES_PER_VECTOR = 4 * (LINKS_LOWEST + 1) + 16;
 
 export interface VectorGraphOptions {
   readonly vectors: VectorSet;
-  /** Uniform in [0, 1): decides how high a vector stands. */
+  /** Uniform in [0, 1). It chooses each vector's top level. */
   readonly random: () => number;
 }
 
@@ -39,13 +39,13 @@ export class VectorGraph {
   #lowest = new Int32Array(0);
   /** Links on the levels above, by level minus one. */
   readonly #upper = new Map<Slot, Int32Array[]>();
-  /** For each slot: 0 unknown, 1 live, 2 removed but still a bridge. */
+  /** For each slot: 0 not in the graph, 1 live, 2 removed but still a bridge. */
   #states = new Uint8Array(0);
   #removed = 0;
   #live = 0;
   #entry: Slot = -1;
   #top = 0;
-  /** Searches so far, and for each slot the last that met it. */
+  /** The number of the current search, and for each slot the last search that visited it. */
   #search = 0;
   #met = new Uint32Array(0);
   readonly #open = new DistanceHeap('nearest');
@@ -100,7 +100,7 @@ export class VectorGraph {
     }
   }
 
-  /** The slot is found no more, but must not be used again before a repair gave it back. */
+  /** Hides the slot from searches. It must not be reused until `repair` has returned it. */
   remove(slot: Slot): void {
     assert(this.#states[slot] === 1, 'only what is there is removed');
     this.#states[slot] = 2;
@@ -109,8 +109,8 @@ export class VectorGraph {
   }
 
   /**
-   * Up to `count` of the vectors nearest to the query, found with a beam that wide. Nothing else may be done
-   * with the graph before the last step.
+   * Up to `count` of the vectors nearest to the query, by a search of width `beam`. The graph must not be
+   * used for anything else until the last step.
    */
   *searchSteps(query: PreparedQuery, count: number, beam: number): Steps<Found> {
     if (this.#entry < 0) return { slots: [], distances: [] };
@@ -122,8 +122,8 @@ export class VectorGraph {
   }
 
   /**
-   * Links the neighbours of removed vectors to each other, looking at up to `count` slots; returns the slots
-   * that are free for use again once a round is through, else undefined.
+   * Links the neighbours of removed vectors to each other, for up to `count` slots. When a round over all
+   * slots is complete, returns the slots that may be reused; otherwise undefined.
    */
   repair(count: number): Slot[] | undefined {
     if (this.#repair === undefined) {
@@ -133,7 +133,7 @@ export class VectorGraph {
     }
     const round = this.#repair;
     const end = Math.min(this.#states.length, round.next + count);
-    // Also those that were removed since the round began: they stay bridges, and must not lead to what goes.
+    // Mend the slots removed since the round began too: they stay bridges, and must not link to a freed slot.
     for (; round.next < end; round.next++)
       if (this.#states[round.next] !== 0 && !round.slots.has(round.next)) this.#mend(round.next);
     if (end < this.#states.length) return undefined;
@@ -187,7 +187,7 @@ export class VectorGraph {
     return { slots: measured.map(({ other }) => other), distances: measured.map(({ distance }) => distance) };
   }
 
-  /** The nearest that a walk downhill comes to. */
+  /** Greedy search: follows links on one level to a local minimum of the distance. */
   #descend(distanceOf: (slot: Slot) => number, start: Slot, level: number): Slot {
     let at = start;
     let distance = distanceOf(at);
@@ -206,8 +206,7 @@ export class VectorGraph {
   }
 
   /**
-   * The best that a beam of that width finds on a level, nearest first; removed ones lead on but do not
-   * count.
+   * Beam search on one level; the results are nearest first. Removed vectors are traversed but not returned.
    */
   *#beamSteps(distanceOf: (slot: Slot) => number, start: Slot, level: number, width: number): Steps<Found> {
     const steps = new StepCounter(this.#vectors.comparisonsPerStep);
@@ -257,8 +256,9 @@ export class VectorGraph {
   }
 
   /**
-   * Up to `count` of the candidates in different directions: one that is nearer to a chosen one than to the
-   * vector itself can be reached through it. Places left over go to the nearest of those passed by.
+   * Picks up to `count` neighbours in different directions. It skips a candidate that is nearer to a chosen
+   * one than to the vector itself, since it is reachable through that one. The nearest skipped ones fill any
+   * room left.
    */
   #choose({ slots, distances }: Found, count: number): Slot[] {
     if (slots.length <= count) return slots;
@@ -277,7 +277,7 @@ export class VectorGraph {
     return chosen;
   }
 
-  /** Adds a link; when there are too many, only the best chosen stay. */
+  /** Adds a link. If that exceeds the limit, `#choose` picks the links that stay. */
   #link(from: Slot, to: Slot, level: number): void {
     const { list, offset } = this.#linkList(from, level);
     const count = list[offset] as number;

@@ -8,7 +8,7 @@ export interface VectorIndexOptions {
   readonly dimensions: number;
   readonly dataType: VectorDataType;
   readonly distanceFunction: VectorDistanceFunction;
-  /** Whether a graph may choose among many vectors; without one every search compares with all of them. */
+  /** Whether a graph is built for approximate search. Without one, every search is exhaustive. */
   readonly isApproximate: boolean;
   /** Uniform in [0, 1). */
   readonly random: () => number;
@@ -16,43 +16,44 @@ export interface VectorIndexOptions {
 
 export interface NearestOptions {
   readonly count: number;
-  /** Vectors that a graph keeps in view while it searches: more finds more surely, and costs more. */
+  /** The beam width of a graph search: a wider beam improves recall and costs more. */
   readonly beam: number;
-  /** Compares with every vector. */
+  /** Whether to compare with every vector. */
   readonly isExact: boolean;
-  /** Only these are wanted; needs `isExact`. */
+  /** Restricts the search to these items; requires `isExact`. */
   readonly members?: ReadonlySet<number>;
 }
 
 export interface Nearest {
-  /** Numbers of items, nearest first; then those whose distance only their items tell. */
+  /** Item numbers, nearest first, followed by the items whose vectors the index cannot hold. */
   readonly numbers: number[];
-  /** Whether nothing nearer was missed. */
+  /** Whether the search was exhaustive, so that nothing nearer was missed. */
   readonly isExact: boolean;
-  /** Whether these are all that have a vector, of the members if there are any. */
+  /** Whether `numbers` includes every item that has a vector (within `members`, if given). */
   readonly isComplete: boolean;
 }
 
-/** A graph pays from so many vectors on; the documentation of the original names the same figure. */
+/** A graph pays from this many vectors on. The service's documentation names the same figure. */
 const GRAPH_MIN = 1_000;
-/** Up to this share of the vectors may wait for the graph, or be bridges in it, and it still pays. */
+/**
+ * A search uses the graph only while its waiting and removed vectors, and its beam, are below 1 in this many.
+ */
 const WAITING_SHARE = 4;
-/** Removed vectors are repaired away when they are more than one in so many. */
+/** A repair starts when more than one vector in this many is removed. */
 const REPAIR_SHARE = 5;
 const BYTES_PER_NUMBER = 64;
 
 /**
- * The vectors of one path in one partition, by item number. New ones are found at once, by comparison, and go
- * into the graph when `work` is called: whoever changes an item never waits for that.
+ * The vectors of one path in one partition, by item number. A new vector is found immediately, by direct
+ * comparison, and enters the graph in a later call of `work`, so that a write never waits for the graph.
  */
 export class VectorIndex {
   readonly #set: VectorSet;
   readonly #graph: VectorGraph | undefined;
   readonly #slots = new Map<number, Slot>();
   /**
-   * Items with equal vectors share a slot: in a graph they would link to nothing but each other, and be cut
-   * off from the rest. `#numbers` has the only holder of a slot, `#sharers` all of them when they are
-   * several.
+   * Items with equal vectors share a slot: in a graph they would link only to each other, and be cut off from
+   * the rest. `#numbers` has the item of an unshared slot, and `#sharers` all items of a shared one.
    */
   #numbers = new Float64Array(0);
   readonly #sharers = new Map<Slot, Set<number>>();
@@ -73,7 +74,7 @@ export class VectorIndex {
     return this.#slots.size + this.#odd.size;
   }
 
-  /** Bytes of memory held, about. */
+  /** The approximate memory held, in bytes. */
   get bytes(): number {
     const graph = this.#graph === undefined ? 0 : this.#set.slots * GRAPH_BYTES_PER_VECTOR;
     return this.#set.bytes + graph + BYTES_PER_NUMBER * this.count;
@@ -92,7 +93,7 @@ export class VectorIndex {
     return bytesPerVector(options) + graph + BYTES_PER_NUMBER;
   }
 
-  /** What the item now has at the path; undefined for no vector. */
+  /** Sets the item's vector; undefined removes it. */
   set(number: number, vector: readonly number[] | undefined): void {
     this.#delete(number);
     if (vector === undefined || vector.length === 0) return;
@@ -150,7 +151,7 @@ export class VectorIndex {
     return this.#waiting.size > 0 || this.#isRepairing || this.#needsRepair();
   }
 
-  /** Brings the graph nearer to the vectors, by up to `count` of them. */
+  /** Background work: inserts up to `count` waiting vectors into the graph, and then continues any repair. */
   work(count: number): void {
     const graph = this.#graph;
     if (graph === undefined || !this.hasWork) return;
@@ -172,8 +173,8 @@ export class VectorIndex {
   }
 
   /**
-   * Items with a vector near the query, which has the index's dimensions. Nothing else may be done with the
-   * index before the last step.
+   * The items whose vectors are nearest to the query, which must have the index's dimensions. The index must
+   * not be used for anything else until the last step.
    */
   *nearestSteps(vector: readonly number[], options: NearestOptions): Steps<Nearest> {
     const { count, beam, isExact } = options;

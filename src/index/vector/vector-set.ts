@@ -2,14 +2,14 @@ import { assert } from '../../base/index.ts';
 import type { VectorDataType, VectorDistanceFunction } from '../../resource/index.ts';
 import { type Elements, SimdVectors, storedBytes } from './simd-vectors.ts';
 
-/** Place of a vector in a set; places of removed vectors are used again. */
+/** A vector's position in a set. The slots of removed vectors are reused. */
 export type Slot = number;
 
 /** Memory is accounted for in blocks of this many vectors. */
 const BLOCK_SLOTS = 1024;
 /** Each set reserves gigabytes of address space, so the memory budget must also bound the number of sets. */
 const SET_BYTES_MIN = 262_144;
-/** Elements compared before others have their turn: a fraction of a millisecond. */
+/** The elements compared between two yields: a fraction of a millisecond. */
 const ELEMENTS_PER_STEP = 65_536;
 
 /**
@@ -51,7 +51,7 @@ export class VectorSet {
     return this.#slots - this.#free.length;
   }
 
-  /** Comparisons to be made before others have their turn. */
+  /** The comparisons made between two yields. */
   get comparisonsPerStep(): number {
     return Math.ceil(ELEMENTS_PER_STEP / this.dimensions);
   }
@@ -63,8 +63,8 @@ export class VectorSet {
   }
 
   /**
-   * Whether the arrays can hold the vector as it is; if not, it has to be looked at in its item. A vector
-   * without direction is near nothing by cosine, and is not held either.
+   * Whether the arrays can hold the vector; if not, it must be read from its item. A zero vector has no
+   * cosine distance, so under that function it is not held either.
    */
   fits(vector: readonly number[]): boolean {
     if (vector.length !== this.dimensions) return false;
@@ -92,7 +92,7 @@ export class VectorSet {
     return this.#stored.read(slot);
   }
 
-  /** Whether adding the vector would keep the same elements that the slot has. */
+  /** Whether the slot holds this vector, after rounding to 32 bits. */
   holds(slot: Slot, vector: readonly number[]): boolean {
     const elements = this.elements(slot);
     return vector.every((x, i) => Math.fround(x) === elements[i]);

@@ -13,9 +13,9 @@ export function readVector(value: Json | undefined): readonly number[] | undefin
 }
 
 /**
- * What `VectorDistance` gives: the similarity (cosine, dotproduct: more is nearer) or the distance
- * (euclidean: less is nearer). Undefined when the lengths differ, when a vector without direction is asked
- * for its cosine, and when the result is no finite number.
+ * The result of `VectorDistance`: a similarity (cosine, dotproduct: higher is nearer) or a distance
+ * (euclidean: lower is nearer). Undefined if the lengths differ, for the cosine of a zero vector, and if the
+ * result is not finite.
  */
 export function vectorScore(
   a: readonly number[],
