@@ -20,6 +20,7 @@ function updaterOf(statement: Fields, field: string, { options, matcher }: Query
     throw new MongoError('FailedToParse', 'Update argument must be either an object or an array');
   return compileUpdate(update, options.context, {
     arrayFilters: statement.documents('arrayFilters'),
+    filter: options.filter,
     matcher,
   });
 }

@@ -71,7 +71,7 @@ export function compileOperators(
   update: Doc,
   filters: ArrayFilters,
   context: Context,
-  matcher?: Matcher,
+  matcher?: Pick<Matcher, 'position'>,
 ): (
   original: Doc,
   isInsert: boolean,

@@ -1,6 +1,6 @@
 /**
  * An update's operators as a program that other regions can replay (decision 054). This region settles the
- * positional `$` and `$currentDate`. Replay evaluates `$[]` and array filters again.
+ * element of the positional `$`, and `$currentDate`. Replay evaluates `$[]` and array filters again.
  */
 import { type Effect, type Instruction, isAmount, type UpdateProgram } from '../../../resource/index.ts';
 import {
@@ -15,6 +15,7 @@ import {
 } from '../bson/index.ts';
 import { type Context, isDecimal, splitPath } from '../expression/index.ts';
 import { outsideArrays, type Path, type Touch } from './edits.ts';
+import { anchorOf, isInside } from './element-anchor.ts';
 import { MODIFIERS } from './modifiers.ts';
 import { inPathOrder, isArrayPart } from './update-paths.ts';
 
@@ -40,6 +41,8 @@ export interface ProgramSource {
   readonly update: Doc;
   readonly arrayFilters: readonly Value[];
   readonly context: Context;
+  /** The paths that the filter fixes by equality. */
+  readonly fixedPaths: () => Path[];
 }
 
 /** `position` stands for `$`, and `touches` are the clauses that changed `original`. */
@@ -49,20 +52,40 @@ export function programOf(
   position: number | undefined,
   touches: readonly Touch[],
 ): UpdateProgram {
-  const clauses = clausesOf(source, position);
-  const isWhole = clauses.some(({ operator, parts }) => operator === '$rename' || parts.some(isArrayPart));
-  const instructions = isWhole
-    ? [wholeInstruction(clauses, source, original)]
-    : inPathOrder(clauses).map((clause) => instructionOf(clause, source.context, original, touches));
+  const given = clausesOf(source);
+  const array = positionalArrayOf(given);
+  const anchor =
+    array && position !== undefined ? anchorOf(original, array, position, source.fixedPaths()) : undefined;
+  const clauses = anchor ? given : given.map((clause) => atPosition(clause, position));
+  if (clauses.some(({ operator, parts }) => operator === '$rename' || parts.some(isArrayPart)))
+    return { language: 'mongo', instructions: [wholeInstruction(clauses, source, original, anchor)] };
+  // The clauses inside the array run together, because one of them may change what identifies the element.
+  const anchored = anchor && array ? clauses.filter(({ parts }) => isInside(parts, array)) : [];
+  const instructions = inPathOrder(clauses.filter((clause) => !anchored.includes(clause))).map((clause) =>
+    instructionOf(clause, source.context, original, touches),
+  );
+  if (anchor) instructions.push(wholeInstruction(anchored, source, original, anchor));
   return { language: 'mongo', instructions };
 }
 
-function clausesOf({ update, context }: ProgramSource, position: number | undefined): Clause[] {
+/** The path before `$`, if every clause with a `$` has the same. */
+function positionalArrayOf(clauses: readonly Clause[]): Path | undefined {
+  const [first, ...others] = clauses.flatMap(({ parts }) =>
+    parts.includes('$') ? [parts.slice(0, parts.indexOf('$'))] : [],
+  );
+  return others.every((path) => path.join('.') === first?.join('.')) ? first : undefined;
+}
+
+function atPosition(clause: Clause, position: number | undefined): Clause {
+  return { ...clause, parts: clause.parts.map((part) => (part === '$' ? String(position) : part)) };
+}
+
+function clausesOf({ update, context }: ProgramSource): Clause[] {
   const clauses: Clause[] = [];
   for (const [operator, fields] of update) {
     if (operator === '$setOnInsert') continue;
     for (const [path, operand] of fields as Doc) {
-      const parts = splitPath(path).map((part) => (part === '$' ? String(position) : part));
+      const parts = splitPath(path);
       const now =
         operator === '$currentDate' ? MODIFIERS.$currentDate?.(operand, path, context)(undefined) : undefined;
       clauses.push(
@@ -108,6 +131,7 @@ function wholeInstruction(
   clauses: readonly Clause[],
   { arrayFilters, context }: ProgramSource,
   original: Doc,
+  anchor: Doc | undefined,
 ): Instruction {
   const update: Doc = new Map();
   const paths: Path[] = [];
@@ -116,7 +140,9 @@ function wholeInstruction(
     for (const path of operator === '$rename' ? [parts, splitPath(operand as string)] : [parts])
       paths.push(itemPath(outsideArrays(original, path)));
   }
-  const operand = operandText(WHOLE_UPDATE, doc({ update, arrayFilters: [...arrayFilters] }), context);
+  const whole = doc({ update, arrayFilters: [...arrayFilters] });
+  if (anchor) whole.set('anchor', anchor);
+  const operand = operandText(WHOLE_UPDATE, whole, context);
   return { operator: WHOLE_UPDATE, target: [], operand, effect: 'other', paths };
 }
 

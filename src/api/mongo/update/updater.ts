@@ -56,7 +56,8 @@ export interface Creation {
 
 interface UpdateOptions {
   readonly arrayFilters?: readonly Value[] | undefined;
-  /** The filter's matcher, for the positional `$`. */
+  /** The filter and its matcher, for the positional `$`. */
+  readonly filter?: Doc | undefined;
   readonly matcher?: Matcher | undefined;
 }
 
@@ -78,6 +79,18 @@ function fixedValues([operator, operand]: [string, Value]): Value[] {
   if (!Array.isArray(operand) || !(operator === '$all' || (operator === '$in' && operand.length === 1)))
     return [];
   return operand.filter((value) => !(value instanceof Regex) && !isOperatorDoc(value));
+}
+
+/** The paths that a filter fixes by equality, also inside `$elemMatch`. */
+function fixedPathsOf(filter: Doc): string[][] {
+  return [...filter].flatMap(([path, condition]) => {
+    if (path === '$and') return (condition as Doc[]).flatMap(fixedPathsOf);
+    if (path.startsWith('$')) return [];
+    const parts = splitPath(path);
+    const inner = isDoc(condition) ? condition.get('$elemMatch') : undefined;
+    if (isDoc(inner)) return fixedPathsOf(inner).map((rest) => [...parts, ...rest]);
+    return equalitiesOf(new Map([[path, condition]])).length > 0 ? [parts] : [];
+  });
 }
 
 function seedOf(filter: Doc, isIdOnly: boolean): Doc {
@@ -119,7 +132,7 @@ function wholeUpdater(kind: Updater['kind'], reshape: Reshape): Updater {
 export function compileUpdate(
   update: Doc | Value[],
   context: Context,
-  { arrayFilters = [], matcher }: UpdateOptions = {},
+  { arrayFilters = [], filter: query, matcher }: UpdateOptions = {},
 ): Updater {
   const filters = compileArrayFilters(arrayFilters, context);
   if (Array.isArray(update)) {
@@ -138,6 +151,7 @@ export function compileUpdate(
     };
   }
   const run = compileOperators(update, filters, context, matcher);
+  const source = { update, arrayFilters, context, fixedPaths: () => (query ? fixedPathsOf(query) : []) };
   return {
     kind: 'operators',
     apply(original) {
@@ -146,7 +160,7 @@ export function compileUpdate(
         doc: checked(original, result),
         isModified: touches.length > 0,
         edits: editsOf(original, result, touches, reported),
-        program: () => programOf({ update, arrayFilters, context }, original, position, touches),
+        program: () => programOf(source, original, position, touches),
       };
     },
     upsert(filter, newId) {
@@ -163,7 +177,7 @@ export function compileUpdate(
       return {
         seed: toItem(checkStorable(draft.root)),
         edits: editsOf(draft.root, inserted, updates),
-        program: programOf({ update, arrayFilters, context }, equalities, undefined, touches),
+        program: programOf(source, equalities, undefined, touches),
         isIdGenerated: !result.has('_id'),
         searchedFields: equalities.has('_id')
           ? undefined

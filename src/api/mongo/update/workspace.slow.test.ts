@@ -16,7 +16,9 @@ function execute(text, request, nowMs = 0) {
   try {
     const context = { nowMs, random: () => 0, collation: parseCollation(collation) };
     const matcher = filter && compileFilter(filter, context);
-    const result = compileUpdate(update, context, { arrayFilters, matcher }).apply(fromItemText(text));
+    const result = compileUpdate(update, context, { arrayFilters, filter, matcher }).apply(
+      fromItemText(text),
+    );
     return { ...result, text: toItemText(result.doc) };
   } catch (error) {
     if (error instanceof MongoError) return undefined;
@@ -91,6 +93,53 @@ test('runs of increments keep their types and digits, and a run of maximums its 
     peak: 400,
   };
   for (const region of world.regions) expect(documentIn(region)).toBe(toItemText(parse(expected)));
+});
+
+const BY_KEY = { filter: { 'rows.k': 2 }, update: { $inc: { 'rows.$.q': 10, n: 1 } } };
+const PULL_FIRST = { $pull: { rows: { k: 1 } } };
+const PUSH_FRONT = { $push: { rows: { $each: [{ k: 0, q: 0 }], $position: 0 } } };
+
+test.each([
+  ['an earlier element is removed', [PULL_FIRST], BY_KEY],
+  ['an element is inserted before it', [PUSH_FRONT], BY_KEY],
+  ['the array is sorted', [{ $push: { rows: { $each: [], $sort: { k: -1 } } } }], BY_KEY],
+  [
+    'it is changed and moved',
+    [{ $inc: { 'rows.1.q': 5 } }, PULL_FIRST],
+    { ...BY_KEY, filter: { rows: { $elemMatch: { k: 2, q: { $gte: 1 } } } } },
+  ],
+  [
+    'the update changes its key',
+    [PUSH_FRONT],
+    { filter: { 'rows.k': 2 }, update: { $set: { 'rows.$.k': 7, 'rows.$.z': 1, fresh: 1 } } },
+  ],
+  ['a range selects it', [PUSH_FRONT], { ...BY_KEY, filter: { 'rows.q': { $gt: 1 } } }],
+  [
+    'it is a string',
+    [{ $pop: { tags: -1 } }],
+    { filter: { tags: 'B' }, update: { $set: { 'tags.$': 'c' } } },
+  ],
+  ['it is removed', [{ $pull: { rows: { k: 2 } } }], BY_KEY],
+])('a positional $ reaches no other element if %s', (_, earlier, request) => {
+  const world = worldOf(2);
+  const [a, b] = world.regions;
+  for (const one of earlier) update(a, { update: one });
+  const serial = execute(a.text, request)?.text ?? a.text;
+  expect(update(b, request)).toBe(true);
+  world.heal();
+  for (const region of world.regions) expect(documentIn(region)).toBe(toItemText(fromItemText(serial)));
+});
+
+test('replay of a positional $ beside other clauses gives the bytes that the update gave', () => {
+  const property = fc.property(operatorUpdate, ({ update, ...rest }) => {
+    const positional = { ...update, $set: { ...update.$set, 'rows.$.z': 1, 'rows.$.k': 9 } };
+    const result = execute(START, { ...rest, update: positional, filter: { 'rows.k': 2 } });
+    fc.pre(result !== undefined);
+    const workspace = openMongoWorkspace(START);
+    expect(workspace.run(result.program().instructions)).toBe(true);
+    expect(workspace.finish().text).toBe(result.text);
+  });
+  fc.assert(property, { numRuns: runs(2000) });
 });
 
 test('the region that takes an update settles its positional $ and its $currentDate', () => {

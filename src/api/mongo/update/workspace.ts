@@ -21,6 +21,7 @@ import {
 } from '../bson/index.ts';
 import type { Context } from '../expression/index.ts';
 import { Draft } from './draft.ts';
+import { positionOf } from './element-anchor.ts';
 import { MODIFIERS, type Modifier } from './modifiers.ts';
 import { compileOperators, NEEDS_VIABLE_PATH } from './operator-update.ts';
 import { WHOLE_UPDATE } from './program.ts';
@@ -40,7 +41,9 @@ function compile({ operator, target, operand: text, amount }: Instruction): Comp
   const context: Context = { nowMs: 0, random: () => 0, collation: parseCollation(fields?.get('c')) };
   if (operator === WHOLE_UPDATE) {
     const filters = compileArrayFilters((operand as Doc).get('arrayFilters') as Value[], context);
-    const run = compileOperators((operand as Doc).get('update') as Doc, filters, context);
+    const anchor = (operand as Doc).get('anchor') as Doc | undefined;
+    const matcher = anchor && { position: (root: Doc) => positionOf(anchor, root) };
+    const run = compileOperators((operand as Doc).get('update') as Doc, filters, context, matcher);
     return { kind: 'whole', run: (document) => run(document, false).result };
   }
   const build = MODIFIERS[operator] ?? fail('FailedToParse', `Unknown modifier: ${operator}`);

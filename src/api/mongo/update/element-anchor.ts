@@ -1,0 +1,58 @@
+/** Finds the element of a positional `$` again in replay, after concurrent updates have moved it. */
+import { type Doc, doc, fail, isDoc, isIdentical, type MaybeValue, type Value } from '../bson/index.ts';
+import { childOf } from '../expression/index.ts';
+import type { Path } from './edits.ts';
+
+interface Anchor {
+  readonly array: Path;
+  readonly index: number;
+  readonly length: number;
+  /** The element's fields that identify it. If there are none, its whole value does. */
+  readonly names: string[];
+  readonly identity: Value[];
+}
+
+/**
+ * Describes the element at `index` of the array at a path, as a document for `positionOf`. The fields that
+ * the filter fixes, at `fixedPaths`, identify it. Undefined if there is no such element.
+ */
+export function anchorOf(
+  root: Doc,
+  array: Path,
+  index: number,
+  fixedPaths: readonly Path[],
+): Doc | undefined {
+  const elements = array.reduce<MaybeValue>(childOf, root);
+  if (!Array.isArray(elements)) return undefined;
+  const element = elements[index];
+  if (element === undefined) return undefined;
+  const names = fixedPaths
+    .filter((path) => isInside(path, array))
+    .flatMap((path) => path.slice(array.length, array.length + 1))
+    .filter((name) => isDoc(element) && element.has(name));
+  const identity = identityOf(element, names) as Value[];
+  return doc({ array: [...array], index, length: elements.length, names, identity });
+}
+
+/**
+ * The element's present index. If no element has its identity, it was changed in place, or it was removed if
+ * the array has shrunk. @throws MongoError in the last case.
+ */
+export function positionOf(anchor: Doc, root: Doc): number {
+  const { array, index, length, names, identity } = Object.fromEntries(anchor) as unknown as Anchor;
+  const elements = array.reduce<MaybeValue>(childOf, root);
+  if (Array.isArray(elements)) {
+    const isIt = (element: MaybeValue): boolean =>
+      identityOf(element, names).every((value, at) => isIdentical(value, identity[at]));
+    const found = isIt(elements[index]) ? index : elements.findIndex(isIt);
+    if (found >= 0) return found;
+    if (elements.length >= length) return index;
+  }
+  return fail('BadValue', 'The element of the positional operator has been removed.');
+}
+
+export const isInside = (path: Path, prefix: Path): boolean => prefix.every((part, at) => path[at] === part);
+
+function identityOf(element: MaybeValue, names: readonly string[]): MaybeValue[] {
+  return names.length === 0 ? [element] : names.map((name) => childOf(element, name));
+}
