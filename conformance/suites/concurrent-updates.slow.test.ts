@@ -1,9 +1,10 @@
 import { TableClient } from '@azure/data-tables';
+import gremlin from 'gremlin';
 import { Decimal128, Double, Long } from 'mongodb';
 import { describe, expect, test } from 'vitest';
 import { processLayouts } from '../harness/deployment.ts';
 import { mongoClients } from '../harness/mongo.ts';
-import { connect, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
+import { connect, KEY, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 
 const decimal = Decimal128.fromString;
@@ -174,6 +175,35 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       await east.deleteOne({ _id: 2 });
       await build();
       await expect(east.insertOne({ _id: 3, email: 'x' })).rejects.toMatchObject({ code: 11000 });
+    });
+
+    test('Gremlin keeps the values that both sides add to a list or a set', async () => {
+      const sql = connect(SDKS[0].sdk, { endpoint: server.region(0).endpoint, isPinned: true });
+      const { id, database } = await makeContainer(await makeDatabase(sql));
+      const user = `/dbs/${database.id}/colls/${id}`;
+      await server.faults.quiesce();
+      const clients = [0, 1].map(
+        (at) =>
+          new gremlin.driver.Client(server.region(at).apis.gremlin, {
+            authenticator: new gremlin.driver.auth.PlainTextSaslAuthenticator(user, KEY),
+            mimeType: 'application/vnd.gremlin-v2.0+json',
+          }),
+      );
+      await clients[0].submit("g.addV().property('id', 'v').property('pk', 'p').property('seen', 'old')");
+      await duringCut(async () => {
+        for (const [at, client] of clients.entries()) {
+          await client.submit(`g.V('v').property(list, 'seen', 'x').property(single, 'one', 'r${at}')`);
+          await client.submit(`g.V('v').property(set, 'tags', 'both').property(set, 'tags', 'r${at}')`);
+          await client.submit("g.V('v').property(set, 'tags', 'both')");
+        }
+      });
+      for (const client of clients) {
+        const values = async (key) => (await client.submit(`g.V('v').values('${key}')`)).toArray().sort();
+        expect(await values('seen')).toEqual(['old', 'x', 'x']);
+        expect(await values('tags')).toEqual(['both', 'r0', 'r1']);
+        expect(await values('one')).toHaveLength(1);
+        await client.close();
+      }
     });
 
     test('Table merges keep the properties of both, under an ETag that neither had', async () => {

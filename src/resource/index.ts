@@ -101,7 +101,7 @@ export {
   splitPath,
 } from './partition-key.ts';
 export { KEYLESS_BODY, parsePartitionKeyDefinition } from './partition-key-definition.ts';
-export { openPatchWorkspace, programOfMerge, programOfPatch } from './patch-program.ts';
+export { appendInstruction, openPatchWorkspace, programOfMerge, programOfPatch } from './patch-program.ts';
 export {
   appendEdit,
   assignedPaths,

@@ -1,5 +1,5 @@
 /** The language of NoSQL patches and Table merges: each instruction is one patch operation. */
-import { type Json, type JsonObject, parseExact, stringifyJson } from '../base/index.ts';
+import { isJsonObject, type Json, type JsonObject, parseExact, stringifyJson } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { applyInPlace, arrayAround, type PatchOperation, type UndoLog } from './item-patch.ts';
 import { ownTtl, SYSTEM_PROPERTIES } from './item-text.ts';
@@ -27,6 +27,33 @@ export function programOfMerge(properties: readonly (readonly [string, Json | un
     };
   });
   return { language: 'patch', instructions };
+}
+
+const APPEND = 'append';
+
+export interface Appendage {
+  readonly elements: Json[];
+  /** If set, an element is left out when the array has one with the same value of this member. */
+  readonly key?: string;
+}
+
+/** The instruction that appends to a top-level array, which it creates if necessary. */
+export function appendInstruction(name: string, appendage: Appendage): Instruction {
+  const operand = stringifyJson({ ...appendage });
+  return { operator: APPEND, target: [name], operand, effect: 'other', paths: [[name]] };
+}
+
+function append(item: JsonObject, { path, value }: PatchOperation, undo: UndoLog): void {
+  const { elements, key } = value as unknown as Appendage;
+  const keyOf = (element: Json, name: string): string =>
+    stringifyJson(isJsonObject(element) ? (element[name] ?? null) : null);
+  for (const element of elements) {
+    const array = valueAt(item, path);
+    if (array === undefined) applyInPlace(item, { op: 'set', path, from: undefined, value: [element] }, undo);
+    else if (!Array.isArray(array)) throw new DatabaseError('BadRequest', 'The property is not an array.');
+    else if (key === undefined || !array.some((other) => keyOf(other, key) === keyOf(element, key)))
+      applyInPlace(item, { op: 'add', path: [...path, '-'], from: undefined, value: element }, undo);
+  }
 }
 
 function instructionOf(item: JsonObject, { op, path, from, value }: PatchOperation): Instruction {
@@ -68,7 +95,7 @@ export function openPatchWorkspace(itemText: string): Workspace {
       try {
         for (const instruction of instructions) {
           if (instruction.operator === UNSET && valueAt(item, instruction.target) === undefined) continue;
-          applyInPlace(item, operationOf(instruction), undo);
+          (instruction.operator === APPEND ? append : applyInPlace)(item, operationOf(instruction), undo);
         }
         return true;
       } catch (error) {

@@ -18,6 +18,8 @@ import { entriesOf, fromJson, type Layout } from './layout.ts';
 export interface Edit {
   readonly element: Element;
   readonly names: readonly string[];
+  /** Set if the edit consists of `property()` calls on an element. */
+  readonly assignments?: readonly Assignment[];
   apply(item: JsonObject): void;
 }
 
@@ -71,6 +73,7 @@ export class Editor {
       return {
         element: elementOf(owner),
         names: assignments.map(({ name }) => name).filter((name) => !this.#layout.isFixed(name)),
+        assignments,
         apply: (item) => {
           for (const assignment of assignments) this.assign(item, assignment);
         },

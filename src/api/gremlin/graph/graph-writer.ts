@@ -16,11 +16,12 @@ import {
 } from '../../../base/index.ts';
 import type { Change, Item } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit, programOfMerge } from '../../../resource/index.ts';
+import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit } from '../../../resource/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Edge, type Element, elementKey, isScalar, stringOf, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
+import { programOfEdits } from './edit-program.ts';
 import { type Assignment, type Edit, Editor, storedValue } from './edits.ts';
 import type { Graph } from './graph.ts';
 import { BIRTH, type ItemKey } from './layout.ts';
@@ -252,10 +253,8 @@ export class GraphWriter {
       if (edits.length === 0) return KEEP;
       // The SQL API may have written numbers that a double does not hold.
       const untouched = parseExact(String(current?.body)) as JsonObject;
+      const program = programOfEdits(group, untouched, item);
       for (const name of edited) delete untouched[name];
-      const program = programOfMerge(
-        edits.map((edit) => [edit.path[0] as string, edit.kind === 'set' ? edit.value : undefined]),
-      );
       return {
         kind: 'put',
         body: this.#encode(restoreDigits(item, untouched), stringifyJson),
