@@ -124,6 +124,10 @@ describe('the routes of regions', () => {
       expect(String((await strict({ ...request, target: `/regions/${action}` })).body)).toMatch(
         /has no field/,
       );
+    const misnamed = { consistency: { maxStalenessPrefix: 10 } };
+    const patch = { ...request, method: 'PATCH', target: '/account' };
+    expect((await strict({ ...patch, body: Buffer.from(JSON.stringify(misnamed)) })).status).toBe(400);
+    expect((await manage('PATCH', '/account', misnamed)).json.warning).toContain('"maxStalenessPrefix"');
     expect((await manage('POST', '/regions/offline', body)).json).toMatchObject({
       status: 'offline',
       warning: expect.stringContaining('no field "rol"'),

@@ -45,6 +45,7 @@ import {
   statuses,
 } from './region-routes.ts';
 import { addShards } from './shard-routes.ts';
+import { checkFields } from './unknown-fields.ts';
 
 export interface ManagementOptions extends RegionRouteOptions {
   readonly allowFaults: boolean;
@@ -265,12 +266,19 @@ async function overview({ deployment, globalPort }: ManagementOptions): Promise<
 async function changeAccount(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
   const { deployment } = options;
   let { state } = deployment.directory;
-  const commands = accountCommands(bodyOf(request), state);
+  const body = bodyOf(request);
+  const commands = accountCommands(body, state);
+  const warning = checkFields((body as JsonObject).consistency, {
+    subject: 'consistency',
+    known: ['level', 'stalenessOperations', 'stalenessSeconds'],
+    isStrict: options.settings?.strict === true,
+  });
+  if (warning !== undefined) options.logger?.warn(warning);
   // Tried out first: when a later one is refused, the earlier ones must not have been carried out.
   for (const command of commands) state = applyCommand(state, command).state;
   for (const command of commands) await deployment.directory.execute(command);
   await awaitPropagation(options);
-  return json(200, accountBody(deployment.directory.state));
+  return json(200, { ...accountBody(deployment.directory.state), ...(warning && { warning }) });
 }
 
 async function split(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {

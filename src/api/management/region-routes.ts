@@ -24,6 +24,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { Deployment, RegionStatus } from './deployment.ts';
 import { awaitPropagation } from './propagation.ts';
+import { checkFields } from './unknown-fields.ts';
 
 export interface RegionRouteOptions {
   readonly runtime: Runtime;
@@ -75,27 +76,21 @@ export async function changeRegion(
   action: string,
   body: Json | undefined,
 ): Promise<JsonObject> {
-  const warning = checkFields(options, action, body);
+  const warning = checkRegionFields(options, action, body);
   return { ...(await act(options, action, body)), ...(warning !== undefined && { warning }) };
 }
 
-/**
- * Released versions ignored unknown fields, so their routes refuse them only under `--strict`, and otherwise
- * return this warning. @throws DatabaseError `BadRequest`
- */
-function checkFields(
+function checkRegionFields(
   { settings, logger }: RegionRouteOptions,
   action: string,
   body: Json | undefined,
 ): string | undefined {
-  const known = ['region', 'shard', ...(FIELDS[action] ?? [])];
-  const unknown = Object.keys(isJsonObject(body) ? body : {}).filter((name) => !known.includes(name));
-  if (unknown.length === 0) return undefined;
-  const names = unknown.map((name) => JSON.stringify(name)).join(', ');
-  const problem = `POST /regions/${action} has no field ${names}`;
-  if (action === 'role' || settings?.strict) throw new DatabaseError('BadRequest', `${problem}.`);
-  const warning = `${problem}; --strict refuses such a request.`;
-  logger?.warn(warning);
+  const warning = checkFields(body, {
+    subject: `POST /regions/${action}`,
+    known: ['region', 'shard', ...(FIELDS[action] ?? [])],
+    isStrict: action === 'role' || settings?.strict === true,
+  });
+  if (warning !== undefined) logger?.warn(warning);
   return warning;
 }
 
