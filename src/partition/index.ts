@@ -1,7 +1,26 @@
 /**
- * Physical partitions: the write path, log application, recovery and reads. Independent of wire formats and
- * of other regions.
+ * Physical partitions: the write path, log application, recovery and reads of one region's items. The module
+ * knows no wire format and no peer.
+ *
+ * A write must be durable before it is acknowledged, but updating the store and its indexes on every write
+ * would be slow. So a write goes only to memory and to the log, and the store follows in batches. That gives
+ * a partition three positions: *applied* (in memory), *durable* (synced to the log) and *flushed* (in the
+ * store). A read waits until the state that it saw is durable, and overlays the store with the *dirty* items
+ * that are not flushed yet. Recovery replays the log from the flushed position, or from a checkpoint.
+ *
+ * - `write` turns decisions, transactions and the entries of other regions into log entries.
+ * - `cache` holds the dirty and the cached items, and `flush` writes the dirty ones to the store.
+ * - `read` and `indexing` give queries a snapshot, and `changes` reads the change feed from the log.
+ * - `gc` drops merge state that no region needs. `ttl` expires items, and `unique` maintains unique keys.
+ * - `checkpoint` copies a partition's store records, so that its log can be trimmed.
+ * - `codec` has the stored formats, and `host` opens, splits and drops the partitions of a shard.
+ *
+ * An item is *settled* if its whole state is one visible write, as it is for nearly all items. It is
+ * *suppressed* while it is hidden because another item has won one of its unique values.
+ *
+ * Read `partition.ts` first, then `flush/flusher.ts` and `codec/store-key.ts`.
  */
+
 export {
   DISCARD_CAUSES,
   type DiscardCause,

@@ -1,6 +1,6 @@
 /**
- * What each kind of caller may do with a partition. Only the code that opens, configures and ends
- * partitions takes the class itself. Replication has `ReplicatedPartition`.
+ * The narrow interfaces through which readers, writers and background jobs use a partition. Only the code
+ * that opens, configures and ends partitions takes the class itself. Replication has `ReplicatedPartition`.
  */
 
 import type { Origin, VersionVector } from '../causality/index.ts';
@@ -36,14 +36,14 @@ import type { Waiting } from './write/waiters.ts';
 /** For point reads, queries and change feeds. */
 export interface PartitionReader
   extends Pick<ReplicatedPartition, 'number' | 'vector' | 'coveredLsn' | 'read'> {
-  /** The number in the rids of its items: that of its first ancestor, if it came from a split. */
+  /** The partition number in its items' rids: that of its first ancestor, if it came from a split. */
   readonly family: PartitionNumber;
-  /** The position of memory, writes in flight included. */
+  /** The position of the in-memory state, which includes writes that are not durable yet. */
   readonly applied: Position & Pick<AppliedPosition, 'copy'>;
   readonly durableLsn: Lsn;
-  /** The position of the store. */
+  /** The position up to which the store has been written. */
   readonly flushed: Position;
-  /** The LSNs of each origin's writes. */
+  /** Maps version vectors and dots to LSNs. */
   readonly positions: Positions;
   readonly history: PartitionHistory;
   readonly rollback: Pick<Rollback, 'fences' | 'isDue'>;
@@ -72,7 +72,7 @@ export interface PartitionReader
   holds(key: ItemKey): boolean;
   /** The newest state of an item, possibly still in flight: see `settled`. */
   lookup(key: ItemKey): HeldItem | undefined;
-  /** What readers see of an item that `lookup` gave. */
+  /** The version that readers see of an item from `lookup`; undefined if it is deleted, hidden or expired. */
   shown(item: HeldItem | undefined): StoredPut | undefined;
   /** The key of the visible item with this number, or with it in its `_self`. Not for hot paths. */
   keyOf(number: Incarnation): ItemKey | undefined;
@@ -82,23 +82,28 @@ export interface PartitionReader
   covering(demand: VersionVector): Waiting | undefined;
 }
 
-/** For this region's own writes. */
+/** For the writes that originate in this region. */
 export interface PartitionWriter extends PartitionReader, Pick<TransactionHost, 'commitPoint'> {
   readonly modelKeys: UniqueKeyChanges;
   /**
-   * Atomically shows `decide` the visible item and applies its intent; resolves when that is durable.
-   * An error of `decide` reaches the caller only after the state that it was based on is durable.
+   * Atomically calls `decide` with the visible item and applies the intent that it returns. Resolves when the
+   * write is durable. An error from `decide` reaches the caller only once the state that it saw is durable.
    */
   write(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome>;
   /** Begins a transaction on one logical partition. One that is never committed needs no clean-up. */
   begin(epk: EffectivePartitionKey, at?: CommitPoint): Transaction;
   readonly keepsHistory: boolean;
-  /** The changes of the next entry. Has no effect. @throws DatabaseError if the write is not admitted. */
+  /**
+   * Computes the next entry's changes without applying them.
+   * @throws DatabaseError if the write is refused.
+   */
   changesOf(logicalPartitions: readonly (readonly ItemDraft[])[], stamp: CommitPoint['stamp']): Change[];
-  /** Applies and logs entries that were checked in this same step. Resolves when they are durable. */
+  /**
+   * Applies and logs entries that were validated in this synchronous step. Resolves when they are durable.
+   */
   commitEntries(entries: readonly Delivery[]): Promise<void>;
   /**
-   * Removes items for good in one entry; see merge's Expiry. Undefined, and without effect, if their
+   * Removes items permanently in one entry; see merge's Expiry. Returns undefined, and does nothing, if their
    * conflicts make the entry too large.
    */
   expire(keys: readonly ItemKey[]): Promise<void> | undefined;
@@ -110,19 +115,18 @@ export interface FlushablePartition extends PartitionReader, Pick<PartitionWrite
   readonly horizon: CollectionHorizon;
   readonly replay: ReplayRules;
   /**
-   * Logs a notice for some of the items that a unique key has hidden or revealed. Undefined if there are
-   * none.
-   * A standby logs none: its own origin is not `isOurs`.
+   * Logs a notice for a batch of the items that a unique key has hidden or revealed, so that the all-versions
+   * feed reports them. Undefined if there are none. A standby logs none: its origin is not `isOurs`.
    * @throws DatabaseError if this region may not write now.
    */
   reportVisibility(isOurs: (origin: Origin) => boolean): Promise<void> | undefined;
-  /** The store is now at `position`; `flushedItem` follows for each item of the batch. */
+  /** Reports that the store is now at `position`. `flushedItem` follows for each item of the batch. */
   flushedUpTo(position: Position): void;
-  /** The store now holds `item` as it was given. */
+  /** Reports that the store now holds this version of an item, which came from `dirty.feed`. */
   flushedItem(item: DirtyItem): void;
   /**
    * Drops the item's merge state that no region needs once all have applied `stable`, and returns whether
-   * there was any. It follows from the log, so it is not logged.
+   * there was any. The result is derived from the log, so it is not logged.
    */
   collectItem(key: ItemKey, stable: Horizon): boolean;
 }

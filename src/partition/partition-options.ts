@@ -14,7 +14,7 @@ import type { EarlierVersions } from './read/earlier-versions.ts';
 import type { ExpiryOptions } from './ttl/expiry.ts';
 
 /** What a partition is opened with. */
-/** A changed item was `waiting` for the store already; else it was visible (`changed`) or not (`created`). */
+/** The item's state before a change: already dirty (`waiting`), visible (`changed`) or absent (`created`). */
 export type DirtyKind = 'created' | 'changed' | 'waiting';
 
 /** The account's fences, by `Partition.family`. `generation` rises when they cancel more writes. */
@@ -26,39 +26,39 @@ export interface AccountFences {
 export interface PartitionOptions extends ExpiryOptions {
   readonly number: PartitionNumber;
   readonly origin: Origin;
-  /** Undefined for a partition that its container was made with. */
+  /** The partition's split ancestry. Undefined for a partition that was created with its container. */
   readonly descent: SplitLineage | undefined;
   readonly history: PartitionHistory;
   readonly store: Store;
   readonly cache: PartitionCache;
   readonly clock: HybridClock;
   readonly indexer: Indexer;
-  /** Of the container; undefined when it has none. */
+  /** The container's unique keys; undefined if it has none. */
   readonly uniqueKeys: UniqueKeys | undefined;
-  /** The languages of updates beside that of patches. */
+  /** Interpreters for the update languages other than that of patches. */
   readonly interpreters: Interpreters;
   /** See PartitionRules. */
   readonly replaysUpdates: () => boolean;
   readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory'>;
-  /** Called for each change of an item: the bytes of its body, and what it was before. */
+  /** Called for each change of an item, with the size of its new body and its previous state. */
   readonly onDirty: (partition: FlushablePartition, bytes: number, kind: DirtyKind) => void;
-  /** Hears of each change of an item. Undefined where nobody reads snapshots. */
+  /** Is notified of each change of an item. Undefined if shard snapshots are not used. */
   readonly versions?: Pick<EarlierVersions, 'note'> | undefined;
   /** Requests a flush although no item has changed. */
   readonly onBehind: (partition: FlushablePartition) => void;
   /** Resolves when the store has caught up enough for these entries; undefined when it has. */
   readonly backpressure: (entries: readonly Uint8Array[]) => Promise<void> | undefined;
-  /** Resolves when others had their turn on this thread. */
+  /** Yields to the event loop. */
   readonly turn: () => Promise<void>;
   /**
-   * Called before each write of this region, with the number of its writes so far: throws when another one
-   * would be too many for now. Undefined: nobody counts.
+   * Called before each local write, with the number of this region's writes so far. Throws to throttle the
+   * write. Undefined if there is no limit.
    */
   readonly admitWrite: ((partition: PartitionNumber, head: number) => void) | undefined;
-  /** Called with what a write of this region would change; throws to refuse it. */
+  /** Called with the changes of each local write; throws to refuse it. */
   readonly admitEntry?: ((partition: PartitionNumber, changes: readonly Change[]) => void) | undefined;
   /** Undefined: no write is ever fenced. */
   readonly fencing?: (() => AccountFences) | undefined;
-  /** The log refused an append: this partition's memory is worth nothing any more. */
+  /** Called when an append to the log fails. The partition's in-memory state is then invalid. */
   readonly onBroken: (reason: unknown) => void;
 }

@@ -67,7 +67,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   readonly number: PartitionNumber;
   readonly index: IndexRuns;
   readonly #options: PartitionOptions;
-  /** Where the store is. */
+  /** The store's position. */
   #flushed: Position;
   readonly history: PartitionHistory;
   readonly #applied: AppliedPosition;
@@ -83,7 +83,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   readonly due: DueItems;
   readonly retries: RetryTable;
   readonly replay: ReplayRules;
-  /** Whether entries say what they replaced. */
+  /** Whether entries record the versions that they replace. */
   keepsHistory = false;
   #ended: DatabaseError | undefined;
   #indexer: Indexer;
@@ -119,7 +119,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     this.rollback = new Rollback(this, options, (states, generation) => {
       this.#applied.fenceGeneration = generation;
       if (states.size === 0) return;
-      // Vector indexes follow changes by LSN, and a rollback has none: they are built again.
+      // Vector indexes track changes by LSN, and a rollback has no LSN, so they are rebuilt.
       this.#vectors?.close();
       this.#vectors = undefined;
       this.#items.restore(states);
@@ -144,7 +144,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     return this.#indexer;
   }
 
-  /** What the index lacks of a new policy comes with the flusher's next batches. */
+  /** The flusher converts the index to the new policy in its next batches. */
   set indexer(indexer: Indexer) {
     this.#indexer = indexer;
     this.#watchVectors();
@@ -231,7 +231,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     } catch (error) {
       return Promise.reject(error);
     }
-    // First, so that memory stays as it is when no entry can be made.
+    // Encode before applying, so that memory is unchanged if the entry cannot be made.
     const entry = encodeEntry(recorded(changes, this));
     if (entry.length > ENTRY_BYTES_MAX) return this.#refuse(tooLarge(), before?.lsn ?? 0);
     const expectedTail = this.#applied.lsn;
@@ -277,7 +277,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     bytesMax = ENTRY_BYTES_MAX,
   ): Promise<Lsn> {
     const changes = this.changesOf([drafts], stamp);
-    // First, so that memory stays as it is when no entry can be made.
+    // Encode before applying, so that memory is unchanged if the entry cannot be made.
     const entry = encodeEntry({ changes, replaced: recorded(changes, this).replaced, retry });
     if (entry.length > bytesMax) return this.#refuse(tooLarge(), this.#applied.lsn);
     const expectedTail = this.#applied.lsn;
@@ -351,13 +351,13 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     return this.#append(expectedTail, encoded, undefined);
   }
 
-  /** All changes of an entry, in the step in which the partition takes its position. */
+  /** Advances the position and applies all changes of an entry, in one synchronous step. */
   #applyEntry({ changes, retry, joint }: Entry): void {
     const [first] = changes;
     assert(first !== undefined, 'an entry changes something');
     const { dot, time } = first.operation;
     const isOwn = dot.origin === this.#options.origin;
-    // What is too far ahead is not followed after a restart either.
+    // A timestamp too far ahead stays out of the position, so the clock also ignores it after a restart.
     this.#advance(first.operation, isOwn || this.#options.clock.observe(time));
     if (joint?.parts.length) this.#applied.noteParts(dot.origin, joint.parts);
     for (const { itemKey, operation } of changes) {
@@ -368,7 +368,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     if (retry !== undefined && this.holds(first.itemKey)) this.retries.add(retry, first);
   }
 
-  /** Resolves to `outcome` once the entries are durable. One promise, since every write goes this way. */
+  /** Resolves to `outcome` once the entries are durable. Uses a single `then`: every write passes here. */
   #append<T>(expectedTail: Lsn, entries: readonly Uint8Array[], outcome: T): Promise<T> {
     return this.history.log.append(expectedTail, entries).then(
       () => {
@@ -377,23 +377,22 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       },
       (error: unknown) => {
         if (this.#ended !== undefined) throw interruptedAppend(this.#ended);
-        // Memory is now ahead of a log that will not follow: only opening anew can mend that.
+        // Memory now has entries that the log will never have. Only reopening the partition repairs that.
         this.#options.onBroken(error);
         throw error;
       },
     );
   }
 
-  /** Refuses writes from here on with `reason`. Resolves when all others are durable: the log has its end. */
+  /**
+   * Refuses further writes with `reason`. Resolves when the earlier ones are durable and the log is final.
+   */
   seal(reason: DatabaseError): Promise<void> | undefined {
     this.#ended = reason;
     return this.settled(this.#applied.lsn);
   }
 
-  /**
-   * No operation succeeds from here on, and those that wait fail with `reason`: the partition is dropped or
-   * its node stops.
-   */
+  /** Fails all waiting and future operations with `reason`: the partition is dropped or its node stops. */
   end(reason: DatabaseError): void {
     this.#ended = reason;
     this.#durable.fail(reason);
@@ -405,7 +404,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     return this.#ended !== undefined;
   }
 
-  /** Another write of this region may be decided now. */
+  /** Throws unless this region may make another write now. */
   #admit(): void {
     this.demandOpen();
     this.#options.admitWrite?.(this.number, this.#applied.vector.get(this.#options.origin));
@@ -415,7 +414,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     if (this.#ended !== undefined) throw this.#ended;
   }
 
-  /** The next entry takes its place: nothing else may come between this and its changes. */
+  /** Assigns the next LSN to an entry. The caller must apply its changes in the same synchronous step. */
   #advance(operation: Pick<ItemOperation, 'dot' | 'time'>, isFollowed = true): void {
     this.#applied.advance(operation, isFollowed);
     this.#durable.begin(this.#applied.lsn, operation.dot);
@@ -434,7 +433,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     this.#options.onDirty(this, now?.body.length ?? 0, isNew ? (old ? 'changed' : 'created') : 'waiting');
   }
 
-  /** The log's word that it has more of this partition; before any append of that group resolves. */
+  /** Called when a group commit made more entries durable, before any append of that group resolves. */
   logAdvanced(): void {
     this.#durable.reach(this.history.log.tail());
   }
@@ -458,17 +457,17 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     return this.history.log.readWithin(this.#options.descent?.range, fromLsn, bytesMax);
   }
 
-  // --- recovery, feeding and collection ----------------------------------------------------------------
+  // --- recovery, flushing and garbage collection -------------------------------------------------------
 
-  /** Reads back what earlier processes noted beside the views: the first step of opening. */
+  /** Loads the stored LSN samples and the counts of unsettled items: the first step of opening. */
   async load(): Promise<void> {
     await this.positions.load(this.#options.store, this.number);
     await this.#items.loadUnsettled();
   }
 
   /**
-   * Applies the log's entries that memory lacks, some `chunkBytes` at a time. `pause` is awaited between
-   * them, so that the flusher can keep up.
+   * Applies the log entries that memory lacks, about `chunkBytes` at a time. Awaits `pause` between chunks,
+   * so that the flusher can keep up.
    */
   async recover(pause: () => Promise<void>, chunkBytes = 1 << 20): Promise<void> {
     while (!this.isEnded && this.#applied.lsn < this.history.log.tail()) {

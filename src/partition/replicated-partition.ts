@@ -36,8 +36,8 @@ export interface PartitionTable {
   get(number: PartitionNumber): ReplicatedPartition | undefined;
   numbers(): Iterable<PartitionNumber>;
   /**
-   * Like `receive` for several partitions that `get` gave, in one step and one group of the log. If one of
-   * them refuses, none has received anything.
+   * Like `receive` for several partitions from `get`, in one synchronous step and one group commit. If any
+   * partition refuses its entries, none applies any.
    */
   receiveTogether(batches: ReadonlyMap<ReplicatedPartition, readonly Uint8Array[]>): Promise<void>;
   /**

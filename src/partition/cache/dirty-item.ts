@@ -1,3 +1,8 @@
+/**
+ * The items whose newest state is in memory but not yet in the store. The flusher takes them with `feed`, and
+ * queries overlay their store snapshot with a `list` of them.
+ */
+
 import { asBuffer, assert, type Json, type JsonObject } from '../../base/index.ts';
 import { type Indexer, NO_TERMS, type PackedTerms, packTerms } from '../../index/index.ts';
 import type { Incarnation, StoredPut } from '../../merge/index.ts';
@@ -6,37 +11,38 @@ import { DirtyLookup, type FieldValues } from './dirty-lookup.ts';
 import type { HeldItem, PartitionCache } from './item-cache.ts';
 import { PackedItem, settledPut } from './packed-item.ts';
 
-/** So few dirty items are listed sooner than looked up. */
+/** With fewer dirty items than this, listing all of them is faster than using the lookup. */
 const LOOKUP_ITEMS_MIN = 32;
-/** A scan that concerns more dirty items counts as one that visits all. */
+/** If the lookup finds more dirty items than this, the scan visits all of them instead. */
 const LOOKUP_RESULTS_MAX = 256;
-/** What `updateLookup` parses before others have their turn. */
+/** Bytes of items that one call of `updateLookup` parses before its caller yields. */
 const LOOKUP_BYTES_PER_TURN = 256 * 1024;
 
 /**
- * An item that the store does not hold in its newest state. Another one takes its place when the item is
- * written again or the store holds another state of it, so whoever has a list of them has what was so then.
+ * One version of an item that the store does not hold yet. A new object replaces it when the item is written
+ * again or its stored state changes, so a list of these objects is a snapshot.
  *
- * Most wait as bytes in memory that is used again (decision 007): they live just long enough to grow old.
+ * Most are packed into reusable slabs (decision 007), because as objects they would live just long enough to
+ * reach V8's old generation.
  */
 export class DirtyItem {
   readonly key: ItemKey;
-  /** What the store holds; undefined for nothing. */
+  /** The item as the store holds it; undefined if it is not stored. */
   readonly stored: HeldItem | undefined;
-  /** Of what is visible. */
+  /** The item number of the visible version. */
   readonly number: Incarnation | undefined;
-  /** How many lists had been made before it came: all later ones have it. */
+  /** How many lists had been made when this version was added. Later lists may refer to it. */
   readonly listsBefore: number;
-  /** Whether a list of only some items has it. */
+  /** Whether `listWith` has returned this version. */
   isFound = false;
   /**
-   * What is being written to the store: it may be there already, or not yet. The one thing that may come
-   * later, when this itself begins to be written.
+   * The version that the running flush is writing, which the store may or may not hold yet. It is set to this
+   * object when the object's own flush begins.
    */
   feeding: DirtyItem | undefined;
-  /** Index terms of what is visible, once they were worked out: see `termsBy`. */
+  /** The index terms of the visible version, cached by `termsBy`. */
   terms: KnownTerms | undefined;
-  /** Undefined once its bytes were given back. */
+  /** Undefined after `release`. */
   #form: HeldItem | PackedItem | undefined;
 
   constructor(key: ItemKey, form: HeldItem | PackedItem, stored: HeldItem | undefined, listsBefore: number) {
@@ -47,7 +53,7 @@ export class DirtyItem {
     this.#form = form;
   }
 
-  /** Only settled items are. */
+  /** Only settled items can be packed. */
   get isPacked(): boolean {
     return this.#form instanceof PackedItem;
   }
@@ -57,19 +63,19 @@ export class DirtyItem {
     return this.#form;
   }
 
-  /** The item, for who comes by once. */
+  /** Returns the item without keeping it unpacked. For callers that read it once. */
   peek(): HeldItem {
     const { form } = this;
     return form instanceof PackedItem ? form.unpack(this.key) : form;
   }
 
-  /** The same without a copy: nothing of its body may be kept while anything is waited for. */
+  /** Like `peek`, but without a copy. The caller must not keep the body across an `await`. */
   view(): HeldItem {
     const { form } = this;
     return form instanceof PackedItem ? form.view(this.key) : form;
   }
 
-  /** The item, unpacked for good. */
+  /** Unpacks the item permanently, and frees its slab space. */
   hold(): HeldItem {
     const item = this.peek();
     this.release();
@@ -77,15 +83,15 @@ export class DirtyItem {
     return item;
   }
 
-  /** Nobody will ask for the item any more. */
+  /** Frees the item's slab space. The item must not be read afterwards. */
   release(): void {
     if (this.#form instanceof PackedItem) this.#form.release();
     this.#form = undefined;
   }
 
   /**
-   * Index terms of what is visible. Of an item that is written again and again only the last version is ever
-   * indexed.
+   * The index terms of the visible version. They are computed on demand, so that of an item that is written
+   * repeatedly only the last version is indexed.
    */
   termsBy(indexer: Indexer): PackedTerms {
     if (this.terms?.indexer !== indexer)
@@ -94,20 +100,20 @@ export class DirtyItem {
   }
 }
 
-/** Index terms, and by whose rules. */
+/** Index terms, and the indexer that produced them. */
 interface KnownTerms {
   readonly indexer: Indexer;
   readonly packed: PackedTerms;
 }
 
-/** The items of one partition that memory knows better than the store. */
+/** The dirty items of one partition. */
 export class DirtyItems {
   readonly #items = new Map<ItemKey, DirtyItem>();
   readonly #cache: PartitionCache;
   #lists = 0;
-  /** Items that `feed` gave and that are not `flushed` yet. */
+  /** How many items `feed` has returned that are not `flushed` yet. */
   #feeding = 0;
-  /** Undefined unless scans ask for values. */
+  /** Undefined unless recent scans have filtered by value. */
   #lookup: DirtyLookup | undefined;
 
   constructor(cache: PartitionCache) {
@@ -130,14 +136,14 @@ export class DirtyItems {
     return this.#items.get(key)?.peek();
   }
 
-  /** Keys of those of which `isWanted` says so; it must not keep them. */
+  /** The keys of the items that satisfy `isWanted`, which must not retain its argument. */
   keysWhere(isWanted: (dirty: DirtyItem) => boolean): ItemKey[] {
     const keys: ItemKey[] = [];
     for (const dirty of this.#items.values()) if (isWanted(dirty)) keys.push(dirty.key);
     return keys;
   }
 
-  /** All as they are now, whatever happens later. */
+  /** A snapshot of all dirty items; later writes and flushes do not change it. */
   list(): DirtyItem[] {
     this.#lists++;
     return [...this.#items.values()];
@@ -164,8 +170,9 @@ export class DirtyItems {
   }
 
   /**
-   * Like `list`, but may leave out the items that fail a condition in every version, also in the store's.
-   * Undefined if many are left. Call it in the same turn in which `updateLookup` returned true.
+   * Like `list`, but may omit an item if all its versions, the stored one included, fail a condition.
+   * Undefined if too many items remain. Call it in the synchronous step in which `updateLookup` returned
+   * true.
    */
   listWith(conditions: readonly FieldValues[]): DirtyItem[] | undefined {
     if (this.#items.size < LOOKUP_ITEMS_MIN) return this.list();
@@ -176,7 +183,7 @@ export class DirtyItems {
     return found;
   }
 
-  /** All begin to be written to the store. Each stays as it is until it is `fed`. */
+  /** Begins a flush of all dirty items, and returns them. Each stays readable until it is `flushed`. */
   feed(): DirtyItem[] {
     const all = [...this.#items.values()];
     for (const dirty of all) dirty.feeding = dirty;
@@ -188,8 +195,8 @@ export class DirtyItems {
   }
 
   /**
-   * `after` takes the place of `before`. True when it did not wait for the store already; one that is being
-   * fed is on its way, and now will have to be fed once more.
+   * Replaces `before` by `after`. Returns true if the item was not already waiting for the next flush: either
+   * it was clean, or the running flush is writing its previous version.
    */
   replace(before: HeldItem | undefined, after: HeldItem): boolean {
     const old = this.#items.get(after.key);
@@ -200,7 +207,9 @@ export class DirtyItems {
     return false;
   }
 
-  /** The store now holds one that `feed` gave. When that is the item's newest state, it is dirty no more. */
+  /**
+   * Reports that the store holds a version from `feed`. The item becomes clean unless it was written since.
+   */
   flushed(given: DirtyItem): void {
     const { key } = given;
     const newest = this.#items.get(key);
@@ -222,7 +231,8 @@ export class DirtyItems {
   }
 
   #enter(key: ItemKey, item: HeldItem, stored: HeldItem | undefined): DirtyItem {
-    // After collection the store has the document already, and the flusher knows it by its identity.
+    // After garbage collection the document is unchanged. The flusher detects that by object identity, which
+    // packing would lose.
     const packed = item.visible === stored?.visible ? undefined : this.#cache.waiting.pack(item);
     const dirty = new DirtyItem(key, packed ?? item, stored, this.#lists);
     this.#items.set(key, dirty);

@@ -2,10 +2,10 @@ import type { Json } from '../../base/index.ts';
 import type { Filter, FilterPath, FilterValue } from '../../resource/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 
-/** Each further field costs time for every dirty item. */
+/** Each additional field costs time for every dirty item. */
 const FIELDS_MAX = 8;
 
-/** Holds for an item that has one of the values anywhere inside a top-level field. */
+/** A condition: the item has one of the values anywhere inside a top-level field. */
 export interface FieldValues {
   readonly field: string;
   readonly values: readonly FilterValue[];
@@ -36,12 +36,12 @@ type KeysByValue = Map<FilterValue, Set<ItemKey>>;
 export class DirtyLookup {
   /** Whether a scan has used the lookup since the last flush began. */
   isUsed = true;
-  /** The keys of the items that changed after they were entered. */
+  /** The keys of the items that changed since their last `enter`. */
   readonly stale = new Set<ItemKey>();
   readonly #fields = new Map<string, KeysByValue>();
   readonly #entries = new Map<ItemKey, (readonly [KeysByValue, FilterValue])[]>();
 
-  /** Begins to keep the fields, as far as there is room. True if all items must be entered again. */
+  /** Starts to track the conditions' fields, up to `FIELDS_MAX`. True if all items must be entered again. */
   watch(conditions: readonly FieldValues[]): boolean {
     const before = this.#fields.size;
     for (const { field } of conditions)

@@ -6,15 +6,17 @@ import { HintTable, neighbourOf } from './hint-table.ts';
 /** Also the distance between the addresses of two slabs. */
 const SLAB_BYTES_MAX = 256 << 10;
 const SLABS_MIN = 8;
-/** A record larger than this share of a slab is a slab of its own. */
+/** A record larger than this share of a slab gets a slab of its own. */
 const LARGE_SHARE = 1 / 8;
-/** Such a record is copied only if it would keep more than so many other bytes in memory. */
+/** A large record is copied only if its backing buffer holds more than this many other bytes. */
 const SLACK_BYTES = 512;
 const ADDRESSES_SHARE = 1 / 32;
-/** A full cache admits one in so many misses: a scan then evicts little, and a hot item soon gets in. */
+/** A full cache admits one miss in this many: a scan then evicts little, and a hot item soon gets in. */
 const MISSES_PER_ADMISSION = 16;
 const FREE_SLABS_MAX = 8;
-/** The distance between the numbers of a region's consecutive items, and how many of those form a run. */
+/**
+ * The step between a region's consecutive item numbers, and how many of them hash to neighbouring buckets.
+ */
 const NUMBER_STEP = 1_024;
 const RUN_LENGTH = 64;
 
@@ -25,7 +27,7 @@ const HEADER_BYTES = 37;
 interface Slab {
   readonly id: number;
   readonly bytes: Buffer;
-  /** Of the headers. They stand in `bytes`, unless that is one large record. */
+  /** A view of the record headers. They are inside `bytes`, unless the slab is one large record. */
   readonly view: DataView;
   readonly isLarge: boolean;
   used: number;
@@ -44,7 +46,7 @@ export class DocumentCache {
   readonly #slabBytes: number;
   readonly #addresses: HintTable;
   readonly #slabs = new Map<number, Slab>();
-  /** Reused, since new buffers bring on major collections (decision 007). */
+  /** Evicted slabs are reused, because allocating buffers triggers major collections (decision 007). */
   readonly #free: Buffer[] = [];
   readonly #copies = new ByteSlabs();
   #filling: Slab | undefined;
@@ -64,8 +66,8 @@ export class DocumentCache {
   }
 
   /**
-   * The document, unless its `since` is after `asOf`. A view saves the copy, but keeps its whole slab in
-   * memory for as long as the caller keeps it.
+   * The document, unless it was cached with a `since` after `asOf`. A view saves a copy, but keeps its whole
+   * slab in memory for as long as the caller keeps it.
    */
   get(owner: number, number: Incarnation, asOf: number, as: 'view' | 'copy'): StoredDocument | undefined {
     const found = this.#find(owner, number);
@@ -100,7 +102,9 @@ export class DocumentCache {
     return fmix32(++this.#misses) % MISSES_PER_ADMISSION === 0;
   }
 
-  /** Copies a small document in. The record of a large one may be kept, and must never change. */
+  /**
+   * Copies a small document into a slab. A large record may be kept without a copy, so it must never change.
+   */
   set(owner: number, { number, record, text, lsn, layout }: StoredDocument, since: number): void {
     this.delete(owner, number);
     const length = HEADER_BYTES + record.length;

@@ -1,5 +1,5 @@
 const BUCKET_SLOTS = 8;
-/** A hash of four bytes and a value of eight. */
+/** A 4-byte hash and an 8-byte value. */
 const SLOT_BYTES = 12;
 const BUCKETS_MAX = 1 << 24;
 
@@ -15,7 +15,7 @@ export function neighbourOf(hash: number, distance: number): number {
 export class HintTable {
   readonly #buckets: number;
   readonly #hashes: Int32Array;
-  /** In each bucket the newest first; 0 in a free slot. */
+  /** Newest first within each bucket; 0 marks a free slot. */
   readonly #values: Float64Array;
 
   constructor(bytes: number) {

@@ -15,36 +15,36 @@ import { DocumentCache } from './document-cache.ts';
 import { HintTable } from './hint-table.ts';
 import { PackedItems, settledItem, settledPut } from './packed-item.ts';
 
-/** An item as memory holds it. */
+/** An item's in-memory form. */
 export interface HeldItem {
   readonly key: ItemKey;
   readonly state: ItemState;
-  /** The sibling that readers see; undefined too while other items suppress it: see `isSuppressed`. */
+  /** The sibling that readers see. Also undefined while the item is suppressed: see `isSuppressed`. */
   readonly visible: StoredPut | undefined;
-  /** The entry that brought the item to this state; 0 when it was there before this process started. */
+  /** The LSN of the entry that produced this state; 0 if the item was loaded from the store. */
   readonly lsn: Lsn;
 }
 
-/** Whether the item would be visible if it had not lost its unique values to others: see unique-index.ts. */
+/** Whether the item is hidden only because other items have won its unique values: see unique-index.ts. */
 export function isSuppressed({ visible, state }: Pick<HeldItem, 'visible' | 'state'>): boolean {
   return visible === undefined && state.siblings.length > 0;
 }
 
-/** What is visible of the item, or would be. */
+/** The item's visible version, or the one that would be visible if the item were not suppressed. */
 export function candidateOf(item: HeldItem | undefined): StoredPut | undefined {
   return item === undefined ? undefined : (item.visible ?? visiblePut(item.state));
 }
 
-/** What a decoded item costs beside its bodies, in bytes. */
+/** The memory that a decoded item takes in addition to its bodies, in bytes. */
 const OVERHEAD_BYTES = 400;
-/** One in so many point reads of a cached document keeps it decoded, which selects the hot items. */
+/** One in this many point reads of a cached document keeps it decoded, which selects the hot items. */
 const HITS_PER_PROMOTION = 16;
 const NUMBERS_SHARE = 1 / 32;
 const DECODED_SHARE = 1 / 16;
-/** Decoded items are objects, and the limit of the heap does not grow with the cache. */
+/** Decoded items live on the JavaScript heap, whose limit does not grow with the cache size. */
 const DECODED_BYTES_MAX = 128 << 20;
 
-/** Caches what the store has of the items of all partitions, within one budget (decision 173). */
+/** Caches the stored items of all partitions within one memory budget (decision 173). */
 export class ItemCache {
   /** Memory for dirty items, which has a budget of its own. */
   readonly waiting: PackedItems;
@@ -89,17 +89,17 @@ export class PartitionCache {
     this.#owner = newOwner();
   }
 
-  /** Where dirty items are packed. */
+  /** The slabs into which dirty items are packed. */
   get waiting(): PackedItems {
     return this.#shared.waiting;
   }
 
-  /** How many flushes have begun, which dates a snapshot. */
+  /** How many flushes have begun. A snapshot records this count as its age. */
   get flushes(): number {
     return this.#flushes;
   }
 
-  /** An item that is not dirty. `readDocument` is called when only its number is cached. */
+  /** Looks up an item that is not dirty. Calls `readDocument` if only the item's number is cached. */
   get(key: ItemKey, readDocument?: (number: Incarnation) => Buffer | undefined): HeldItem | undefined {
     const { numbers, decoded, documents } = this.#shared;
     const hash = hashText(key, this.#owner);
@@ -124,7 +124,7 @@ export class PartitionCache {
     this.#shared.numbers.set(hash, number);
   }
 
-  /** Notes what the store has of an item that is not dirty. A full cache makes room for it. */
+  /** Caches the stored state of an item that is not dirty, evicting other items if the cache is full. */
   set(item: HeldItem): void {
     const { numbers, decoded, documents } = this.#shared;
     const { key, lsn } = item;
@@ -143,7 +143,7 @@ export class PartitionCache {
     );
   }
 
-  /** A document of a snapshot that was taken after `flushes` had begun, if it is cached. */
+  /** The cached document for a snapshot that was taken when `flushes` flushes had begun. */
   document(number: Incarnation, flushes: number): StoredDocument | undefined {
     return this.#shared.documents.get(this.#owner, number, flushes, 'view');
   }
@@ -153,14 +153,14 @@ export class PartitionCache {
     return this.#shared.documents.has(this.#owner, number, flushes);
   }
 
-  /** May cache a document of such a snapshot, unless a later flush could have changed it. */
+  /** May cache a document read from such a snapshot, unless a later flush could have changed it. */
   offer(document: StoredDocument, flushes: number): void {
     const { documents } = this.#shared;
     if (flushes === this.#flushes && documents.admits(document.text.length))
       documents.set(this.#owner, document, flushes);
   }
 
-  /** A flush begins that changes these stored items. */
+  /** Counts a new flush, and evicts the documents that it is going to change. */
   beginFlush(changes: readonly { readonly stored: HeldItem | undefined }[]): void {
     this.#flushes++;
     for (const { stored } of changes) {
@@ -182,17 +182,18 @@ function weigh(item: HeldItem): number {
   for (const { body } of [...siblings, ...conflicts, ...buried]) bytes += body.length;
   for (const { put } of withdrawn) bytes += put.body.length;
   bytes += bytesOfSteps(state.history?.steps ?? []);
-  // What several patches make together is none of their own bodies.
+  // The result of merging several patches is a separate body.
   if (visible !== undefined && visible !== siblings[0]) bytes += visible.body.length;
   return bytes;
 }
 
-/** A view may stand in so many bytes more than its own and stay. */
+/** A body is not copied if its backing buffer holds at most this many other bytes. */
 const SLACK_BYTES = 512;
 
 /**
- * Bodies arrive as views of larger memory: a network frame, a group of the log, a slab of the buffer pool.
- * One that stays must not keep its neighbours alive, or the cache would hold several times what it counts.
+ * Copies a body that is a view of a larger buffer: a network frame, a log group or a slab of the buffer pool.
+ * Otherwise a cached item would keep that buffer alive, and the cache would hold several times what it
+ * counts.
  */
 function unshared(item: HeldItem): HeldItem {
   const visible = item.visible;

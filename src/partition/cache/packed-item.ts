@@ -5,13 +5,13 @@ import type { ItemKey } from '../codec/item-key.ts';
 import { readPut } from '../codec/put-record.ts';
 import type { HeldItem } from './item-cache.ts';
 
-/** Larger writes would leave too much of a slab empty, and beside them a few objects hardly count. */
+/** Items above this fraction of a slab stay unpacked: they would waste slab space, and save little. */
 const PACKED_SHARE = 8;
 const SLAB_BYTES_MAX = 64 << 10;
-/** Under a steady load as many get free as are taken, those of a batch at a time. */
+/** Under steady load slabs are freed as fast as they are taken, but a whole flush batch at a time. */
 const FREE_SLABS_MAX = 64;
 
-/** Memory that several items share; it is used again when the last of them is gone. */
+/** Memory that several items share. It is reused once all of them are released. */
 interface Slab {
   readonly owner: PackedItems;
   readonly bytes: Buffer;
@@ -19,7 +19,7 @@ interface Slab {
   live: number;
 }
 
-/** While V8 marks, each piece of memory of its own that is made may cost 5 to 10 ms: a scan makes few. */
+/** While V8 is marking, each new buffer can cost 5 to 10 ms, so unpacked copies share slabs too. */
 const unpacked = new ByteSlabs();
 
 /** The visible write, if it is the whole state of the item. */
@@ -32,7 +32,7 @@ export function settledItem(key: ItemKey, visible: StoredPut, lsn: Lsn): HeldIte
   return { key, state: { siblings: [visible], tombstones: [] }, visible, lsn };
 }
 
-/** A settled item in bytes. */
+/** A settled item, encoded into a slab. */
 export class PackedItem {
   readonly incarnation: Incarnation;
   readonly lsn: Lsn;
@@ -51,24 +51,24 @@ export class PackedItem {
     slab.live++;
   }
 
-  /** As `writePut` writes it; a view of the slab. */
+  /** The item in the format of `writePut`, as a view of the slab. */
   get record(): Buffer {
     return this.#slab.bytes.subarray(this.#start, this.#end);
   }
 
-  /** A copy: the slab will hold other items. */
+  /** Decodes a copy, which stays valid after the slab is reused. */
   unpack(key: ItemKey): HeldItem {
     const record = unpacked.take(this.#end - this.#start);
     record.set(this.record);
     return this.#read(key, record);
   }
 
-  /** No copy: its body holds until `release`. */
+  /** Decodes without a copy. The body is valid only until `release`. */
   view(key: ItemKey): HeldItem {
     return this.#read(key, this.record);
   }
 
-  /** The item is kept no more. */
+  /** Gives up the item's space in the slab. */
   release(): void {
     const slab = this.#slab;
     if (--slab.live === 0) slab.owner.emptied(slab);
@@ -80,28 +80,28 @@ export class PackedItem {
 }
 
 /**
- * Where items stand that were written and may never be read. As objects each would be a dozen that the
- * collector looks at again and again for as long as they are kept; here two or three are left.
+ * Slab storage for dirty items, which may never be read. Unpacked, each would be a dozen objects that V8's
+ * garbage collector visits repeatedly; packed, it is two or three.
  */
 export class PackedItems {
   readonly #slabBytes: number;
   readonly #writer = new ByteWriter();
   #slab: Slab | undefined;
-  /** Empty ones: as garbage they would be as much as is written, and old enough to need major collections. */
+  /** Empty slabs. Discarding them would make old-generation garbage at the rate of the writes. */
   readonly #free: Slab[] = [];
   #slabs = 0;
 
-  /** `bytesMax`: how much memory there is for them. */
+  /** `bytesMax` is the memory budget, which limits the size of a slab. */
   constructor(bytesMax: number) {
     this.#slabBytes = Math.min(SLAB_BYTES_MAX, Math.floor(bytesMax / 16));
   }
 
-  /** Of all slabs in use, whatever still stands in them. */
+  /** The total size of the slabs in use, however full they are. */
   get bytes(): number {
     return this.#slabs * this.#slabBytes;
   }
 
-  /** Undefined for an item that is more than one settled write, or large. */
+  /** Undefined if the item is large or not settled. */
   pack(item: HeldItem): PackedItem | undefined {
     const visible = settledPut(item);
     const bytesMax = this.#slabBytes / PACKED_SHARE;
@@ -119,7 +119,7 @@ export class PackedItems {
   #slabFor(bytes: number): Slab {
     const slab = this.#slab;
     if (slab !== undefined && slab.used + bytes <= this.#slabBytes) return slab;
-    // One that is full and empty again will not be released any more.
+    // The current slab is full and all its items are released, so no later `release` would free it.
     if (slab?.live === 0) this.#setFree(slab);
     this.#slab = this.#free.pop() ?? {
       owner: this,

@@ -34,7 +34,7 @@ import { StoredKeys } from './stored-keys.ts';
 
 const NOTICES_IN_ENTRY = 1000;
 
-/** What the items count in a partition's position. */
+/** The fields of a partition's position that change with its items. */
 type Counts = { -readonly [K in 'itemCount' | 'itemBytes' | 'unsettled']: Position[K] } & Pick<
   Position,
   'lsn'
@@ -42,12 +42,12 @@ type Counts = { -readonly [K in 'itemCount' | 'itemBytes' | 'unsettled']: Positi
 
 export interface PartitionItemsOptions
   extends Pick<PartitionOptions, 'number' | 'origin' | 'store' | 'cache' | 'uniqueKeys' | 'interpreters'> {
-  /** Where memory is; what items count is kept in it. */
+  /** The in-memory position. This class updates the counts in it. */
   readonly applied: Counts;
   readonly fences: () => readonly Fence[];
   /** Whether the container has an all-versions feed. */
   readonly keepsHistory: () => boolean;
-  /** Called for each change of an item; `isNew`: it was not waiting for the store already. */
+  /** Called for each change of an item. `isNew` is true unless the item was already waiting for a flush. */
   readonly onReplaced: (
     key: ItemKey,
     old: StoredPut | undefined,
@@ -57,19 +57,19 @@ export interface PartitionItemsOptions
 }
 
 /**
- * The newest state of one partition's items, wherever it is: in memory until the store has it, in the cache,
- * or in the store alone.
+ * Holds and changes the newest state of one partition's items. A lookup tries the dirty items, then the
+ * cache, then the store.
  */
 export class PartitionItems {
   readonly #options: PartitionItemsOptions;
   readonly dirty: DirtyItems;
   readonly #storedKeys: StoredKeys;
   readonly unsettled: UnsettledItems;
-  /** Items that a unique key has hidden or revealed, of which the all-versions feed has yet to tell. */
+  /** Items that a unique key has hidden or revealed, and that the all-versions feed has yet to report. */
   readonly #unreported = new Set<ItemKey>();
   /** Undefined when the container has no unique keys. */
   unique: UniqueIndex | undefined;
-  /** Whether the store has nothing of the partition. */
+  /** Whether the store has no records of the partition. */
   #isStoreEmpty: boolean;
   /** During `inBatch`: the newest states of the items whose visible versions have yet to be derived. */
   #stale: Map<ItemKey, ItemState> | undefined;
@@ -136,7 +136,7 @@ export class PartitionItems {
     return document && decodeDocument(document, number).key;
   }
 
-  /** One change of the entry at the applied LSN; the write itself when it is among the siblings then. */
+  /** Applies one change of the entry at the applied LSN. Returns the write if it is a sibling afterwards. */
   apply(key: ItemKey, before: HeldItem | undefined, operation: ItemOperation): StoredPut | undefined {
     // A notice changes nothing, and judging its item again would call for another notice.
     if (operation.kind === 'settle' && operation.conflicts.length === 0) return undefined;
@@ -164,7 +164,7 @@ export class PartitionItems {
     return put;
   }
 
-  /** Applies each entry by `apply`, and replays a contended item once for all of them. */
+  /** Calls `apply` for each entry, and replays a contended item only once for the whole batch. */
   inBatch<T>(entries: readonly T[], apply: (entry: T) => void): void {
     const stale = new Map<ItemKey, ItemState>();
     this.#stale = stale;
@@ -204,9 +204,7 @@ export class PartitionItems {
     this.#replace(before, { key, state, visible, lsn });
   }
 
-  /**
-   * To be called once an entry is applied as a whole: what has a unique value is shown, what lost it is not.
-   */
+  /** Call it after each whole entry: shows the items that hold their unique values, and hides the losers. */
   judge(suspects?: readonly ItemKey[]): void {
     if (this.unique === undefined) return;
     const { lsn } = this.#options.applied;
@@ -222,7 +220,7 @@ export class PartitionItems {
     }
   }
 
-  /** Some of the items that need a notice; undefined for none. They stay if `admit` throws. */
+  /** Takes a batch of the items that need a notice; undefined if none do. Takes none if `admit` throws. */
   takeUnreported(admit: () => void): ItemKey[] | undefined {
     if (this.#unreported.size === 0) return undefined;
     admit();
@@ -242,25 +240,25 @@ export class PartitionItems {
     onReplaced(after.key, old, now, this.dirty.replace(before, after));
   }
 
-  /** The store now holds `item` as it was given. */
+  /** Reports that the store now holds this version of the item. */
   flushed(item: DirtyItem): void {
     this.#isStoreEmpty = false;
     this.#storedKeys.add(item.key);
     this.dirty.flushed(item);
   }
 
-  /** Ends what goes on in the background. */
+  /** Stops the background work. */
   close(): void {
     this.#storedKeys.close();
   }
 
-  /** Reads back which items earlier processes left for collection. */
+  /** Loads from the store which items still await garbage collection. */
   async loadUnsettled(): Promise<void> {
     const { applied, store, number } = this.#options;
     if (applied.unsettled > 0) await this.unsettled.load(store, number);
   }
 
-  /** See Partition.collectItem. False when nothing can go. */
+  /** See Partition.collectItem. Returns false if there is nothing to drop. */
   collect(key: ItemKey, stable: VersionVector): boolean {
     const before = this.lookup(key);
     // The edits of a duplicate are needed to absorb it.

@@ -5,26 +5,26 @@ import type { ItemKey } from '../codec/item-key.ts';
 import { boundKey, keyText, kindEnd } from '../codec/store-key.ts';
 
 const MISSES_MIN = 16;
-/** Reading so many keys in a row costs about what one look in vain does. */
+/** Scanning this many keys costs about as much as one lookup that misses. */
 const KEYS_PER_MISS = 4;
 const KEYS_MIN = 1_024;
 /** Bounds the memory of a filter. */
 const KEYS_MAX = 4_000_000;
-/** A filter of so many times the items that there are consists of what was deleted. */
+/** A filter with this many times more keys than there are items mostly holds deleted keys, and is dropped. */
 const STALE_FACTOR = 4;
 const KEYS_AT_ONCE = 256;
 
 export interface StoredKeysOptions {
   readonly store: Store;
   readonly number: PartitionNumber;
-  /** About how many keys the store has of the partition. */
+  /** The approximate number of the partition's item keys in the store. */
   readonly count: () => number;
 }
 
 /**
- * Which items the store surely lacks. Each create asks for one that is not there, in every region, and the
- * store has to look at all its levels to say so. Once that has cost as much as reading all keys would, they
- * are read into a filter, in the background. Partitions that are only read, or hardly written, have none.
+ * A Bloom filter of a partition's stored item keys. In every region, each create looks up a key that does not
+ * exist, and the store must search all its levels to say so. Once such misses have cost as much as a scan of
+ * all keys would, the filter is built in the background. A partition with few misses has no filter.
  */
 export class StoredKeys {
   readonly #options: StoredKeysOptions;
@@ -38,12 +38,12 @@ export class StoredKeys {
     this.#options = options;
   }
 
-  /** False when only the store can tell. */
+  /** True if the store certainly lacks the item; false if only the store can tell. */
   lacks(key: ItemKey): boolean {
     return this.#isComplete && this.#filter?.mayHave(key) === false;
   }
 
-  /** The store has got the item. To be told before anybody asks `lacks` of it. */
+  /** Records that the store now has the item. Call it before `lacks` is asked about that key. */
   add(key: ItemKey): void {
     const filter = this.#filter;
     if (filter === undefined) return;
@@ -51,19 +51,19 @@ export class StoredKeys {
     if (filter.size > Math.min(KEYS_MAX, KEYS_MIN + STALE_FACTOR * this.#options.count())) this.#forget();
   }
 
-  /** The store was asked for an item that it does not have. */
+  /** Counts a store lookup that found nothing. */
   noteMiss(): void {
     if (this.#filter !== undefined || this.#isClosed) return;
     const count = this.#options.count();
     if (++this.#misses < MISSES_MIN + count / KEYS_PER_MISS || count > KEYS_MAX / 2) return;
     this.#filter = new BloomFilter(KEYS_MIN + count);
     this.#fill(this.#filter).catch((error: unknown) => {
-      // Whoever reads or writes next finds that out too; the filter stays incomplete.
+      // The next read or write meets the store's failure too. The filter stays incomplete.
       if (!(error instanceof StoreFailedError)) throw error;
     });
   }
 
-  /** Lets go of the store. */
+  /** Stops any scan of the store, and drops the filter. */
   close(): void {
     this.#isClosed = true;
     this.#forget();
@@ -75,7 +75,7 @@ export class StoredKeys {
     this.#misses = 0;
   }
 
-  /** What comes into the store after this snapshot comes by `add`. */
+  /** Scans the keys of a snapshot. Keys that are stored after the snapshot arrive through `add`. */
   async #fill(filter: BloomFilter): Promise<void> {
     const { store, number } = this.#options;
     const snapshot = store.snapshot();

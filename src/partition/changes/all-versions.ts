@@ -1,9 +1,10 @@
 /**
- * The change feed in its mode of all versions and deletes: each write as its origin made it, in the order of
- * this region's log.
+ * The change feed's all-versions-and-deletes mode: each write as its origin made it, in the order of this
+ * region's log.
  *
- * Where regions wrote at the same time, a write may have lost when it came here. Whoever takes the last
- * change of an item for the item would then be wrong: so what the item shows is told once more behind it.
+ * A write that was concurrent with others may already have lost when it arrived here. A reader that takes an
+ * item's last change as its current state would then be wrong, so the feed follows such a write with an
+ * *echo*: the item's visible version, reported again.
  */
 
 import { type Dot, type HybridTime, sameDot, type VersionVector } from '../../causality/index.ts';
@@ -30,18 +31,18 @@ import { glance, isAhead } from './newest-versions.ts';
 import { stepsOf } from './transaction-steps.ts';
 import { lsnOf, readRetained } from './write-search.ts';
 
-/** One version of an item, or its end. */
+/** One version of an item, or its deletion. */
 export interface ItemVersion {
   readonly kind: 'create' | 'replace' | 'delete';
   readonly key: ItemKey;
-  /** Of the entry, in this region: the same for all items of a transaction. */
+  /** The entry's LSN in this region. It is the same for all items of a transaction. */
   readonly lsn: Lsn;
-  /** Of the entry. */
+  /** The entry's dot. */
   readonly dot: Dot;
   readonly time: HybridTime;
-  /** The item's text; undefined for its end. */
+  /** The item's text; undefined for a deletion. */
   readonly body: Uint8Array | undefined;
-  /** Whether it ended by its time to live. */
+  /** Whether the deletion is an expiry. */
   readonly isExpired: boolean;
   /** Set for a partial update. */
   readonly isPatch?: true;
@@ -50,43 +51,44 @@ export interface ItemVersion {
   /** With `withPrevious`, for a write of a joint commit: its retry record. */
   readonly commit?: Entry['retry'];
   /**
-   * The version before; undefined for a new item, or if unknown. See `withPrevious` for its text.
-   * A trimmed version has an LSN only where one origin wrote all that was trimmed.
+   * The previous version; undefined for a new item, or if unknown. See `withPrevious` for its text. A trimmed
+   * version has an LSN only if a single origin wrote all the trimmed entries.
    */
   readonly previous: { readonly lsn: Lsn | undefined; readonly body: Uint8Array | undefined } | undefined;
 }
 
 export interface ItemVersions extends Scanned {
   readonly versions: readonly ItemVersion[];
-  /** Of their texts. */
+  /** The total size of the versions' texts. */
   readonly bytes: number;
 }
 
-/** Bytes of the log read at once when it is searched. */
+/** Bytes per read while searching the log. */
 const READ_BYTES = 64 << 10;
 
 interface Told extends Omit<ItemVersion, 'previous'> {
   readonly replaced: Dot | undefined;
   readonly doubt?: Doubt | undefined;
-  /** In place of `replaced`, for a version that its own transaction wrote. */
+  /** Set in place of `replaced` if the same transaction wrote the previous version. */
   readonly previous?: ItemVersion['previous'];
-  /** Not a write of the entry, but what the item shows after it. */
+  /** Marks an echo: the item's visible version after the entry, and not one of the entry's writes. */
   readonly isEcho?: true;
 }
 
 /**
- * A write to an item that is not there now: a delete that its origin had not seen may have been told before.
+ * A write to an item that no longer exists. The reader may already have received a delete that was concurrent
+ * with the write, and must then get the delete again.
  */
 interface Doubt {
   readonly key: ItemKey;
   readonly incarnation: Incarnation;
-  /** What its origin had seen. */
+  /** The write's causal context. */
   readonly context: VersionVector;
-  /** What the reader was told of before. */
+  /** The writes that the reader has received, up to this one. */
   readonly told: VersionVector;
 }
 
-/** All that was written to the items, and all of it durable here. */
+/** Reads a page of all the versions that the reader has not seen. Resolves once they are durable here. */
 export async function readVersions(
   partition: PartitionReader,
   store: Pick<Store, 'get'>,
@@ -115,7 +117,7 @@ class AllVersions implements ChangeScan {
   readonly #partition: PartitionReader;
   readonly #store: Pick<Store, 'get'>;
   readonly #request: ChangesRequest;
-  /** Writes that came by, and where they stand. */
+  /** The LSNs of the writes that this scan has passed, by dot. */
   readonly #lsns = new Map<string, Lsn>();
 
   constructor(partition: PartitionReader, store: Pick<Store, 'get'>, request: ChangesRequest) {
@@ -164,7 +166,7 @@ class AllVersions implements ChangeScan {
         continue;
       }
       if (shown === undefined || isAhead(shown, this.#request.seen) || isMadeBy(shown, operation)) continue;
-      // What the item shows is due to others.
+      // Other writes determine the visible version, so it is echoed.
       const { time, body } = shown;
       this.#tell({
         kind: 'replace',
@@ -182,7 +184,9 @@ class AllVersions implements ChangeScan {
     return changes.length;
   }
 
-  /** Replaces what was told of a joint commit, from `start` on, by its steps, and names the commit. */
+  /**
+   * Replaces a joint commit's reported changes, from `start` on, by its steps, each tagged with the commit.
+   */
   #retell(entry: Entry, lsn: Lsn, start: number): void {
     const { range, since } = this.#request;
     const { dot, time } = (entry.changes[0] as Change).operation;
@@ -232,8 +236,8 @@ class AllVersions implements ChangeScan {
 }
 
 /**
- * Those of whose items the reader was told before that they had been deleted, by somebody who did not see the
- * write. One search for all of a page: after a cut each would go through all that was written here meanwhile.
+ * The doubts for which the reader has already received a delete that is concurrent with the write. One search
+ * serves the whole page: after a network partition, each would scan everything written here in the meantime.
  */
 async function findEnded(
   partition: PartitionReader,
@@ -241,7 +245,7 @@ async function findEnded(
   turn: ChangesRequest['turn'],
 ): Promise<ReadonlySet<Doubt>> {
   const ended = new Set<Doubt>();
-  // It only grows along a page.
+  // The reader's vector only grows along a page, so the last one covers the others.
   const told = doubts.at(-1)?.told;
   if (told === undefined) return ended;
   const byKey = new Map<ItemKey, Doubt[]>();
@@ -289,7 +293,7 @@ function ends(
   return told.covers(dot) && !context.covers(dot) && incarnations.includes(incarnation);
 }
 
-/** How an operation on an item is told. */
+/** The fields of the feed record for an operation. */
 function toldOf(
   operation: ItemOperation,
   isNew: boolean,
@@ -319,14 +323,14 @@ function endOf(version: Omit<ItemVersion, 'previous'>): ItemVersion {
 }
 
 /**
- * `seen`: what the reader is told of with this operation. Undefined when its origin had seen all the rest.
+ * `seen` is the reader's vector, this operation included. Undefined if the write's origin had seen all of it.
  */
 function doubtIn(key: ItemKey, operation: ItemOperation, seen: VersionVector): Doubt | undefined {
   if (operation.kind !== 'put' || operation.context.total() >= seen.total() - 1) return undefined;
   return { key, incarnation: operation.incarnation, context: operation.context, told: seen.clone() };
 }
 
-/** Whether it is what the operation wrote, and nothing else. */
+/** Whether this version is exactly what the operation wrote, and not a merge with other writes. */
 function isMadeBy({ dot, patch }: StoredPut, operation: ItemOperation): boolean {
   return patch?.merged === undefined && sameDot(dot, operation.dot);
 }

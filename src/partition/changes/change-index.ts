@@ -88,9 +88,9 @@ interface Extension {
 /** An item's last write of one origin in a window. */
 interface LastWrite extends Dot {
   readonly time: HybridTime;
-  /** Whether this or an earlier write of the origin in the window was no put. */
+  /** Whether this or an earlier write of the origin in the window was something other than a put. */
   readonly mayDelete: boolean;
-  /** That of the next origin. */
+  /** The item's last write from another origin; the writes form a linked list. */
   readonly next: LastWrite | undefined;
 }
 
@@ -195,7 +195,7 @@ async function dropDeleted({ store, partition, snapshot, stable, turn }: Extensi
   }
 }
 
-/** A write, and the items for which it is the last of its origin. */
+/** A write, and the items to which its origin has not written since. */
 export interface IndexedWrite {
   readonly dot: Dot;
   readonly time: HybridTime;

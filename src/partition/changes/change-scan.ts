@@ -1,8 +1,8 @@
 /**
- * What a partition's log has that somebody was not told of yet.
+ * Scans a partition's log for the entries that a change feed reader has not seen.
  *
- * A reader's place is the set of writes that it has been told of, as a version vector, so it means the same
- * in every region, and any region's log can be read on from it. See decision 110.
+ * A reader's position is the version vector of the writes that it has received. It means the same in every
+ * region, so the reader can continue from any region's log. See decision 110.
  */
 
 import { StepCounter } from '../../base/index.ts';
@@ -15,50 +15,52 @@ import type { PartitionReader } from '../partition-interfaces.ts';
 import { readRetained } from './write-search.ts';
 
 export interface ChangesRequest {
-  /** What the reader was told of, all of it applied here. Grows by what is read. */
+  /** The writes that the reader has received, all of them applied here. The scan advances it in place. */
   readonly seen: VersionVector;
-  /** Everything up to here in this region's log is in `seen`; 0 when nobody knows better. */
+  /** An LSN of this region's log up to which `seen` covers every entry; 0 if none is known. */
   readonly knownLsn: Lsn;
   /** Only changes of these keys are shown. */
   readonly range: EpkRange;
   /** Reads the previous text of every version, not only of a delete. */
   readonly withPrevious?: boolean;
-  /** Writes that were made before are passed by; 0 for none. */
+  /** Writes older than this are skipped; 0 skips none. */
   readonly since: HybridTime;
-  /** A page has more when a transaction would be torn otherwise. */
+  /** A page exceeds this limit rather than split a transaction. */
   readonly itemCountMax: number;
   readonly bytesMax: number;
-  /** Lets others have their turn. */
+  /** Yields to the event loop. */
   readonly turn: () => Promise<void>;
-  /** Whether it is time to answer, with whatever there is. */
+  /** Whether the page must be returned now, even if it is not full. */
   readonly isOverdue: () => boolean;
 }
 
-/** What becomes of entries that are new to the reader. */
+/** Turns the entries that are new to the reader into a page. Each mode of the feed has one implementation. */
 export interface ChangeScan {
   readonly isFull: boolean;
-  /** The last entry of the log that what was looked at rests on; 0 for none. */
+  /** The highest LSN on which the items read so far depend; 0 for none. */
   readonly basedOn: Lsn;
   /** Handles the writes of `base` that the reader has not seen. False when the page ends before they do. */
   takeTrimmed(base: LogBase): Promise<boolean>;
-  /** `seen` has the entry already. How many items were looked at. */
+  /** Handles an entry that has just been added to `seen`. Returns how many items it examined. */
   take(bytes: Uint8Array, head: EntryHead, lsn: Lsn): number;
 }
 
 export interface Scanned {
   /** How far the log was read: everything up to here is in `seen` now. */
   readonly lsn: Lsn;
-  /** Whether nothing more had changed by then. */
+  /** Whether the reader has caught up with all changes. */
   readonly isAll: boolean;
 }
 
 /** Bytes of the log that are read at once. */
 const READ_BYTES = 128 << 10;
-/** Pieces of work between two looks at whether others wait: an entry passed by is one. */
+/** Units of work between two chances to yield. Each entry that is passed counts as one. */
 const WORK_AT_ONCE = 256;
 const WORK_OF_ITEM = 8;
 
-/** Hands over what is new, in the order of the log; by the end all that it rests on is durable here. */
+/**
+ * Passes the unseen entries to `scan` in log order. Resolves once all that the page depends on is durable.
+ */
 export async function scanChanges(
   partition: PartitionReader,
   request: ChangesRequest,
@@ -91,11 +93,11 @@ export async function scanChanges(
         if (pace.isDue()) await turn();
       }
     }
-    // An item may have been left for later because of a write that a crash could still take back.
+    // An item may have been deferred because of a write that a crash could still undo.
     await partition.settled(scan.basedOn);
     const isAll = lsn === tail && scan.basedOn <= tail;
     if (isAll || isLast || lsn < tail || scan.isFull || isOverdue()) return { lsn, isAll };
-    // One more round, for what was left for later and no further: busy writers are never caught up with.
+    // One more round for the deferred items, and no further: a scan would never catch up with busy writers.
     tail = Math.min(scan.basedOn, partition.durableLsn);
   }
 }

@@ -5,13 +5,13 @@ import type { Change, Entry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 
 interface Recorded {
-  /** Whether the container wants to know every version of its items: see decision 111. */
+  /** Whether the container keeps every version of its items: see decision 111. */
   readonly keepsHistory: boolean;
   lookup(key: ItemKey): HeldItem | undefined;
   shown(item: HeldItem | undefined): StoredPut | undefined;
 }
 
-/** The entry that changes become which are not applied yet. */
+/** Builds the entry for changes that are not applied yet, with the versions that they replace if needed. */
 export function recorded(changes: readonly Change[], items: Recorded): Entry {
   if (!items.keepsHistory) return { changes };
   const ended = new Set<ItemKey>();

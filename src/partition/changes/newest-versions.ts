@@ -1,10 +1,10 @@
 /**
- * The change feed in its latest version mode: what has changed, shown as it is now.
+ * The change feed's latest-version mode: the items that have changed, in their current state.
  *
- * An entry that is new to the reader is told by showing the items that it touched, whatever it did to them:
- * what they show may be due to it even where it is not what they show. Only an item whose visible version is
- * itself new to the reader, and so stands further on in the log, is left for then. So whoever reads to the
- * end was shown each item last as it is.
+ * For each entry that is new to the reader, the feed reports every item that the entry touched, because even
+ * a write that is not visible may have affected which version is. An item is deferred only if its visible
+ * version is also new to the reader, and therefore comes later in the log. So for a reader that reaches the
+ * end, the last report of each item is its current state.
  */
 
 import type { HybridTime, VersionVector } from '../../causality/index.ts';
@@ -22,18 +22,18 @@ import { indexedWrites } from './change-index.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
 
 export interface ChangedItem {
-  /** How many writes the reader was told of with this one: the same for all items of a transaction. */
+  /** How many writes the reader has received, this one included. The same for all items of a transaction. */
   readonly lsn: number;
   readonly put: StoredPut;
 }
 
 export interface ChangedItems extends Scanned {
   readonly items: readonly ChangedItem[];
-  /** Of their texts. */
+  /** The total size of the items' texts. */
   readonly bytes: number;
 }
 
-/** The newest versions of what has changed, and all of it durable here. */
+/** Reads a page of the changed items' newest versions. Resolves once they are durable here. */
 export async function readNewest(
   partition: PartitionReader,
   store: Store,
@@ -47,14 +47,13 @@ export async function readNewest(
 class NewestVersions implements ChangeScan {
   readonly items: ChangedItem[] = [];
   bytes = 0;
-  /** The last entry that what was looked at rests on. */
   basedOn: Lsn = 0;
   readonly #partition: PartitionReader;
   readonly #store: Store;
   readonly #request: ChangesRequest;
-  /** By item, the version that was shown last. */
+  /** By item, the etag of the version that was reported last. */
   readonly #shown = new Map<ItemKey, string>();
-  /** Items as they were when an entry still to come had touched them last. */
+  /** The states of deferred items, kept until the scan reaches the entry that produced each. */
   readonly #awaited = new Map<ItemKey, HeldItem>();
 
   constructor(partition: PartitionReader, store: Store, request: ChangesRequest) {
@@ -96,8 +95,8 @@ class NewestVersions implements ChangeScan {
   }
 
   /**
-   * The item with the entry at `lsn` in it. What it was left for is shown when that is reached, though it was
-   * written again meanwhile: a busy item would else be left for later for ever.
+   * The item in a state that includes the entry at `lsn`. A deferred item keeps the state for which it was
+   * deferred, even if it has been written since. Otherwise a busy item would be deferred forever.
    */
   #itemAt(key: ItemKey, lsn: Lsn): HeldItem | undefined {
     const awaited = this.#awaited.get(key);
@@ -108,14 +107,14 @@ class NewestVersions implements ChangeScan {
     return item;
   }
 
-  /** `time` and `lsn`: of the entry that touched the item. */
+  /** Reports the item, unless it is deferred. `time` and `lsn` belong to the entry that touched it. */
   #tell(key: ItemKey, time: HybridTime, lsn: Lsn): void {
     const item = this.#itemAt(key, lsn);
     if (item === undefined) return;
-    // One that gave way to another over a unique value is shown like one that was there until just now: it
-    // may come back without being written again.
+    // An item that lost a unique value to another is still reported, because it can become visible again
+    // without a further write.
     const put = this.#partition.expiry.shown(candidateOf(item));
-    // An entry that is too old may be the last of patches that merge: newer ones were left for it.
+    // An entry older than `since` may be the last of several merged patches, to which newer ones deferred.
     if (Math.max(time, put?.time ?? 0) < this.#request.since) return;
     this.basedOn = Math.max(this.basedOn, item.lsn);
     if (put === undefined || isAhead(put, this.#request.seen)) return;
@@ -127,7 +126,7 @@ class NewestVersions implements ChangeScan {
   }
 }
 
-/** An item as its partition finds it, but nothing is kept: a long read must not push out what others use. */
+/** Looks up an item without caching it, so that a long feed read does not evict the items in use. */
 export function glance(
   { dirty, cache, number }: PartitionReader,
   store: Pick<Store, 'get'>,
@@ -136,7 +135,7 @@ export function glance(
   return dirty.get(key) ?? cache.get(key) ?? loadItem(store, number, key);
 }
 
-/** Whether a reader that was told of `seen` will yet come across what makes this version. */
+/** Whether a write that contributes to this version is still new to a reader that has received `seen`. */
 export function isAhead({ dot, patch }: StoredPut, seen: VersionVector): boolean {
   return (patch?.merged ?? [dot]).some((one) => !seen.covers(one));
 }

@@ -9,35 +9,35 @@ interface Checkpoint {
   readonly vector: VersionVector;
 }
 
-/** Places in a log, the last one included. */
+/** An inclusive range of LSNs. */
 export interface LsnRange {
   readonly first: Lsn;
   readonly last: Lsn;
 }
 
-/** How many entries lie between two checkpoints at the least. */
+/** The minimum number of entries between two checkpoints. */
 const SPACING = 1024;
-/** So many are kept in memory at the most, some 160 bytes each. */
+/** The most checkpoints kept in memory. Each takes about 160 bytes. */
 const COUNT_MAX = 4096;
-/** So many of the newest are never thinned out: most readers are near the end. */
+/** This many of the newest checkpoints are never thinned out, because most readers are near the tail. */
 const NEWEST = 1024;
 
 /**
- * Maps a reader's vector to a place in our log. Our order of entries is our own, so a vector has no exact
- * place; but vectors only grow along the log, so the latest checkpoint that the reader covers is a place
- * before which it misses nothing.
+ * Maps a reader's version vector to an LSN of this region's log. Each region orders entries differently, so a
+ * vector has no exact LSN. But vectors only grow along the log, so the class samples (LSN, vector) pairs,
+ * here called checkpoints. A reader that starts from the latest one that it covers misses nothing.
  */
 export class Positions {
-  /** By rising LSN; every vector covers the ones before it. */
+  /** In ascending order of LSN; each vector covers the ones before it. */
   #checkpoints: Checkpoint[] = [];
-  /** How many entries lie between two old ones. */
+  /** The minimum number of entries between two checkpoints that have been thinned out. */
   #oldSpacing = SPACING;
 
   constructor(lsn: Lsn, vector: VersionVector) {
     if (lsn > 0) this.#checkpoints.push({ lsn, vector: vector.clone() });
   }
 
-  /** Takes note that the log up to `lsn` amounts to `vector`. */
+  /** Records that the log up to `lsn` holds exactly the writes of `vector`. */
   note(lsn: Lsn, vector: VersionVector): void {
     const last = this.#checkpoints.at(-1)?.lsn ?? 0;
     if (lsn - last < SPACING) return;
@@ -45,7 +45,7 @@ export class Positions {
     if (this.#checkpoints.length > COUNT_MAX) this.#thinOut();
   }
 
-  /** Old ones come to lie further apart, evenly: who goes on from the middle of a log reads little twice. */
+  /** Thins out the old checkpoints evenly, so that a reader that resumes in mid-log rereads little. */
   #thinOut(): void {
     const newest = this.#checkpoints.splice(-NEWEST);
     for (;;) {
@@ -67,12 +67,12 @@ export class Positions {
     return this.#checkpoints[count - 1]?.lsn ?? 0;
   }
 
-  /** Where a write can stand that the log has by `end`. */
+  /** The range of LSNs in which a write can lie. The log must have the write by `end`. */
   stretchOf({ origin, n }: Dot, end: Checkpoint): LsnRange {
     const count = this.#countWhile(({ vector }) => vector.get(origin) < n);
     const before = this.#checkpoints[count - 1];
     const after = this.#checkpoints[count] ?? end;
-    // Each write of its origin that lies between it and a checkpoint takes a place too.
+    // Each write of the same origin between this write and a checkpoint takes up one LSN.
     return {
       first: (before?.lsn ?? 0) + n - (before?.vector.get(origin) ?? 0),
       last: after.lsn - (after.vector.get(origin) - n),
@@ -94,7 +94,7 @@ export class Positions {
 
   /** Checkpoints after `lsn`, for the flusher to store. */
   after(lsn: Lsn): readonly Checkpoint[] {
-    // From the end, which is where the flusher is.
+    // Search from the end, because the flusher is near it.
     const last = this.#checkpoints.findLastIndex((checkpoint) => checkpoint.lsn <= lsn);
     return this.#checkpoints.slice(last + 1);
   }
@@ -106,7 +106,7 @@ export class Positions {
     return store.clear(boundKey(partition, 'c'), checkpointKey(partition, lsn));
   }
 
-  /** Reads back what earlier processes stored. */
+  /** Loads the checkpoints that the flusher stored before the last restart. */
   async load(store: Store, partition: PartitionNumber): Promise<void> {
     if ((this.#checkpoints.at(-1)?.lsn ?? 0) < SPACING) return;
     const snapshot = store.snapshot();

@@ -4,13 +4,13 @@ import type { PartitionReader } from '../partition-interfaces.ts';
 import { latestTimeIn } from './change-index.ts';
 import { lsnOf, readRetained } from './write-search.ts';
 
-/** Below this many entries it is not worth looking for a better place. */
+/** The bisection stops when this many entries or fewer remain. */
 const NEAR = 512;
 
 /**
- * Writes that were all made before `time`, and as many of them as are easily found. A write can be later than
- * writes that depend on it, because regions do not follow a clock that is far ahead. Only the times of one
- * origin always rise, so the last write of each origin is checked.
+ * A vector of writes that were all made before `time`, with as many of them as are cheap to find. A write can
+ * have a later time than writes that depend on it, because regions do not follow a clock that is far ahead.
+ * Only the times of a single origin always rise, so the last write of each origin is checked.
  */
 export async function writesBefore(partition: PartitionReader, time: HybridTime): Promise<VersionVector> {
   const certain = await checkpointedBefore(partition, time);

@@ -1,4 +1,4 @@
-/** How a change stream tells of a transaction: each write of it, in the order of the statements. */
+/** Expands a transaction into its individual writes, in statement order, for change streams. */
 import type { Entry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { WriteStep } from '../codec/joint-record.ts';
@@ -9,12 +9,12 @@ export interface ToldStep {
   readonly isPatch: boolean;
   readonly assigned: WriteStep['assigned'];
   readonly body: Uint8Array | undefined;
-  /** The item's previous step. Undefined for its first, which replaces what the entry does. */
+  /** The item's previous step. Undefined for its first step, which replaces the version before the entry. */
   readonly earlier: ToldStep | undefined;
   readonly isLast: boolean;
 }
 
-/** None if the entry's changes are its steps. */
+/** The steps of an entry; empty if it records none, in which case its changes are reported. */
 export function stepsOf({ changes, joint }: Entry): ToldStep[] {
   const steps = joint?.steps ?? [];
   if (steps.length === 0) return [];

@@ -6,14 +6,14 @@ import type { LsnRange } from './positions.ts';
 
 type Searched = Pick<PartitionReader, 'read' | 'durableLsn' | 'vector' | 'positions'>;
 
-/** Bytes of the log read at each place that is looked at, and at most when that tells nothing. */
+/** Bytes per read of a probe. The size doubles up to the maximum while the entries give no clue. */
 const PROBE_BYTES = 4 << 10;
 const PROBE_BYTES_MAX = 128 << 10;
 
 /**
- * Where a write stands in the log of a partition; undefined when it is not there. Looked for by halves: every
- * entry of its origin, and every one by somebody who had seen it, tells on which side of it one is, and how
- * far off at least, since all writes between the two take a place. Where one region writes that is enough.
+ * Finds the LSN of a write by binary search; undefined if the log lacks it. An entry of the same origin, or
+ * one whose context covers the write, shows on which side the write lies. It also gives a minimum distance,
+ * since each write of that origin in between takes up an LSN. With a single origin, that distance is exact.
  * The write must not lie before `head`.
  */
 export async function lsnOf(partition: Searched, dot: Dot, head: Lsn = 1): Promise<Lsn | undefined> {
@@ -21,7 +21,7 @@ export async function lsnOf(partition: Searched, dot: Dot, head: Lsn = 1): Promi
   if (!vector.covers(dot)) return undefined;
   let stretch = positions.stretchOf(dot, { lsn, vector });
   stretch = { ...stretch, first: Math.max(stretch.first, head) };
-  // From the end: those who wrote there had seen the most.
+  // Probe the end first, because the entries there have the largest causal contexts.
   for (let start = stretch.last; stretch.first < stretch.last; start = middleOf(stretch)) {
     const narrower = await look(partition, dot, start, stretch);
     if (narrower === undefined) return undefined;
@@ -34,7 +34,7 @@ function middleOf({ first, last }: LsnRange): Lsn {
   return first + ((last - first) >>> 1);
 }
 
-/** Where the write can stand after a look from `start` on; undefined when the log is being dropped. */
+/** Narrows the range by reading from `start` on. Undefined if the log is being dropped. */
 async function look(
   partition: Searched,
   { origin, n }: Dot,
@@ -47,14 +47,14 @@ async function look(
     if (entries.length === 0) return undefined;
     for (const bytes of entries) {
       const { dot, context } = peekEntry(bytes);
-      // All that its author had seen of the origin stands before it.
+      // Every write in an entry's causal context precedes the entry.
       const behind = context.get(origin) - n;
       if (behind >= 0) return { first, last: Math.min(start, lsn - behind) - 1 };
       if (dot.origin === origin) return { first: lsn + n - dot.n, last: dot.n === n ? lsn : last };
       lsn += 1;
     }
   }
-  // Nobody there knew of it, and it is not there.
+  // No entry from `start` on is the write or depends on it.
   return { first, last: start - 1 };
 }
 

@@ -41,7 +41,7 @@ export function renamedCheckpoint(name: string, changes: Partial<CheckpointName>
   return checkpointName({ ...parts, ...changes });
 }
 
-/** Gets the bytes of items that a partition has loaded from a checkpoint so far. */
+/** Receives the bytes of items that a partition has loaded from a checkpoint so far. */
 export type LoadListener = (partition: PartitionNumber, itemBytes: number) => void;
 
 /** The finished checkpoints and seeds of one node. */
@@ -53,7 +53,7 @@ export class CheckpointCatalog {
   readonly #publications = new SerialQueue();
   readonly #onDamage: (damage: BlobDamagedError) => void;
   readonly #byPartition = new Map<PartitionNumber, Checkpoint[]>();
-  /** Blobs that are of no use, and could not be deleted. */
+  /** Obsolete blobs whose deletion failed. */
   readonly #leftovers = new Set<string>();
 
   constructor(blobs: BlobStore, onDamage: (damage: BlobDamagedError) => void, onLoading?: LoadListener) {

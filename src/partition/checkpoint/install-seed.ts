@@ -30,7 +30,7 @@ export async function installSeed(
 ): Promise<void> {
   const { blobs } = catalog;
   const { lsn } = seed.position;
-  // An ancestor's log must keep its length, on which the LSNs of its descendants rest.
+  // An ancestor's log must keep its length, because the LSNs of its descendants depend on it.
   const isAhead = log.lineage.length === history.log.lineage.length && lsn > log.tail();
   if (isAhead && (await saveCarry(seed, history, blobs)) && (await isIntact(seed))) await log.startAt(lsn);
   const isInstalled = log.head() === lsn + 1;

@@ -107,7 +107,7 @@ class Reindexer {
         return isHeld;
       }
       case 'q':
-        // The record without a text says which unique keys the claims are for.
+        // The record with an empty key text lists the model keys whose claims are complete.
         return this.#holds(keyText(key) || undefined);
       case 'a':
         return this.#holds(value.toString());

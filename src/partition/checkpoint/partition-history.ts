@@ -33,7 +33,7 @@ export function crossedFences(position: Position, fences: readonly Fence[]): Fen
 export class PartitionHistory {
   readonly log: PartitionLog;
   readonly catalog: CheckpointCatalog | undefined;
-  /** The last base, and those that trims under way will lead to. */
+  /** The current base, and the bases to which running trims will lead. */
   #bases: LogBase[] = [START];
 
   constructor(log: PartitionLog, catalog: CheckpointCatalog | undefined) {
@@ -69,7 +69,7 @@ export class PartitionHistory {
     this.expectBase({ lsn, vector: new VersionVector(counts) });
   }
 
-  /** The checkpoints, including those of ancestors, from which the log leads on. Oldest first. */
+  /** The checkpoints from which the retained log can be replayed, ancestors' included. Oldest first. */
   checkpoints(): Checkpoint[] {
     const head = this.log.head();
     const all = this.log.lineage.flatMap((number) => this.catalog?.of(number) ?? []);
@@ -83,8 +83,9 @@ export class PartitionHistory {
   }
 
   /**
-   * Items at an LSN up to `last` where they showed no fenced write, and from which the log leads on.
-   * @throws LogDamagedError when no checkpoint is left for that.
+   * Reads items from the newest checkpoint up to `last` that has no fenced write and from which the log can
+   * be replayed. Without one, an untrimmed log is replayed from LSN 0.
+   * @throws LogDamagedError if the log is trimmed and no such checkpoint is left.
    */
   async unfencedItems(
     keys: readonly ItemKey[],

@@ -10,8 +10,8 @@ import { type LoadTarget, loadCheckpoint } from './load-checkpoint.ts';
 import type { PartitionHistory } from './partition-history.ts';
 
 /**
- * Before a partition opens, brings its views to a position from which its log leads on. Installs a seed if
- * there is one, and replaces missing or unusable views by the newest intact checkpoint.
+ * Before a partition opens, brings its views to a position from which its log can be replayed. Installs a
+ * seed if there is one, and replaces missing or unusable views by the newest intact checkpoint.
  * @throws LogDamagedError when the log is trimmed and no intact checkpoint is left.
  */
 export async function recoverViews(history: PartitionHistory, target: LoadTarget): Promise<void> {

@@ -28,8 +28,8 @@ export interface CheckpointRequest {
 }
 
 /**
- * Writes a checkpoint of what the store has of a partition, while writes go on. One call at a time for a
- * partition. Rejects with the partition's error if it ends meanwhile.
+ * Writes a checkpoint of a partition's store records, while writes continue. Only one call may run at a time
+ * for a partition. Rejects with the partition's error if it ends meanwhile.
  */
 export async function writeCheckpoint(request: CheckpointRequest): Promise<void> {
   const { runtime, store, catalog, partition } = request;
@@ -60,7 +60,7 @@ export async function writeCheckpoint(request: CheckpointRequest): Promise<void>
       await catalog.publish(name);
     } catch (error) {
       await catalog.abandon(name);
-      // A rename that failed may have happened.
+      // A rename that reported a failure may still have taken effect.
       if (isPublishing) await catalog.abandon(renamedCheckpoint(name, { stage: 'checkpoint' }));
       throw error;
     }

@@ -15,33 +15,36 @@ import { decodeExtension, encodeExtension, hasExtension } from './put-extension.
 import { decodeRetryRecord, encodeRetryRecord, type RetryRecord } from './retry-record.ts';
 
 /**
- * One log entry: a replicated write in its one and only form, or all writes of one transaction. The bytes
- * that the origin appended are the bytes every region appends, so nothing is decoded and encoded again on the
- * way, and a transaction is whole wherever it is.
+ * One log entry: a single write, or all writes of one transaction. Every region appends the bytes that the
+ * origin appended, so replication never re-encodes an entry, and a transaction is atomic in every region.
  *
- * Layout: format, kind, origin, n, context, time, then
- *   put, delete, settle, expiry, refer:  item key, fields
- *   transaction:  count, then for each change: kind, item key, length of the fields, fields
- * Fields of a put: incarnation, flags (1 = priority, 2 = patch, 4 = time to live, 8 = keeps, 16 = losers,
- * 32 = unindexed, 64 = contests deletes, 128 = update, which older releases ignore),
- * [priority], [time to live + 1],
- * [patch: origin and n of its base, edits], [losers], body to the end;
- * of a delete: count, incarnations, [losers]; of an expiry: [losers]; of a settle or refer: count,
- * (origin, n) of each conflict. From cluster version 2 on, there are two more kinds: a revocable expiry,
- * which has no fields, and a put whose fields begin with an extension (see put-extension.ts).
+ * Layout: format, kind, origin, n, context, time, and then
+ * - for a put, delete, settle, expiry or refer: item key, fields
+ * - for a transaction: count, then for each change: kind, item key, length of the fields, fields
  *
- * Format 1 had puts without patches or time to live, no transactions and no expiries; it reads like format 2.
- * Format 3 has, behind the time, for each change the origin and n of the version that it replaced, or 0:
- * entries of containers that keep a history of their items, and no others.
- * Format 4 has, behind the time, flags (1 = replaced versions, 2 = retry record, 4 = joint record) and those
- * parts.
+ * The fields, with optional parts in brackets:
+ * - put: incarnation, flags, [priority], [time to live + 1], [patch: origin and n of its base, edits],
+ *   [losers], body to the end. The flags are 1 = priority, 2 = patch, 4 = time to live, 8 = keeps, 16 =
+ *   losers, 32 = unindexed, 64 = contests deletes, 128 = update (which older releases ignore).
+ * - delete: count, incarnations, [losers]
+ * - expiry: [losers]
+ * - settle or refer: count, (origin, n) of each conflict
+ *
+ * Cluster version 2 adds two kinds: a revocable expiry, which has no fields, and a put whose fields begin
+ * with an extension (see put-extension.ts).
+ *
+ * Format 1 had no patches, time to live, transactions or expiries; it is read like format 2.
+ * Format 3 is used only by containers that keep a history of their items. After the time, it has for each
+ * change the origin and n of the replaced version, or 0.
+ * Format 4 has flags after the time (1 = replaced versions, 2 = retry record, 4 = joint record), and then
+ * those parts.
  */
 export interface Entry {
-  /** One at least. All have the same dot, context and time; an item may be deleted and then put. */
+  /** At least one. All have the same dot, context and time; an item may be deleted and then put. */
   readonly changes: readonly Change[];
   /**
-   * Of each change, the version that its origin saw it take the place of; undefined for a new item. Missing
-   * where nobody wants to know.
+   * For each change, the version that it replaced at its origin; undefined for a new item. Absent unless the
+   * container keeps a history.
    */
   readonly replaced?: readonly (Dot | undefined)[] | undefined;
   readonly retry?: RetryRecord | undefined;
@@ -54,7 +57,7 @@ export interface Change {
   readonly operation: ItemOperation;
 }
 
-/** What can be told of an entry without reading its items. */
+/** The part of an entry that can be read without decoding its changes. */
 export interface EntryHead {
   readonly dot: Dot;
   readonly context: VersionVector;
@@ -85,7 +88,7 @@ const FLAG_LOSERS = 16;
 const FLAG_UNINDEXED = 32;
 const FLAG_CONTESTS_DELETES = 64;
 const FLAG_UPDATE = 128;
-/** What few puts have. */
+/** The flags that few puts have. */
 const MARKED = FLAG_KEEPS | FLAG_LOSERS | FLAG_UNINDEXED | FLAG_CONTESTS_DELETES | FLAG_UPDATE;
 
 const KINDS = {
@@ -96,7 +99,7 @@ const KINDS = {
   refer: KIND_REFER,
 } as const;
 
-/** Buffer's own pool holds six entries of a kilobyte, and each new one costs more than they do. */
+/** Buffer's own pool holds only six entries of a kilobyte, and a new pool costs more than they do. */
 const entries = new ByteSlabs();
 
 export function encodeEntry({ changes, replaced, retry, joint }: Entry): Buffer {
@@ -170,7 +173,7 @@ function encodeFields(writer: ByteWriter, operation: ItemOperation): void {
   if (operation.kind === 'delete') {
     writer.uint(operation.incarnations.length);
     for (const incarnation of operation.incarnations) writer.uint(incarnation);
-    // They end the entry, so their absence needs no byte.
+    // The losers are the last field, so their absence needs no flag.
     if (operation.losers !== undefined) encodeLosers(writer, operation.losers);
     return;
   }
@@ -212,7 +215,10 @@ export function peekEntry(bytes: Uint8Array): EntryHead {
   }
 }
 
-/** Which write an entry is, for who looks at many and wants few. @throws LogDamagedError as `peekEntry`. */
+/**
+ * Reads only the entry's dot, for callers that skip most entries.
+ * @throws LogDamagedError as `peekEntry`.
+ */
 export function peekDot(bytes: Uint8Array): Dot {
   try {
     const reader = new ByteReader(bytes);
@@ -234,7 +240,7 @@ export function peekParts(bytes: Uint8Array): readonly JointPart[] {
 }
 
 /**
- * The keys of the items that an entry changes, each once, without a look at what it does to them.
+ * The distinct keys of the items that an entry changes, read without decoding the operations.
  * @throws LogDamagedError as `peekEntry`.
  */
 export function itemKeysIn(bytes: Uint8Array): Iterable<string> {
@@ -255,8 +261,9 @@ export function itemKeysIn(bytes: Uint8Array): Iterable<string> {
 }
 
 /**
- * The entry as it is when it changes an item that `holds` says yes to; else one that stands in its place and
- * changes nothing. @throws LogDamagedError as `peekEntry`.
+ * Returns the entry unchanged if it changes an item that `holds` accepts. Otherwise returns a no-op entry
+ * with the same dot, context and time.
+ * @throws LogDamagedError as `peekEntry`.
  */
 export function withoutOthers(bytes: Uint8Array, holds: (itemKey: string) => boolean): Uint8Array {
   let itemKey = '';
@@ -275,7 +282,7 @@ export function decodeEntry(bytes: Uint8Array): Entry {
   }
 }
 
-/** Readers fail in many ways at what is no entry; callers have to know one. */
+/** Decoding invalid bytes can throw many kinds of error; callers need to handle only this one. */
 function damaged(error: unknown): LogDamagedError {
   if (error instanceof LogDamagedError) return error;
   return new LogDamagedError('log entry makes no sense', { cause: error });
@@ -342,7 +349,7 @@ function decodePut(reader: ByteReader, head: EntryHead): Put {
   const losers = (flags & FLAG_LOSERS) !== 0 ? decodeLosers(reader) : undefined;
   const body = reader.rest();
   const { dot, context, time } = head;
-  // Member by member, with no copy of the head between: every write passes here in every region.
+  // Built field by field, without a spread of `head`: every write passes here in every region.
   const put = { kind: 'put' as const, dot, context, time, incarnation, priority, ttl, patch, body };
   if ((flags & MARKED) === 0) return put;
   const keeps = (flags & FLAG_KEEPS) === 0 ? undefined : (true as const);

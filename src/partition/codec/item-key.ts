@@ -1,13 +1,13 @@
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 
 /**
- * Names an item in its partition set: effective partition key and id. Neither may contain a slash, and
- * '/' sorts before every hexadecimal digit, so keys of one logical partition stand together.
+ * Identifies an item in its container: effective partition key, slash, id. Neither part may contain a slash,
+ * and '/' sorts before every hexadecimal digit, so the keys of one logical partition are adjacent.
  */
 export type ItemKey = string;
 
 export function itemKey(epk: EffectivePartitionKey, id: string): ItemKey {
-  // In one piece: a concatenation stays a pair to V8, and keys are hashed and copied character by character.
+  // `join` makes a flat string. V8 keeps a concatenation as a rope, and keys are read character by character.
   return [epk, id].join('/');
 }
 

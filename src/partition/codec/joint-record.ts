@@ -1,4 +1,4 @@
-/** What the entries of a transaction over several logical partitions say about it (decision 133). */
+/** The record that links the entries of a transaction over several logical partitions (decision 133). */
 import type { ByteReader, ByteWriter } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
@@ -12,7 +12,7 @@ export interface JointPart {
   /** Inclusive bounds of the logical partitions that the entry changes: those of its partition's range. */
   readonly first: EffectivePartitionKey;
   readonly last: EffectivePartitionKey;
-  /** Of the entry's dot. */
+  /** The counter of the entry's dot. */
   readonly n: number;
 }
 
@@ -25,16 +25,16 @@ export interface OtherPart extends JointPart {
 export interface WriteStep {
   readonly itemKey: ItemKey;
   readonly kind: 'create' | 'replace' | 'patch' | 'delete';
-  /** The item afterwards. Empty after a delete, and if the entry's own put has it. */
+  /** The item's text after the step. Empty after a delete, and if the entry's own put has that text. */
   readonly body: Uint8Array;
-  /** Of a patch: the paths of its edits, or none if it was written whole. */
+  /** For a patch: the paths of its edits, or none if it was written whole. */
   readonly assigned?: readonly (readonly string[])[] | undefined;
 }
 
 export interface JointRecord {
   /** All entries of the transaction, this one included. Empty if it changed one logical partition. */
   readonly parts: readonly JointPart[];
-  /** This entry's writes in their order. Empty if its changes say the same, or the steps were too large. */
+  /** This entry's writes in order. Empty if no item was written twice, or if the steps were too large. */
   readonly steps: readonly WriteStep[];
 }
 

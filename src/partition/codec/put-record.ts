@@ -8,13 +8,13 @@ import {
   type StoredPut,
 } from '../../merge/index.ts';
 
-/** Appends a write but for its number; its text goes to the end. */
+/** Encodes a write without its item number. The body comes last, and has no length prefix. */
 export function writePut(writer: ByteWriter, put: StoredPut): ByteWriter {
   encodePutHead(writer, put);
   return writer.raw(put.body);
 }
 
-/** What `writePut` wrote of the write with this number. The body is a view. */
+/** Decodes the output of `writePut`, and adds the item number. The body is a view. */
 export function readPut(reader: ByteReader, incarnation: Incarnation): StoredPut {
   const head = decodePutHead(reader);
   const { dot, time, priority, ttl, patch } = head;

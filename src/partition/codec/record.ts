@@ -16,24 +16,24 @@ import { decodeOtherParts, encodeOtherParts, type OtherPart } from './joint-reco
 import { readPut } from './put-record.ts';
 
 /**
- * How far a partition's views in the store have come: written in the same batch as the views themselves,
- * so the store can never claim more than it has.
+ * The point in the log up to which a partition's views are built. It is stored in the same batch as the
+ * views, so it never claims more than the store holds.
  */
 export interface Position {
   readonly lsn: Lsn;
   readonly vector: VersionVector;
   /** Latest hybrid time of any entry so far. */
   readonly time: HybridTime;
-  /** Highest insertion sequence in use; see `incarnationOf` in partition.ts. */
+  /** The highest insertion sequence number in use; see `AppliedPosition.takeNumber`. */
   readonly sequence: number;
   /** Visible items, and the bytes of their text. */
   readonly itemCount: number;
   readonly itemBytes: number;
-  /** Items that collection must look at (keys of kind `u`). */
+  /** How many items garbage collection must visit (keys of kind `u`). */
   readonly unsettled: number;
   /** The items show no write that the fences of this generation cancel; see rollback.ts. */
   readonly fenceGeneration: number;
-  /** What the transactions so far need in the shard's partitions; see other-parts.ts. */
+  /** The entries that this partition's transactions have in the shard's partitions; see other-parts.ts. */
   readonly otherParts: readonly OtherPart[];
 }
 
@@ -89,9 +89,9 @@ const STATE_WHOLE = 2;
 const STATE_SUPPRESSED = 3;
 
 /**
- * What an item's key leads to. Nearly every item is settled: then the document holds everything, and this
- * is only its number, which stays the same for as long as the item is replaced and not recreated. An item
- * that others suppress has no document, so all of it is here.
+ * Encodes the `k` record of an item. Nearly every item is settled: its document holds everything, so the
+ * record has only its number, which a replace does not change. A suppressed item has no document, so the
+ * record has its whole state.
  */
 export function encodeState(item: Pick<HeldItem, 'state' | 'visible'>): Buffer {
   const { state } = item;
@@ -106,7 +106,7 @@ export function encodeState(item: Pick<HeldItem, 'state' | 'visible'>): Buffer {
   // A history holds its base, which is about as large as the visible version.
   const bytes = state.history === undefined ? 128 : 512 + (only?.body.length ?? 0);
   const writer = new ByteWriter(bytes).u8(STATE_WHOLE);
-  // What several patches make together is in the document, and none of their own bodies is.
+  // The document of a merged item holds the result of the merge, so all sibling bodies are stored here.
   encodeItemState(writer, state, { withoutVisibleBody: !isMerged(state) });
   return writer.finish();
 }
@@ -114,8 +114,8 @@ export function encodeState(item: Pick<HeldItem, 'state' | 'visible'>): Buffer {
 const ELSEWHERE = Buffer.alloc(0);
 
 /**
- * Of a settled item only the number is known here. The visible body of an unsettled one is empty, unless it
- * is merged: see the document.
+ * Returns only the number for a settled item. Otherwise returns the state, in which the visible sibling's
+ * body is empty unless the item is merged: the document has that body.
  */
 export function decodeState(record: Buffer): Incarnation | ItemState {
   const reader = new ByteReader(record);
@@ -130,7 +130,7 @@ export function settledNumber(record: Buffer): Incarnation | undefined {
   return record[0] === STATE_SETTLED ? new ByteReader(record, 1).uint() : undefined;
 }
 
-/** Whether others suppress the item that the record is about. */
+/** Whether this is the state record of a suppressed item. */
 export function isSuppressedState(record: Buffer): boolean {
   return record[0] === STATE_SUPPRESSED;
 }

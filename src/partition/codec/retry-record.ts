@@ -3,7 +3,7 @@ import type { ByteReader, ByteWriter } from '../../base/index.ts';
 /** Identifies a write that a client may send again. */
 export interface RetryKey {
   readonly session: string;
-  /** Rises with each command of the session. Only the session's last command can be retried. */
+  /** Increases with each command of the session. Only the session's last command can be retried. */
   readonly sequence: number;
   /** The position within the command. */
   readonly statement: number;

@@ -2,35 +2,37 @@ import { writeShortAscii } from '../../base/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 
 /**
- * Where a partition's views live in the node's one store. Every key starts with the partition's number
- * (4 bytes, big-endian), so a partition can be scanned or cleared alone; then one letter:
+ * The keys of a partition's views in the node's single store. Every key starts with the partition's number (4
+ * bytes, big-endian), so that one partition can be scanned or cleared alone. One letter follows:
  *
- *   m                           position: see PositionRecord
- *   c <lsn>                     the vector at that LSN, now and then: where a reader may start
- *   h                           how far the views have forgotten: see horizon.ts
- *   o                           what all regions were last heard to have: see there as well
- *   d <number>                  the visible item: its key, the write that it is, its JSON text
- *   a <number>                  the key of a renamed item, by the number in its link: see inherited-links.ts
- *   k <item key>                the item's number, or its merge state without the visible body
- *   u <item key>                what is left over of the item, for collection: see leftovers.ts
- *   q <value>                   who claims a unique value: see unique-index.ts
- *   s <session>                 the retry records of its last command: see retry-table.ts
- *   e <own> <ms> <number>       items by their deadlines: see expiry.ts
- *   e 2                         all of them are there
- *   r                           the runs that make up the index, oldest first: see index-runs.ts
- *   f <run>                     what a run of several blocks knows of them
- *   x <run> <place>             a block of postings
- *   z …                         the last writes to each item: see change-index.ts
+ *   m                      the position: see `Position` in record.ts
+ *   c <lsn>                the version vector at a sampled LSN: see positions.ts
+ *   h                      the garbage collection horizon: see horizon.ts
+ *   o                      the writes that all regions were last reported to have: see horizon.ts
+ *   d <number>             the visible item: its key, the metadata of its write, its JSON text
+ *   a <number>             the key of a renamed item, by the number in its link: see inherited-links.ts
+ *   k <item key>           the item's number, or its merge state without the visible body
+ *   u <item key>           a summary of the merge state that awaits garbage collection: see leftovers.ts
+ *   q <value>              the items that claim a unique value: see unique-index.ts
+ *   s <session>            the retry records of the session's last command: see retry-table.ts
+ *   e <own> <ms> <number>  the expiry index, which orders items by deadline: see expiry.ts
+ *   e 2                    marks the expiry index as complete
+ *   r                      the manifest, which lists the index runs, oldest first: see index-runs.ts
+ *   f <run>                the fences of a run that has several blocks
+ *   x <run> <place>        a block of postings
+ *   z …                    the last writes to each item: see change-index.ts
  *
- * Numbers and LSNs are 8 bytes, runs and places 4, all big-endian, so that keys sort as they count.
+ * Numbers and LSNs take 8 bytes, runs and places 4. All are big-endian, so that keys sort numerically.
  */
 export type KeyKind = 'a' | 'm' | 'c' | 'h' | 'o' | 'd' | 'e' | 'k' | 'u' | 'q' | 'r' | 's' | 'f' | 'x' | 'z';
 
 /**
- * 3: packed postings; 4: patches, time to live; 5: unique keys, other pending edits; 6: what deletes end;
- * 7: how far the views have forgotten; 8: patches that are conflicts; 9: lineages; 10: no posting twice,
- * and a chain of marks; 11: record checksums. What an older program left is rebuilt.
- * Checkpoints outlive the store: all kinds but `c`, `e`, `f`, `r` and `x` must stay readable.
+ * The formats added: 3, packed postings; 4, patches and time to live; 5, unique keys and other pending edits;
+ * 6, the incarnations that deletes end; 7, the garbage collection horizon; 8, patches that are conflicts; 9,
+ * lineages; 10, no duplicate postings, and a chain of marks; 11, record checksums.
+ *
+ * A store of an older format is rebuilt. Checkpoints outlive the store, so all kinds of record except `c`,
+ * `e`, `f`, `r` and `x` must stay readable.
  */
 export const STORE_FORMAT = 11;
 
@@ -82,7 +84,7 @@ function numberKey(partition: PartitionNumber, kind: KeyKind, value: number): Bu
   return key;
 }
 
-/** `isOwn`: whether the deadline is the item's own; Unix milliseconds. */
+/** With `isOwn`, `ms` is the item's own deadline; otherwise the start of its time to live. In Unix time. */
 export function expiryKey(
   partition: PartitionNumber,
   place: { readonly isOwn: boolean; readonly ms: number },
@@ -143,7 +145,7 @@ export function fencesKey(partition: PartitionNumber, run: number): Buffer {
   return key;
 }
 
-/** Blocks of one run stand between those of place 0 of the run and of the next. */
+/** A run's blocks are adjacent: they lie from place 0 of this run to before place 0 of the next. */
 export function blockKey(partition: PartitionNumber, run: number, place: number): Buffer {
   const key = begin(partition, 'x', 8);
   key.writeUInt32BE(run, PREFIX_BYTES);

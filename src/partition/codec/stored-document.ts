@@ -8,7 +8,7 @@ import { readPut, writePut } from './put-record.ts';
 
 const documents = new ByteSlabs();
 
-/** A visible item: its key, the write that it is, its text. */
+/** Encodes the `d` record of a visible item: its key, the metadata of its write, and its text. */
 export function encodeDocument(key: ItemKey, put: StoredPut): Buffer {
   const writer = new ByteWriter(documents.take(key.length + put.body.length + 48));
   return writePut(writer.string(key), put).take();

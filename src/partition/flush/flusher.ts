@@ -1,7 +1,7 @@
 /**
- * Feeds the store behind the log. The log has already acknowledged, so nothing here is on a client's path:
- * what counts is that batches are few, that a batch never claims a position that the log does not durably
- * have, and that the work is done in the time that requests leave.
+ * Writes dirty items to the store in batches, behind the log. The writes are already acknowledged, so no
+ * client waits for a flush. The aims are to write few batches, never to store a position that the log does
+ * not hold durably, and to work in the time that requests leave idle.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -23,25 +23,27 @@ import type { RetryChanges } from '../write/retry-table.ts';
 import { type ClaimChanges, writeClaims } from '../write/unique-index.ts';
 import { RUN_POSTINGS, writeRun, writeViews } from './view-writes.ts';
 
-/** A batch is due when the first item has waited so long. What is written again meanwhile is fed once. */
+/** A flush starts when the first dirty item has waited this long. Rewrites in that time are flushed once. */
 const BATCH_DELAY_MS = 2_000;
-/** So is one of so many bytes. The allocator keeps the memory of a much larger batch long after it. */
+/** A flush also starts at this many bytes. The allocator would retain the memory of a much larger batch. */
 const BATCH_BYTES = 6 << 20;
-/** What a dirty item costs beside its body, in bytes: its index terms above all. */
+/** The bytes that a dirty item costs in addition to its body, mostly for its index terms. */
 const ITEM_OVERHEAD_BYTES = 3000;
-/** Items turned into store writes before the flusher asks whether it may go on. */
+/** How many items the flusher turns into store writes between two chances to yield. */
 const PIECE_ITEMS = 4;
-/** The same of items whose texts have thousands of words. */
+/** The same limit in postings, for items whose texts have thousands of words. */
 const PIECE_POSTINGS = 256;
 /**
- * New items are seldom written again soon, so they gain nothing by waiting, and the log's next sync waits
- * while the disk takes a large batch. They are fed this often, when they make this part of a full batch.
+ * New items are seldom rewritten soon, so waiting gains nothing, and a large batch delays the log's next
+ * sync. They are flushed at this interval, once they make up this share of a full batch.
  */
 const CREATED_EVERY_MS = 100;
 const CREATED_SHARE_MIN = 1 / 4;
-/** What the flusher claims of a busy event loop when another batch is full before this one is through. */
+/**
+ * The share of a busy event loop that the flusher claims when the next batch fills during the current one.
+ */
 const CLAIM_BEHIND = 0.25;
-/** After so many scans that each visit so many dirty items, they wait for a flush. */
+/** After `scans` scans that each visit at least `dirtyItemsMin` dirty items, scans wait for a flush. */
 const SCAN_BACKPRESSURE = { scans: 16, dirtyItemsMin: 256, waitMsMax: 1_000 };
 
 export interface FlusherOptions {
@@ -50,16 +52,16 @@ export interface FlusherOptions {
   readonly store: Store;
   /** Writes wait while more than this many bytes are not yet in the store. */
   readonly dirtyBytesMax: number | (() => number);
-  /** A batch is due when so many items wait. */
+  /** A flush starts when this many items are dirty. */
   readonly batchItems: number;
   readonly compactor: IndexCompactor;
-  /** The store failed: nothing more will be fed. */
+  /** Called when the store fails. The flusher then stops. */
   readonly onFailed: (reason: unknown) => void;
 }
 
 type Turn = () => Promise<void>;
 
-/** What one partition has waiting. */
+/** The dirty items of one partition that wait for the next batch. */
 interface Backlog {
   items: number;
   bytes: number;
@@ -68,33 +70,33 @@ interface Backlog {
 interface FlushBatch {
   readonly partition: FlushablePartition;
   readonly position: Position;
-  /** The partition's, then. */
+  /** The partition's indexer when the batch was taken. */
   readonly indexer: Indexer;
   readonly changes: readonly DirtyItem[];
   /** Undefined when the container has no unique keys. */
   readonly claims: ClaimChanges | undefined;
   readonly retries: RetryChanges | undefined;
-  /** Undefined when the store has it. */
+  /** Undefined if the store already has the current horizon. */
   readonly horizon: Horizon | undefined;
 }
 
 export class Flusher {
   readonly #options: FlusherOptions;
-  /** Empty between the runs. */
+  /** Empty between index runs. */
   readonly #postings = new PostingGatherer();
   #waiting = new Map<FlushablePartition, Backlog>();
-  /** Partitions whose index is being converted: each batch takes them a step on. */
+  /** Partitions whose index is being converted to a new policy. Each batch converts some more items. */
   readonly #converting = new Set<FlushablePartition>();
   /** When the last batch was taken. */
   #takenMs = 0;
   #waitingItems = 0;
-  /** Items that were created since then. */
+  /** How many items were created since the last batch was taken. */
   #createdItems = 0;
   #waitingBytes = 0;
   #feedingBytes = 0;
   #cancelTimer: (() => void) | undefined;
   #running: Promise<void> | undefined;
-  /** Whether somebody waits for the end of the batch under way. */
+  /** Whether a caller is waiting for the running batch to end. */
   #isAwaited = false;
   #backpressureWaiters: (() => void)[] = [];
   /** Scans over many dirty items since the last batch, or the last wait for one. */
@@ -111,10 +113,10 @@ export class Flusher {
     return this.#waitingBytes + this.#feedingBytes;
   }
 
-  /** Takes note that `partition` has something to feed. */
+  /** Records that an item of `partition` has changed, and schedules a flush. */
   markDirty(partition: FlushablePartition, bytes: number, kind: DirtyKind): void {
     const backlog = this.#backlogOf(partition);
-    // An item that is written again and again waits once: only its last state will reach the store.
+    // An item that is written repeatedly counts once, because only its last state will reach the store.
     if (kind !== 'waiting') {
       const cost = bytes + ITEM_OVERHEAD_BYTES;
       backlog.items += 1;
@@ -136,15 +138,15 @@ export class Flusher {
   }
 
   /**
-   * Takes note that the store lacks something of `partition` beside items: a merger of its index, or how far
-   * it has come.
+   * Schedules a flush of `partition` for something other than items, such as merged index runs or its
+   * position.
    */
   markBehind(partition: FlushablePartition): void {
     this.#backlogOf(partition);
     this.#schedule();
   }
 
-  /** Takes note that the index of `partition` is not what its policy wants. */
+  /** Records that the index of `partition` must be converted to its current policy. */
   markConverting(partition: FlushablePartition): void {
     this.#converting.add(partition);
     this.#schedule();
@@ -165,14 +167,14 @@ export class Flusher {
     return runtime.monotonicMs() - this.#takenMs >= CREATED_EVERY_MS;
   }
 
-  /** The partition is dropped: what it had waiting is waited for no more. */
+  /** Removes the backlog of a partition that was dropped. */
   forget(partition: FlushablePartition): void {
     const { items, bytes } = this.#backlogOf(partition);
     this.#waitingItems -= items;
     this.#waitingBytes -= bytes;
     this.#waiting.delete(partition);
     this.#converting.delete(partition);
-    // Else nobody might: without anything to feed no batch comes whose end could wake them.
+    // With nothing left to flush, no batch would end and wake the waiting writers.
     if (this.#hasRoom()) this.#releaseBackpressure();
   }
 
@@ -182,8 +184,8 @@ export class Flusher {
   }
 
   /**
-   * Resolves when there is room for more dirty items, or was when a batch ended; undefined when there is.
-   * `share`: how much of the room the caller may take up, from 0 to 1.
+   * Undefined if there is room for more dirty items. Otherwise resolves when the next batch ends, or when a
+   * dropped partition frees room. `share` is the fraction of the room that the caller may use, from 0 to 1.
    */
   backpressure(share?: number): Promise<void> | undefined {
     if (this.#hasRoom(share)) return undefined;
@@ -212,8 +214,7 @@ export class Flusher {
   }
 
   /**
-   * Resolves when the batch under way, if there is one, is through. Under steady load `drain` could last
-   * for ever.
+   * Resolves when the running batch, if any, has ended. Unlike `drain`, it also resolves under steady load.
    */
   async batchEnd(): Promise<void> {
     this.#isAwaited = true;
@@ -230,7 +231,7 @@ export class Flusher {
     await this.#running;
   }
 
-  /** Feeds everything that is dirty now, and what becomes dirty meanwhile. */
+  /** Flushes until nothing is dirty, including what becomes dirty meanwhile. */
   async drain(): Promise<void> {
     while (!this.#isStopped && (this.#running !== undefined || this.#waiting.size > 0)) {
       if (this.#running === undefined) this.#start();
@@ -238,7 +239,7 @@ export class Flusher {
     }
   }
 
-  /** No batch starts any more; resolves when the one under way is through. */
+  /** Starts no further batch. Resolves when the running one has ended. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancelTimer?.();
@@ -267,7 +268,7 @@ export class Flusher {
       });
   }
 
-  /** Next to nothing while the flusher keeps up in the time that requests leave; see SpareTime. */
+  /** The share of the event loop to claim; near zero while idle time is enough to keep up. See SpareTime. */
   #claim(): number {
     if (this.#isAwaited || this.#backpressureWaiters.length > 0) return CLAIM_AWAITED;
     const batches = Math.max(this.#waitingItems / this.#options.batchItems, this.#waitingBytes / BATCH_BYTES);
@@ -282,7 +283,7 @@ export class Flusher {
   }
 
   async #feed(turn: Turn): Promise<void> {
-    // Never in the middle of somebody's write: position and items must belong together.
+    // Yield first: `#start` may run in the middle of a write, when position and items do not match.
     await turn();
     if (this.#isStopped) return;
     const feeds: FlushBatch[] = [];
@@ -310,11 +311,11 @@ export class Flusher {
     await batch.commit();
     for (const { partition } of done) {
       this.#options.compactor.settled(partition);
-      // Before its first batch an index has no rules that a new policy could have differed from.
+      // An index gets its rules with its first batch, so a policy change before then shows only now.
       if (needsConversion(partition) && !partition.isEnded) this.#converting.add(partition);
       else this.#converting.delete(partition);
     }
-    // Until the partition is told, the items stay dirty and hide what the store has: there is no hurry.
+    // Until the partition is notified, the items stay dirty and shadow the store, so this loop may yield.
     let told = 0;
     for (const { partition, position, changes, claims, retries, horizon } of done) {
       partition.flushedUpTo(position);
@@ -395,7 +396,9 @@ export class Flusher {
   }
 }
 
-/** False when the partition ended meanwhile: it was dropped, and what it held goes nowhere. */
+/**
+ * Waits until `position` is durable. False if the partition ended meanwhile, so its changes are discarded.
+ */
 async function isSettled(partition: FlushablePartition, position: Position): Promise<boolean> {
   try {
     await partition.settled(position.lsn);
@@ -405,7 +408,7 @@ async function isSettled(partition: FlushablePartition, position: Position): Pro
   }
 }
 
-/** Everything of one partition that the store lacks, as of now. */
+/** Captures everything of one partition that the store lacks at this moment. */
 function takeFeed(partition: FlushablePartition): FlushBatch {
   const changes = partition.dirty.feed();
   const position = partition.applied.copy();

@@ -14,10 +14,12 @@ import { ALL_TERM, type IndexRun, keyTerm, newRun, unindexedTerm } from '../inde
 import type { LinkChanges } from '../read/inherited-links.ts';
 import { type ExpiryBasis, writeExpiry } from '../ttl/expiry.ts';
 
-/** Postings of a run, when a batch has more: sorting them must not hold up the event loop. */
+/**
+ * A batch starts a new index run at this many postings, so that sorting them does not block the event loop.
+ */
 export const RUN_POSTINGS = 32_768;
 
-/** An item on its way into the store: what the store holds of it, and what it should hold. */
+/** An item in a flush: the state that the store holds, and the state to write. */
 export interface ItemChange {
   readonly before: HeldItem | undefined;
   readonly after: HeldItem;
@@ -25,11 +27,11 @@ export interface ItemChange {
 
 /** How items become index terms. */
 export interface Indexing {
-  /** By which an item with this number has its terms. */
+  /** The indexer that applies to the item with this number. It varies while the index is being converted. */
   readonly indexerOf: (number: Incarnation) => Indexer;
-  /** Undefined unless the store keeps the items in the order of their deadlines. */
+  /** Undefined unless the partition has an expiry index. */
   readonly expiry: ExpiryBasis | undefined;
-  /** Where postings go. */
+  /** Collects the postings. */
   readonly postings: PostingGatherer;
   readonly links: LinkChanges;
 }
@@ -45,7 +47,7 @@ export function writeViews(
   writeState(partition, before, after, batch);
   const old = before?.visible;
   const now = after.visible;
-  // Also when it shows the same as before: buildExpiryIndex leaves every dirty item to the flusher.
+  // Also if the visible version is unchanged: buildExpiryIndex leaves every dirty item to the flusher.
   if (indexing.expiry !== undefined) writeExpiry(partition, old, now, batch, indexing.expiry);
   if (old === now) return;
   const { postings, links } = indexing;
@@ -71,7 +73,7 @@ function isIndexed(put: StoredPut | undefined): boolean {
   return put?.isUnindexed !== true;
 }
 
-/** Terms that do not depend on what the item says. */
+/** The terms that an item has regardless of its content. */
 function standingTerms(put: StoredPut, key: HeldItem['key']): readonly TermText[] {
   const epk = epkOf(key);
   return isIndexed(put) ? [keyTerm(epk), ALL_TERM] : [unindexedTerm(epk)];
@@ -91,7 +93,7 @@ function writeState(
     isSettled(after.state) &&
     before.visible !== undefined &&
     before.visible.incarnation === after.visible?.incarnation;
-  // A replaced item keeps its number, which is all that a settled record says.
+  // A replaced item keeps its number, and the state record of a settled item holds nothing else.
   if (!isSame) {
     const value = isGone(after) ? undefined : encodeState(after);
     batch.set(stateKey(partition, after.key), value);
@@ -113,7 +115,7 @@ function writePostings({ before, after }: ItemChange, { indexerOf, postings }: I
   if (now !== undefined) postings.addAll(termsOf(now), now.incarnation);
 }
 
-/** Whether nothing at all is known of the item any more. */
+/** Whether the item has no state left, not even a tombstone. */
 export function isGone({ state }: HeldItem): boolean {
   return isEmpty(state);
 }

@@ -13,37 +13,37 @@ import type { Horizon } from './horizon.ts';
 import type { Leftovers } from './leftovers.ts';
 import { storedLeftovers } from './unsettled-items.ts';
 
-/** Expired items looked at together. */
+/** How many expired items are examined in one batch. */
 const EXPIRIES_MAX = 5000;
-/** A round of collection takes so many times that many away at the most: other partitions have some too. */
+/** A round removes at most this many batches of one partition, so that other partitions are served too. */
 const PIECES_MAX = 20;
 const EXPIRIES_IN_ENTRY = 100;
-/** Items that collection looks at before the event loop gets its turn. */
+/** How many items the collector visits between two yields to the event loop. */
 const VISITS_IN_TURN = 256;
-/** Items that it changes before it asks whether the store keeps up: they take room that writers need. */
+/** How many items it changes between two checks of backpressure: they use flush backlog that writers need. */
 const CHANGES_AT_ONCE = 256;
 
-/** What a region knows of the others when it collects. */
+/** What a region knows about the other regions when it collects garbage. */
 export interface Stability {
   /** What every member is known to have applied. */
   readonly stableIn: (partition: FlushablePartition) => VersionVector;
-  /** Whether it is on this region to take away what an origin wrote last. */
+  /** Whether this region is responsible for removing the items that an origin wrote last. */
   readonly isOurs: (origin: Origin) => boolean;
-  /** Who they are at this moment. */
+  /** The origins of the current members. */
   readonly members: () => readonly Origin[];
 }
 
 export interface GarbageCollectorOptions {
   readonly store: Store;
-  /** Whether the clock is trusted to take expired items away, for good and everywhere. Default: it is. */
+  /** Whether the clock is trusted to remove expired items permanently, in all regions. Default: it is. */
   readonly mayExpire?: () => boolean;
-  /** Resolves when others had their turn on this thread. */
+  /** Yields to the event loop. */
   readonly turn: () => Promise<void>;
-  /** Resolves when the store has caught up enough for work that nobody waits for; undefined when it has. */
+  /** Resolves when the flush backlog has room for background work; undefined if it has room now. */
   readonly backpressure: () => Promise<void> | undefined;
 }
 
-/** Takes away what nobody can need any more. */
+/** Drops merge state that is causally stable, and removes expired and permanently suppressed items. */
 export class GarbageCollector {
   readonly #options: GarbageCollectorOptions;
   readonly #duplicates = new DuplicateUpserts();
@@ -52,7 +52,7 @@ export class GarbageCollector {
     this.#options = options;
   }
 
-  /** Drops the merge state that nobody can need any more, and takes expired items away. */
+  /** Runs one round over the partitions. */
   async collect(
     partitions: readonly FlushablePartition[],
     { stableIn, isOurs, members }: Stability,
@@ -84,8 +84,8 @@ export class GarbageCollector {
   }
 
   /**
-   * Takes away the items whose time is up, for as long as `mayEnd` says so. Where nothing else hides them
-   * that cannot wait for a region that is away, nor for the store.
+   * Removes expired items while `mayEnd` returns true. It is used where only a log entry hides an expired
+   * item, so it waits neither for an unreachable region nor for the item to be flushed.
    */
   async endDue(partitions: readonly FlushablePartition[], mayEnd: () => boolean): Promise<void> {
     for (const partition of partitions) {
@@ -98,7 +98,7 @@ export class GarbageCollector {
     }
   }
 
-  /** Looks at every item with something left over, first at those that the store may not have as they are. */
+  /** Visits every unsettled item: first the dirty ones, then those that the store lists. */
   async #forget(partition: FlushablePartition, horizon: Horizon): Promise<void> {
     const { store, turn } = this.#options;
     const { vector } = horizon;
@@ -126,7 +126,7 @@ export class GarbageCollector {
     let changed = 0;
     for (const key of keys) {
       if (partition.isEnded) return;
-      // After a region was away for long everything becomes stable at once.
+      // When a region returns from a long outage, many items become stable at once.
       if (partition.collectItem(key, horizon) && ++changed % CHANGES_AT_ONCE === 0) await backpressure();
       if (++visited % VISITS_IN_TURN === 0) await turn();
     }
@@ -142,7 +142,7 @@ export class GarbageCollector {
     await this.#expireStored(partition, `${stable}, ours: ${ours}`, isDueNow);
   }
 
-  /** `footing`: see DueItems. */
+  /** See `DueItems.take` for `footing`. */
   async #expireStored(
     partition: FlushablePartition,
     footing: string,
@@ -156,7 +156,7 @@ export class GarbageCollector {
     }
   }
 
-  /** Whether there were some that have to wait: then there is no hurry. */
+  /** Removes the items that are due. Returns true if some were not, which ends the round. */
   async #expireThese(
     partition: FlushablePartition,
     numbers: readonly Incarnation[],
@@ -173,7 +173,7 @@ export class GarbageCollector {
         const key = document && decodeDocument(document, number).key;
         if (key === undefined) continue;
         if (isDueNow(key)) ending.set(key, number);
-        // The clock went back, or the store does not know yet that it was written again.
+        // The clock went back, or the item was written again and is not flushed yet.
         else if (partition.shown(partition.lookup(key)) !== undefined) due.putBack(number);
       }
       await turn();
@@ -185,7 +185,7 @@ export class GarbageCollector {
     return ending.size < numbers.length;
   }
 
-  /** Takes away those of the items that are due by then, in entries of many. */
+  /** Removes those of the items that are still due when their turn comes, many in each log entry. */
   async #endItems(
     partition: FlushablePartition,
     keys: readonly ItemKey[],
@@ -199,7 +199,7 @@ export class GarbageCollector {
       const due = group.filter(isDueNow);
       if (due.length > 0) {
         const ending = partition.expire(due);
-        // Of items with large conflicts fewer fit; one that fits no entry alone stays as it is, out of sight.
+        // Fewer items fit if they have large conflicts. One that does not fit alone stays, but is hidden.
         if (ending === undefined && size > 1) {
           size >>= 1;
           continue;
@@ -225,7 +225,7 @@ async function reportVisibility(partition: FlushablePartition, isOurs: Stability
   }
 }
 
-/** Whether an item has expired, and no region can lack its last writes. */
+/** Whether an item has expired, its last writes are stable, and this region is the one to remove it. */
 function isDue(
   partition: FlushablePartition,
   key: ItemKey,
@@ -239,7 +239,7 @@ function isDue(
   );
 }
 
-/** Whether an item has lost its unique values for ever, and it is on this region to take it away. */
+/** Whether an item has permanently lost its unique values, and this region is the one to remove it. */
 function isLostHere(
   partition: FlushablePartition,
   key: ItemKey,

@@ -6,14 +6,14 @@ import type { Entry } from '../codec/entry.ts';
 import { heardKey, horizonKey } from '../codec/store-key.ts';
 
 /**
- * An entry came that its origin made without having seen what this region has collected the marks of: the
- * origin went on from an older disk. The views can no longer say what it does; rebuilt from the whole log, or
- * from a checkpoint that is old enough, they can.
+ * An entry has arrived whose origin had not seen writes whose merge state this region has already collected.
+ * That happens when the origin restarts from an older disk. The views cannot merge such an entry until they
+ * are rebuilt from the whole log, or from a checkpoint that is old enough.
  */
 export class ViewsForgetfulError extends Error {
   override name = 'ViewsForgetfulError';
   readonly partition: PartitionNumber;
-  /** What the entry's origin had seen. */
+  /** The entry's causal context. */
   readonly context: VersionVector;
 
   constructor(message: string, partition: PartitionNumber, context: VersionVector) {
@@ -23,9 +23,9 @@ export class ViewsForgetfulError extends Error {
   }
 }
 
-/** What all `origins` had applied, durably, at some moment. */
+/** The writes that all `origins` had durably applied at some moment. */
 export interface Horizon {
-  /** Not to be changed. */
+  /** Do not mutate it. */
   readonly vector: VersionVector;
   readonly origins: readonly Origin[];
 }
@@ -33,13 +33,13 @@ export interface Horizon {
 const FORMAT = 1;
 
 /**
- * How far a partition's views have forgotten. Whoever writes has seen all of it: that is what made it safe to
- * forget, and what an older disk takes back. It is kept in the store, with the views that it is about: views
- * that are made anew from the log have forgotten nothing.
+ * The garbage collection horizon: the stable writes whose merge state a partition's views may have dropped.
+ * Dropping it is safe because every later write has seen them, unless its origin was restored from an older
+ * disk. The horizon is stored with the views, since views that are rebuilt from the log have dropped nothing.
  */
 export class CollectionHorizon {
   #at: Horizon | undefined;
-  /** What the store has. */
+  /** The horizon that the store holds. */
   #flushed: Horizon | undefined;
   #heard: Horizon | undefined;
 
@@ -53,22 +53,24 @@ export class CollectionHorizon {
     return new CollectionHorizon(store.get(horizonKey(partition)), store.get(heardKey(partition)));
   }
 
-  /** The most that all were heard to have, whether or not anything was forgotten on that ground. */
+  /** The most that all members were reported to have, whether or not anything was collected on that basis. */
   get heard(): Horizon | undefined {
     return this.#heard;
   }
 
-  /** What `origin` was heard to have, perhaps before this region started. Not to be changed. */
+  /** What `origin` was reported to have, perhaps before this region started. Do not mutate the result. */
   heardOf(origin: Origin): VersionVector | undefined {
     return this.#heard?.origins.includes(origin) === true ? this.#heard.vector : undefined;
   }
 
-  /** All are known to have as much as `next` says. Less than before is no news: a region has joined. */
+  /**
+   * Records that all members have `next`. A smaller vector only means that a region joined, and is ignored.
+   */
   hear(next: Horizon): void {
     if (this.#heard === undefined || next.vector.coversAll(this.#heard.vector)) this.#heard = next;
   }
 
-  /** What the store does not have yet. */
+  /** The horizon to flush; undefined if the store has it already. */
   get unfed(): Horizon | undefined {
     return this.#at === this.#flushed ? undefined : this.#at;
   }
@@ -78,26 +80,26 @@ export class CollectionHorizon {
   }
 
   /**
-   * Whether `stable` is enough to go on forgetting: not while a region that is new lacks what others had when
-   * this region forgot last.
+   * Whether garbage collection may proceed at `stable`. It may not while a new region lacks writes that were
+   * stable at the last collection.
    */
   isWithin(stable: VersionVector): boolean {
     return this.#at === undefined || stable.coversAll(this.#at.vector);
   }
 
-  /** Something was dropped since `next.vector` is stable. */
+  /** Records that merge state was dropped because `next.vector` is stable. */
   reach(next: Horizon): void {
     if (this.#at === next) return;
     // Rounds of collection may overlap.
     if (this.isWithin(next.vector)) this.#at = next;
   }
 
-  /** What `origin` had on its disk for sure; undefined for nothing. Not to be changed. */
+  /** The writes that `origin` certainly had on its disk; undefined if unknown. Do not mutate the result. */
   knownOf(origin: Origin): VersionVector | undefined {
     return this.#at?.origins.includes(origin) === true ? this.#at.vector : undefined;
   }
 
-  /** @throws ViewsForgetfulError when the views cannot take in these entries of others. */
+  /** @throws ViewsForgetfulError if one of these remote entries needs merge state that was collected. */
   admit(entries: readonly Entry[], lsn: Lsn, partition: PartitionNumber): void {
     if (this.#at === undefined) return;
     for (const { changes } of entries) {

@@ -9,26 +9,28 @@ import {
 } from '../../merge/index.ts';
 import { type HeldItem, isSuppressed } from '../cache/item-cache.ts';
 
-/** What is kept of an item beside what it shows: until every region has it, or somebody decides. */
+/**
+ * A summary of the merge state that an item keeps beside its visible version, until that state is stable or
+ * its conflicts are resolved.
+ */
 export interface Leftovers {
-  /** Losing versions. */
+  /** The number of losing versions. */
   readonly siblings: number;
-  /** Marks of the dead. */
   readonly tombstones: number;
-  /** Losing writes that nobody has dealt with yet. */
+  /** The number of unresolved conflicts. */
   readonly conflicts: number;
-  /** Those among them that were not referred to people. */
+  /** How many of those have not been referred to the conflicts feed. */
   readonly undecided: number;
   /** See `isSuppressed`. */
   readonly isSuppressed: boolean;
   /**
-   * The one write that has to be stable before anything can go: of an item that was deleted once, which is
-   * what most are. Undefined when that is not so simple.
+   * The one write that must be stable before anything can be collected. Set only in the most common case, an
+   * item that was deleted once.
    */
   readonly waitsFor: Dot | undefined;
 }
 
-/** Undefined for nearly all items: those that collection has nothing to wait for at. */
+/** Undefined if the item has nothing for garbage collection, which is true of nearly all items. */
 export function leftoversOf(item: HeldItem): Leftovers | undefined {
   const { state, visible } = item;
   const isLosing = isSuppressed(item);
@@ -45,7 +47,7 @@ export function leftoversOf(item: HeldItem): Leftovers | undefined {
   };
 }
 
-/** One of the deletes of the only mark, when nothing else is left over. */
+/** A delete of the item's only tombstone; undefined if the item has other merge state too. */
 function onlyDelete(state: ItemState): Dot | undefined {
   const { siblings, tombstones, pending } = state;
   if (tombstones.length !== 1 || siblings.length > 1 || pending !== undefined || hasConflictBook(state))
@@ -56,7 +58,7 @@ function onlyDelete(state: ItemState): Dot | undefined {
 
 const FORMAT = 1;
 
-/** Format, numbers, whether the item is suppressed, then origin and n of the delete that it waits for. */
+/** Layout: format, the four counts, the suppressed flag, then [origin and n of `waitsFor`]. */
 export function encodeLeftovers(leftovers: Leftovers): Buffer {
   const { siblings, tombstones, conflicts, undecided, waitsFor } = leftovers;
   const writer = new ByteWriter(16).u8(FORMAT).uint(siblings).uint(tombstones).uint(conflicts);
@@ -65,7 +67,7 @@ export function encodeLeftovers(leftovers: Leftovers): Buffer {
   return writer.finish();
 }
 
-/** Undefined when an earlier program wrote the record: it only said that there is something. */
+/** Undefined for the empty record of earlier releases, which only marked the item as unsettled. */
 export function decodeLeftovers(record: Buffer): Leftovers | undefined {
   if (record.length === 0) return undefined;
   const reader = new ByteReader(record);

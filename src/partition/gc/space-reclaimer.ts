@@ -6,7 +6,9 @@ import type { FlushablePartition } from '../partition-interfaces.ts';
 /** What makes a compaction worth its cost: the bytes that it frees, and their share of a partition. */
 const WORTHWHILE = { bytes: 4 << 20, share: 1 / 4 };
 const WORTHWHILE_WHEN_FULL = { bytes: 1 << 20, share: 1 / 32 };
-/** On a full disk, a compaction waits for the deletions to end: it must find room for what they leave. */
+/**
+ * On a full disk, a compaction waits for deletions to stop, because it needs room for the remaining items.
+ */
 const QUIET_ROUNDS = 3;
 const NUMBER_MAX = 0xffff_ffff;
 
@@ -14,7 +16,7 @@ export interface SpaceReclaimerOptions {
   readonly store: Store;
   readonly host: PartitionHost;
   readonly space?: { readonly isFull: boolean; spendReserve(): Promise<void> } | undefined;
-  /** The partition has lost so many bytes of items, which its checkpoints and log may still hold. */
+  /** Called when a partition has lost `bytes` of items, which its checkpoints and log may still hold. */
   readonly onShrunk?: (partition: FlushablePartition, bytes: number) => void;
 }
 
@@ -31,7 +33,7 @@ interface Size {
 export class SpaceReclaimer {
   readonly #options: SpaceReclaimerOptions;
   readonly #sizes = new WeakMap<FlushablePartition, Size>();
-  /** By its first number: the size that a gap between partitions showed after its compaction. */
+  /** The size that each gap between partitions still had after its compaction, by the gap's first number. */
   readonly #residues = new Map<number, number>();
   /** The store's `clearedBytes` when its write buffer was last flushed. */
   #flushedBytes = 0;

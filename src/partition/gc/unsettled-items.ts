@@ -1,7 +1,9 @@
 /**
- * The items of one partition that have something left over. While a region is away every deleted item is one,
- * and a store that was made anew from the log has every item among them that was ever deleted: so the store
- * alone knows which they are, and memory has their numbers, and the keys of the few that somebody asks for.
+ * Tracks the unsettled items of one partition: those with merge state that awaits garbage collection.
+ *
+ * There can be very many. While a region is unreachable every deleted item is one, and so is every item ever
+ * deleted in a store that was just rebuilt from the log. So only the store lists them. Memory has their
+ * counts, and the keys of the few that have conflicts or are suppressed.
  */
 import { assert } from '../../base/index.ts';
 import type { VersionVector } from '../../causality/index.ts';
@@ -14,9 +16,9 @@ import { boundKey, keyText, kindEnd, unsettledKey } from '../codec/store-key.ts'
 import { loadItem } from '../read/item-loader.ts';
 import { decodeLeftovers, type Leftovers, leftoversOf } from './leftovers.ts';
 
-/** Read from the store at one go. */
+/** Records per read from the store. */
 const CHUNK = 500;
-/** Passed by in each round on average at the most: in some 50 milliseconds. */
+/** The most items that a round visits on average, which takes about 50 milliseconds. */
 const ITEMS_IN_ROUND = 20_000;
 
 type Count = 'siblings' | 'tombstones' | 'conflicts' | 'undecided';
@@ -35,12 +37,12 @@ export class UnsettledItems {
   readonly #counts: Record<Count, number> = { siblings: 0, tombstones: 0, conflicts: 0, undecided: 0 };
   readonly #conflicted = new Set<ItemKey>();
   readonly #suppressed = new Set<ItemKey>();
-  /** What was stable in the last round of collection. */
+  /** The stable vector of the last round of garbage collection. */
   #collected: VersionVector | undefined;
-  /** Rounds to be left out. */
+  /** How many rounds to skip. */
   #rest = 0;
 
-  /** `size`: how many there are. */
+  /** `size` is the number of unsettled items. */
   constructor(size: number) {
     this.#size = size;
   }
@@ -53,17 +55,17 @@ export class UnsettledItems {
     return this.#counts;
   }
 
-  /** Those with conflicts that nobody has dealt with yet, as of now. */
+  /** The keys of the items that have unresolved conflicts now. */
   conflicted(): ItemKey[] {
     return [...this.#conflicted];
   }
 
-  /** Those that have lost their unique values to others, as of now. */
+  /** The keys of the items that are suppressed now. */
   suppressed(): ItemKey[] {
     return [...this.#suppressed];
   }
 
-  /** The item was `before`, undefined for nothing, and is `after`. */
+  /** Updates the counts for a change of an item. `before` is undefined if the item had no state. */
   note(before: HeldItem | undefined, after: HeldItem): void {
     const was = before && leftoversOf(before);
     const is = leftoversOf(after);
@@ -89,9 +91,9 @@ export class UnsettledItems {
   }
 
   /**
-   * Whether to go through all items now; to be asked once a second. Not before more is stable: what has
-   * changed since the last round waits for that, so while a region is away there is nothing to do. While one
-   * lags, more is stable each time: then many items are looked at now and then.
+   * Whether to visit all unsettled items now; call it once a second. A round is useless until the stable
+   * vector advances, so none runs while a region is unreachable. While a region lags, the vector advances all
+   * the time, so rounds over many items are spaced out.
    */
   beginRound(stable: VersionVector): boolean {
     if (this.#size === 0 || this.#collected?.equals(stable) === true) return false;
@@ -100,13 +102,13 @@ export class UnsettledItems {
     return false;
   }
 
-  /** The round went through all items. */
+  /** Records that a round has visited all items. */
   endRound(stable: VersionVector): void {
     this.#collected = stable.clone();
     this.#rest = Math.floor(this.#size / ITEMS_IN_ROUND);
   }
 
-  /** Reads back what earlier processes left. */
+  /** Loads the counts and keys from the store. */
   async load(store: Store, partition: PartitionNumber): Promise<void> {
     for await (const found of storedLeftovers(store, partition)) {
       for (const [key, leftovers] of found) {
@@ -119,7 +121,7 @@ export class UnsettledItems {
 
 type StoredLeftovers = readonly (readonly [ItemKey, Leftovers])[];
 
-/** What is left over of the items in the store, by rising keys and some at a time: each as it is by then. */
+/** Yields the store's `u` records in key order. Each chunk is read from a new snapshot. */
 export async function* storedLeftovers(
   store: Store,
   partition: PartitionNumber,
@@ -132,7 +134,7 @@ export async function* storedLeftovers(
   }
 }
 
-/** Nobody keeps a snapshot over a round of collection: it holds space. */
+/** Takes its own snapshot, because one held for a whole round would keep disk space from being freed. */
 async function readLeftovers(
   store: Store,
   partition: PartitionNumber,

@@ -10,7 +10,10 @@ export type HistoryWork = (work: () => Promise<void>) => Promise<void>;
 
 export const once: HistoryWork = (work) => work();
 
-/** For a split or a move, whose failure would stop a shard that can serve without the object store. */
+/**
+ * Retries the work during an outage of the object store. A failed split or move would otherwise stop a shard
+ * that can serve requests without that store.
+ */
 export function throughOutages(runtime: Runtime, isStopped: () => boolean): HistoryWork {
   return async (work) => {
     for (;;) {
@@ -25,7 +28,7 @@ export function throughOutages(runtime: Runtime, isStopped: () => boolean): Hist
   };
 }
 
-/** A partition that follows its log, and does not serve yet. */
+/** A partition that is catching up with its log, and is not open for requests yet. */
 export interface Growing {
   readonly partition: Partition;
   readonly log: PartitionLog;
@@ -34,7 +37,7 @@ export interface Growing {
   round: Promise<void>;
 }
 
-/** Applies what the log has and memory lacks, after all earlier rounds: two at once would apply it twice. */
+/** Applies the log entries that memory lacks. Waits for earlier rounds, or entries would be applied twice. */
 export function catchUp(growing: Growing, pause: () => Promise<void>, chunkBytes?: number): Promise<void> {
   growing.round = growing.round.then(() => growing.run(() => growing.partition.recover(pause, chunkBytes)));
   return growing.round;

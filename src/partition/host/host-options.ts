@@ -15,7 +15,7 @@ export interface PartitionHostOptions
   extends Pick<GarbageCollectorOptions, 'mayExpire'>,
     Partial<ExpiryOptions> {
   readonly runtime: Runtime;
-  /** For hosts that share an event loop. Default: one of its own. */
+  /** Passed by hosts that share an event loop. Default: the host creates its own. */
   readonly spareTime?: SpareTime | undefined;
   readonly log: Log;
   readonly store: Store;
@@ -28,57 +28,54 @@ export interface PartitionHostOptions
     partition: PartitionNumber,
     entries: readonly Uint8Array[],
   ) => Promise<void> | undefined;
-  /** Whether the disk can spare so many bytes for work that can wait. */
+  /** Whether the disk can spare this many bytes for work that can wait. */
   readonly hasRoomFor?: (bytes: number) => boolean;
   /** Resolves when trimming has caught up enough for another write; undefined when it has. */
   readonly awaitTrim?: () => Promise<void> | undefined;
   /** Called with the size of each append to a partition's log. */
   readonly onAppend?: (bytes: number) => void;
-  /** Called with what a write of this region would change; throws to refuse it. */
+  /** Called with the changes of each local write; throws to refuse it. */
   readonly admitEntry?: (partition: PartitionNumber, changes: readonly Change[]) => void;
   readonly clock: HybridClock;
-  /** The languages of updates beside that of patches. Default: none. */
+  /** Interpreters for the update languages other than that of patches. Default: none. */
   readonly interpreters?: Interpreters;
   /** Bytes of cached items and index blocks, over all partitions. */
   readonly cacheBytesMax: number;
   /** Writes wait while the store lags by more than this many bytes. */
   readonly dirtyBytesMax: number | (() => number);
   /**
-   * The store is fed when so many items wait for it, two seconds after the first, or sooner when many are
-   * new. Default 1024.
+   * A flush starts when this many items are dirty, two seconds after the first, or sooner if many are new.
+   * Default 1024.
    */
   readonly batchItems?: number;
-  /** See PartitionOptions; asked for at each write, since levels change. */
+  /** See PartitionOptions. Called for each write, because the consistency level can change. */
   readonly admitWrite?: (partition: PartitionNumber, head: number) => void;
-  /**
-   * Bytes of vectors kept in memory, over all partitions, for those that have vector indexes. Default 256
-   * MiB.
-   */
+  /** The memory for the vector indexes of all partitions, in bytes. Default 256 MiB. */
   readonly vectorBytesMax?: number;
   /** See PartitionOptions. */
   readonly fencing?: () => AccountFences;
-  /** The store failed: this node must be opened anew. */
+  /** Called when the store or an append fails. The node must then be reopened. */
   readonly onFailed: (reason: unknown) => void;
 }
 
-/** What a container demands of its items, and where a partition comes from. */
+/** The container's policies for a partition, and the partition's split ancestry. */
 export interface PartitionRules {
-  /** In seconds; -1 for items with one of their own only. */
+  /** In seconds. With -1, only items that have their own time to live expire. */
   readonly defaultTtl?: number | undefined;
   /** The property from which the time to live counts, in place of the last write. */
   readonly ttlPath?: string | undefined;
   readonly uniqueKeys?: UniqueKeys | undefined;
   /** The unique keys of the container's model. */
   readonly modelKeys?: readonly ModelUniqueKey[] | undefined;
-  /** Undefined for a partition that its container was made with. */
+  /** Undefined for a partition that was created with its container. */
   readonly descent?: SplitLineage | undefined;
-  /** Whether entries say what they replaced. */
+  /** Whether entries record the versions that they replace. */
   readonly keepsHistory?: boolean;
   /** Whether this region now logs updates for replay (decision 054). Default: it merges them by path. */
   readonly replaysUpdates?: () => boolean;
 }
 
-/** A partition that is to take over a part of another one. */
+/** A partition that will take over part of another partition's key range. */
 export interface SplitChild {
   readonly number: PartitionNumber;
   readonly origin: Origin;

@@ -33,14 +33,14 @@ import { catchUp, type Growing, once, throughOutages } from './growing.ts';
 import type { PartitionHostOptions, PartitionRules, SplitChild } from './host-options.ts';
 import { clearViews, storedPartitions } from './stored-partitions.ts';
 
-/** For what nobody waits for, beside those who serve: the store has so much less to catch up on. */
+/** The share of the flush backlog that background work may use; the rest is kept for client writes. */
 const BACKGROUND_SHARE = 0.25;
-/** Applied at one go: some milliseconds of work. */
+/** Log bytes that a split child applies between two yields: a few milliseconds of work. */
 const GROWING_CHUNK_BYTES = 32 << 10;
 /** Longer than any operation that may still read from a partition that was split or moved. */
 export const RETIRED_VIEWS_MS = 10_000;
 
-/** Few enough that queries can go through all dirty items, enough that a batch is worth its sync. */
+/** Small enough that a query can visit all dirty items, large enough that a batch is worth its sync. */
 const BATCH_ITEMS = 1024;
 /** Index blocks get this share of the cache, and items the rest. */
 const BLOCK_CACHE_SHARE = 1 / 8;
@@ -58,9 +58,9 @@ export class PartitionHost implements PartitionTable {
   readonly #flusher: Flusher;
   readonly #collector: GarbageCollector;
   readonly #partitions = new Map<PartitionNumber, Partition>();
-  /** Those that are to take over from others, and do not serve yet. */
+  /** Partitions that are catching up to replace others, and are not open yet. */
   readonly #growing = new Map<PartitionNumber, Promise<Growing>>();
-  /** How to cancel what is to happen to those that were split. */
+  /** Cancels the timers that will delete the views of split or moved partitions. */
   readonly #retiring = new Set<Cancel>();
   #isStopped = false;
   readonly #openedListeners = new Set<OpenedListener>();
@@ -102,7 +102,7 @@ export class PartitionHost implements PartitionTable {
   }
 
   /**
-   * Opens a partition and catches it up with its log. `origin`: under which this region writes.
+   * Opens a partition and catches it up with its log. `origin` is the id under which this region writes.
    * @throws LogDamagedError when the log no longer has what the store lacks.
    */
   async open(
@@ -163,7 +163,7 @@ export class PartitionHost implements PartitionTable {
       onBroken: this.#options.onFailed,
     });
     partition.keepsHistory = keepsHistory;
-    // Whatever recovery feeds has to be in the order of deadlines too.
+    // Flushes during recovery must maintain the expiry index too.
     partition.expiry.isIndexed = hasExpiryIndex(store, number);
     partition.expiry.basis = storedExpiryBasis(store, number);
     await partition.load();
@@ -171,8 +171,8 @@ export class PartitionHost implements PartitionTable {
   }
 
   /**
-   * In one step: whoever finds it may write to it, and who keeps account of writes must know it by then.
-   * `parent`: whose place it takes, and who is there still.
+   * Publishes the partition and notifies the listeners in one synchronous step, since it can be written as
+   * soon as it is found. `parent` is the partition that it replaces, which is still open.
    */
   #enter(partition: Partition, parent?: PartitionNumber): void {
     const { number } = partition;
@@ -180,15 +180,15 @@ export class PartitionHost implements PartitionTable {
     this.versions.enter(partition, this.#partitions.get(parent ?? 0));
     for (const listener of this.#openedListeners) listener(number, parent);
     if (needsConversion(partition)) this.#flusher.markConverting(partition);
-    // Also one without items says how far it has come: else it would go through all of its log at each start.
+    // Even an empty child must store its position, or it would replay its whole log at each start.
     if (parent !== undefined) this.#flusher.markBehind(partition);
   }
 
   // --- splits ------------------------------------------------------------------------------------------
 
   /**
-   * Makes the views of a partition that is to take over a part of one that serves, from what that one has
-   * written so far, while others have their turn. To be repeated, or to be followed by `succeed`.
+   * Builds a split child's views in the background from what its parent has logged so far, while the parent
+   * stays open. Call it again to catch up further, or call `succeed` to finish the split.
    */
   async grow(heir: SplitChild): Promise<Partition> {
     const { number, origin, indexer, rules } = heir;
@@ -212,23 +212,23 @@ export class PartitionHost implements PartitionTable {
       await catchUp(grown, pause, GROWING_CHUNK_BYTES);
       await partition.modelKeys.declare(rules.modelKeys);
     } catch (error) {
-      // The logs go with the container.
+      // The child was dropped with its container, and so were the logs.
       if (!partition.isEnded) throw error;
     }
     return partition;
   }
 
   /**
-   * Puts the heirs in the place of a partition that is open: none of its writes is missing in them, and none
-   * is made after they serve. What waits for the partition, and what is written to it from here on, is
-   * refused with `PartitionKeyRangeGone`: it has not happened, and can be tried again with the heirs.
+   * Replaces an open partition by its split children. The children have all of the parent's writes, and the
+   * parent accepts none once they are open. Waiting operations and new writes on the parent fail with
+   * `PartitionKeyRangeGone`: they had no effect, and can be retried on the children.
    */
   async succeed(parent: PartitionNumber, heirs: readonly SplitChild[]): Promise<void> {
     const before = this.#partitions.get(parent);
     assert(before !== undefined, 'only what is open is succeeded');
     const moved = new DatabaseError('PartitionKeyRangeGone', 'The partition was split.');
     await this.#retireSkipped(heirs, moved);
-    // Nearly all of the work, while it still serves.
+    // Do nearly all of the work while the parent still accepts writes.
     for (const heir of heirs) await this.grow(heir);
     await before.seal(moved);
     const ready: Partition[] = [];
@@ -257,7 +257,9 @@ export class PartitionHost implements PartitionTable {
     this.#retire(partition);
   }
 
-  /** A region that hears of two splits at once has grown partitions for the first that will never serve. */
+  /**
+   * Retires children of an earlier split that will never open, because the region learned of both at once.
+   */
   async #retireSkipped(heirs: readonly SplitChild[], reason: DatabaseError): Promise<void> {
     for (const number of heirs.flatMap(({ rules }) => rules.descent?.ancestors ?? [])) {
       const growing = this.#growing.get(number);
@@ -269,7 +271,7 @@ export class PartitionHost implements PartitionTable {
     }
   }
 
-  /** Who still reads from it finds everything in its place for a while. */
+  /** Deletes the partition's views after a delay, so that running reads can finish. */
   #retire(partition: Partition): void {
     const cancel = this.#options.runtime.after(RETIRED_VIEWS_MS, () => {
       this.#retiring.delete(cancel);
@@ -280,21 +282,22 @@ export class PartitionHost implements PartitionTable {
     this.#retiring.add(cancel);
   }
 
-  /** For work that a stop does not wait for, closing the store under it: the next start does the rest. */
+  /** For work that a stop does not await: the store may close under it, and the next start finishes it. */
   readonly #failUnlessStopped = (error: unknown): void => {
     if (!this.#isStopped) this.#options.onFailed(error);
   };
 
   async #release(partition: Partition): Promise<void> {
     partition.cache.clear();
-    // A batch under way may still hold keys of it; later ones will not.
+    // The running batch may still hold keys of the partition; later batches will not.
     await this.#flusher.batchEnd();
     await this.#compactor.leave(partition);
   }
 
   /**
-   * Removes what earlier processes left of partitions that nobody serves from any more. `kept`: logs that
-   * others rest on are kept too. To be called before any partition is opened.
+   * Deletes what earlier processes left behind: the views of partitions that are not in `serving`, and the
+   * logs that `isKept` rejects. It must accept the logs of ancestors. Call this before any partition is
+   * opened.
    */
   async forgetOthers(
     serving: ReadonlySet<PartitionNumber>,
@@ -307,7 +310,7 @@ export class PartitionHost implements PartitionTable {
       if (!serving.has(number)) await clearViews(store, number);
   }
 
-  /** Removes partitions with all they hold. Those that came from one another go together. */
+  /** Deletes partitions with their logs and views. Pass a partition together with its ancestors. */
   async drop(...numbers: readonly PartitionNumber[]): Promise<void> {
     const grown: Partition[] = [];
     for (const number of numbers) {
@@ -315,7 +318,7 @@ export class PartitionHost implements PartitionTable {
       if (growing !== undefined) grown.push(growing.partition);
     }
     const open = [...numbers.flatMap((number) => this.#partitions.get(number) ?? []), ...grown];
-    // First of all: a log of which a part is gone looks damaged to whoever still reads in it.
+    // End them first: a partly deleted log would look damaged to a reader that is still in it.
     for (const partition of open)
       this.#leave(partition, new DatabaseError('OwnerNotFound', 'Owner resource does not exist'));
     for (const partition of open) await this.#release(partition);
@@ -338,7 +341,7 @@ export class PartitionHost implements PartitionTable {
     await (this.#options.dropLog?.(number) ?? this.#options.log.drop(number));
   }
 
-  /** The container's policy may have changed: queries and writes follow it from here on. */
+  /** Applies the container's current indexing policy to queries and writes from now on. */
   setIndexer(partition: Partition, indexer: Indexer): void {
     if (partition.indexer === indexer || partition.isEnded) return;
     partition.indexer = indexer;
@@ -346,8 +349,8 @@ export class PartitionHost implements PartitionTable {
   }
 
   /**
-   * The container's time to live may have changed: readers follow it from here on. Resolves when queries can
-   * tell, which takes a while when items are already there and the container had none.
+   * Applies the container's current time to live to reads from now on. Resolves when the expiry index is
+   * ready for queries, which takes a while if the container has items and had no time to live.
    */
   setDefaultTtl(partition: Partition, defaultTtl: number | undefined, ttlPath?: string): Promise<void> {
     const build = { partition, store: this.#options.store, batchEnd: () => this.#flusher.batchEnd() };
@@ -366,7 +369,7 @@ export class PartitionHost implements PartitionTable {
     return this.#partitions.keys();
   }
 
-  /** Whether the store has items of the partition in the range, or had of late. */
+  /** Whether the store has items of the partition in the range. Recently deleted items count too. */
   async hasItems(number: PartitionNumber, { min, max }: EpkRange): Promise<boolean> {
     const snapshot = this.#options.store.snapshot();
     const cursor = snapshot.scan({ from: stateKey(number, min), to: stateKey(number, max) });
@@ -383,7 +386,7 @@ export class PartitionHost implements PartitionTable {
     return this.#options.awaitTrim?.()?.then(() => this.backpressure()) ?? this.#flusher.backpressure();
   }
 
-  /** Not to be written to; see `SourceView`. */
+  /** Opens a read-only snapshot for a query; see `SourceView`. */
   openSource(partition: PartitionReader, view: SourceView = {}): Promise<QuerySource> {
     return openSource(partition, this.#options.store, this.#dependencies, view);
   }
@@ -411,7 +414,7 @@ export class PartitionHost implements PartitionTable {
     return rollBackAll(() => [...this.#partitions.values()]);
   }
 
-  /** See Collector. */
+  /** See GarbageCollector. */
   collect(
     stableIn: (partition: PartitionReader) => VersionVector,
     isOurs: (origin: Origin) => boolean,
@@ -459,7 +462,7 @@ export class PartitionHost implements PartitionTable {
     return () => this.#droppedListeners.delete(listener);
   }
 
-  /** Feeds the store what is left; the log and the store stay open, they are the caller's. */
+  /** Flushes the remaining dirty items and stops. The caller owns the log and the store, which stay open. */
   async close(): Promise<void> {
     await this.#flusher.drain();
     this.#endAll();

@@ -2,19 +2,19 @@ import type { PartitionNumber } from '../../log/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 
-/** Where a partition comes from that took the place of a part of another one. */
+/** The ancestry of a partition that came from a split. */
 export interface SplitLineage {
   /** The partitions whose logs precede its own, oldest first. */
   readonly ancestors: readonly PartitionNumber[];
-  /** Which of 2^splits equal shares of the numbers of new items is its own, from 0. */
+  /** Its index, from 0, among the 2^splits equal shares into which new item numbers are divided. */
   readonly share: number;
-  /** What it holds of what its ancestors held. */
+  /** The part of its ancestors' key range that it holds. */
   readonly range: EpkRange;
-  /** After a move, `ancestors` no longer tell the first ancestor or the number of splits. */
+  /** Set after a move, when `ancestors` no longer gives the first ancestor or the number of splits. */
   readonly moved?: { readonly family: PartitionNumber; readonly splits: number } | undefined;
 }
 
-/** Whether the item is in the range: its key starts with what bounds are compared with. */
+/** Whether the item is in the range. An item key starts with its effective partition key. */
 export function holds({ min, max }: EpkRange, key: ItemKey): boolean {
   return key >= min && key < max;
 }

@@ -3,10 +3,10 @@ import type { Store, StoreWrite } from '../../store/index.ts';
 import { encodePosition, START } from '../codec/record.ts';
 import { boundKey, kindEnd, partitionBounds, positionKey } from '../codec/store-key.ts';
 
-/** Above every number of a partition. */
+/** Sorts after the keys of every partition. */
 const END = Buffer.alloc(5, 0xff);
 
-/** Numbers of the partitions of which the store has any views, rising. */
+/** The numbers of the partitions that have any records in the store, in ascending order. */
 export async function storedPartitions(store: Store): Promise<PartitionNumber[]> {
   const numbers: PartitionNumber[] = [];
   const snapshot = store.snapshot();
@@ -26,14 +26,14 @@ export async function storedPartitions(store: Store): Promise<PartitionNumber[]>
 }
 
 /**
- * Removes all views of a partition. Meanwhile they claim a position that no log has, so that what a crash
- * leaves of them is cleared when the partition is opened.
+ * Removes all views of a partition. It first stores an invalid position, so that after a crash the rest is
+ * cleared when the partition is opened.
  */
 export async function clearViews(store: Store, number: PartitionNumber): Promise<void> {
   const { from, to } = partitionBounds(number);
   const key = positionKey(number);
   if (store.get(key) !== undefined) await store.write([invalidPosition(number)]);
-  // States first: whoever still looks an item up must not find one without its document.
+  // State records go first, so that a concurrent lookup never finds one without its document.
   await store.clear(boundKey(number, 'k'), kindEnd(number, 'k'));
   await store.clear(from, key);
   await store.clear(kindEnd(number, 'm'), to);

@@ -1,11 +1,10 @@
 /**
- * Merges the runs of indexes in the background. Each batch of the flusher leaves a run, and a query looks
- * into all of them, so runs of a size are merged when there are several: then there are few, and an item is
- * rewritten once for each tier, the number of which grows with the logarithm of the container. Runs that
- * queries search often are merged sooner.
+ * Merges index runs in the background, by size tiers. Each flush adds a run and a query searches all runs, so
+ * runs of similar size are merged once there are several. An item is then rewritten once per tier, and the
+ * number of tiers is logarithmic in the container's size. Runs that queries search often are merged sooner.
  *
- * A merger is written under an id that no manifest names, a piece at a time; it counts from the flusher's
- * next batch on, whose manifest names it in place of what it was made from.
+ * The merged run is written piece by piece under an id that no manifest lists. It takes effect with the
+ * flusher's next batch, whose manifest lists it in place of its inputs.
  */
 import { assert } from '../../base/index.ts';
 import { encodeFences, RunBuilder, RunMerger } from '../../index/index.ts';
@@ -16,17 +15,19 @@ import { blockKey, fencesKey } from '../codec/store-key.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
 import { type IndexRun, newRun } from './index-runs.ts';
 
-/** Runs of one tier that are merged; a run of the next tier is about so many times as large. */
+/** How many runs of one tier are merged at once, and the size ratio between tiers. */
 const FAN_IN = 8;
 /** Runs up to this size are in the lowest tier. */
 const SMALLEST_TIER_BYTES = 16_384;
-/** Searching one more run costs a query about as much as merging so many bytes. */
+/** Searching one more run costs a query about as much as merging this many bytes. */
 const BYTES_PER_SEEK = 256;
-/** The three synced batches of a merge cost about as much as merging so many bytes. */
+/** The three synced batches of a merge cost about as much as merging this many bytes. */
 const MERGE_BYTES_MIN = 64 << 10;
-/** Postings merged before a merger asks whether it may go on. */
+/** Postings merged between two chances to yield. */
 const PIECE_POSTINGS = 512;
-/** With so many runs queries suffer as much as writes would: a merger claims half of a busy event loop. */
+/**
+ * With this many runs, queries suffer as much as writes would, so a merge claims half of a busy event loop.
+ */
 const RUNS_URGENT = 64;
 const BATCH_BYTES = 1 << 20;
 /** Blocks deleted in one batch. */
@@ -39,9 +40,9 @@ type HasRoomFor = (bytes: number) => boolean;
 export interface IndexCompactorOptions {
   readonly spareTime: SpareTime;
   readonly store: Store;
-  /** Whether the disk can spare so many bytes. Default: always. */
+  /** Whether the disk can spare this many bytes. Default: always. */
   readonly hasRoomFor?: HasRoomFor;
-  /** A merger waits for the next batch of this partition. */
+  /** Called when a merged run is written, and needs a flush of this partition to take effect. */
   readonly onMerged: (partition: FlushablePartition) => void;
   readonly onFailed: (reason: unknown) => void;
 }
@@ -49,9 +50,9 @@ export interface IndexCompactorOptions {
 export class IndexCompactor {
   readonly #options: IndexCompactorOptions;
   readonly #due = new Set<FlushablePartition>();
-  /** Runs that were merged and are named no more. */
+  /** Runs that were merged and that the manifest no longer lists. Their blocks have yet to be deleted. */
   readonly #obsolete: { readonly partition: FlushablePartition; readonly runs: readonly IndexRun[] }[] = [];
-  /** Partitions whose store was searched for what a crash left behind. */
+  /** Partitions whose orphaned runs from a crash have been deleted. */
   readonly #swept = new WeakSet<FlushablePartition>();
   #busyWith: FlushablePartition | undefined;
   #running: Promise<void> | undefined;
@@ -61,7 +62,7 @@ export class IndexCompactor {
     this.#options = options;
   }
 
-  /** A batch of this partition is in the store. */
+  /** Call it when a flush of this partition has been committed to the store. */
   settled(partition: FlushablePartition): void {
     const { index } = partition;
     if (index.pending !== undefined) {
@@ -81,13 +82,13 @@ export class IndexCompactor {
     if (this.#due.size > 0 || this.#obsolete.length > 0) this.#start();
   }
 
-  /** Resolves when nothing is written for `partition`, which has ended. */
+  /** Resolves when the compactor no longer writes for `partition`, which must have ended. */
   async leave(partition: FlushablePartition): Promise<void> {
     this.#due.delete(partition);
     if (this.#busyWith === partition) await this.#running;
   }
 
-  /** Resolves when nothing is written any more. */
+  /** Resolves when the compactor has stopped writing. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running;
@@ -107,7 +108,7 @@ export class IndexCompactor {
       });
   }
 
-  /** One partition at a time, so that whoever drops one waits for that one's merger at the most. */
+  /** Handles one partition per call, so that dropping a partition waits only for that partition's merge. */
   async #work(): Promise<void> {
     const obsolete = this.#obsolete.shift();
     if (obsolete !== undefined) {
@@ -127,7 +128,7 @@ export class IndexCompactor {
     return this.#isStopped || partition.isEnded;
   }
 
-  /** See SpareTime. A merger that is over needs a turn to find that out, and `stop` or `leave` waits. */
+  /** See SpareTime. A cancelled merge needs a turn to notice that, while `stop` or `leave` waits for it. */
   #claim(partition: FlushablePartition): number {
     if (this.#isOver(partition)) return CLAIM_AWAITED;
     return (partition.index.committed.runs.length / RUNS_URGENT) ** 3;
@@ -148,7 +149,9 @@ export class IndexCompactor {
     }
   }
 
-  /** Removes blocks of runs that no manifest names: a crash came between writing and naming or clearing. */
+  /**
+   * Deletes the runs that no manifest lists: a crash came before they were listed, or before their deletion.
+   */
   async #sweep(partition: FlushablePartition): Promise<void> {
     if (this.#swept.has(partition)) return;
     this.#swept.add(partition);
@@ -164,7 +167,7 @@ export class IndexCompactor {
     const { index, number } = partition;
     const { store, spareTime, hasRoomFor } = this.#options;
     await this.#sweep(partition);
-    // A batch that came meanwhile made it due once more; the merger there is has to be taken in first.
+    // A flush may have marked the partition due again, but the previous merge must reach the manifest first.
     if (index.isMerging || this.#isOver(partition)) return;
     const replaced = chooseRuns(index.committed.runs, hasRoomFor);
     if (replaced === undefined) return;
@@ -191,7 +194,7 @@ export class IndexCompactor {
   }
 }
 
-/** The blocks of a run in their order, read some at a time. */
+/** Yields the blocks of a run in order, reading several at a time. */
 async function* blocksOf(store: Store, partition: PartitionNumber, run: IndexRun): AsyncGenerator<Buffer> {
   for (let from = 0; from < run.blockCount; from += BLOCKS_AHEAD) {
     const length = Math.min(BLOCKS_AHEAD, run.blockCount - from);
@@ -203,7 +206,7 @@ async function* blocksOf(store: Store, partition: PartitionNumber, run: IndexRun
   }
 }
 
-/** A merger on its way into the store, some blocks at a time. */
+/** Writes a merged run to the store, several blocks per batch. */
 class RunWriter {
   readonly builder: RunBuilder;
   readonly #partition: FlushablePartition;
@@ -260,8 +263,8 @@ function tierOf({ bytes }: IndexRun): number {
 }
 
 /**
- * The newest runs up to a tier of which there are enough; undefined when there is nothing to merge. Always
- * consecutive ones: what one of them takes away was given by itself or by an older one.
+ * Chooses the runs to merge: the newest ones, up to the first tier that has `FAN_IN` runs. Undefined if no
+ * merge is due. The runs are consecutive, since a run removes only postings that it or an older run added.
  */
 export function chooseRuns(
   runs: readonly IndexRun[],
@@ -280,8 +283,8 @@ export function chooseRuns(
 }
 
 /**
- * The most of the newest runs whose merge costs no more than queries have lost by searching them apart.
- * A merge copies its runs before it deletes them, and reads must not use up the room that deletions need.
+ * The longest suffix of the runs whose merge costs no more than queries have lost by searching them
+ * separately. A merge copies its runs before it deletes them, and must not use the room that deletions need.
  */
 function searchedRuns(runs: readonly IndexRun[], hasRoomFor?: HasRoomFor): readonly IndexRun[] | undefined {
   let [from, bytes, extraSeeks] = [runs.length, 0, 0];

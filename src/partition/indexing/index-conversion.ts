@@ -1,10 +1,9 @@
 /**
- * A change of a container's indexing policy changes which terms items have. The index is converted in place,
- * item by item in the order of their numbers, a part with each batch of the flusher: the terms that an item
- * loses are taken away, those that it gains are added. Up to where that has come is written in the same
- * batch, so at every moment it is known by which rules any stored item has its terms.
+ * Converts an index in place after the container's indexing policy has changed. Each flush converts some more
+ * items, in the order of their numbers: it removes the terms that an item loses and adds those that it gains.
+ * The same batch stores the progress, so it is always known under which rules a stored item is indexed.
  *
- * Meanwhile queries use the paths that old and new rules treat alike: those are complete all the time.
+ * Meanwhile queries use only the paths that the old and new rules treat alike, which are always complete.
  */
 import { asBuffer } from '../../base/index.ts';
 import {
@@ -22,20 +21,20 @@ import type { IndexRules, Manifest } from './index-runs.ts';
 
 /** Items converted with one batch. */
 const ITEMS_PER_BATCH = 1_024;
-/** Fewer of those that have very many terms. */
+/** A batch converts fewer items once they have produced this many postings. */
 const POSTINGS_PER_BATCH = 32_768;
 /** Items read at once. */
 const READ_ITEMS = 64;
-/** Items dealt with before the event loop gets its turn: each has its terms worked out twice. */
+/** Items converted between two yields. The terms of each are computed twice. */
 const SLICE_ITEMS = 8;
 
-/** Whether the index is not, or not wholly, what the partition's indexer says. */
+/** Whether any part of the index follows other rules than those of the partition's indexer. */
 export function needsConversion({ index, indexer }: PartitionReader): boolean {
   const { rules } = index.committed;
   return rules !== undefined && (rules.conversion !== undefined || rules.rules !== indexer.rules);
 }
 
-/** How much of the index is as the policy wants it, in percent; 100 when it is all. */
+/** The percentage of the index that follows the current policy; 100 only when the conversion is complete. */
 export function conversionPercent(partition: PartitionReader): number {
   const { index, indexer } = partition;
   if (index.committed.rules === undefined)
@@ -46,15 +45,14 @@ export function conversionPercent(partition: PartitionReader): number {
   return Math.min(99, Math.floor((100 * conversion.items) / Math.max(1, partition.applied.itemCount)));
 }
 
-/** Indexers by their rules; the partition's own where that is one. */
+/** The indexer for `rules`. Reuses `own` if it has those rules. */
 export function indexerOf(rules: string, own: Indexer): Indexer {
   return rules === own.rules ? own : compileIndexRules(rules);
 }
 
 /**
- * Goes on with the conversion, if there is one or should be to follow `indexer`, and gives the rules that
- * hold once `postings` are in the store. To be called by whoever alone writes to the store, before other
- * changes of a batch.
+ * Starts or continues a conversion to the rules of `indexer`, if one is needed. Returns the rules that hold
+ * once `postings` are stored. Only the flusher may call it, before it adds a batch's other changes.
  */
 export async function convertSome(
   { number, index }: Pick<PartitionReader, 'number' | 'index'>,
@@ -86,7 +84,7 @@ export async function convertSome(
         postings.replaceAll(from.termsOf(text), () => to.termsOf(text), upTo);
       }
       items += pairs.length;
-      // Whatever else is in memory is not in the store yet, and will come by the new rules.
+      // All stored items are converted. Those that are only in memory will be indexed by the new rules.
       if (pairs.length < READ_ITEMS) return { rules: conversion.rules };
     }
   } finally {
@@ -96,7 +94,7 @@ export async function convertSome(
   return { rules: rules.rules, conversion: { rules: conversion.rules, upTo, items } };
 }
 
-/** By which rules the item with a number has its terms in the store. */
+/** Returns a function that gives the indexer under which the stored item with a number is indexed. */
 export function indexersByNumber(
   { rules, conversion }: IndexRules,
   own: Indexer,
@@ -116,7 +114,9 @@ export function rulesOfCoverage({ rules = [] }: CommonCoverage): string[] {
   return [rules].flat();
 }
 
-/** What queries may rely on: what all rules that the store or memory may follow have in common. */
+/**
+ * The coverage that queries may rely on: the intersection of all the rules in use in the store or in memory.
+ */
 export function commonCoverage(manifests: readonly Manifest[], own: Indexer): CommonCoverage {
   const others = new Set<string>();
   for (const { rules } of manifests) {

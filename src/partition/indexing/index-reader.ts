@@ -20,14 +20,16 @@ import type { Store, StoreSnapshot } from '../../store/index.ts';
 import { blockKey, fencesKey } from '../codec/store-key.ts';
 import type { IndexRun, Manifest } from './index-runs.ts';
 
-/** Blocks of all partitions of a node that were read of late. They never change, so none is ever wrong. */
+/**
+ * The recently read index blocks of all partitions of a node. Blocks are immutable, so none is ever stale.
+ */
 export type BlockCache = WeightedCache<string, Buffer>;
 
 type Reader = Pick<Store | StoreSnapshot, 'get' | 'getMany'>;
 
-/** Blocks that a cursor fetches at once when it has read many already. */
+/** The most blocks that a cursor reads ahead. */
 const AHEAD_MAX = 16;
-/** Merging a whole block with those of other runs costs about as much as so many seeks. */
+/** Merging a whole block with those of other runs costs about as much as this many seeks. */
 const SEEKS_PER_BLOCK = 8;
 /** Charged to the cache for the key and the objects of a derived result, which may be almost empty. */
 const DERIVED_OVERHEAD_BYTES = 512;
@@ -39,7 +41,7 @@ export type RunPostings = (
   turn: () => Promise<void>,
 ) => Promise<void>;
 
-/** Reads an index as it is in a store at one moment. */
+/** Reads the runs of one manifest from a store or a snapshot. */
 export class IndexReader {
   readonly #partition: PartitionNumber;
   readonly #store: Reader;
@@ -58,7 +60,7 @@ export class IndexReader {
     this.#cache = cache;
   }
 
-  /** The sum of all runs in the range. */
+  /** Scans the merged postings of all runs in the range. */
   scan(range: PostingRange): PostingScan {
     const cursors = new Map<RunCursor, IndexRun>();
     for (const run of this.#runs) {
@@ -69,7 +71,7 @@ export class IndexReader {
     return new PostingScan(cursors, range.reverse === true, (wanted) => this.#supply(wanted));
   }
 
-  /** The same, block by block into `builder`. */
+  /** Like `scan`, but merges whole blocks into `builder`. */
   scanBlocks(range: TermRange, builder: ValueBlockBuilder): BlockScan {
     const spans = this.#runs
       .map(
@@ -102,7 +104,7 @@ export class IndexReader {
     return span.fetched.shift() as Buffer;
   }
 
-  /** Postings in [from, to): whole blocks are counted unread. */
+  /** Counts the postings in [from, to). Reads only the blocks at the two edges in each run. */
   async count(from: TermText, to: TermText): Promise<number> {
     let count = 0;
     const edges: { readonly run: IndexRun; readonly place: number }[] = [];
@@ -123,7 +125,7 @@ export class IndexReader {
     return count;
   }
 
-  /** Between which bounds the count of postings in [from, to) lies; reads none. */
+  /** Bounds for the count of postings in [from, to), computed without reading a block. */
   estimate(from: TermText, to: TermText): { atLeast: number; atMost: number } {
     let atLeast = 0;
     let atMost = 0;
@@ -132,7 +134,7 @@ export class IndexReader {
       atLeast += part.atLeast;
       atMost += part.atMost;
     }
-    // What one run takes away another gave, perhaps at an edge that was not counted.
+    // A sum can be negative: one run may remove postings that another added in an uncounted edge block.
     return { atLeast: Math.max(0, atLeast), atMost: Math.max(0, atMost) };
   }
 
@@ -163,7 +165,7 @@ export class IndexReader {
     };
   }
 
-  /** A block that even a cache which just took it did not keep. */
+  /** Reads a block from the store, for when the cache has already evicted one that was just loaded. */
   #read(run: IndexRun, place: number): Buffer {
     const block = this.#store.get(blockKey(this.#partition, run.id, place));
     assert(block !== undefined, 'a run has the blocks that its manifest tells of');
@@ -179,7 +181,7 @@ export class IndexReader {
     return run.fences;
   }
 
-  /** Brings each cursor the block it wants; undefined when all of them were in memory. */
+  /** Gives each cursor the block that it needs. Returns undefined if all were cached. */
   #supply(wanted: readonly WantedBlocks[]): Promise<void> | undefined {
     const missing: WantedBlocks[] = [];
     for (const want of wanted) {
@@ -217,7 +219,7 @@ export class IndexReader {
   }
 }
 
-/** Merges about so many further postings. Resolves to false at the end. */
+/** Merges about this many further postings. Resolves to false at the end. */
 export type BlockScan = (postings: number) => Promise<boolean>;
 
 /** The blocks of a run that a scan has yet to read. */
@@ -235,11 +237,11 @@ interface WantedBlocks {
   readonly ahead: number;
 }
 
-/** Parts of terms in order. */
+/** Iterates over the merged postings of several runs in term order, one part of a term at a time. */
 export class PostingScan {
   /**
-   * Blocks are on their way: ask `next` again when it resolves. Undefined after `next` gave nothing: the
-   * scan has ended.
+   * Set while blocks are being fetched: call `next` again when it resolves. If `next` returns undefined and
+   * this is undefined too, the scan has ended.
    */
   pending: Promise<void> | undefined;
   readonly #cursors: ReadonlyMap<RunCursor, IndexRun>;
@@ -257,7 +259,7 @@ export class PostingScan {
     this.#supply = supply;
   }
 
-  /** As PostingMerge's; undefined also while blocks are on their way (see `pending`). */
+  /** See PostingMerge. Also returns undefined while blocks are being fetched (see `pending`). */
   next(): TermPart | undefined {
     this.pending = undefined;
     for (;;) {

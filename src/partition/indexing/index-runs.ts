@@ -1,41 +1,46 @@
+/**
+ * The manifest of a partition's inverted index, which lists its immutable runs, and the built-in terms that
+ * list items by partition key and by number.
+ */
+
 import { assert, ByteReader, ByteWriter } from '../../base/index.ts';
 import { type Fences, soleFence, type TermText } from '../../index/index.ts';
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 
-/** One run of an index (see RunBuilder), as the manifest names it. */
+/** One run of an index (see RunBuilder), as listed in the manifest. */
 export interface IndexRun {
   /** Never used again, not even after a restart. */
   readonly id: number;
   readonly blockCount: number;
   readonly bytes: number;
-  /** Postings added, less those taken away. */
+  /** The postings that it adds, minus those that it removes. */
   readonly sum: number;
-  /** Kept once they were read; they never change. */
+  /** Cached after the first read; they never change. */
   fences: Fences | undefined;
   /** How often queries have searched it in this process; see `chooseRuns`. */
   seeks: number;
 }
 
-/** By which rules (see Indexer) the items in the store have their terms. */
+/** The rules (see Indexer) under which the stored items are indexed. */
 export interface IndexRules {
   readonly rules: string;
-  /** Items up to a number have theirs by other rules already: the index is being converted. */
+  /** Set during a conversion: the items up to a number are already indexed under other rules. */
   readonly conversion?: Conversion;
 }
 
 export interface Conversion {
   readonly rules: string;
   readonly upTo: number;
-  /** How many items that were. */
+  /** How many items have been converted. */
   readonly items: number;
 }
 
-/** What an index consists of at one moment: the sum of these runs, oldest first. */
+/** The state of an index at one moment: the sum of these runs, oldest first. */
 export interface Manifest {
   /** Grows with every change. */
   readonly version: number;
   readonly runs: readonly IndexRun[];
-  /** Undefined while nothing was written. */
+  /** Undefined before the first flush. */
   readonly rules: IndexRules | undefined;
 }
 
@@ -48,25 +53,25 @@ export function newRun(id: number, fences: Fences, bytes: number): IndexRun {
   return { id, blockCount, bytes, sum, fences: blockCount === 1 ? soleFence(sum) : fences, seeks: 0 };
 }
 
-/** Two manifests that a store may be between: the one it has, and the one that is being written. */
+/** Tracks a partition's committed manifest, and the pending one that a flush is writing. */
 export class IndexRuns {
   /** The rules of the first flush, from the moment it starts: until it ends, no manifest has any. */
   firstRules: string | undefined;
   #committed: Manifest;
   #pending: Manifest | undefined;
   #nextId: number;
-  /** Lower ids were given out by earlier processes. */
+  /** The first run id of this process; earlier processes used the lower ones. */
   readonly #firstId: number;
-  /** Made by the compactor; the next batch takes it in. */
+  /** The compactor's finished merge, which the next flush adds to the manifest. */
   #finished: MergedRuns | undefined;
-  /** What the proposed manifest no longer names. */
+  /** The runs that the pending manifest no longer lists. */
   #replaced: readonly IndexRun[] = [];
-  /** From the choice of runs until their merger is in the store. */
+  /** True from the choice of runs until a committed manifest lists the merged run. */
   isMerging = false;
 
   constructor(stored: Manifest) {
     this.#committed = stored;
-    // A merge that a crash ended may have left blocks of one run that no manifest knows: pass over its id.
+    // A merge that a crash interrupted may have left blocks of one unlisted run, so skip its id.
     this.#firstId = nextIdOf(stored) + 1;
     this.#nextId = this.#firstId;
   }
@@ -79,7 +84,7 @@ export class IndexRuns {
     return this.#pending;
   }
 
-  /** Ids of earlier processes that name no run now, as ranges: from, and exclusive to. */
+  /** The ranges of run ids of earlier processes that the manifest does not list. `to` is exclusive. */
   gaps(): readonly (readonly [from: number, to: number])[] {
     const ids = this.#committed.runs.map(({ id }) => id).filter((id) => id < this.#firstId);
     const gaps: [number, number][] = [];
@@ -95,7 +100,7 @@ export class IndexRuns {
     return this.#nextId++;
   }
 
-  /** The manifest that is true once a batch with these changes is in the store; see `settle`. */
+  /** Returns the manifest that holds once a batch with these changes is committed; see `settle`. */
   propose(added: readonly IndexRun[], rules: IndexRules): Manifest {
     assert(this.#pending === undefined, 'one batch after the other changes an index');
     const { version, runs } = this.#committed;
@@ -106,7 +111,7 @@ export class IndexRuns {
     return this.#pending;
   }
 
-  /** Runs were merged, and their merger is in the store. */
+  /** Records that a merged run has been written to the store. */
   finish(merged: MergedRuns): void {
     assert(this.isMerging && this.#finished === undefined, 'one merger after the other');
     this.#finished = merged;
@@ -116,7 +121,9 @@ export class IndexRuns {
     return this.#finished !== undefined;
   }
 
-  /** The batch with the proposed manifest is in the store; gives the runs that nobody names any more. */
+  /**
+   * Commits the pending manifest once its batch is in the store. Returns the runs that it no longer lists.
+   */
   settle(): readonly IndexRun[] {
     assert(this.#pending !== undefined, 'a batch is settled once');
     this.#committed = this.#pending;
@@ -125,7 +132,7 @@ export class IndexRuns {
   }
 }
 
-/** Consecutive runs, and the one that says the same; undefined when nothing was left. */
+/** Consecutive runs, and the run that replaces them; `by` is undefined if they cancelled each other out. */
 export interface MergedRuns {
   readonly replaced: readonly IndexRun[];
   readonly by: IndexRun | undefined;
@@ -176,34 +183,34 @@ export function decodeManifest(bytes: Buffer): Manifest {
   return { version, runs, rules };
 }
 
-/** The path of no property: under it stand the effective partition keys. */
+/** A reserved path id, under which items are indexed by their effective partition keys. */
 const KEY_PATH: TermText = '\0'.repeat(8);
 
-/** Every item has it: under it stand all numbers, rising. */
+/** A term that every indexed item has, so its postings list all item numbers in ascending order. */
 export const ALL_TERM: TermText = `${'\0'.repeat(7)}\x01`;
 /** `scanIndex` reads all items under this path, each with the empty value. */
 export const ALL_ITEMS_PATH_ID: Buffer = Buffer.from(ALL_TERM, 'latin1');
 export const ALL_RANGE = { from: ALL_TERM, to: `${ALL_TERM}\0` };
 
-/** Every item has this term too, beside those of its properties. */
+/** The term that lists an indexed item under its partition key. */
 export function keyTerm(epk: EffectivePartitionKey): TermText {
   return `${KEY_PATH}${epk}\0`;
 }
 
-/** Where the terms of a range of keys begin and end. */
+/** A term bound for a scan of a range of partition keys. */
 export function keyBound(epk: EffectivePartitionKey): TermText {
   return KEY_PATH + epk;
 }
 
-/** Under it stand the keys of the items that stay out of the index: only lists of all items look there. */
+/** A reserved path id for the partition keys of unindexed items. Only listings of all items read it. */
 const UNINDEXED_PATH: TermText = `${'\0'.repeat(7)}\x02`;
 
-/** The only term of an item that stays out of the index. */
+/** The only term of an unindexed item. */
 export function unindexedTerm(epk: EffectivePartitionKey): TermText {
   return `${UNINDEXED_PATH}${epk}\0`;
 }
 
-/** As `keyBound`, of those items. */
+/** Like `keyBound`, for unindexed items. */
 export function unindexedBound(epk: EffectivePartitionKey): TermText {
   return UNINDEXED_PATH + epk;
 }

@@ -5,14 +5,18 @@ import { comparePostings, type TermPosting } from '../read/source-cursors.ts';
 import type { UnstoredItem } from '../read/unstored-item.ts';
 import { ALL_TERM } from './index-runs.ts';
 
-/** What others wait for at most: items whose terms are known, and one whose terms are not counts as many. */
+/**
+ * Items visited between two yields. One whose terms must be computed counts as `UNKNOWN_TERMS_COST` items.
+ */
 const ITEMS_PER_TURN = 512;
 const UNKNOWN_TERMS_COST = 64;
-/** Scans of one path after which it pays to sort all of it: a list of values can ask a thousand times. */
+/**
+ * After this many scans of one path, its postings are sorted once: a list of values may scan it 1,000 times.
+ */
 const SCANS_MIN = 4;
 
 export interface PostingsScan {
-  /** With which the terms of a path begin; both bounds do. */
+  /** The prefix of all terms of the path, and therefore of both bounds. */
   readonly path: TermText;
   readonly from: TermText;
   readonly to: TermText;
@@ -21,8 +25,8 @@ export interface PostingsScan {
 }
 
 /**
- * Postings of the items that the store lacks. There can be many thousands, so nothing is worked out before a
- * scan asks for it, and then while others have their turn.
+ * The postings of a snapshot's dirty items. There can be many thousands, so they are computed only when a
+ * scan needs them, and the computation yields to the event loop.
  */
 export class MemoryPostings {
   readonly #items: ReadonlyMap<ItemNumber, UnstoredItem>;
@@ -36,7 +40,7 @@ export class MemoryPostings {
     this.#turn = turn;
   }
 
-  /** In the order of the scan. */
+  /** Returns the postings in the scan's range and direction. */
   async scan({ path, from, to, after, reverse = false }: PostingsScan): Promise<TermPosting[]> {
     if (this.#items.size === 0) return [];
     const isWanted = (term: TermText) => term >= from && term < to;
@@ -57,7 +61,7 @@ export class MemoryPostings {
     return [...this.#items.keys()].filter((number) => !present.has(number));
   }
 
-  /** Undefined as long as it is not worth it. */
+  /** All sorted postings of a path; undefined until the path has been scanned `SCANS_MIN` times. */
   #wholePath(path: TermText): Promise<readonly TermPosting[]> | undefined {
     const scans = (this.#scans.get(path) ?? 0) + 1;
     this.#scans.set(path, scans);
@@ -100,7 +104,7 @@ function within(postings: readonly TermPosting[], from: TermText, to: TermText):
   return postings.slice(placeOf(postings, from), placeOf(postings, to));
 }
 
-/** Where the first posting stands whose term is not below `bound`. */
+/** The index of the first posting whose term is not below `bound`. */
 function placeOf(postings: readonly TermPosting[], bound: TermText): number {
   let from = 0;
   let to = postings.length;

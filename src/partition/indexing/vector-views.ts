@@ -1,14 +1,14 @@
 /**
- * Vectors of a partition's items in memory, so that the nearest are found without reading all items. A view
- * is built when somebody first asks, from what that query reads, and then follows the items: writes only
- * note the numbers that changed, and the next query brings the view to its own moment.
+ * In-memory vector indexes (*views*) of a partition, for nearest-neighbour search without reading all items.
+ * The first query that needs a view builds it from its own snapshot. Writes only record which item numbers
+ * changed, and the next query applies those changes.
  *
- * A query sees a fixed state of the items, and the view may be ahead of it or behind. Behind, it is brought
- * forward. Ahead, whatever changed in between is named as a candidate besides, so that no answer depends on
- * what others did meanwhile: candidates are always read, filtered and measured from the query's own state.
+ * A view may be behind or ahead of a query's snapshot. If it is behind, the query updates it. If it is ahead,
+ * the items that changed in between become extra candidates. Candidates are always read, filtered and
+ * measured in the query's own snapshot, so concurrent writes do not affect the result.
  *
- * Items that have expired are in a view until an entry takes them away. Without any change they are there for
- * a query that began earlier, and back when a clock goes back or the time to live is raised.
+ * Expired items stay in a view until a log entry removes them. A query that began earlier still sees them,
+ * and they reappear without any write if a clock goes back or the time to live is raised.
  */
 import { finishInTurns, type Json } from '../../base/index.ts';
 import { readVector, VectorIndex } from '../../index/index.ts';
@@ -19,16 +19,18 @@ import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { Nearest, NearestRequest, QuerySource } from '../../scan/index.ts';
 import { parseBody } from '../cache/dirty-item.ts';
 
-/** What views are built from: a query's source, and the moment that it shows. */
+/** The query snapshot from which a view is built or updated, and its LSN. */
 export interface VectorSource extends Pick<QuerySource, 'scanNumbers'> {
   readonly lsn: Lsn;
-  /** Numbers that it hides because their time is up, `count` at a time. */
+  /** The numbers of the items that the snapshot hides because they have expired, `count` at a time. */
   expiredNumbers(count: number): Iterable<readonly Incarnation[]>;
-  /** As `load`, with those items too. */
+  /** Like `load`, but includes expired items. */
   readonly loadWithExpired: QuerySource['load'];
 }
 
-/** Memory for the vectors of all partitions of a node. The least used views give way to others. */
+/**
+ * The memory budget for the vector views of all partitions of a node. Evicts the least recently used view.
+ */
 export class VectorMemory {
   readonly #bytesMax: number;
   /** In the order of their last use. */
@@ -65,9 +67,9 @@ export class VectorMemory {
 export interface VectorViewsOptions {
   readonly runtime: Pick<Runtime, 'random' | 'after' | 'soon' | 'monotonicMs'>;
   readonly memory: VectorMemory;
-  /** The partition's position now; changes after it are noted. */
+  /** The partition's current LSN. All later changes must be passed to `note`. */
   readonly start: Lsn;
-  /** Items in the partition: what a view will hold at the most. */
+  /** The number of items in the partition, which bounds the size of a view. */
   readonly itemCount: () => number;
 }
 
@@ -82,7 +84,7 @@ export class VectorViews {
     this.#changes = new ChangeHistory(options);
   }
 
-  /** The item with these numbers changed, by the entry at `lsn`. */
+  /** Records that the entry at `lsn` changed an item, which had the number `before` and now has `after`. */
   note(lsn: Lsn, before: Incarnation | undefined, after: Incarnation | undefined): void {
     if (before !== undefined) this.#changes.add(lsn, before);
     if (after !== undefined && after !== before) this.#changes.add(lsn, after);
@@ -103,22 +105,24 @@ export class VectorViews {
     return view.nearest(source, request);
   }
 
-  /** Gives the memory back. */
+  /** Frees the memory of all views. */
   close(): void {
     for (const view of this.#views.values()) this.#options.memory.forget(view);
     this.#views.clear();
   }
 }
 
-/** Changes remembered at the least; more when the partition has more items. */
+/**
+ * The minimum number of changes to remember. A partition with more items remembers as many as it has items.
+ */
 const CHANGES_MIN = 65_536;
 
-/** Numbers of items that changed, by the LSN of the change: a bounded past. */
+/** A bounded history of the item numbers that changed, in LSN order. */
 class ChangeHistory {
   readonly #itemCount: () => number;
   #lsns: Lsn[] = [];
   #numbers: Incarnation[] = [];
-  /** Every change after it is here. */
+  /** The history has every change after this LSN. */
   #start: Lsn;
 
   constructor({ start, itemCount }: Pick<VectorViewsOptions, 'start' | 'itemCount'>) {
@@ -149,14 +153,14 @@ class ChangeHistory {
   }
 }
 
-/** Items read at once while a view is built or brought forward: each may be some kilobytes. */
+/** Items per read while a view is built or updated. Each may have several kilobytes. */
 const CHUNK = 32;
-/** Bytes of items parsed before others may have their turn: half a millisecond. */
+/** Bytes of items parsed between two yields: about half a millisecond. */
 const PIECE_BYTES = 65_536;
-/** Vectors put into the graph in one go, between pauses: some two milliseconds of work. */
+/** Vectors inserted into the graph between two yields: about two milliseconds of work. */
 const WORK_SLICE = 1;
 const WORK_PAUSE_MS = 1;
-/** Of the time that it waited for searches. */
+/** Graph building runs for this share of the time that it has waited behind searches. */
 const WORK_SHARE = 0.25;
 
 /** The vectors at one path. */
@@ -166,12 +170,12 @@ class VectorView {
   readonly #options: VectorViewsOptions;
   readonly #turns: CooperativeScheduler;
   #index: VectorIndex | undefined;
-  /** The moment whose items the index has. */
+  /** The LSN up to which the index reflects the items. */
   #position: Lsn = 0;
-  /** Those who use the view, one after the other. */
+  /** The tail of the queue that serializes searches and graph building. */
   #turn: Promise<unknown> = Promise.resolve();
   #waiting = 0;
-  /** Room taken while the index is built. */
+  /** The bytes reserved while the index is being built. */
   #reserved = 0;
   #isWorking = false;
 
@@ -186,7 +190,7 @@ class VectorView {
     return this.#index?.bytes ?? this.#reserved;
   }
 
-  /** Somebody is reading or building it. */
+  /** Whether a query is using the view or waiting for it. */
   get isBusy(): boolean {
     return this.#waiting > 0;
   }
@@ -225,11 +229,11 @@ class VectorView {
     return { numbers, isComplete: found.isComplete };
   }
 
-  /** The index, no older than the source; undefined when there is no room for it. */
+  /** Builds or updates the index so that it is no older than the source. Undefined if it does not fit. */
   async #broughtTo(source: VectorSource): Promise<VectorIndex | undefined> {
     const { memory } = this.#options;
     const changed = this.#index && this.#changes.between(this.#position, source.lsn);
-    // One for all that is read: work that begins anew with each chunk never seems to have lasted.
+    // One time slice for all chunks: a slice that restarted with each chunk would never run out.
     const turn = this.#turns.begin();
     if (this.#index !== undefined && changed !== undefined) {
       await this.#read(source, this.#index, [...changed], turn);
@@ -268,7 +272,7 @@ class VectorView {
     this.#position = source.lsn;
   }
 
-  /** What the source has under the numbers goes into the index. */
+  /** Sets the index's vectors for these numbers to those that the source has. */
   async #read(
     source: VectorSource,
     index: VectorIndex,
@@ -300,7 +304,7 @@ class VectorView {
     return readVector(value);
   }
 
-  /** Lets the graph take in what waits for it, a little at a time. */
+  /** Inserts the pending vectors into the graph in the background, a little at a time. */
   #workOn(index: VectorIndex): void {
     const { runtime } = this.#options;
     if (this.#isWorking || !index.hasWork) return;
@@ -309,7 +313,7 @@ class VectorView {
       const dueMs = runtime.monotonicMs();
       const working = this.#turn.then(() => this.#work(index, dueMs));
       this.#turn = working.catch((error: unknown) => {
-        // As from any timer: there is nobody whom it could be told.
+        // No caller awaits this work, so the error is thrown as it would be from any timer.
         runtime.soon(() => {
           throw error;
         });
@@ -317,7 +321,7 @@ class VectorView {
     });
   }
 
-  /** The longer searches made it wait, the more is done: else the graph, which spares them work, never is. */
+  /** Works longer the longer searches have delayed it. Otherwise a busy view would never finish its graph. */
   async #work(index: VectorIndex, dueMs: number): Promise<void> {
     const { runtime } = this.#options;
     const turn = this.#turns.begin();

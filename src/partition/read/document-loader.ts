@@ -6,10 +6,10 @@ import { documentKey } from '../codec/store-key.ts';
 import { StoredDocument } from '../codec/stored-document.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 
-/** So few reads cost less on this thread than a hop to the thread pool does. */
+/** Up to this many reads cost less on this thread than a hop to the thread pool does. */
 const SYNC_READS_MAX = 4;
 
-/** `areCached` looks at so many numbers of a batch. */
+/** `areCached` samples this many numbers of a batch. */
 const SAMPLE_SIZE = 16;
 /** A lookup in the store costs about as much as this many records from a cursor. */
 const RECORDS_PER_LOOKUP = 3;

@@ -1,6 +1,6 @@
 /**
- * Snapshots of all partitions of a shard (decision 133). Opening one copies nothing: while any is open, each
- * change of an item leaves the version before it here, and readers lay those over the present state.
+ * Snapshots of all partitions of a shard (decision 133). Opening one copies nothing. While any is open, each
+ * change of an item saves the previous version here, and readers overlay the current state with those.
  */
 import { sameDot } from '../../causality/index.ts';
 import type { Incarnation, StoredPut } from '../../merge/index.ts';
@@ -47,7 +47,7 @@ interface KeptItem {
 }
 
 interface KeptPartition {
-  /** The number of the first snapshot that has seen all later changes. */
+  /** The number of the first snapshot that covers this partition. */
   readonly since: number;
   /** Oldest first. */
   readonly versions: Version[];
@@ -71,9 +71,9 @@ export class EarlierVersions {
     return this.#bytes;
   }
 
-  /** The partition begins to serve. The children of a split share their parent's versions. */
+  /** Registers a partition that has just opened. The children of a split share their parent's versions. */
   enter(partition: Source, parent?: Source): void {
-    // One that has entries of its own came by a move, or was opened late.
+    // A partition that already has entries was moved here or opened late, so open snapshots do not cover it.
     const since = partition.applied.lsn === 0 ? 0 : this.#newest + 1;
     const inherited = parent && this.#partitions.get(parent);
     this.#partitions.set(partition, inherited ?? { since, versions: [], items: new Map() });
@@ -101,7 +101,7 @@ export class EarlierVersions {
     };
   }
 
-  /** An item that was visible as `old` is now visible as `now`. */
+  /** Records that an item's visible version has changed from `old` to `now`. */
   note(partition: Source, key: ItemKey, old: StoredPut | undefined, now: StoredPut | undefined): void {
     const kept = this.#open.size === 0 ? undefined : this.#partitions.get(partition);
     if (kept === undefined || isSameVersion(old, now)) return;

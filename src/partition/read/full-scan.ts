@@ -11,8 +11,8 @@ export interface FullScanWays {
 }
 
 /**
- * Lists all stored items for a caller that loads them. A cached document costs a small part of one from the
- * store, so the scan opens a cursor only at the first batch with many misses, and then keeps to it.
+ * Lists all stored items for a caller that loads them. A cached document is much cheaper than one from the
+ * store, so the scan opens a store cursor only at the first batch with many misses, and uses it from then on.
  */
 export class FullScan implements NumberCursor {
   readonly #ways: FullScanWays;

@@ -11,16 +11,16 @@ import { documentKey, stateKey } from '../codec/store-key.ts';
 
 type Reader = Pick<Store | StoreSnapshot, 'get'>;
 
-/** One item as the store has it; undefined when it has nothing of it. */
+/** Reads an item from the store; undefined if the store has no record of it. */
 export function loadItem(store: Reader, partition: PartitionNumber, key: ItemKey): HeldItem | undefined {
   const record = stateRecord(store, partition, key);
   return record && itemOf(record, store, partition, key);
 }
 
-/** The record that an item's key leads to. */
+/** The item's `k` record: see `encodeState`. */
 export function stateRecord(store: Reader, partition: PartitionNumber, key: ItemKey): Buffer | undefined {
   const record = store.get(stateKey(partition, key));
-  // In UTF-8 half a surrogate pair spells the key of another item, which memory would then have twice.
+  // A lone surrogate is encoded in UTF-8 like the key of another item, which memory would then hold twice.
   return record !== undefined && isWellFormed(key) ? record : undefined;
 }
 

@@ -51,7 +51,7 @@ export async function* scanKeys(
   const loader = new DocumentLoader(partition, snapshot);
   const range = { from: stateKey(number, from), to: stateKey(number, to), reverse };
   const cursor = snapshot.scan(range);
-  // A function of its own: the generator's locals would outlive the batch, and be promoted by the collector.
+  // A separate function: the generator's own locals would outlive the batch, and reach V8's old generation.
   const readBatch = async (): Promise<{ rows: KeyedText[]; isLast: boolean }> => {
     const records = (await cursor.next(batchSize)).map(([key, state]) => ({ key: keyText(key), state }));
     const last = records[batchSize - 1];

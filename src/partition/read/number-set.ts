@@ -1,25 +1,25 @@
 import { ORIGIN_MAX } from '../../causality/index.ts';
 import type { Incarnation } from '../../merge/index.ts';
 
-/** Numbers of items that one region makes one after the other lie so far apart. */
+/** The step between the numbers of items that one region creates consecutively. */
 const STRIDE = ORIGIN_MAX + 1;
 const PAGE_WORDS = 1024;
 const PAGE_SPAN = PAGE_WORDS * 32 * STRIDE;
 
 interface Page {
-  /** One for each item that a region made. */
+  /** One bit for each item number of one region. */
   readonly bits: Uint32Array;
   count: number;
 }
 
 /**
- * A set of item numbers that takes about a bit for each when they were made one after the other, and that can
- * be copied at any moment: copies share what none of them changes.
+ * A set of item numbers that takes about one bit for each if they were created consecutively. Copies are
+ * cheap, because they share pages until one of them writes (copy-on-write).
  */
 export class NumberSet {
   /** By range of numbers and region. */
   readonly #pages: Map<number, Page>;
-  /** Pages that no copy has. */
+  /** The pages that no copy shares. */
   #own = new Set<Page>();
 
   constructor(pages?: ReadonlyMap<number, Page>) {
@@ -55,7 +55,7 @@ export class NumberSet {
     if (page.count === 0) this.#drop(place, page);
   }
 
-  /** A page to be changed. */
+  /** Returns a page that may be changed, copying it first if it is shared. */
   #open(place: number): Page {
     const known = this.#pages.get(place);
     if (known !== undefined && this.#own.has(known)) return known;
@@ -71,13 +71,13 @@ export class NumberSet {
     this.#own.delete(page);
   }
 
-  /** As it is now, whatever becomes of either. */
+  /** A copy that is independent of later changes to this set. */
   copy(): NumberSet {
     this.#own = new Set();
     return new NumberSet(this.#pages);
   }
 
-  /** Takes up to `count` numbers out. */
+  /** Removes and returns up to `count` numbers. */
   take(count: number): Incarnation[] {
     const taken: Incarnation[] = [];
     for (const [place, { bits }] of this.#pages) {

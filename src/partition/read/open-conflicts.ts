@@ -6,13 +6,13 @@ import { isSuppressed } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 
-/** A losing write that nobody has dealt with yet, and the item that it was about. */
+/** An unresolved losing write, and the key of its item. */
 export interface OpenConflict {
   readonly key: ItemKey;
   readonly loser: Loser;
 }
 
-/** The other items that have a unique value of the losing write now; none without unique keys. */
+/** The other visible items that now hold a unique value of the losing write; none without unique keys. */
 export function holdersOf(partition: PartitionReader, { key, loser }: OpenConflict): readonly ItemKey[] {
   const { unique } = partition;
   if (unique === undefined) return [];
@@ -26,20 +26,21 @@ export function holdersOf(partition: PartitionReader, { key, loser }: OpenConfli
 }
 
 /**
- * Of a loser whose item is not shown: whether that gave way to another over a unique value, and is not known
- * to be deleted. Who has the values now does not tell: they may have changed hands since.
+ * For a loser whose item is not visible: whether the item lost a unique value to another, and is not known to
+ * be deleted. The current holders of the values do not answer that, because they may have changed since.
  */
 export function hasGivenWay(partition: PartitionReader, { key, loser }: OpenConflict): boolean {
   const item = partition.lookup(key);
   if (partition.unique === undefined || item === undefined || loser.isTombstone === true) return false;
   const { siblings, tombstones } = registerOf(item.state);
   if (tombstones.some(({ incarnation }) => incarnation === loser.incarnation)) return false;
-  // What gave way and was ended is carried as a create. So is the loser of two creates, of whose item no
-  // trace may be left: in doubt it gave way, since procedures drop a write whose item they are told is gone.
+  // An item that was suppressed and then removed is recorded as a losing create. So is the loser of two
+  // creates, whose item may have left no trace. In doubt the answer is yes, because merge procedures drop a
+  // write if they are told that its item is gone.
   return isSuppressed(item) || (loser.isCreate && siblings.length === 0);
 }
 
-/** The loser's item, and those that claim one of its unique values, shown or not. */
+/** The loser's item, and the items that claim one of its unique values, whether visible or not. */
 export function contestedItems(
   { unique }: PartitionReader,
   { key, loser }: OpenConflict,
@@ -68,8 +69,8 @@ export function conflictsIn(partition: PartitionReader, key: ItemKey): readonly 
 }
 
 /**
- * The conflicts of all items, or of those of one partition key value, and the last entry that they rest on:
- * to be shown once that is durable.
+ * The conflicts of all items, or of one logical partition. The caller must not report them until `basedOn` is
+ * durable.
  */
 export function openConflicts(
   partition: PartitionReader,
@@ -85,6 +86,6 @@ export function openConflicts(
     if (item === undefined) continue;
     for (const loser of conflictsOf(item.state, isSuppressed(item))) conflicts.push({ key, loser });
   }
-  // That an item has none, or none any more, may rest on what is newest.
+  // The absence of a conflict may depend on the newest entry.
   return { conflicts, basedOn: partition.applied.lsn };
 }

@@ -1,6 +1,6 @@
 /**
- * What queries read: the store's snapshot, corrected by the items that were dirty at that same moment.
- * A dirty item hides whatever the store has under its old number, and shows itself under its new one.
+ * The `QuerySource` of a partition: a store snapshot, overlaid with the items that were dirty at that moment.
+ * A dirty item hides the stored version under its old number, and appears under its new number.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { asBuffer } from '../../base/index.ts';
@@ -68,21 +68,24 @@ import {
 } from './source-cursors.ts';
 import { UnstoredItem } from './unstored-item.ts';
 
-/** Items met by a scan of numbers and kept for the load that is likely to follow. */
+/** The most items that a scan of numbers keeps for the load that is likely to follow. */
 const MET_MAX = 1024;
-/** Unstored items looked at before others have their turn: a millisecond or two when all are packed. */
+/** Dirty items visited between two yields: a millisecond or two if all are packed. */
 const ITEMS_PER_TURN = 1024;
 const UNDEFINED = typeRange('undefined').from;
 
-/** What a source shows beside what is committed and indexed. */
+/** Options for what a source shows, in addition to the committed and indexed items. */
 export interface SourceView {
   /** A transaction's own writes, for a query inside it. */
   readonly overlay?: TransactionOverlay;
-  /** The same for an overlay that fits one state only: it is called in the step that takes the state. */
+  /**
+   * Like `overlay`, for one that is valid for a single state: it is called in the step that takes the
+   * snapshot.
+   */
   readonly overlayNow?: () => TransactionOverlay;
-  /** Also the items that stay out of the index: for lists of all items. Only scans of numbers give them. */
+  /** Includes unindexed items, for listings of all items. Only scans of numbers return them. */
   readonly withUnindexed?: boolean;
-  /** Also the items that have expired and are not taken away yet: for whoever ends them. */
+  /** Includes expired items that have not been removed yet, for callers that remove them. */
   readonly withExpired?: boolean;
   /** The caller wants only the items that match. The source may show others in an outdated state. */
   readonly matching?: Filter;
@@ -90,15 +93,15 @@ export interface SourceView {
   readonly backpressure?: () => Promise<void> | undefined;
 }
 
-/** What sources share. */
+/** What all sources of a host share. */
 export interface SourceDependencies {
   readonly blocks: BlockCache;
-  /** Lets other work of the process run. */
+  /** Yields to the event loop. */
   readonly turn: () => Promise<void>;
 }
 
 /**
- * Opens a source on the newest state; it is given out once all of the state is durable.
+ * Opens a source on the newest state. Resolves once all of that state is durable.
  * @throws DatabaseError the reason why the partition has ended, if it has.
  */
 export async function openSource(
@@ -119,10 +122,10 @@ export async function openSource(
     const { matching: _, backpressure: __, ...whole } = view;
     return wait.then(() => openSource(partition, store, dependencies, whole));
   }
-  // The views of one that has ended may go at any time, and its order of deadlines may be unfinished.
+  // The views of an ended partition may be deleted at any time, and its expiry index may be incomplete.
   partition.demandOpen();
   const overlay = view.overlayNow?.() ?? view.overlay;
-  // All of one moment, though there is more in it than others should have to wait for.
+  // Capture the whole state in this synchronous step. `correct` then processes it with yields.
   const source = new PartitionSource(partition, store, dependencies, view);
   const unstored = found ?? partition.dirty.list();
   if (unstored.length < partition.dirty.size) source.allowOutdated(partition.dirty);
@@ -150,7 +153,7 @@ class PartitionSource implements QuerySource {
   /** A rollback changes items without changing the LSN. */
   readonly #fenceGeneration: number;
   readonly #blocks: BlockCache;
-  /** Manifests that the snapshot may have; one, unless a batch was being written when it was taken. */
+  /** The manifests that the snapshot may hold: one, or two if a flush was running when it was taken. */
   readonly #manifests: readonly [Manifest, ...Manifest[]];
   readonly indexer: QuerySource['indexer'];
   #index: IndexReader | undefined;
@@ -158,15 +161,15 @@ class PartitionSource implements QuerySource {
   readonly #embeddings: readonly VectorEmbedding[];
   /** Dirty items that are visible, by number. */
   readonly #dirty = new Map<ItemNumber, UnstoredItem>();
-  /** Those that would be, were their time not up. */
+  /** Dirty items that would be visible if they had not expired. */
   readonly #expired = new Map<ItemNumber, UnstoredItem>();
   readonly #postings: MemoryPostings;
-  /** Numbers under which the store shows something that is no longer so. */
+  /** The numbers whose stored version is outdated or expired. */
   readonly #hidden: HiddenNumbers;
   readonly #passing: Passing;
   /**
-   * Items that a scan of numbers met on its way, for the `load` that will follow. Never cleared but replaced:
-   * a map's old table keeps the new one and all that is in it alive until a major collection (see Slots).
+   * Items that a scan of numbers has read, kept for the `load` that follows. It is replaced, never cleared: a
+   * cleared map's old table keeps the new one and its contents alive until a major collection (see Slots).
    */
   #met = new Map<ItemNumber, SourceItem>();
   readonly #withUnindexed: boolean;
@@ -202,7 +205,7 @@ class PartitionSource implements QuerySource {
     this.#documents.fillsCache = !isFeeding;
   }
 
-  /** Takes note of all that the store did not have when the snapshot was taken. */
+  /** Overlays the snapshot with the items that were dirty when it was taken. */
   async correct(
     unstored: readonly DirtyItem[],
     shown: (visible: StoredPut | undefined) => StoredPut | undefined,
@@ -213,8 +216,7 @@ class PartitionSource implements QuerySource {
       const dirty = unstored[place] as DirtyItem;
       const { stored, feeding } = dirty;
       const item = dirty.hold();
-      // Whether the store shows the item as it was fed last or as it is being fed, nobody can tell: hide
-      // both.
+      // The snapshot may hold either the last flushed version or the one being flushed, so hide both.
       if (stored?.visible !== undefined) this.#hidden.add(stored.visible.incarnation);
       if (feeding?.number !== undefined) this.#hidden.add(feeding.number);
       const { visible } = item;
@@ -227,7 +229,7 @@ class PartitionSource implements QuerySource {
   }
 
   lay({ hidden, shown }: TransactionOverlay, indexer: Indexer): void {
-    // They are shared: they neither know what a transaction has written, nor may they learn it.
+    // Vector views are shared, so they lack a transaction's writes and must not receive them.
     if (hidden.length > 0 || shown.length > 0) this.#vectors = undefined;
     for (const number of hidden) {
       this.#hidden.add(number);
@@ -304,7 +306,7 @@ class PartitionSource implements QuerySource {
     const parts = this.#reader.scan(after === undefined ? range : { ...range, after });
     const stored = new StoredNumbers(parts, this.#passing);
     if (this.#dirty.size === 0) return stored;
-    // What memory adds comes in its place where numbers rise, which is where there is one value.
+    // The merge orders by number, which is also the order of the postings if the scan has a single value.
     const added = async () => numbersOf(await this.#postings.scan({ ...range, after }));
     return new MergedCursor(stored, added, compareNumbers);
   }
@@ -373,7 +375,7 @@ class PartitionSource implements QuerySource {
     const item = this.#sourceItem(number, value);
     if (item === undefined) return undefined;
     if (!this.#withUnindexed && !this.#mayShowOutdated) this.#documents.offer(item);
-    // Whoever scans without loading must not fill the memory with what it passes by.
+    // A caller that scans without loading must not fill the memory with the items that it passes.
     if (this.#met.size >= MET_MAX) this.#met = new Map();
     this.#met.set(number, item);
     return number;
@@ -425,7 +427,7 @@ class PartitionSource implements QuerySource {
   }
 }
 
-/** Every query of a transaction lays the same versions again. */
+/** Caches terms, because every query of a transaction overlays the same versions again. */
 const overlaidTerms = new WeakMap<StoredPut, { readonly indexer: Indexer; readonly terms: PackedTerms }>();
 
 function overlaidTermsOf(put: StoredPut, indexer: Indexer): PackedTerms {

@@ -1,4 +1,7 @@
-/** What a source's cursors are made of: the store's postings without hidden items, merged with memory's. */
+/**
+ * The cursors of a partition's query source: the stored postings without those of hidden items, merged with
+ * the postings of the dirty items.
+ */
 import { assert, latin1Bytes, sortNumbersInTurns } from '../../base/index.ts';
 import {
   type TermPart,
@@ -14,18 +17,18 @@ import type { BlockScan, IndexReader, PostingScan } from '../indexing/index-read
 import { keyOfTerm } from '../indexing/index-runs.ts';
 import type { NumberSet } from './number-set.ts';
 
-/** Read before others are asked whether they have waited: a fraction of a millisecond. */
+/** Postings read between two chances to yield: a fraction of a millisecond. */
 const POSTINGS_PER_TURN = 1_024;
 
-/** A merger counts a value as several postings; without this factor, distinct values make tiny blocks. */
+/** `RunMerger` counts a value as several postings; without this factor, distinct values make tiny blocks. */
 const MERGE_WORK_PER_POSTING = 4;
 
-/** Numbers under which the store shows something that is no longer so. */
+/** The item numbers whose stored version a query must skip, because it is outdated or expired. */
 export class HiddenNumbers {
   readonly #expired: NumberSet | undefined;
   readonly #others = new Set<ItemNumber>();
 
-  /** `expired`: undefined where items do not expire. */
+  /** `expired` is undefined if the source hides no expired items. */
   constructor(expired: NumberSet | undefined) {
     this.#expired = expired?.isEmpty === true ? undefined : expired;
   }
@@ -38,12 +41,12 @@ export class HiddenNumbers {
     return this.#others.has(number) || this.#expired?.has(number) === true;
   }
 
-  /** Whether it is hidden for no other reason than that its time is up. */
+  /** Whether the item is hidden only because it has expired. */
   isExpired(number: ItemNumber): boolean {
     return this.has(number) && !this.#others.has(number);
   }
 
-  /** Those of which that is so, up to `count` at a time. */
+  /** Yields the numbers for which `isExpired` holds, up to `count` at a time. */
   *expired(count: number): Generator<ItemNumber[]> {
     const left = this.#expired?.copy();
     while (left?.isEmpty === false) yield left.take(count).filter((number) => this.isExpired(number));
@@ -60,13 +63,13 @@ export interface Cursor<T> {
   close(): Promise<void>;
 }
 
-/** What cursors of the store leave out, and how they let others run on a long way past it. */
+/** The numbers that cursors of the store skip, and the function with which they yield during a long skip. */
 export interface Passing {
   readonly hidden: HiddenNumbers;
   readonly turn: () => Promise<void>;
 }
 
-/** Gives a list when somebody begins to read. */
+/** Produces a list lazily, at the first read. */
 type Late<T> = () => readonly T[] | Promise<readonly T[]>;
 
 /** Merges a cursor with a sorted list. */
@@ -118,14 +121,12 @@ export class MergedCursor<T> implements Cursor<T> {
   }
 }
 
-/**
- * What a store cursor gives, converted; reads on past what is unwanted until `count` are found or it ends.
- */
+/** Maps and filters a store cursor. `next` reads on until it has `count` results or the cursor ends. */
 export class ConvertedCursor<T> implements Cursor<T> {
   readonly #cursor: StoreCursor;
   readonly #convert: (key: Buffer, value: Buffer) => T | undefined;
 
-  /** `convert` gives undefined for what is unwanted. */
+  /** `convert` returns undefined for a record to skip. */
   constructor(cursor: StoreCursor, convert: (key: Buffer, value: Buffer) => T | undefined) {
     this.#cursor = cursor;
     this.#convert = convert;
@@ -194,7 +195,7 @@ export class StoredPostings implements Cursor<TermPosting> {
         assert(number >= 0, 'an index takes away only what it gave');
         if (!this.#hidden.has(number)) found.push({ term, number });
       }
-      // One at least: most terms have few items.
+      // Count each term too, because most terms have few items.
       sinceTurn += 1 + to - this.#place;
       this.#place = to;
       if (to === numbers.length) this.#part = undefined;
@@ -222,7 +223,7 @@ export class IndexPostings implements PostingCursor {
     let last: TermText | undefined;
     let value: Buffer = NOTHING;
     return postings.map(({ term, number }) => {
-      // Postings of one value stand together and share it.
+      // The postings of one value are adjacent, and share one buffer.
       if (term !== last) value = latin1Bytes(term, this.#pathLength);
       last = term;
       return { value, number };
@@ -237,8 +238,8 @@ export class IndexPostings implements PostingCursor {
 const NOTHING = Buffer.alloc(0);
 
 /**
- * Numbers of the items in a range of partition keys. They stand by partition key first, so all are
- * gathered, then sorted.
+ * The numbers of the items in a range of partition keys, ascending. The index orders them by partition key
+ * first, so all are gathered and then sorted.
  */
 export class KeyedNumbers implements Cursor<ItemNumber> {
   readonly #scans: readonly PostingScan[];
@@ -308,7 +309,7 @@ export function comparePostings(a: TermPosting, b: TermPosting): number {
   return a.term < b.term ? -1 : 1;
 }
 
-/** Numbers alone, in the order of their postings. */
+/** The item numbers of the stored postings, in posting order, without those of hidden items. */
 export class StoredNumbers implements Cursor<ItemNumber> {
   readonly #scan: PostingScan;
   readonly #hidden: HiddenNumbers;
@@ -358,7 +359,7 @@ export class StoredNumbers implements Cursor<ItemNumber> {
   }
 }
 
-/** Values with their numbers: those of the store, and then those of memory. */
+/** Yields values with their item numbers: first those of the store, then those of the dirty items. */
 export class StoredValues implements ValueCursor {
   readonly #builder: ValueBlockBuilder;
   readonly #scan: BlockScan;
@@ -403,7 +404,7 @@ export class StoredValues implements ValueCursor {
   }
 }
 
-/** Postings in a range, without those of hidden items. */
+/** Counts the postings in a range, without those of hidden items. */
 export async function countOf(
   reader: IndexReader,
   range: { readonly from: TermText; readonly to: TermText },

@@ -6,8 +6,8 @@ import type { ItemNumber, SourceItem } from '../../scan/index.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 
 /**
- * An item as it was when a source was opened, which the store does not have so. There can be thousands of
- * which a query wants none, so whatever costs anything is worked out when it is asked for.
+ * A dirty item as it was when a source was opened. A source may have thousands that its query never reads, so
+ * anything costly is computed on demand.
  */
 export class UnstoredItem implements SourceItem {
   readonly number: ItemNumber;
@@ -15,7 +15,7 @@ export class UnstoredItem implements SourceItem {
   readonly #body: Uint8Array;
   #terms: PackedTerms | (() => PackedTerms);
 
-  /** `terms`: those of its index, or how they are worked out. */
+  /** `terms` is the item's index terms, or a function that computes them. */
   constructor(key: ItemKey, { incarnation, body }: StoredPut, terms: PackedTerms | (() => PackedTerms)) {
     this.number = incarnation;
     this.#key = key;

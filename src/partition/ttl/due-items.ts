@@ -1,7 +1,7 @@
 /**
- * Which stored items of one partition have expired. Readers do not see them, but they stay until every region
- * is known to have their last writes: while one is away they are more and more, and no query may go through
- * all of them. So their numbers are kept, as of a moment, and only deadlines after it are looked up.
+ * Tracks which stored items of one partition have expired. Readers do not see them, but they stay stored
+ * until every region has their last writes. They pile up while a region is unreachable, and a query must not
+ * rescan them all. So their numbers are kept as of some time, and only later deadlines are looked up.
  */
 
 import type { PartitionNumber } from '../../log/index.ts';
@@ -19,16 +19,16 @@ export interface DueItemsOptions {
 
 export class DueItems {
   readonly #options: DueItemsOptions;
-  /** By which rule and moment the numbers are; undefined until somebody asked. */
+  /** The rule and the time for which `#numbers` is valid; undefined before the first `reach`. */
   #asOf: Omit<DueRequest, 'afterMs'> | undefined;
   #numbers = new NumberSet();
-  /** What the store has become since the look that is under way began; undefined for nothing. */
+  /** The versions flushed since the running scan began; a value is undefined for a removed item. */
   #changed: Map<Incarnation, StoredPut | undefined> | undefined;
   #running: Promise<void> | undefined;
   #next: Promise<void> | undefined;
-  /** Those that collection has not looked at yet. */
+  /** The expired items that the garbage collector has not visited yet. */
   #unvisited = new NumberSet();
-  /** What the last look at all of them rested on; undefined when that changed meanwhile. */
+  /** The `footing` of the last pass over all expired items; undefined if it changed during the pass. */
   #footing: string | undefined;
 
   constructor(options: DueItemsOptions) {
@@ -36,8 +36,8 @@ export class DueItems {
   }
 
   /**
-   * Brings the numbers to a moment that is not before the call. Whoever calls while that is under way waits
-   * for the next time, together with all others who do.
+   * Updates the set to a time that is not before the call. All calls that arrive during a running update
+   * share the next update.
    */
   reach(): Promise<void> {
     this.#next ??= this.#follow(this.#running);
@@ -45,7 +45,7 @@ export class DueItems {
   }
 
   async #follow(running: Promise<void> | undefined): Promise<void> {
-    // Its failure is for those who waited for it.
+    // A failure of the running update goes only to its own callers.
     await running?.catch(() => undefined);
     this.#next = undefined;
     this.#running = this.#look();
@@ -61,7 +61,7 @@ export class DueItems {
       this.#asOf?.defaultTtl === defaultTtl && this.#asOf.basis === basis ? this.#asOf : undefined;
     const asOf = { defaultTtl, basis, nowMs: Math.floor(expiry.nowMs()) };
     if (before?.nowMs === asOf.nowMs) return;
-    // Clocks go back too: then deadlines lie ahead again that had passed.
+    // If the clock went back, the items with a deadline in between are no longer expired.
     const isBack = before !== undefined && asOf.nowMs < before.nowMs;
     const between = isBack
       ? { defaultTtl, afterMs: asOf.nowMs, nowMs: before.nowMs }
@@ -80,7 +80,7 @@ export class DueItems {
         }
       }
     } finally {
-      // Only then: what is stored while the snapshot closes is not in `numbers` either.
+      // Stop recording only after the close: items flushed while the snapshot closes are not in `numbers`.
       await snapshot.close();
       this.#changed = undefined;
     }
@@ -100,7 +100,7 @@ export class DueItems {
     }
   }
 
-  /** The store now holds the item. */
+  /** Reports that the store now holds this version of the item. */
   flushed(item: DirtyItem): void {
     if (this.#asOf === undefined && this.#changed === undefined) return;
     const before = item.stored?.visible;
@@ -115,19 +115,20 @@ export class DueItems {
     this.#place(number, put);
   }
 
-  /** As of the last `reach`: right for all items but those that memory knows better than the store. */
+  /** The expired numbers as of the last `reach`. They are correct for all items except dirty ones. */
   copy(): NumberSet {
     return this.#numbers.copy();
   }
 
   /**
-   * Up to `count` of those that collection has to look at: those that came to be due since it did, and all of
-   * them once `footing` is another one: what it rests on whether an expired item may go.
+   * Takes up to `count` numbers for the garbage collector to visit: the items that expired since its last
+   * visit. `footing` encodes the conditions that decide whether an expired item may be removed. When it
+   * changes, all expired items are visited again.
    */
   take(footing: string, count: number): Incarnation[] {
     const taken = this.#unvisited.take(count);
     if (footing === this.#footing) return taken;
-    // What is looked at here rests on something else than what was looked at before.
+    // The items just taken are judged under other conditions than the earlier ones.
     this.#footing = undefined;
     if (taken.length === count) return taken;
     this.#footing = footing;
@@ -135,7 +136,7 @@ export class DueItems {
     return this.#unvisited.take(count);
   }
 
-  /** Collection has to look at it once more, unless it has been renewed. */
+  /** Makes the garbage collector visit the item again, unless it is no longer expired. */
   putBack(number: Incarnation): void {
     if (this.#numbers.has(number)) this.#unvisited.add(number);
   }

@@ -1,3 +1,5 @@
+/** Builds a partition's expiry index: the store records that order its items by deadline. */
+
 import { etagOf } from '../../merge/index.ts';
 import type { Store } from '../../store/index.ts';
 import { decodeDocument } from '../codec/record.ts';
@@ -10,11 +12,11 @@ const CHUNK = 500;
 export interface ExpiryBuild {
   readonly partition: PartitionReader;
   readonly store: Store;
-  /** Resolves when no batch of the flusher is under way that began before the call. */
+  /** Resolves when any flush that began before the call has ended. */
   readonly batchEnd: () => Promise<void>;
 }
 
-/** Whether the store has the partition's items by their deadlines, all of them. */
+/** Whether the store has a complete expiry index for the partition. */
 export function hasExpiryIndex(store: Store, partition: number): boolean {
   return store.get(expiryMarkKey(partition)) !== undefined;
 }
@@ -25,8 +27,8 @@ export function storedExpiryBasis(store: Store, partition: number): ExpiryBasis 
 }
 
 /**
- * Puts the items that the store already has in order of their deadlines; those that are written meanwhile are
- * the flusher's. Resolves when all are there.
+ * Adds the items that are already stored to the expiry index. The flusher adds those that are written
+ * meanwhile. Resolves when the index is complete.
  */
 export async function buildExpiryIndex({ partition, store, batchEnd }: ExpiryBuild): Promise<void> {
   const { number, expiry } = partition;
@@ -37,18 +39,18 @@ export async function buildExpiryIndex({ partition, store, batchEnd }: ExpiryBui
     expiry.isIndexed = false;
   }
   const { from, to } = expiryBounds(number);
-  // A batch from the time of an earlier rule may still bring entries, which later ones would not move.
+  // A flush under the previous rule may still write index records that later flushes would never remove.
   await batchEnd();
   await store.clear(from, to);
   expiry.basis = basis;
   expiry.isIndexed = true;
-  // A batch that began before may have left entries out.
+  // A flush that began before `isIndexed` was set may have left its items out.
   await batchEnd();
   for (let after = 0; !partition.isEnded; ) {
     const found = await readDocuments(store, number, after);
     const batch = store.batch();
     for (const { key, put } of found) {
-      // What has changed since is the flusher's; what changes from here on it writes after this.
+      // The flusher indexes the items that changed since the read, and writes later changes after this batch.
       const visible = partition.lookup(key)?.visible;
       const isSame = visible !== undefined && etagOf(visible) === etagOf(put) && !partition.dirty.has(key);
       if (isSame) writeExpiry(number, undefined, put, batch, basis);

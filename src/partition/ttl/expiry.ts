@@ -1,12 +1,13 @@
 /**
- * Time to live as a rule: an item is gone for readers from its deadline on, in every region by the earliest
- * of their clocks (see PeerClocks), without anything being written. Taking it away for good is another
- * matter: see `PartitionHost.collect`. No two regions read that clock alike, so at Strong the rule hides
- * nothing: it tells the write region when to take an item away (`PartitionHost.endDue`).
+ * Time to live. Readers stop seeing an item at its deadline, without any write. Every region judges by the
+ * earliest of the regions' clocks (see PeerClocks). The item is removed later: see `PartitionHost.collect`.
  *
- * The store keeps, of partitions whose container has a time to live, where each item stands in time. Items
- * with a time to live of their own stand at their deadline, the others at the time from which it counts, so
- * that a change of the container's default moves no entry.
+ * Regions never read that clock exactly alike, so at Strong the rule hides nothing. It only tells the write
+ * region when to remove an item (`PartitionHost.endDue`).
+ *
+ * If the container has a time to live, the store keeps an expiry index. An item with its own time to live is
+ * indexed by its deadline. Any other item is indexed by the time from which its time to live counts, so that
+ * a change of the container's default moves no record.
  */
 
 import { asBuffer } from '../../base/index.ts';
@@ -17,12 +18,12 @@ import { splitPath, valueAt } from '../../resource/index.ts';
 import type { StoreBatch, StoreSnapshot } from '../../store/index.ts';
 import { expiryBound, expiryKey, trailingNumber } from '../codec/store-key.ts';
 
-/** Never: the container has the rule, and this item is exempt. */
+/** The time to live of an item that never expires. */
 const NEVER = -1;
 /** The start of the year 10000, which keeps every deadline a safe integer. */
 const START_MS_MAX = 253_402_300_800_000;
 
-/** What the store's order of deadlines was built for. Each build makes a new object. */
+/** The settings for which the expiry index was built. Each build makes a new object. */
 export interface ExpiryBasis {
   /** The container's `ttlPropertyPath`. */
   readonly ttlPath: string | undefined;
@@ -36,34 +37,35 @@ function startMs(put: StoredPut, ttlPath: string | undefined): number {
 }
 
 /**
- * Whether the item's time is up. `defaultTtl`: the container's, in seconds; -1 for a rule that holds
- * only for items with a time to live of their own.
+ * Whether the item has expired. `defaultTtl` is the container's, in seconds. With -1, only items that have
+ * their own time to live expire.
  */
 function isExpired(put: StoredPut, defaultTtl: number, nowMs: number, ttlPath: string | undefined): boolean {
   const seconds = put.ttl ?? defaultTtl;
   return seconds !== NEVER && nowMs >= startMs(put, ttlPath) + seconds * 1000;
 }
 
-/** What the rule goes by. */
 export interface ExpiryOptions {
-  /** By which items expire, in Unix milliseconds. */
+  /** The clock by which items expire, in Unix milliseconds. */
   readonly expiryMs: () => number;
-  /** Whether items are shown until an entry takes them away, whatever the time. Default: they are not. */
+  /** Whether expired items stay visible until a log entry removes them. Default: they do not. */
   readonly endsByEntry?: (() => boolean) | undefined;
 }
 
-/** A partition's rule, and how far the store is ordered by it. */
+/** A partition's time to live, and the state of its expiry index. */
 export class ExpiryRule {
-  /** By which items expire, in Unix milliseconds; may go back by what clocks are read wrong. */
+  /**
+   * The clock by which items expire, in Unix milliseconds. It can step back by the error of clock estimates.
+   */
   readonly nowMs: () => number;
   readonly #endsByEntry: (() => boolean) | undefined;
-  /** The container's, in seconds; -1 for items with one of their own only, undefined for no such rule. */
+  /** The container's default in seconds. -1: only items with their own expire. Undefined: no item expires. */
   defaultTtl: number | undefined;
   ttlPath: string | undefined;
   basis: ExpiryBasis = { ttlPath: undefined };
-  /** Whether what is fed to the store is put in the order of deadlines too. */
+  /** Whether flushes maintain the expiry index. */
   isIndexed = false;
-  /** Undefined once all items in the store are in that order. */
+  /** Resolves when the running build of the expiry index ends; undefined if none is running. */
   building: Promise<void> | undefined;
 
   constructor({ expiryMs, endsByEntry }: ExpiryOptions) {
@@ -71,12 +73,12 @@ export class ExpiryRule {
     this.#endsByEntry = endsByEntry;
   }
 
-  /** Whether items are gone for readers from their deadlines on. */
+  /** Whether items are hidden from readers as soon as they expire. */
   get hides(): boolean {
     return this.defaultTtl !== undefined && this.#endsByEntry?.() !== true;
   }
 
-  /** Whether there is an item and its time is up, shown or not. */
+  /** Whether the item exists and has expired, whether or not it is hidden. */
   isOver(visible: StoredPut | undefined): boolean {
     const { defaultTtl, ttlPath } = this;
     return (
@@ -91,7 +93,7 @@ export class ExpiryRule {
     return this.defaultTtl === undefined ? visible : this.asOfNow()(visible);
   }
 
-  /** What `shown` says now, for whoever asks it about many items while time goes on. */
+  /** Like `shown` with the clock fixed at this moment, for callers that check many items. */
   asOfNow(): (visible: StoredPut | undefined) => StoredPut | undefined {
     const { defaultTtl, ttlPath } = this;
     if (defaultTtl === undefined || !this.hides) return (visible) => visible;
@@ -112,7 +114,7 @@ function placeOf(put: StoredPut, basis: ExpiryBasis | undefined): ExpiryPosition
   return { isOwn: ttl !== undefined, ms: startMs(put, basis?.ttlPath) + (ttl ?? 0) * 1000 };
 }
 
-/** Moves an item from where it stood in time to where it stands now. */
+/** Updates an item's record in the expiry index. */
 export function writeExpiry(
   partition: PartitionNumber,
   before: StoredPut | undefined,
@@ -130,11 +132,11 @@ export function writeExpiry(
   }
 }
 
-/** Which deadlines are meant: those of a container's rule that passed after one moment and by another. */
+/** Selects the deadlines in (`afterMs`, `nowMs`] under a container's time to live. */
 export interface DueRequest {
   readonly defaultTtl: number;
   readonly basis?: ExpiryBasis;
-  /** Unix milliseconds, without fractions; all that passed by `nowMs` unless given. */
+  /** In whole Unix milliseconds. Without it, all deadlines up to `nowMs` are selected. */
   readonly afterMs?: number | undefined;
   readonly nowMs: number;
 }
@@ -148,7 +150,7 @@ export function isDueBy(put: StoredPut, { defaultTtl, basis, nowMs }: Omit<DueRe
 
 const CHUNK = 1000;
 
-/** Numbers of the stored items with such a deadline, some at a time. */
+/** Yields the numbers of the stored items whose deadlines the request selects, in chunks. */
 export async function* dueNumbers(
   snapshot: StoreSnapshot,
   partition: PartitionNumber,

@@ -2,7 +2,7 @@ import { expiryMarkKey } from '../codec/store-key.ts';
 import type { PartitionRules } from '../host/host-options.ts';
 import { buildExpiryIndex } from './expiry-index.ts';
 
-/** Puts a container's time to live in force, and builds or gives up the partition's order of deadlines. */
+/** Applies a container's time to live, and builds or abandons the partition's expiry index. */
 export async function followTtl(
   build: Parameters<typeof buildExpiryIndex>[0],
   { defaultTtl, ttlPath }: Pick<PartitionRules, 'defaultTtl' | 'ttlPath'>,
@@ -13,7 +13,7 @@ export async function followTtl(
   const { expiry } = partition;
   expiry.defaultTtl = defaultTtl;
   expiry.ttlPath = ttlPath;
-  // One build at a time, and it ends with the mark; the rule may have changed once more by then.
+  // Only one build runs at a time. The rule may have changed again by the time that it has ended.
   while (expiry.building !== undefined) await expiry.building;
   if (partition.isEnded) return;
   if (expiry.defaultTtl === undefined && expiry.isIndexed) {

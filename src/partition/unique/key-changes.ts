@@ -1,6 +1,6 @@
 /**
- * Adds and drops the unique keys of a model while the partition serves. A new key's claims are built from the
- * items in the background, and writes keep them current. The key takes effect in one step at the end.
+ * Adds and drops the unique keys of a model while the partition is open. A new key's claims are built from
+ * the items in the background, and writes keep them current. The key takes effect in one step at the end.
  */
 import type { ModelUniqueKey } from '../../resource/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';

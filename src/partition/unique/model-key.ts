@@ -45,7 +45,7 @@ export class ModelKey {
     return [...this.#tuplesOf(this.#read(asBuffer(body))).keys()];
   }
 
-  /** See `UniqueViolation.values`. Of several that `isTaken` selects by their text, gives the lowest. */
+  /** See `UniqueViolation.values`. If `isTaken` selects the texts of several tuples, returns the lowest. */
   duplicateIn(item: JsonObject, isTaken: (text: string) => boolean): JsonObject | undefined {
     const encoder = new SortKeyEncoder(this.#sorted?.collation);
     let lowest: { readonly key: string; readonly tuple: Tuple } | undefined;
@@ -64,7 +64,7 @@ export class ModelKey {
     };
   }
 
-  /** By their texts. */
+  /** The item's tuples of values, by their texts. */
   #tuplesOf(item: JsonObject): Map<string, Tuple> {
     const tuples = new Map<string, Tuple>();
     const add = (text: string, tuple: Tuple) => tuples.set(`${this.id}:${shortText(text)}`, tuple);
@@ -81,7 +81,7 @@ export class ModelKey {
   }
 }
 
-/** For each value that `tuplesOf` gives, the place of its path: it groups the paths by their names. */
+/** For each value in a tuple from `tuplesOf`, the index of its path. `tuplesOf` groups the paths by name. */
 function placesOf(paths: readonly Path[], places = [...paths.keys()], depth = 0): number[] {
   const nameAt = (place: number) => paths[place]?.[depth];
   return [...new Set(places.map(nameAt))].flatMap((name) => {

@@ -7,12 +7,12 @@ import type { SplitLineage } from '../host/split-lineage.ts';
 import { OtherParts } from './other-parts.ts';
 
 /**
- * Incarnations are insertion sequence times this, plus the origin: unique in the world, rising with
- * insertion.
+ * An item number is its insertion sequence number times this, plus its origin. So it is unique across
+ * regions, and rises in insertion order.
  */
 const ORIGINS = ORIGIN_MAX + 1;
 
-/** Where a partition is in memory: everything that was handed to the log. */
+/** A partition's in-memory position, which covers every entry submitted to the log, durable or not. */
 export class AppliedPosition implements Position {
   lsn: Lsn;
   readonly vector: VersionVector;
@@ -24,10 +24,12 @@ export class AppliedPosition implements Position {
   fenceGeneration: number;
   readonly #otherParts: OtherParts;
   readonly #origin: Origin;
-  /** New items take every so many-th number of the sequence, and which of those. */
+  /**
+   * New items take the sequence numbers equal to `#share` modulo `#stride`, so split children never collide.
+   */
   readonly #stride: number;
   readonly #share: number;
-  /** The last of the sequence that was given out. Not stored: transactions end with the process. */
+  /** The last sequence number given out. It is not stored, because open transactions end with the process. */
   #taken = 0;
 
   constructor(
@@ -53,32 +55,31 @@ export class AppliedPosition implements Position {
     return this.#otherParts.list;
   }
 
-  /** The entry that has just taken its place is one of these parts of a transaction. */
+  /** Records the parts of the transaction to which the entry just applied belongs. */
   noteParts(origin: Origin, parts: readonly JointPart[]): void {
     this.#otherParts.note(origin, parts);
   }
 
-  /** The next entry takes its place. `isFollowed`: whether its time is believed. */
+  /** Advances by one entry. `isFollowed` is false if the entry's timestamp is too far ahead to be trusted. */
   advance({ dot, time }: Pick<ItemOperation, 'dot' | 'time'>, isFollowed: boolean): void {
     this.lsn += 1;
     this.vector.advance(dot.origin, dot.n);
     if (isFollowed) this.time = Math.max(this.time, time);
   }
 
-  /** The operation may be about a new item. */
+  /** Raises the insertion sequence past the number of the operation's item. */
   noteItem(operation: ItemOperation): void {
     if (operation.kind !== 'put') return;
     this.sequence = Math.max(this.sequence, Math.floor(operation.incarnation / ORIGINS));
   }
 
-  /** The number of a new item. No other one gets it, though this one may be written later, or never. */
+  /** Reserves the number of a new item. It is not given out again, even if the item is never written. */
   takeNumber(): Incarnation {
     const next = Math.max(this.sequence, this.#taken) + 1;
     this.#taken = next + ((this.#share - (next % this.#stride) + this.#stride) % this.#stride);
     return this.#taken * ORIGINS + this.#origin;
   }
 
-  /** As it is now. */
   copy(): Position {
     return { ...this, vector: this.vector.clone(), otherParts: this.otherParts };
   }

@@ -13,12 +13,12 @@ interface Items {
 }
 
 /**
- * The items that a write of this region ends beside those that it is about, in a container with unique keys.
+ * The other items that a local write must remove, in a container with unique keys.
  *
- * Whoever takes away what suppresses an item, or takes its values, has seen the verdict and acts on it: the
- * item may not come back. So it ends in the same entry, and comes back only where it was suppressed by
- * something that somebody took away who had never seen it. Expired items that hold a value that is wanted end
- * too, with what they suppress.
+ * A write that deletes or changes an item, or takes its values, has seen which items are suppressed, and
+ * those must not reappear. So the same entry removes them. A suppressed item reappears only if its winner is
+ * removed by a write that never saw it. Expired items that hold a value that the write needs are removed too,
+ * with the items that they suppress.
  */
 export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueIndex, items: Items): ItemKey[] {
   const written = new Set<ItemKey>();
@@ -27,7 +27,7 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
   for (const { key, put, verdict } of drafts) {
     const item = items.lookup(key);
     if (!written.has(key)) {
-      // Who settles a suppressed write says that it is not to come back.
+      // Settling a suppressed write means that the item must not reappear.
       if (verdict?.kind === 'settle' && item !== undefined && isSuppressed(item)) {
         const settled = ({ dot }: StoredPut) => verdict.conflicts.some((one) => sameDot(one, dot));
         if (registerOf(item.state).siblings.some(settled)) ended.add(key);
@@ -40,7 +40,8 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
       for (const other of index.claimants(value)) {
         const holder = items.lookup(other);
         if (written.has(other) || isSpared(holder, index, items)) continue;
-        // Whether it has expired was asked when the write was decided: clocks may have been set back since.
+        // Expiry was checked when the write was decided, and is not checked again: the clock may have gone
+        // back.
         const isFree = holder?.visible === undefined || items.expiry.defaultTtl !== undefined;
         assert(isFree, 'a write that takes a value from an item that is shown was refused');
         ended.add(other);
@@ -52,12 +53,12 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
   return [...ended];
 }
 
-/** Where suppressed items are kept, a write ends only expired holders of its values. */
+/** If suppressed items are kept, a write removes only the expired holders of its values. */
 function isSpared(holder: HeldItem | undefined, index: UniqueIndex, { expiry }: Items): boolean {
   return index.keepsSuppressed && expiry.shown(candidateOf(holder)) !== undefined;
 }
 
-/** Adds to `ended` what shares a value with one of these items, and so gave way to it. */
+/** Adds to `ended` the suppressed items that share a unique value with one of these items. */
 export function endSuppressedBy(
   keys: readonly ItemKey[],
   index: UniqueIndex,
@@ -78,8 +79,8 @@ export function endSuppressedBy(
 }
 
 /**
- * Whether an item has lost its unique values for ever: no region can lack a write of it, or of those that
- * share a value with it. One that is kept for somebody to decide stays until somebody does.
+ * Whether an item has permanently lost its unique values: its writes are stable, and so are those of all
+ * items that share a value with it. An item that is kept for conflict resolution stays until it is resolved.
  */
 export function isLostForGood(
   key: ItemKey,

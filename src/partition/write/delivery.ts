@@ -8,8 +8,8 @@ export interface Delivery extends Pick<Entry, 'changes' | 'retry' | 'joint'> {
 }
 
 /**
- * Those entries that are new to a region which has `applied`, decoded, in order. Everything is read and
- * checked before anything is applied: a damaged entry must not leave half a batch behind.
+ * Decodes, in order, the entries that `applied` does not cover. All are decoded and checked before any is
+ * applied, so that a damaged entry does not leave half a batch behind.
  */
 export function deliverable(applied: VersionVector, entries: readonly Uint8Array[]): Delivery[] {
   const seen = applied.clone();

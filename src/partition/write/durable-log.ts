@@ -16,9 +16,11 @@ export function interruptedAppend(reason: DatabaseError): DatabaseError {
   });
 }
 
-/** How far a partition's log is durable, what is in flight behind that, and who waits for it. */
+/**
+ * Tracks how far a partition's log is durable, the entries in flight after that, and the callers that wait.
+ */
 export class DurableLog {
-  /** What is durable. Changes in place; clone to keep. */
+  /** The durable writes. Mutated in place; clone it to retain it. */
   readonly vector: VersionVector;
   readonly positions: Positions;
   #lsn: Lsn;
@@ -31,17 +33,17 @@ export class DurableLog {
     this.positions = new Positions(lsn, vector);
   }
 
-  /** Of the last durable entry. */
+  /** The LSN of the last durable entry. */
   get lsn(): Lsn {
     return this.#lsn;
   }
 
-  /** An entry is on its way into the log. */
+  /** Registers an entry that is in flight. */
   begin(lsn: Lsn, { origin, n }: Dot): void {
     this.#inFlight.push({ lsn, origin, n });
   }
 
-  /** The log has everything up to `lsn`. */
+  /** Records that the log is durable up to `lsn`, and wakes the waiters. */
   reach(lsn: Lsn): void {
     if (lsn <= this.#lsn) return;
     this.#lsn = lsn;
@@ -68,12 +70,12 @@ export class DurableLog {
       : this.#waiters.wait(() => this.vector.coversAll(demand));
   }
 
-  /** Those who wait, now or later, fail with `reason`. */
+  /** Rejects all current and future waiters with `reason`. */
   fail(reason: DatabaseError): void {
     this.#waiters.fail(reason);
   }
 
-  /** Everything up to this LSN is surely covered by `vector`. */
+  /** An LSN up to which `vector` certainly covers every entry. */
   coveredLsn(vector: VersionVector): Lsn {
     return vector.coversAll(this.vector) ? this.#lsn : this.positions.coveredBy(vector);
   }

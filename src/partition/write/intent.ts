@@ -3,13 +3,13 @@ import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { Incarnation, StoredPut } from '../../merge/index.ts';
 import type { PathEdit, UpdateProgram } from '../../resource/index.ts';
 
-/** What a write becomes part of; given to whoever renders the item's text. */
+/** The identity that a write gets in the log. It is passed to the function that renders the item's text. */
 export interface Stamp {
   readonly origin: Origin;
   readonly n: number;
   readonly time: number;
   readonly incarnation: Incarnation;
-  /** Where it is written: incarnations differ within a partition only. */
+  /** The partition family of the write. Item numbers are unique only within it. */
   readonly partition: PartitionNumber;
 }
 
@@ -29,9 +29,11 @@ export interface PutIntent {
   readonly isUnindexed?: true | undefined;
   /** See merge's Put. */
   readonly isUpdate?: true | undefined;
-  /** For a patch: what it does to the item that the decision was shown. Left out for whole items. */
+  /** For a patch: its edits to the item that the decision saw. Absent for a full write. */
   readonly edits?: readonly PathEdit[] | undefined;
-  /** The same for replay. Where the container replays updates, it is logged in place of `edits`. */
+  /**
+   * The patch as a program for replay. If the container replays updates, it is logged in place of `edits`.
+   */
   readonly update?: UpdateIntent | undefined;
 }
 
@@ -39,7 +41,7 @@ export interface UpdateIntent {
   readonly program: UpdateProgram;
   /** See merge's UpdateRole: the key that an inserting upsert searched by. */
   readonly uniqueKey?: string | undefined;
-  /** See merge's UpdateRole: the write number of the update that this one takes back. */
+  /** See merge's UpdateRole: the write number of the update that this one cancels. */
   readonly cancels?: number | undefined;
   /** Logs the item as a compaction of its history. The program is then empty. */
   readonly isCompaction?: true | undefined;
@@ -51,7 +53,7 @@ export interface DeleteIntent {
   readonly isExpiry?: boolean | undefined;
 }
 
-/** What to do with the item that the decision was shown. */
+/** What a write decides to do with the item that it saw. */
 export type Intent = PutIntent | DeleteIntent;
 
 export interface WriteOutcome {

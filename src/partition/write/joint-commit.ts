@@ -1,6 +1,6 @@
 /**
  * A transaction over logical partitions of one shard (decision 133). It is begun, filled and committed in one
- * synchronous step. Each physical partition gets one entry; all have one time, and one group of the log.
+ * synchronous step. Each physical partition gets one entry. All entries share a timestamp and a group commit.
  */
 import { assert } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
@@ -49,7 +49,7 @@ export class JointCommit {
     return transaction;
   }
 
-  /** Tells of a write that a joined transaction has made. */
+  /** Records a write that a joined transaction has made, for change streams. */
   noteStep(partition: PartitionWriter, step: WriteStep): void {
     if (partition.keepsHistory) this.#shares.get(partition)?.steps.push(step);
   }
@@ -74,7 +74,7 @@ export class JointCommit {
     await (durable === undefined ? this.settled() : Promise.all(durable));
   }
 
-  /** Resolves when all that was read is durable, so that a refusal may tell of it. */
+  /** Resolves when all that was read is durable, so that an error response may depend on it. */
   async settled(): Promise<void> {
     await Promise.all([...this.#shares].map(([partition, { at }]) => partition.settled(at.lsn)));
   }
@@ -100,9 +100,9 @@ function bytesMaxOf({ drafted }: Written): number {
   return drafted[0]?.transaction.entryBytesMax ?? 0;
 }
 
-/** Names the whole range, so that a later part with the same bounds stands for this one; see OtherParts. */
+/** Names the whole range, so that a later part with the same bounds supersedes this one; see OtherParts. */
 function partOf({ partition, share: { range, at } }: Written): JointPart {
-  // Below `max`, and above every key that is: keys have only hexadecimal digits.
+  // Sorts below `max` and above every key in the range, because keys have only hexadecimal digits.
   const last = range.max.replace(/.$/, (digit) => `${String.fromCharCode(digit.charCodeAt(0) - 1)}~`);
   return { family: partition.family, first: range.min, last, n: at.stamp.n };
 }

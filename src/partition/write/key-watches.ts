@@ -1,7 +1,7 @@
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 
-/** Whether anything was written to one logical partition since somebody began to look. */
+/** Tells whether one logical partition has been written since the watch began. */
 export interface KeyWatch {
   readonly isChanged: boolean;
   end(): void;
@@ -13,8 +13,8 @@ interface Watch {
 }
 
 /**
- * Who watches which logical partition: few at any time and mostly none, so that a write only finds out that
- * there is nobody to tell.
+ * The open watches on logical partitions. There are few and usually none, so a write normally only checks
+ * that the set is empty.
  */
 export class KeyWatches {
   readonly #watches = new Set<Watch>();

@@ -1,17 +1,18 @@
 /**
- * What a partition's transactions have written elsewhere (decision 133). It is part of the position, and so
- * of every checkpoint: a region that gets one as a seed can tell which other partitions must catch up.
+ * The entries that a partition's transactions have in other partitions (decision 133). The list is part of
+ * the position, and so of every checkpoint: a region that is seeded from one can tell which other partitions
+ * must catch up.
  */
 import type { Origin } from '../../causality/index.ts';
 import type { JointPart, OtherPart } from '../codec/joint-record.ts';
 
-/** Beyond this, the range and origin that was written longest ago is forgotten. */
+/** Beyond this count, the least recently written range and origin is forgotten. */
 const PARTS_MAX = 4096;
 
 const nameOf = ({ family, first, last }: JointPart, origin: Origin): string =>
   `${family} ${origin} ${first} ${last}`;
 
-/** The latest part for each range and origin. Dots have no gaps, so it stands for the earlier ones. */
+/** The latest part for each range and origin. Dots have no gaps, so it implies the earlier ones. */
 export class OtherParts {
   readonly #latest: Map<string, OtherPart>;
   #list: readonly OtherPart[] | undefined;

@@ -12,11 +12,11 @@ const SCAN_BYTES = 256 << 10;
 const WIDE_SCAN = { entryBytesMin: 8 << 10, entriesMax: 128, bytesMax: 16 << 20 };
 
 /**
- * The log of one partition: for one that came from a split, the whole log of its parent, and its own behind
- * that. Nothing is copied: a parent's log ends with its split and is kept until its descendants trim it.
- * So an entry has one place and one content in all of them.
+ * The log of one partition. For a split child, it is the parent's whole log followed by the child's own.
+ * Nothing is copied: a parent's log ends at its split, and is kept until its descendants trim it. So an
+ * inherited entry has the same LSN and content in all descendants.
  *
- * While the parent still serves, its log grows, and this one with it; it is appended to only after that.
+ * While the parent is still open, this log grows with the parent's. The child appends only after that.
  */
 export class PartitionLog {
   /** The ancestors, oldest first, and then the partition itself. */
@@ -27,7 +27,7 @@ export class PartitionLog {
   readonly #number: PartitionNumber;
   /** Oldest first. */
   readonly #ancestors: readonly PartitionNumber[];
-  /** Length of what the ancestors wrote; undefined while that may still grow. */
+  /** The number of entries that the ancestors wrote; undefined while it may still grow. */
   #inherited: Lsn | undefined;
   /** What `appendedBytes` was at some LSNs, oldest first. */
   readonly #marks: { readonly lsn: Lsn; readonly appendedBytes: number }[] = [];
@@ -47,7 +47,7 @@ export class PartitionLog {
     if (ancestors.length === 0) this.#inherited = 0;
   }
 
-  /** The ancestors write no more: here their part ends. */
+  /** Fixes the length of the inherited part. Call it once the ancestors have stopped writing. */
   settle(): void {
     this.#inherited = this.#sumOfTails();
   }
@@ -63,7 +63,7 @@ export class PartitionLog {
     return (this.#inherited ?? this.#sumOfTails()) + this.#log.tail(this.#number);
   }
 
-  /** LSN of the oldest entry from which on all are kept; tail + 1 when none is. */
+  /** The oldest LSN from which all entries are retained; tail + 1 if none is. */
   head(): Lsn {
     let head = 1;
     let before = 0;
@@ -82,7 +82,9 @@ export class PartitionLog {
     this.#marks.push({ lsn: this.tail(), appendedBytes: this.appendedBytes });
   }
 
-  /** The size from the last mark before the head on. Undefined if the head is older than this object. */
+  /**
+   * The bytes appended since the last mark before the head. Undefined if the head is older than this object.
+   */
   keptBytes(): number | undefined {
     const mark = this.#marks[this.#markBeforeHead()];
     return mark && this.appendedBytes - mark.appendedBytes;
@@ -93,7 +95,7 @@ export class PartitionLog {
     return this.#marks.findLastIndex(({ lsn }) => lsn < head);
   }
 
-  /** See Log.read; what it gives ends where an ancestor’s part does. */
+  /** See Log.read. One read does not cross the end of an ancestor's part. */
   read(fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]> {
     let before = 0;
     for (const ancestor of this.#ancestors) {
@@ -105,8 +107,8 @@ export class PartitionLog {
   }
 
   /**
-   * The same, for whoever is interested in one range only. What ancestors wrote about other items comes
-   * without what it did to them: others who begin with a child would else store their log once for each.
+   * Like `read`, but inherited entries that touch no item in `range` become no-ops. Otherwise a region that
+   * starts from the split children would store the ancestors' whole log once for each child.
    */
   async readWithin(range: EpkRange | undefined, fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]> {
     const entries = await this.read(fromLsn, bytesMax);
@@ -160,7 +162,7 @@ export class PartitionLog {
     return this.#log.atomically(work);
   }
 
-  /** See Log.append, but for what it resolves with. Only after `settle`. */
+  /** See Log.append, except that the result is unspecified. Call it only after `settle`. */
   append(expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<unknown> {
     assert(this.#inherited !== undefined, 'a partition writes when its ancestors do so no more');
     if (this.#marks.length === 0) this.#marks.push({ lsn: expectedTail, appendedBytes: 0 });

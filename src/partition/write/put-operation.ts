@@ -1,4 +1,4 @@
-/** Turns what this region has decided about an item into the operations that it logs. */
+/** Turns this region's decisions about items into the operations that it logs. */
 import { assert } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import {
@@ -43,7 +43,7 @@ export interface ReplayRules {
   readonly isStable: (dot: Dot) => boolean;
 }
 
-/** Where items are found as they are now. */
+/** Access to the current state of the items. */
 interface Items {
   readonly replay: ReplayRules;
   readonly unique: Pick<UniqueIndex, 'valuesOf'> | undefined;
@@ -54,7 +54,7 @@ interface Items {
 interface Decided extends Pick<PutIntent, 'edits' | 'update'> {
   readonly fields: PutMarks & Pick<PutIntent, 'priority' | 'ttl'>;
   readonly content: Pick<Put, 'incarnation' | 'body'>;
-  /** The item as it is now. */
+  /** The item's current state, which the put supersedes. */
   readonly covered: HeldItem | undefined;
 }
 
@@ -93,7 +93,10 @@ function putOperation(
   return Object.assign(put, { overwrite }, edits && !isWhole ? { isUpdate: true as const } : undefined);
 }
 
-/** A history shows that another region has begun to replay, even if this one has yet to hear that it may. */
+/**
+ * Whether to log an update for replay. An item with a history shows that another region already replays, even
+ * if this region has not yet learned that replay is on.
+ */
 function isReplayedUpdate(
   { fields, covered, update }: Pick<Decided, 'fields' | 'covered' | 'update'>,
   replay: ReplayRules,
@@ -108,7 +111,7 @@ function roleOf({ uniqueKey, cancels }: UpdateIntent, shown: StoredPut | undefin
   return cancels === undefined ? undefined : { kind: 'cancellation', target: cancels };
 }
 
-/** Ends what is there. */
+/** Deletes all live incarnations of the item. */
 function deleteOperation(head: EntryStamp, covered: HeldItem): ItemOperation {
   const incarnations = liveIncarnations(covered.state);
   const losers = keptLosers(covered);
@@ -116,14 +119,14 @@ function deleteOperation(head: EntryStamp, covered: HeldItem): ItemOperation {
   return losers === undefined ? deletion : { ...deletion, losers };
 }
 
-/** What a write that covers the item must carry along. */
+/** The unresolved losers that a write over this item must carry, so that they stay conflicts. */
 function keptLosers(covered: HeldItem | undefined): readonly Loser[] | undefined {
   if (covered === undefined) return undefined;
   const losers = losersOf(covered.state, isSuppressed(covered));
   return losers.length === 0 ? undefined : losers;
 }
 
-/** The merge module's account of a patch; undefined for a whole write. */
+/** The merge module's form of a patch; undefined for a full write. */
 function patchOf(
   before: HeldItem | undefined,
   edits: readonly PathEdit[] | undefined,
@@ -140,7 +143,7 @@ function patchOf(
   return base && { base, edits };
 }
 
-/** Takes away what is there; see merge's Expiry. */
+/** Removes the item as an expiry; see merge's Expiry. */
 function expiryOperation(
   head: EntryStamp,
   covered: HeldItem | undefined,
@@ -169,8 +172,8 @@ export function intendedOperation(
 }
 
 /**
- * The operations that a transaction's effect on one item amounts to, in the order in which they apply.
- * `covered`: the item as it is now.
+ * The operations for a transaction's net effect on one item, in the order in which they apply. `covered` is
+ * the item's current state.
  */
 function draftedOperations(
   head: EntryStamp,
@@ -234,7 +237,7 @@ export function noticeChanges(head: EntryStamp, keys: readonly ItemKey[]): Chang
   return keys.map((itemKey) => ({ itemKey, operation: { kind: 'settle', ...head, conflicts: [] } }));
 }
 
-/** These items are taken away, as changes of one entry. */
+/** The changes of one entry that expires these items. */
 export function expiryChanges(head: EntryStamp, keys: Iterable<ItemKey>, items: Items): Change[] {
   return [...keys].map((itemKey) => ({
     itemKey,

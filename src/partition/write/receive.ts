@@ -6,7 +6,7 @@ import { repeatOf, undoRepeat } from './repeated-writes.ts';
 import { applyKeepingVersion, threatensVersion } from './rewrites.ts';
 import type { Rollback } from './rollback.ts';
 
-/** After a cut thousands of entries arrive at once: others get their turn every few milliseconds. */
+/** Thousands of entries arrive at once after a network partition. This many take a few milliseconds. */
 const RECEIVED_AT_ONCE = 256;
 
 interface Receiver extends PartitionWriter, Pick<FlushablePartition, 'horizon' | 'replay'> {
@@ -30,7 +30,7 @@ export async function receive(
     while (partition.rollback.isDue) await partition.rollback.run();
     const some = entries.slice(from, from + RECEIVED_AT_ONCE);
     const fresh = admit(partition, some);
-    // What is here already may still be on its way into the log.
+    // A duplicate of an entry may arrive while the entry itself is not durable yet.
     if (fresh.length < some.length) basedOn = partition.applied.lsn;
     durable = apply(partition, fresh) ?? durable;
   }
@@ -66,7 +66,7 @@ function apply(partition: Receiver, fresh: readonly Delivery[]): Promise<void> |
   const commit = (entries: readonly Delivery[]) => {
     if (entries.length === 0) return;
     durable = partition.commitEntries(entries);
-    // A failure of this one is a failure of those after it.
+    // If this append fails, so do the later ones, and the caller awaits the last.
     durable.catch(() => undefined);
   };
   let start = 0;

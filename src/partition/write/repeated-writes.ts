@@ -1,6 +1,6 @@
 /**
  * A region executes a retry as a first attempt if the region that holds the write is lost. When that write
- * arrives, the merge applies both, so the later region takes one of them back (decision 132).
+ * arrives, the merge applies both, so the region of the later attempt undoes one of them (decision 132).
  */
 import type { Dot } from '../../causality/index.ts';
 import { type ItemState, type Put, withoutIncrementsOf, withoutRepeat } from '../../merge/index.ts';

@@ -15,7 +15,7 @@ import type { ItemKey } from '../codec/item-key.ts';
 import type { RetryKey, RetryRecord } from '../codec/retry-record.ts';
 import { boundKey, kindEnd, textKey } from '../codec/store-key.ts';
 
-/** How long a session's records outlast its last write, at least. */
+/** The minimum time for which a session's records are kept after its last write. */
 const RETENTION_MS = 30 * 60_000;
 /** The same for writes that another region lacks. */
 const UNSTABLE_RETENTION_MS = 7 * 86_400_000;
@@ -25,7 +25,7 @@ const SWEEP_INTERVAL_MS = 5 * 60_000;
 export type EarlierOutcome = Pick<RetryRecord, 'writeCount' | 'result'> | 'superseded';
 
 interface Executed extends Pick<RetryRecord, 'writeCount' | 'result'> {
-  /** By these, a later fence can cancel the write. */
+  /** The dot and the item key tell whether a later fence has cancelled the write. */
   readonly dot: Dot;
   readonly itemKey: ItemKey;
   /** 0 if the stored record has none; `itemKey` then has no id. */
@@ -35,9 +35,9 @@ interface Executed extends Pick<RetryRecord, 'writeCount' | 'result'> {
 interface Session {
   readonly sequence: number;
   time: HybridTime;
-  /** Sparse, by statement: a map for each command costs more. Undefined while only the store has them. */
+  /** A sparse array by statement, which is cheaper than a map. Undefined while only the store has it. */
   executed: Executed[] | undefined;
-  /** `first`: this region has just executed the command. `next`: and the one before it. Not stored. */
+  /** `first`: this region executed the command. `next`: it executed the previous command too. Not stored. */
   run?: 'first' | 'next' | undefined;
 }
 
@@ -93,8 +93,8 @@ export class RetryTable {
   }
 
   /**
-   * The write by which this region has executed another region's statement again: on the same item, later,
-   * and before either had the other's write. Of two regions that ask, at most one gets an answer.
+   * This region's write that repeated another region's statement: it is on the same item, later, and
+   * concurrent with that region's write. So at most one of the two regions finds a repeat.
    */
   repeatOf(key: RetryKey, { itemKey, operation: { dot, time, context } }: Change): Dot | undefined {
     const id = this.#idOf(key);
@@ -123,7 +123,7 @@ export class RetryTable {
     this.#put(id, session);
   }
 
-  /** Where the table has a command: under its session, or apart if the session has gone on. */
+  /** The table key of a command: its session id, or a separate key if the session has a later command. */
   #idOf({ session: id, sequence }: RetryKey): string {
     const latest = this.#sessions.get(id) ?? this.#load(id);
     return latest !== undefined && latest.sequence > sequence ? keptId(id, sequence) : id;
@@ -145,7 +145,7 @@ export class RetryTable {
     this.#dirty.set(id, session);
   }
 
-  /** What the store lacks now; undefined for nothing. */
+  /** Takes the sessions that changed since the last flush; undefined if there are none. */
   takeChanges(): RetryChanges | undefined {
     if (this.#dirty.size === 0) return undefined;
     const changes = new Map([...this.#dirty].map(([id, session]) => [id, encodeSession(session)]));
@@ -159,7 +159,9 @@ export class RetryTable {
     for (const [id, bytes] of changes) batch.set(textKey(this.#partition, 's', id), bytes);
   }
 
-  /** The store has the changes. Results can be large, so memory keeps only the sequence numbers. */
+  /**
+   * Reports that the store has the changes. Results can be large, so memory keeps only the sequence numbers.
+   */
   flushed(changes: RetryChanges): void {
     for (const id of changes.keys()) {
       const session = this.#sessions.get(id);

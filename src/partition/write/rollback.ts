@@ -19,14 +19,16 @@ import type { PartitionOptions } from '../partition-options.ts';
 
 const NO_FENCES: readonly Fence[] = [];
 
-/** The state of an item after one more change, fenced or not. It may be stale: see `recordOperation`. */
+/**
+ * The state of an item after one more change, which may be fenced. It may be stale: see `recordOperation`.
+ */
 export function applyChange(state: ItemState, change: Change, fences: readonly Fence[]): ItemState {
   const { itemKey, operation } = change;
   if (isFenced(fences, itemKey, operation.dot)) return applyFenced(state, operation, idIn(itemKey));
   return recordOperation(state, operation);
 }
 
-/** Puts the states in the place of the items' present ones, which then respect the fences of `generation`. */
+/** Replaces the items' current states, and records that they now respect the fences of `generation`. */
 type Restore = (states: ReadonlyMap<ItemKey, ItemState>, generation: number) => void;
 
 export class Rollback {
@@ -83,7 +85,7 @@ export class Rollback {
     if (!this.#partition.isEnded) this.#restore(states, generation);
   }
 
-  /** The items of this partition that a write behind one of the fences has changed. */
+  /** The keys of this partition's items that a write cancelled by one of the fences has changed. */
   async #fencedKeys(fences: readonly Fence[]): Promise<ItemKey[]> {
     const { applied, positions } = this.#partition;
     await this.#partition.settled(applied.lsn);

@@ -1,10 +1,10 @@
 /**
- * Several reads and writes of items of one logical partition, in one region: either all writes become one
- * log entry, visible together wherever it comes, or nothing happens.
+ * An optimistic transaction on one logical partition in one region. Its writes become one log entry, which
+ * every region applies atomically.
  *
- * Whoever has a transaction reads its own writes in it. Nothing is locked: other writes go on meanwhile, and
- * a transaction that read what has changed or expired since is refused when it commits, and can be run again.
- * One that is begun, filled and committed in one synchronous step is never refused.
+ * A transaction reads its own writes, and takes no locks. Its commit is refused if an item that it read has
+ * changed or expired since, and the caller can then run it again. A transaction that is begun, filled and
+ * committed in one synchronous step never meets such a conflict.
  */
 
 import { assert } from '../../base/index.ts';
@@ -27,52 +27,54 @@ import type { Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { KeyWatch, KeyWatches } from './key-watches.ts';
 import type { UniqueIndex, UniqueValue } from './unique-index.ts';
 
-/** Where a transaction would stand in the log if it were committed now. */
+/** The position and stamp that a transaction would get if it committed now. */
 export interface CommitPoint {
-  /** Of the last entry before it. */
+  /** The LSN of the last entry before the transaction. */
   readonly lsn: Lsn;
-  /** The rule by which items are shown, as of then: see ExpiryRule. */
+  /** The container's time to live at that moment: see ExpiryRule. */
   readonly defaultTtl: number | undefined;
   readonly stamp: Omit<Stamp, 'incarnation'>;
 }
 
-/** Conflicts of one item that end, or that are for people to decide from now on. */
+/** Conflicts of one item to close (`settle`), or to hand to the conflicts feed (`refer`). */
 export interface Verdict {
   readonly kind: 'settle' | 'refer';
   readonly conflicts: readonly Dot[];
 }
 
-/** What a transaction did to one item in all. */
+/** A transaction's net effect on one item. */
 export interface ItemDraft {
   readonly key: ItemKey;
   readonly before: HeldItem | undefined;
-  /** Whether the item that was there ends, even if another one takes its place. */
+  /** Whether the existing incarnation is removed, even if a new one takes its place. */
   readonly endsOld: boolean;
-  /** Whether it ends by an expiry, and not by a delete. */
+  /** Whether that removal is an expiry, and not a delete. */
   readonly isExpiry: boolean;
   readonly put: StoredPut | undefined;
-  /** The put as a patch of what was there; undefined when it is a whole item. */
+  /** The put as a patch of the previous version; undefined for a full write. */
   readonly edits: readonly PathEdit[] | undefined;
-  /** The same for replay. */
+  /** The same patch as a program for replay. */
   readonly update: UpdateIntent | undefined;
-  /** What is decided of conflicts of the item; undefined for nothing. */
+  /** The decision on the item's conflicts, if any. */
   readonly verdict: Verdict | undefined;
 }
 
 /** The partition, as transactions see it. */
 export interface TransactionHost {
   lookup(key: ItemKey): HeldItem | undefined;
-  /** What readers see of an item now. */
+  /** The version of an item that readers see now. */
   shown(item: HeldItem | undefined): StoredPut | undefined;
   readonly expiry: Pick<ExpiryRule, 'asOfNow'>;
   commitPoint(): CommitPoint;
-  /** The number of a new item, which is its own from now on: a script may write its rid into others. */
+  /**
+   * Reserves a new item's number. It stays the same until the commit: a script may store the rid elsewhere.
+   */
   takeNumber(): Incarnation;
   settled(lsn: Lsn): Promise<void> | undefined;
   readonly watches: Pick<KeyWatches, 'begin'>;
   /** Undefined when the container has no unique keys. */
   readonly unique: UniqueIndex | undefined;
-  /** Makes the drafts one entry at `commitPoint`, which is still the present one. */
+  /** Applies and logs the drafts as one entry at `commitPoint`, which must still be current. */
   commitDrafts(
     drafts: readonly ItemDraft[],
     commitPoint: CommitPoint,
@@ -81,9 +83,9 @@ export interface TransactionHost {
   ): Promise<Lsn>;
 }
 
-/** What a transaction's own writes change in what queries find. */
+/** How a transaction's own writes change what its queries see. */
 export interface TransactionOverlay {
-  /** Numbers of items that are no longer as they were. */
+  /** The numbers of the committed items that the transaction has changed or deleted. */
   readonly hidden: readonly Incarnation[];
   readonly shown: readonly {
     readonly key: ItemKey;
@@ -93,19 +95,19 @@ export interface TransactionOverlay {
 
 interface Touched {
   readonly before: HeldItem | undefined;
-  /** Visible when the transaction first looked. */
+  /** The visible version when the transaction first read the item. */
   readonly initial: StoredPut | undefined;
   /** What the transaction sees now. */
   shown: StoredPut | undefined;
   endsOld: boolean;
   isExpiry: boolean;
-  /** Number of the item that this transaction creates; undefined when it is the old one. */
+  /** The item's number if this transaction creates it; undefined if it keeps the existing number. */
   created: Incarnation | undefined;
   intent: PutIntent | undefined;
   edits: readonly PathEdit[] | undefined;
   update: JoinedUpdate | undefined;
   verdict: Verdict | undefined;
-  /** The unique values that its last write has taken. */
+  /** The unique values that the transaction's last write of the item has taken. */
   values: readonly UniqueValue[] | undefined;
 }
 
@@ -113,7 +115,7 @@ type JoinedUpdate = UpdateIntent & { readonly program: { readonly instructions: 
 
 export interface TransactionOutcome {
   readonly lsn: Lsn;
-  /** What was written, by item, as it is in the log now; undefined for items that ended. */
+  /** The logged version of each written item; undefined for a deleted item. */
   readonly puts: ReadonlyMap<ItemKey, StoredPut | undefined>;
 }
 
@@ -125,13 +127,13 @@ export class Transaction {
   entryBytesMax = ENTRY_BYTES_MAX;
   readonly #host: TransactionHost;
   readonly #touched = new Map<ItemKey, Touched>();
-  /** Unique values of what it has written. */
+  /** The unique values of the items that this transaction has written. */
   readonly #ownValues = new Map<UniqueValue, ItemKey>();
   #commitPoint: CommitPoint;
-  /** Of the items that it has written, as they are in it. */
+  /** The total size of the current bodies of the items that this transaction has written. */
   #writtenBytes = 0;
   #watch: KeyWatch | undefined;
-  /** What readers saw of items when it made its first query. */
+  /** The expiry rule, with the clock fixed at the transaction's first query. */
   #shownToQueries: ReturnType<ExpiryRule['asOfNow']> | undefined;
   #isOver = false;
 
@@ -147,9 +149,9 @@ export class Transaction {
   }
 
   /**
-   * Writes an item that `get` showed, or creates one where it showed none. The answer is what the transaction
-   * sees from now on; its etag and time are final only if nothing else is written before the commit.
-   * @throws DatabaseError `RequestEntityTooLarge` when all that is written is more than an entry holds.
+   * Writes an item, or creates it if `get` returned none. Returns the version that the transaction now sees,
+   * whose etag and time are final only if the partition takes no other write before the commit.
+   * @throws DatabaseError `RequestEntityTooLarge` if the transaction's writes exceed the size of an entry.
    */
   write(key: ItemKey, intent: Intent): StoredPut | undefined {
     assert(!this.#isOver, 'a transaction is over when it was committed or rolled back');
@@ -175,7 +177,7 @@ export class Transaction {
     if (bytes > this.entryBytesMax) throw tooLarge();
     this.#takeValues(key, put, touched);
     this.#writtenBytes = bytes;
-    // Patches of one item add up; with a whole write among them they are part of a whole write.
+    // Patches of one item are concatenated. If there is a full write among them, the result is a full write.
     const isPatch = intent.edits !== undefined && hasSeed(intent.edits) === isCreation && !touched.endsOld;
     const isFirst = touched.intent === undefined;
     const joins = isPatch && (isFirst || touched.edits !== undefined);
@@ -188,8 +190,8 @@ export class Transaction {
   }
 
   /**
-   * To be called before each query: from the first one on, any write by others to this logical partition has
-   * the transaction refused, since the query might have found something else.
+   * Call it before each query. From the first query on, any other write to this logical partition makes the
+   * commit fail, because it might have changed the query's result.
    */
   overlay(): TransactionOverlay {
     this.#watch ??= this.#host.watches.begin(this.epk);
@@ -216,12 +218,12 @@ export class Transaction {
     return (this.#touch(key).before?.state.history?.steps.length ?? 0) > 0;
   }
 
-  /** Ends conflicts of an item, whatever becomes of the item itself. */
+  /** Closes conflicts of an item, independently of any write to the item. */
   settle(key: ItemKey, conflicts: readonly Dot[]): void {
     this.#touch(key).verdict = { kind: 'settle', conflicts };
   }
 
-  /** Ends an item that other items suppress, and that `get` therefore does not show. */
+  /** Removes a suppressed item, which `get` does not return. */
   endSuppressed(key: ItemKey): void {
     this.#endOld(this.#touch(key), true);
   }
@@ -231,7 +233,7 @@ export class Transaction {
     touched.isExpiry = isExpiry;
   }
 
-  /** Leaves conflicts of an item to people. */
+  /** Hands conflicts of an item to the conflicts feed for manual resolution. */
   refer(key: ItemKey, conflicts: readonly Dot[]): void {
     this.#touch(key).verdict = { kind: 'refer', conflicts };
   }
@@ -272,9 +274,8 @@ export class Transaction {
   }
 
   /**
-   * Makes the unique values of what is being written its own, in place of those that it had in this
-   * transaction.
-   * @throws DatabaseError `Conflict` when another item has one of them, and then nothing changes.
+   * Takes the unique values of a put, and releases those that the item had earlier in this transaction.
+   * @throws DatabaseError `Conflict`, without any effect, if another item has one of the values.
    */
   #takeValues(key: ItemKey, put: StoredPut, touched: Touched): void {
     const { unique } = this.#host;
@@ -300,22 +301,22 @@ export class Transaction {
     touched.values = undefined;
   }
 
-  /** The visible item that has the value as far as this transaction sees; undefined when it is free. */
+  /** The visible item that has the value in this transaction's view; undefined if the value is free. */
   #holderOf(value: UniqueValue, unique: UniqueIndex): ItemKey | undefined {
     const own = this.#ownValues.get(value);
     if (own !== undefined) return own;
     return unique.claimants(value).find((other) => {
       const touched = this.#touch(other);
-      // What it has written has other values by now, or they would be known.
+      // If this transaction had written the item with this value, `#ownValues` would have it.
       return touched.shown !== undefined && touched.intent === undefined;
     });
   }
 
   /**
-   * Resolves when everything is durable. `hasWaited`: whether others had their turn since it began; they may
-   * have been told that an item has expired, though nothing was written.
-   * @throws DatabaseError `RetryWith` when an item that was read or written has changed since, or after a
-   * query any item of the logical partition.
+   * Resolves when the writes and reads are durable. Pass `hasWaited` if the transaction has yielded since it
+   * began: other readers may then have seen an item expire, although nothing was written.
+   * @throws DatabaseError `RetryWith` if an item that it read or wrote has changed since. After a query, that
+   * goes for any item of the logical partition.
    */
   commit({ hasWaited = false } = {}): Promise<TransactionOutcome> {
     this.#end();
@@ -351,19 +352,19 @@ export class Transaction {
   }
 
   /**
-   * Whether others have changed what was read, so that the reads may not fit together: what was made of them
-   * is no more to be trusted than written.
+   * Whether other writes have changed what this transaction read. Its reads may then be inconsistent, so a
+   * result computed from them can be neither trusted nor committed.
    */
   get isOutdated(): boolean {
     return this.#changedAt(this.#host.commitPoint()) !== undefined;
   }
 
-  /** Where something that was read has changed since; undefined when nothing has. */
+  /** The LSN of a change that invalidates one of the reads; undefined if there is none. */
   #changedAt(now: CommitPoint): Lsn | undefined {
     if (this.#watch?.isChanged === true) return now.lsn;
     for (const [key, { initial }] of this.#touched) {
       const present = this.#host.lookup(key);
-      // A query may have found it before it expired, and so before the transaction looked at it by its key.
+      // A query may have returned the item before it expired, and before the transaction read it by key.
       const found = this.#shownToQueries?.(present?.visible) ?? initial;
       if (!isSame(this.#host.shown(present), initial) || !isSame(found, initial)) return present?.lsn ?? 0;
     }
@@ -374,7 +375,9 @@ export class Transaction {
     return lsn === this.#commitPoint.lsn && defaultTtl === this.#commitPoint.defaultTtl;
   }
 
-  /** All writes anew at the present commitPoint; false when others have taken their unique values since. */
+  /**
+   * Renders all writes again for the new commit point. False if another item has taken one of their values.
+   */
   #renderAgain(): boolean {
     for (const [key, touched] of this.#touched) {
       if (touched.intent === undefined) continue;
@@ -387,8 +390,9 @@ export class Transaction {
   }
 
   /**
-   * Whether an item that this transaction leaves as it is has the value now. To have read it is not enough:
-   * it may have got the value after the transaction took it, and before the first look at it.
+   * Whether an item that this transaction does not write has the value now. Validating the reads is not
+   * enough: the item may have got the value after the transaction took it, but before its first read of the
+   * item.
    */
   #isTaken(value: UniqueValue, unique: UniqueIndex): boolean {
     return unique.claimants(value).some((key) => {
@@ -398,7 +402,7 @@ export class Transaction {
     });
   }
 
-  /** Forgets all writes; resolves when everything that was read is durable, so that it may be told. */
+  /** Discards all writes. Resolves when all that was read is durable, so that a response may depend on it. */
   rollBack(): Promise<void> {
     this.#end();
     return this.#settleReads();
@@ -448,7 +452,7 @@ function writtenBytes({ intent, shown }: Touched): number {
   return intent === undefined ? 0 : (shown?.body.length ?? 0);
 }
 
-/** What is written at once is more than an entry of the log holds. */
+/** The error for writes that do not fit into one log entry. */
 export function tooLarge(): DatabaseError {
   return new DatabaseError('RequestEntityTooLarge', 'Request size is too large');
 }

@@ -1,11 +1,11 @@
 /**
- * Who has which unique value in one partition, of a container with unique keys; others have none of this.
+ * The index of unique values of one partition. Only containers with unique keys have one.
  *
- * Every item that would be visible if it were alone claims its values, those that lost them included: whoever
- * took a value from it may lose to somebody else later. Which of the claimants are shown is merge's verdict
- * (see unique-claims.ts); here the claims that bear on a change are found, without a scan. Like items, claims
- * are in memory until the store has them. They are filed under the rounded value, so items whose long
- * integers share a double share a record, and their bodies tell them apart.
+ * Every live item claims its values, even if it has lost them, because the winner may itself lose later. The
+ * merge module decides which claimants are visible (see unique-claims.ts). This index finds the claims that a
+ * change affects, without a scan. Like items, claims stay in memory until they are flushed. They are stored
+ * under the rounded value, so items whose long integers round to one double share a record, and their bodies
+ * tell them apart.
  */
 
 import { asBuffer, ByteReader, ByteWriter, type JsonObject, parseWithLongs } from '../../base/index.ts';
@@ -24,13 +24,13 @@ import { epkOf, type ItemKey, idIn } from '../codec/item-key.ts';
 import { claimsKey } from '../codec/store-key.ts';
 import { ModelKey } from '../unique/model-key.ts';
 
-/** Effective partition key, id of the unique key, values: names a place that one item may have. */
+/** A value that only one visible item may have: effective partition key, id of the unique key, and values. */
 export type UniqueValue = string;
 
-/** Those who claim a value, by the value: what the store does not have yet. Empty: nobody does any more. */
+/** The changed lists of claimants that are not flushed yet, by value. An empty list deletes the record. */
 export type ClaimChanges = ReadonlyMap<UniqueValue, readonly ItemKey[]>;
 
-/** What an item would show if it were alone. */
+/** The version of an item that would be visible without unique keys. */
 type CandidateOf = (key: ItemKey) => StoredPut | undefined;
 
 const NOBODY: readonly ItemKey[] = [];
@@ -54,9 +54,9 @@ export class UniqueIndex {
   readonly #partition: PartitionNumber;
   readonly #candidateOf: CandidateOf;
   readonly #changes = new Map<UniqueValue, readonly ItemKey[]>();
-  /** Bodies are never changed in place, and most are asked for again. */
+  /** Caches the values of a body. Bodies are immutable, and most are looked up again. */
   #known = new WeakMap<Uint8Array, readonly UniqueValue[]>();
-  /** Values whose claimants have changed since the last verdict. */
+  /** The values whose claimants have changed since the last `judge`. */
   #unjudged = new Set<UniqueValue>();
   #modelKeys: readonly ModelKey[];
   /**
@@ -148,7 +148,7 @@ export class UniqueIndex {
     return [...this.#modelKeys, ...(this.#building?.keys ?? [])].find((key) => key.id === id);
   }
 
-  /** The error for an item whose `value` the item `holder` has. `isTaken` selects all such values. */
+  /** The error for a write whose `value` belongs to the item `holder`. `isTaken` selects all such values. */
   violation(
     value: UniqueValue,
     holder: ItemKey,
@@ -160,7 +160,7 @@ export class UniqueIndex {
     return new UniqueViolation(this.keyNameOf(value), idIn(holder), values);
   }
 
-  /** The values of an item. */
+  /** The unique values of an item. */
   valuesOf(key: ItemKey, body: Uint8Array): readonly UniqueValue[] {
     let values = this.#known.get(body);
     if (values === undefined) {
@@ -170,7 +170,7 @@ export class UniqueIndex {
     return values;
   }
 
-  /** All items that have a value, those that lost it too. */
+  /** All items that claim a value, suppressed ones included. */
   claimants(value: UniqueValue): readonly ItemKey[] {
     const filed = this.#filedAs(value);
     if (filed === value) return this.#filedUnder(value);
@@ -180,7 +180,7 @@ export class UniqueIndex {
     });
   }
 
-  /** The values of model keys have a form of their own, and a container has only one kind. */
+  /** The key of a value's record. Model keys are not rounded, and a container has only one kind of key. */
   #filedAs(value: UniqueValue): UniqueValue {
     return this.#keys.length === 0 ? value : roundedUniqueText(value);
   }
@@ -192,7 +192,10 @@ export class UniqueIndex {
     return stored === undefined ? NOBODY : decodeClaimants(stored);
   }
 
-  /** The item was `before` and is `after`, in itself: undefined for nothing. */
+  /**
+   * Updates the claims for a change of an item. Both versions ignore suppression, and are undefined if
+   * absent.
+   */
   note(key: ItemKey, before: StoredPut | undefined, after: StoredPut | undefined): void {
     this.build(key, before, after);
     const old = new Set(before && this.valuesOf(key, before.body));
@@ -224,8 +227,8 @@ export class UniqueIndex {
   }
 
   /**
-   * Every item that what was noted since the last call may have bearing on, and whether it has to give way.
-   * `suspects`: further items to judge, after a change of keys.
+   * Lists every item that the changes since the last call may affect, and whether it must be suppressed.
+   * `suspects` are further items to judge, after a change of keys.
    */
   judge(suspects = NOBODY): readonly [key: ItemKey, isLosing: boolean][] {
     const claims = new Map<ItemKey, Claim>();
@@ -245,12 +248,12 @@ export class UniqueIndex {
     return [...claims.keys()].map((key) => [key, losing.has(key)]);
   }
 
-  /** What the store lacks, as of now. */
+  /** The changes that are not flushed yet. */
   takeChanges(): ClaimChanges {
     return new Map(this.#changes);
   }
 
-  /** The store has these. */
+  /** Reports that the store holds these changes. */
   flushed(changes: ClaimChanges): void {
     for (const [value, keys] of changes) if (this.#changes.get(value) === keys) this.#changes.delete(value);
   }
@@ -273,7 +276,7 @@ function keyIdOf(value: UniqueValue): string {
   return value.slice(value.indexOf('/') + 1, value.indexOf(':'));
 }
 
-/** Appends the store writes that make these the claimants. */
+/** Appends the store writes for the changed claims. */
 export function writeClaims(partition: PartitionNumber, changes: ClaimChanges, batch: StoreBatch): void {
   for (const [value, keys] of changes) {
     batch.set(claimsKey(partition, value), keys.length === 0 ? undefined : encodeClaimants(keys));

@@ -6,18 +6,18 @@ interface Waiter {
   readonly reject: (reason: DatabaseError) => void;
 }
 
-/** A promise that can be given up: nobody will look at it any more. */
+/** A wait that can be cancelled. After `cancel`, the promise never settles. */
 export interface Waiting {
   readonly promise: Promise<void>;
   readonly cancel: () => void;
 }
 
-/** Those who wait for a partition to get somewhere. */
+/** The callers that wait for a partition to reach some position. */
 export class Waiters {
   #waiters: Waiter[] = [];
   #failure: DatabaseError | undefined;
 
-  /** Resolves at the first `wake` at which `isDone` says so. */
+  /** Resolves at the first `wake` at which `isDone` returns true. */
   wait(isDone: () => boolean): Waiting {
     if (this.#failure !== undefined)
       return { promise: Promise.reject(this.#failure), cancel: () => undefined };
@@ -42,7 +42,7 @@ export class Waiters {
     this.#waiters = waiting;
   }
 
-  /** Nobody who waits, now or later, gets there. */
+  /** Rejects all current and future waiters. */
   fail(reason: DatabaseError): void {
     this.#failure = reason;
     for (const waiter of this.#waiters) waiter.reject(reason);
