@@ -10,11 +10,11 @@ import type { Member, PullLinkOptions } from './pull/pull-link.ts';
 export interface ReplicationOptions extends Pick<JointDeliveryOptions, 'partitionsOf'> {
   readonly runtime: Runtime;
   readonly network: Network;
-  /** Id of the account; regions of different accounts do not talk to each other. */
+  /** The account's id. Regions of different accounts refuse each other's sessions. */
   readonly account: string;
   /**
-   * The membership epoch. Reports count in the epoch in which they were made (see StabilityTracker), so
-   * sessions end with it, and two regions that know different ones do not talk until both know the later.
+   * The membership epoch. A position report is valid only in its epoch (see StabilityTracker), so sessions
+   * end when the epoch changes, and two regions replicate only while they know the same one.
    */
   readonly epoch: () => number;
   readonly self: { readonly region: string; readonly origin: Origin };
@@ -23,11 +23,11 @@ export interface ReplicationOptions extends Pick<JointDeliveryOptions, 'partitio
   /** All regions of the account, with or without this one. Call `membersChanged` when the answer changes. */
   readonly members: () => readonly Member[];
   /**
-   * Names of the members to replicate with directly while all is well: all of them unless given. When one of
-   * them cannot be reached, everybody is tried. Call `membersChanged` when the answer changes.
+   * The names of the members to replicate with directly; by default all. If one of them is unreachable, all
+   * members are tried. Call `membersChanged` when the answer changes.
    */
   readonly neighbours?: () => ReadonlySet<string>;
-  /** Origins whose homes are gone, but whose entries may not be everywhere yet. */
+  /** Origins of removed or wiped regions, whose entries may not have reached every region yet. */
   readonly retired: () => readonly Origin[];
   readonly table: PartitionTable;
   readonly seeding?:
@@ -38,18 +38,15 @@ export interface ReplicationOptions extends Pick<JointDeliveryOptions, 'partitio
           readonly skipsParts: () => boolean;
         })
     | undefined;
-  /** Hears the other regions' wall clocks here. */
+  /** Receives the readings of the other regions' wall clocks. */
   readonly clocks?: PeerClocks;
-  /** What this region does for the account's consistency level; it hears here what the others have. */
+  /** This region's part in the account's consistency level. It receives the other regions' positions. */
   readonly levels: Levels;
-  /**
-   * A member is now known to have applied `vector`, durably. The vector changes in place later; clone to
-   * keep.
-   */
+  /** Called when a member is known to have durably applied `vector`. Clone the vector to retain it. */
   readonly onReport?: (partition: PartitionNumber, origin: Origin, vector: VersionVector) => void;
   /**
-   * A partition could not read its log or receive. Replication goes on trying; the node should look after
-   * itself.
+   * Called when a partition cannot read its log or receive entries. Replication keeps retrying; repairing the
+   * node is up to the caller.
    */
   readonly onFailure: (error: unknown) => void;
 }

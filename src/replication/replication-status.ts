@@ -8,44 +8,46 @@ import type { Feed } from './pull/feed.ts';
 import type { PullLink } from './pull/pull-link.ts';
 import type { Lag } from './pull/reports.ts';
 
-/** A region passes on positions once a second, and then they have their way to go. */
+/** The delay that one relay adds to a position report: it forwards once a second, plus the transit time. */
 const RELAY_MS_MAX = 1_250;
 
 export interface PeerStatus {
   readonly region: string;
   readonly origin: Origin;
-  /** This region pulls from it. */
+  /** Whether this region pulls from the peer. */
   readonly isConnected: boolean;
-  /** It pulls from this region. */
+  /** Whether the peer pulls from this region. */
   readonly isPulling: boolean;
-  /** Since anything at all was heard of it; undefined if never. */
+  /** The time since any frame arrived from the peer; undefined if none ever has. */
   readonly lastHeardMs: number | undefined;
-  /** Why the last session with it as the source ended, while there is none. */
+  /** Why the last session that pulled from the peer ended; undefined while one is live. */
   readonly lastError: string | undefined;
-  /** Whose entries it is asked for. */
+  /** The origins whose entries this region requests from the peer. */
   readonly wants: readonly Origin[];
-  /** Bytes of its entries that came and are not yet durable here. */
+  /** Bytes of entries from the peer that are not yet durable here. */
   readonly unreleasedBytes: number;
-  /** Bytes sent to it that it has not said to hold durably. */
+  /** Bytes sent to the peer that it has not reported as durable. */
   readonly unacknowledgedBytes: number;
-  /** Entries sent to it in its present session. */
+  /** Entries sent to the peer in its current session. */
   readonly entriesSent: number;
-  /** Partitions that only a copy can bring up to date: its log starts after our position. */
+  /** Partitions that need a seed, because the peer's log starts after this region's position. */
   readonly unavailable: readonly PartitionNumber[];
-  /** How far we are behind its own writes, over all partitions: operations summed, the longest time. */
+  /**
+   * This region's lag behind the peer's own writes: the sum of operations and longest time of all partitions.
+   */
   readonly lag: Lag;
-  /** Of the last question and answer; undefined before the first. */
+  /** The round trip of the last heartbeat; undefined before the first. */
   readonly roundTripMs: number | undefined;
-  /** How long after they were durable here our writes were durable there; see Visibility. */
+  /** The delays from this region's writes being durable here to being durable at the peer; see Visibility. */
   readonly visibility: HistogramSnapshot | undefined;
-  /** Those that it lacks, by how long it surely has. */
+  /** The writes that the peer still lacks, by a lower bound of that delay. */
   readonly missing: HistogramSnapshot;
 }
 
 export interface ReplicationStatus {
   readonly isPaused: boolean;
   readonly peers: readonly PeerStatus[];
-  /** Entries that came before something they depend on. */
+  /** Entries that arrived before an entry that they depend on. */
   readonly waitingEntries: number;
   readonly waitingBytes: number;
   /** Bytes being made durable. */
@@ -57,7 +59,7 @@ export function peerStatus(of: {
   readonly origin: Origin;
   readonly link: PullLink | undefined;
   readonly feeds: readonly Feed[];
-  /** How many regions may stand between the two when they have no link. */
+  /** The most relays that can lie between the two regions if they have no direct link. */
   readonly relaysMax: number;
   readonly table: PartitionTable;
   readonly visibility: Visibility;

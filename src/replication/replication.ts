@@ -1,18 +1,17 @@
 /**
  * Replication of one region with all others.
  *
- * Each region pulls from every other one that it can reach, over one channel for all partitions: it says
- * where its partitions are (version vectors), and the other side sends what is missing, from its log, as
- * soon as it is durable there. Entries are received in causal order (causal-buffer.ts). A region asks
- * each source only for the source's own writes, unless somebody's cannot be had from home: those it asks
- * of everybody (relay.ts).
+ * The region pulls from every other region that it can reach, over one channel for all partitions. It sends
+ * its version vectors, and the source sends the missing entries from its log as soon as they are durable
+ * there. Entries are applied in causal order (causal-buffer.ts). Each source is asked only for its own
+ * writes; those of an unreachable region are requested from all sources (relay.ts).
  *
- * Whatever a network does to frames (lose, repeat, reorder, delay, stop) costs time only: frames are
- * numbered, a session in doubt is dropped, and the next one starts from the vectors.
+ * Lost, repeated, reordered or delayed frames cost only time: frames are numbered, a session with a problem
+ * is dropped, and the next one starts from the vectors.
  *
- *   Replication ── PullLink (one per member) ── PullSession      what we lack
+ *   Replication ── PullLink (one per member) ── PullSession      what this region lacks
  *        │   └──── Intake ── CausalBuffer (one per partition)
- *        └──────── Feed (one per puller) ── SourceSession        what others lack
+ *        └──────── Feed (one per puller) ── SourceSession        what other regions lack
  */
 import { type Origin, READING_MS_MAX, VersionVector } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
@@ -32,10 +31,10 @@ import { FreezableNetwork } from './transport/freezable-network.ts';
 import type { PositionRow } from './transport/wire.ts';
 
 const TICK_MS = 250;
-/** How long something may wait for a missing entry before everybody is asked for it. */
+/** How long an entry may wait for a dependency before that dependency is requested from all sources. */
 const MISSING_MS = 1_000;
 
-/** Starts pulling from and serving all members. Rejects when `listenAddress` cannot be had. */
+/** Starts to pull from all members and to serve them. Rejects if it cannot listen at `listenAddress`. */
 export async function startReplication(options: ReplicationOptions): Promise<Replication> {
   const replication = new Replication(options);
   await replication.listen();
@@ -54,7 +53,7 @@ export class Replication {
   readonly #reach: Reach;
   #members: readonly Member[] = [];
   readonly #repair = new Repair();
-  /** Own writes that leave in a checkpoint must be noted here too. */
+  /** Public, because local writes that are sent inside a checkpoint must be recorded here too. */
   readonly told: SentWatermarks;
   #epoch: number;
   #listener: NetworkListener | undefined;
@@ -103,7 +102,7 @@ export class Replication {
     for (const number of table.numbers()) this.#opened(number);
   }
 
-  /** Part of starting. */
+  /** Called once, by `startReplication`. */
   async listen(): Promise<void> {
     this.#listener = await this.#network.listen(this.#options.listenAddress, (channel) =>
       this.#accept(channel),
@@ -125,7 +124,7 @@ export class Replication {
     this.told.open(number, this.#options.table.get(number)?.vector, parent);
     for (const link of this.#links.values()) link.subscribe(number);
     for (const feed of this.#feeds) feed.markOpened(number);
-    // Nobody tells again what they told of the parent.
+    // Peers do not repeat for a split child the positions that they reported for its parent.
     if (parent !== undefined)
       for (const [origin, row] of this.#reports.rows(number)) onReport?.(number, origin, row);
   }
@@ -157,7 +156,7 @@ export class Replication {
 
   // --- peers -------------------------------------------------------------------------------------------
 
-  /** Looks at `members`, `retired` and `epoch` again. */
+  /** Rereads the options `members`, `retired` and `epoch`. */
   membersChanged(): void {
     if (this.#isClosed) return;
     this.#enterEpoch(this.#options.epoch());
@@ -196,7 +195,8 @@ export class Replication {
     this.#options.levels.retain(new Set());
     for (const feed of [...this.#feeds]) feed.end();
     this.restart('the membership changed');
-    // What nobody has of an origin that retired is lost, so what is on its way into the log must be told of.
+    // A retired origin's writes count as lost if no region reports them. So finish the running appends before
+    // any new session reports a position.
     this.#network.hold(this.#intake.settled());
   }
 
@@ -266,14 +266,14 @@ export class Replication {
     this.#feeds.add(feed);
   }
 
-  /** A region has one session with us at a time: whoever begins another has given up the one before. */
+  /** A puller has one session at a time: if it begins another, it has abandoned the previous one. */
   #endOlderFeeds(met: Feed): void {
     for (const feed of [...this.#feeds]) {
       if (feed !== met && feed.session.peer?.region === met.session.peer?.region) feed.end();
     }
   }
 
-  /** `origin` was at this position `relayedAgeMs` ago; without that, it reports the position itself. */
+  /** Records a position of `origin`. `relayedAgeMs` is the report's age; undefined if it came directly. */
   #learn({ partition, vector }: PositionRow, origin: Origin, relayedAgeMs?: number): void {
     const { table, onReport, self, levels } = this.#options;
     if (origin === self.origin || table.get(partition) === undefined) return;
@@ -291,9 +291,11 @@ export class Replication {
     if (row !== undefined) onReport?.(partition, origin, row);
   }
 
-  /** What `origin` told at some time that it had; what this region has dropped on that word outlives it. */
+  /**
+   * The writes that `origin` has ever reported. The garbage collection horizon keeps some across restarts.
+   */
   #knownOf(partition: PartitionNumber, origin: Origin): VersionVector {
-    // The link may be older than the wipe: who answers at its end then has another disk.
+    // A link may predate a wipe, and the region that answers on it then has a new disk.
     if (this.#options.retired().includes(origin)) return new VersionVector();
     const known = this.#reports.known(partition, origin);
     const restedOn = this.#options.table.get(partition)?.knownOf(origin);
@@ -301,7 +303,7 @@ export class Replication {
     return known;
   }
 
-  /** Whether this region still has what `peer` knows it to have had. */
+  /** Whether this region still has all that it once reported to `peer`. If not, replication pauses. */
   #isWhole(partition: PartitionNumber, peer: Origin, known: VersionVector): boolean {
     const applied = this.#options.table.get(partition)?.vector;
     const problem = applied && lossOf({ partition, peer, known, applied });
@@ -310,7 +312,7 @@ export class Replication {
   }
 
   #giveUpDisk(problem: DiskOutdatedError): void {
-    // What is written on such a disk contradicts what others have: from here on nobody is told anything.
+    // Writes on an outdated disk would contradict what other regions hold, so stop sending anything.
     this.pause();
     this.#options.onFailure(problem);
   }
@@ -333,7 +335,7 @@ export class Replication {
 
   #answered(source: Origin, { askedAtMs, wallMs, clocks, leaseMs, revision }: Reply): void {
     const roundTripMs = this.#nowMs() - askedAtMs;
-    // A clock that took longer to be heard says too little: its region may have been paused on the way.
+    // After a long round trip the clock reading is too imprecise: the peer may have been paused meanwhile.
     if (roundTripMs <= READING_MS_MAX) this.#options.clocks?.note(source, wallMs, clocks);
     else this.#options.clocks?.noteLate(wallMs);
     this.#visibility.answered(source, { roundTripMs, apparentMs: this.#options.runtime.nowMs() - wallMs });
@@ -373,14 +375,14 @@ export class Replication {
     this.#updateWants();
   }
 
-  // --- what others ask ---------------------------------------------------------------------------------
+  // --- status ------------------------------------------------------------------------------------------
 
   /** What each other member is known to have applied, durably. Rows change in place. */
   reports(partition: PartitionNumber): ReadonlyMap<Origin, VersionVector> {
     return this.#reports.rows(partition);
   }
 
-  /** Whether this region pulls from the other one just now. */
+  /** Whether this region has a live session that pulls from `region`. */
   isConnected(region: string): boolean {
     return this.#links.get(region)?.isLive === true;
   }
@@ -396,7 +398,7 @@ export class Replication {
     return lags;
   }
 
-  /** Nothing waits, is being received, or was sent without being acknowledged and measured. */
+  /** Whether no entry is buffered, being applied, or sent but not yet acknowledged and measured. */
   isIdle(): boolean {
     if (this.#intake.waitingBytes > 0 || this.#intake.receivingBytes > 0) return false;
     for (const link of this.#links.values()) if (!link.isIdle) return false;
@@ -432,12 +434,12 @@ export class Replication {
 
   // --- stopping ----------------------------------------------------------------------------------------
 
-  /** Behaves as if this region's process had been stopped: says nothing and hears nothing. */
+  /** Behaves as if this region's process were suspended: it sends and receives nothing. */
   pause(): void {
     this.#network.freeze();
   }
 
-  /** Goes on after `pause`, with new sessions: the old ones have missed frames. */
+  /** Resumes after `pause` with new sessions, because the old ones have missed frames. */
   resume(): void {
     if (!this.#network.isFrozen) return;
     this.#network.thaw();
@@ -450,10 +452,10 @@ export class Replication {
     await Promise.all([this.#stop(), this.#listener?.close()]);
   }
 
-  /** As a crash would: everything that is not durable is forgotten, nobody is told. */
+  /** Stops as a crash would: it drops whatever is not durable, and waits for nothing. */
   abandon(): void {
     void this.#stop();
-    // A listener that is being closed late does no harm: it accepts nobody from here on.
+    // The listener may close late without harm, because `#accept` now closes every new channel.
     this.#listener?.close().catch(() => undefined);
   }
 

@@ -3,7 +3,7 @@ import type { Lsn } from '../../log/index.ts';
 
 interface Mark {
   readonly lsn: Lsn;
-  /** What the log up to `lsn` amounts to. */
+  /** The writes in the log up to `lsn`. */
   readonly vector: VersionVector;
   readonly atMs: number;
 }
@@ -13,7 +13,7 @@ interface Waiter {
   readonly resolve: () => void;
 }
 
-/** A promise that its owner may give up. */
+/** A wait for a commit, which the caller can cancel. */
 export interface CommitWait {
   readonly promise: Promise<void>;
   readonly cancel: () => void;
@@ -22,9 +22,9 @@ export interface CommitWait {
 const MARKS_MAX = 1_024;
 
 /**
- * How far one partition of one region is known to be globally committed: every region of the quorum set has
- * it durably. What is known is a vector; what readers ask about is a place in their own region's log, so each
- * group that becomes durable leaves a mark that says which vector it amounts to.
+ * The commit point of one partition in one region: the writes that the whole quorum set holds durably. The
+ * commit point is a version vector, but readers wait for an LSN of their own region's log. So each group
+ * commit leaves a *mark* that pairs its LSN with its vector.
  */
 export class CommitPositions {
   readonly vector = new VersionVector();
@@ -37,20 +37,17 @@ export class CommitPositions {
     return this.#lsn;
   }
 
-  /**
-   * Since when, by the monotonic clock, something has been waiting to be committed; undefined: nothing
-   * is.
-   */
+  /** When the oldest uncommitted group became durable, on the monotonic clock; undefined if there is none. */
   get waitingSinceMs(): number | undefined {
     return this.#marks[0]?.atMs;
   }
 
-  /** What the oldest group amounts to that is not committed yet. */
+  /** The vector of the oldest uncommitted group. */
   get waitingFor(): VersionVector | undefined {
     return this.#marks[0]?.vector;
   }
 
-  /** The region's log is durable up to `lsn`, which amounts to `vector`. */
+  /** Records that the local log is durable up to `lsn`, and holds the writes of `vector`. */
   note(lsn: Lsn, vector: VersionVector, nowMs: number): void {
     if (lsn <= (this.#marks.at(-1)?.lsn ?? this.#lsn)) return;
     if (this.vector.coversAll(vector)) {
@@ -58,15 +55,14 @@ export class CommitPositions {
       this.#advance(lsn);
       return;
     }
-    // One mark fewer makes those who asked for it wait for the next.
+    // Dropping a mark is safe: its waiters just wait for the next one.
     if (this.#marks.length >= MARKS_MAX)
       this.#marks = this.#marks.filter((_, at) => at === 0 || at % 2 === 1);
     this.#marks.push({ lsn, vector: vector.clone(), atMs: nowMs });
   }
 
   /**
-   * The same for a partition whose log begins with this one's. Who waited for this one waits for that one
-   * from here on.
+   * Returns a copy for a split child, whose log begins with this partition's. The waiters move to the copy.
    */
   moveOn(): CommitPositions {
     const next = new CommitPositions();
@@ -78,7 +74,7 @@ export class CommitPositions {
     return next;
   }
 
-  /** At least `committed` is. False when that is nothing new. */
+  /** Records that at least `committed` is committed. False if that was already known. */
   learn(committed: VersionVector): boolean {
     if (this.vector.coversAll(committed)) return false;
     this.vector.join(committed);
@@ -120,7 +116,7 @@ export class CommitPositions {
     return { promise, cancel };
   }
 
-  /** Nobody need wait any longer: the level that asked for it is given up, or the partition is gone. */
+  /** Resolves all waiters. Called when the account leaves Strong, or the partition is dropped. */
   release(): void {
     this.#marks = [];
     for (const { resolve } of this.#waiters) resolve();

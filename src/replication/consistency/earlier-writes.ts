@@ -6,7 +6,7 @@ const READ_BYTES = 64 * 1024;
 
 /**
  * The ages of this region's writes from before it opened a partition. No monotonic clock spans a restart, so
- * they come from the log's timestamps. They only hold writes back; no lease rests on them.
+ * they come from the log's timestamps. They are used only to throttle writes, never to grant a lease.
  */
 export class EarlierWrites {
   readonly #runtime: Pick<Runtime, 'monotonicMs' | 'nowMs'>;

@@ -1,37 +1,37 @@
 import type { Origin } from '../../causality/index.ts';
 
-/** A lease as it comes. */
+/** A read lease as its holder receives it. */
 export interface Lease {
-  /** By the holder's monotonic clock. */
+  /** When the holder requested it, by the holder's monotonic clock. */
   readonly askedAtMs: number;
   readonly leaseMs: number;
-  /** Of the account, as its giver knew it: the terms on which it was given. */
+  /** The account revision that the giver knew, which identifies the lease's terms. */
   readonly revision: number;
 }
 
 /**
- * The read leases that a region holds, one from each region that takes writes. Regions hear of a change of
- * the account one after the other, so it is the giver's revision that tells old terms from new ones. Pure.
+ * The read leases that a region holds, one from each write region. Regions learn of an account change at
+ * different times, so the giver's revision tells old terms from new ones. Pure.
  */
 export class LeaseHolder {
-  /** Until when, by whoever gave it. */
+  /** The expiry time of each giver's lease. */
   readonly #until = new Map<Origin, number>();
   #givers: readonly Origin[] = [];
   #revisionMin = 0;
   #untilMs = Number.NEGATIVE_INFINITY;
 
-  /** The terms have changed: nothing counts that is given without knowing `revision`. */
+  /** Drops all leases after a change of terms, and refuses any granted under an earlier revision. */
   renounce(revision: number): void {
     this.#revisionMin = revision;
     this.#until.clear();
     this.#refresh();
   }
 
-  /** From whom leases are needed: every other region that takes writes. None: always held. */
+  /** Sets the regions from which leases are needed: all other write regions. With none, the lease is held. */
   need(givers: readonly Origin[], revision: number): void {
     const staying = this.#givers.filter((giver) => givers.includes(giver));
     if (staying.length < this.#givers.length) {
-      // They answer for the writes of who has gone from now on; what they gave so far says nothing of those.
+      // The remaining givers now vouch for the departed region's writes, which their earlier leases ignore.
       this.#revisionMin = revision;
       for (const giver of staying) this.#until.set(giver, this.#untilMs);
     }
@@ -42,7 +42,7 @@ export class LeaseHolder {
 
   take(giver: Origin, { askedAtMs, leaseMs, revision }: Lease): void {
     if (!this.#givers.includes(giver) || revision < this.#revisionMin) return;
-    // An answer that was late must not shorten what a later one gave.
+    // A delayed answer must not shorten the lease that a newer one granted.
     this.#until.set(giver, Math.max(this.#until.get(giver) ?? Number.NEGATIVE_INFINITY, askedAtMs + leaseMs));
     this.#refresh();
   }
@@ -55,7 +55,7 @@ export class LeaseHolder {
     this.#untilMs = until;
   }
 
-  /** All leases are good until this moment; infinite when none is needed. */
+  /** The time until which all needed leases are valid; infinite if none is needed. */
   get untilMs(): number {
     return this.#untilMs;
   }

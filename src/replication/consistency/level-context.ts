@@ -2,25 +2,29 @@ import type { Origin } from '../../causality/index.ts';
 import type { PartitionTable } from '../../partition/index.ts';
 import type { Reports } from '../pull/reports.ts';
 
-/** What the account demands of its regions. */
+/** The account's consistency level and membership, as replication needs them. */
 export interface LevelDemand {
   readonly kind: 'none' | 'bounded' | 'strong';
   readonly operationsMax: number;
   readonly lagMsMax: number;
-  /** Origins of the regions that do their part. */
+  /** Origins of the regions that currently take part. */
   readonly members: readonly Origin[];
-  /** Origins of all regions, those included that are away or have yet to join. */
+  /** Origins of all regions, including those that are offline or have yet to join. */
   readonly everybody: readonly Origin[];
   /** Origins of regions that were declared lost, though they may come back. */
   readonly offline: readonly Origin[];
-  /** Origins of storage lives that ended. */
+  /** Origins that will never write again, because their regions were wiped or removed. */
   readonly retired: readonly Origin[];
-  /** Origins of the regions that take writes; of several, also those that did until their removal began. */
+  /**
+   * Origins of the write regions. With several, also those that were write regions until their removal began.
+   */
   readonly writers: readonly Origin[];
-  /** Of several write regions: all that share K, also those that are joining or offline. */
+  /** With several write regions: all that share the bound K, including those that are joining or offline. */
   readonly sharers?: readonly Origin[];
   readonly quorum: { readonly epoch: number; readonly origins: readonly Origin[] };
-  /** The write region has yet to fence its predecessor: a write committed now might be fenced then. */
+  /**
+   * Whether the write region has yet to fence its predecessor. The fence might cancel a write committed now.
+   */
   readonly isFenceDue?: boolean;
 }
 

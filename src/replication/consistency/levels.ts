@@ -23,11 +23,11 @@ export interface LevelsOptions extends Pick<ReplicationLagOptions, 'runtime' | '
   readonly self: Origin;
   readonly table: PartitionTable;
   readonly demand: () => LevelDemand;
-  /** Of the account as it is known here, whatever changed last. */
+  /** The revision of the account as this region knows it. Every change of the account raises it. */
   readonly revision: () => number;
   /**
-   * This region does not know yet what it may have answered before: it gives no leases, and says nothing of
-   * what is committed, until `begin`.
+   * Set if this region does not yet know which writes it may have acknowledged before. Until `begin`, it
+   * grants no leases and commits nothing.
    */
   readonly awaitsBeginning?: boolean;
   /** Whether items may still show writes that were fenced. */
@@ -93,17 +93,17 @@ export class Levels {
     return this.#hasBegun && this.#demand.writers.includes(this.#options.self);
   }
 
-  /** The region has learnt what the others knew. */
+  /** Call it once the region has caught up with the other regions. */
   begin(): void {
     if (this.#hasBegun) return;
     this.#hasBegun = true;
-    // Now is when it counts what may be committed; others keep what they were told.
+    // Only now can the writer tell which writes may be committed. Other regions keep their commit points.
     if (this.#isWriter) this.commits.reset();
   }
 
   // --- partitions --------------------------------------------------------------------------------------
 
-  /** A partition was opened, at the position that it has now. `parent`: see OpenedListener. */
+  /** Registers a partition that has just opened. See OpenedListener for `parent`. */
   opened(number: PartitionNumber, parent?: PartitionNumber): void {
     const vector = this.#options.table.get(number)?.vector;
     if (vector === undefined) return;
@@ -113,9 +113,9 @@ export class Levels {
     this.commits.opened(number, parent);
   }
 
-  /** Partitions have more that is durable. */
+  /** Call it when these partitions have new durable entries. */
   durable(numbers: readonly PartitionNumber[]): void {
-    // Nobody can lack what one region alone has.
+    // An account with a single region has no replication lag to track.
     const hasOthers = this.#demand.everybody.length > 1;
     for (const number of numbers) {
       const vector = this.#options.table.get(number)?.vector;
@@ -131,12 +131,11 @@ export class Levels {
     this.commits.dropped(number);
   }
 
-  // --- what others say ---------------------------------------------------------------------------------
+  // --- reports of other regions ------------------------------------------------------------------------
 
   /**
-   * `origin` has durably applied `vector`: false when that is nothing new. `onSeen` gets the
-   * milliseconds from our writes' becoming durable here to this moment, for those that it now turns out to
-   * have, and for how many of them that holds.
+   * Records that `origin` has durably applied `vector`; false if that was already known. For the local writes
+   * that the report newly covers, `onSeen` gets how long ago they became durable here, and their count.
    */
   reported(partition: PartitionNumber, origin: Origin, vector: VersionVector, onSeen: AgeListener): boolean {
     const before = this.#replicationLag.acknowledged(partition, origin);
@@ -144,7 +143,7 @@ export class Levels {
     const after = vector.get(this.#options.self);
     if (after > before) {
       this.#replicationLag.ages(partition, before, after, onSeen);
-      // Also those that have yet to join: how old is what they lack counts from the day they do.
+      // Keep the ages for regions that have yet to join too: they matter from the moment that those join.
       this.#replicationLag.prune(partition, this.#demand.everybody);
     }
     this.commits.recompute(partition);
@@ -157,7 +156,7 @@ export class Levels {
     this.#replicationLag.lacking(origin, tell);
   }
 
-  /** What each other member is known to have is forgotten: the membership changed. */
+  /** Invalidates the reported positions of all origins except these, after a change of membership. */
   retain(origins: ReadonlySet<Origin>): void {
     this.reports.retain(origins);
   }
@@ -168,7 +167,7 @@ export class Levels {
     return this.#demand.kind;
   }
 
-  /** Reads of the account's level may be answered from this region's own data. */
+  /** Whether reads at the account's level may be answered from this region's own data. */
   holdsLease(): boolean {
     return this.#options.isRollingBack?.() !== true && this.#hasBegun && this.leases.isHeld;
   }
@@ -184,8 +183,8 @@ export class Levels {
   }
 
   /**
-   * Resolves when everything up to `lsn`, or all that is durable here, is globally committed; undefined when
-   * it is, or need not be.
+   * Resolves when the log is globally committed up to `lsn`, or by default up to its tail. Undefined if it
+   * already is, or if the level needs no wait.
    */
   committed(partition: PartitionNumber, lsn?: Lsn): CommitWait | undefined {
     if (this.#demand.kind === 'bounded') return this.staleness.confirmed(partition);
@@ -193,34 +192,36 @@ export class Levels {
     return this.commits.wait(partition, upTo);
   }
 
-  /** What is durable here and known to be committed; undefined when nobody keeps account of it. */
+  /**
+   * The writes that are both durable here and known to be committed; undefined if commits are not tracked.
+   */
   committedHere(partition: PartitionNumber): VersionVector | undefined {
     const committed = this.commits.committedVector(partition);
     return committed && this.#options.table.get(partition)?.vector.meet(committed);
   }
 
   /**
-   * No region has all of `demand`, and none ever will: it names writes of a storage life that ended, beyond
-   * what any region says to have of it. Only told when every region has said.
+   * Whether `demand` includes writes of a retired origin that no region has, so that it can never be met.
+   * True only once every region has reported its position.
    */
   isLost(partition: PartitionNumber, demand: VersionVector): boolean {
     return this.leftOf(partition, demand) !== demand;
   }
 
-  /** `writes` without those that were lost in this way; `writes` itself when none was. */
+  /** `writes` without those that are lost (see `isLost`); the same object if none is. */
   leftOf(partition: PartitionNumber, writes: VersionVector): VersionVector {
     const { retired, everybody } = this.#demand;
     return leftOf(writes, { writers: retired, vectors: this.#vectors(partition, everybody) });
   }
 
-  /** The same where nobody counts on regions that are offline, nor on what only they have. */
+  /** Like `leftOf`, but also counts as lost the writes of offline regions that no online region has. */
   leftOnline(partition: PartitionNumber, writes: VersionVector): VersionVector {
     const { retired, everybody, offline } = this.#demand;
     const online = everybody.filter((origin) => !offline.includes(origin));
     return leftOf(writes, { writers: [...retired, ...offline], vectors: this.#vectors(partition, online) });
   }
 
-  /** What this region has, and `others` among the rest are known to have: undefined for who has not said. */
+  /** This region's vector, followed by those that `others` have reported; undefined for one that has not. */
   #vectors(partition: PartitionNumber, others: readonly Origin[]): (VersionVector | undefined)[] {
     const { table, self } = this.#options;
     const rows = this.reports.rows(partition);

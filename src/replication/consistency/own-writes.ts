@@ -1,12 +1,12 @@
-/** Marks kept at most. Once merged, a month of writes at every moment takes under half of them. */
+/** The most marks to keep. After merging, a month of continuous writes needs fewer than half as many. */
 const MARKS_MAX = 2_048;
-/** Marks are merged, which makes ages seem greater, by this share of them at the most. */
+/** Merging marks overstates the age of a write by at most this fraction. */
 const BLUR = 0.04;
-/** Writes that become durable within so many milliseconds share a mark. */
+/** Writes that become durable within this many milliseconds share a mark. */
 const SPACING_MS = 1;
 
 interface Mark {
-  /** The last of the writes that it stands for. */
+  /** The counter of the last write that the mark covers. */
   n: number;
   /** When the first of them became durable, on the monotonic clock. */
   readonly atMs: number;
@@ -18,9 +18,9 @@ interface Mark {
  */
 export class OwnWrites {
   #marks: Mark[] = [];
-  /** Writes up to here were there before anybody took notes; their age is not known. */
+  /** The writes up to this counter predate this object, so their age is unknown. */
   readonly #since: number;
-  /** Writes up to here have no mark: they were there before, or everybody has them. */
+  /** The writes up to this counter have no mark: they predate this object, or every region has them. */
   #unmarked: number;
 
   constructor(since: number) {
@@ -28,7 +28,7 @@ export class OwnWrites {
     this.#unmarked = since;
   }
 
-  /** The same notes, for a partition whose log begins with this one's. */
+  /** A copy for a split child, whose log begins with this partition's. */
   copy(): OwnWrites {
     const copy = new OwnWrites(this.#since);
     copy.#marks = this.#marks.map((mark) => ({ ...mark }));
@@ -48,8 +48,8 @@ export class OwnWrites {
   }
 
   /**
-   * Merges what has grown old: by its age, and never by its place, or what somebody lacks who is always a
-   * little behind would share a mark with all that ever was.
+   * Merges old marks. The criterion is age, never position in the list: otherwise the writes that a slightly
+   * lagging region lacks could end up sharing a mark with the oldest writes.
    */
   #thin(nowMs: number): void {
     const thinned: Mark[] = [];
@@ -60,15 +60,15 @@ export class OwnWrites {
       else thinned.push(mark);
     }
     const [first, second] = thinned;
-    // Only after years, or when writes came at just the wrong moments.
+    // This happens only after years, or with an unlucky pattern of write times.
     if (thinned.length >= MARKS_MAX && first !== undefined && second !== undefined)
       thinned.splice(0, 2, { n: second.n, atMs: first.atMs });
     this.#marks = thinned;
   }
 
   /**
-   * Milliseconds since the first write after `acknowledged` became durable: 0 when there is none, infinite
-   * when it was before anybody took notes.
+   * Milliseconds since the first write after `acknowledged` became durable. 0 if there is no such write, and
+   * infinite if it predates this object.
    */
   ageAfter(acknowledged: number, nowMs: number): number {
     if (acknowledged < this.#since) return Number.POSITIVE_INFINITY;
@@ -76,7 +76,9 @@ export class OwnWrites {
     return mark === undefined ? 0 : Math.max(0, nowMs - mark.atMs);
   }
 
-  /** Of the first mark with a write after `acknowledged`: every write of a BoundedStaleness account asks. */
+  /**
+   * The index of the first mark after `acknowledged`. A binary search: at BoundedStaleness each write asks.
+   */
   #positionAfter(acknowledged: number): number {
     let [from, to] = [0, this.#marks.length];
     while (from < to) {
@@ -87,14 +89,16 @@ export class OwnWrites {
     return from;
   }
 
-  /** Forgets what everybody has. */
+  /** Drops the marks of the writes that every region has. */
   prune(acknowledgedByAll: number): void {
     const done = this.#positionAfter(acknowledgedByAll);
     this.#unmarked = this.#marks[done - 1]?.n ?? this.#unmarked;
     if (done > 0) this.#marks.splice(0, done);
   }
 
-  /** Tells of the writes after `before` and up to `until`, oldest first, how many became durable when. */
+  /**
+   * Calls `tell` for each mark of the writes in (`before`, `until`], oldest first, with its time and count.
+   */
   each(before: number, until: number, tell: (atMs: number, count: number) => void): void {
     let place = this.#positionAfter(before);
     let told = Math.max(before, this.#marks[place - 1]?.n ?? this.#unmarked);

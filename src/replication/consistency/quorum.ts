@@ -1,37 +1,38 @@
 import type { Origin } from '../../causality/index.ts';
 import { assumedMs, STRONG_LEASE_MS } from './lease-terms.ts';
 
-/** What the write region can say of another one, from what it has been told. */
+/** What the write region knows about another region from that region's reports. */
 export interface QuorumView {
-  /** It has everything, durably, that is committed or may be. */
+  /** Whether the region durably holds every write that is or may be committed. */
   isInStep(origin: Origin): boolean;
-  /** A write has waited since `sinceMs` or longer, and it lacks that write. */
+  /** Whether the region lacks a write that has been waiting for its commit since `sinceMs` or earlier. */
   holdsUp(origin: Origin, sinceMs: number): boolean;
 }
 
-/** Waiting for a region for so long is no longer called waiting. */
+/** A region that delays a commit for this long gets no further leases. */
 const SLOW_MS = 1_500;
-/** A region that comes back must have kept step for so long. */
+/** A region outside the set must stay caught up for this long before it is proposed again. */
 const STEADY_MS = 500;
-/** A region that has not asked for a lease for so long is silent. */
+/** A region that has not asked for a lease for this long counts as silent. */
 const SILENCE_MS = 1_000;
 
 interface Peer {
-  /** Until when it may hold a lease, by our clock. */
+  /** Until when the peer may hold a lease, by this region's clock. */
   untilMs: number;
   askedAtMs: number;
   isInStep: boolean;
-  /** Since when it has kept step outside the set. */
+  /** Since when the peer has been caught up while outside the set. */
   steadySinceMs: number | undefined;
 }
 
 /**
- * The write region's half of Strong: which regions must hold a write before it is answered, and who may read.
+ * The write region's half of Strong: which regions must hold a write before it is acknowledged, and which may
+ * read.
  *
- * A region of the quorum set gets leases while it keeps up; while it may hold one it is waited for. One that
- * falls silent, or holds up writes, gets no more, and is proposed for removal once its last lease must have
- * run out on its own clock. One outside the set is proposed again when it has kept step for a while. The set
- * itself is changed by the directory alone, and never below a majority of all regions.
+ * A region in the quorum set gets leases while it keeps up, and commits wait for it while it may hold one. A
+ * region that falls silent or delays writes gets no more leases, and is proposed for removal once its last
+ * one must have expired on its own clock. A region outside the set is proposed again after it has kept up for
+ * a while. Only the account directory changes the set, and never to less than a majority of all regions.
  *
  * Pure: it reads no clock and sends nothing.
  */
@@ -43,8 +44,8 @@ export class Quorum {
   #epoch = 0;
   readonly #leaving = new Set<Origin>();
   /**
-   * Proposed for the set, which they may be in before we hear of it: from the moment at which they had
-   * everything on, nothing is committed without them.
+   * Regions proposed for the set. They may join it before this region learns of that, so commits wait for
+   * them from the proposal on, when they had all committed writes.
    */
   readonly #returning = new Set<Origin>();
 
@@ -60,15 +61,14 @@ export class Quorum {
     return this.#set;
   }
 
-  /** Too small a set may come of regions that left the account: nothing is committed before it has grown. */
+  /**
+   * Regions that leave the account can make the set too small. Nothing is committed until it has grown again.
+   */
   get isMajority(): boolean {
     return this.#set.length > this.#members.length / 2;
   }
 
-  /**
-   * This region writes from here on: any of `origins` may hold a lease that the write region before it
-   * gave.
-   */
+  /** Call it on becoming the write region: any of `origins` may hold a lease from the previous one. */
   takeOver(origins: readonly Origin[], nowMs: number): void {
     for (const origin of origins) {
       if (origin === this.#self) continue;
@@ -79,15 +79,15 @@ export class Quorum {
   }
 
   /**
-   * The directory's word. Whoever is new in the set may hold a lease that an earlier life of this region, or
-   * an earlier write region, gave.
+   * Adopts the directory's quorum set. A region that is new in the set may hold a lease from an earlier write
+   * region, or from before this region restarted.
    */
   configure(
     { members, set, epoch }: { members: readonly Origin[]; set: readonly Origin[]; epoch: number },
     nowMs: number,
   ): void {
     this.#members = members;
-    // Whoever is no member any more may still be reading: it is waited for as long as it may.
+    // A former member may still be reading, so commits wait for it until its lease has expired.
     for (const [origin, { untilMs }] of this.#peers) {
       if (!members.includes(origin) && untilMs < nowMs) this.#peers.delete(origin);
     }
@@ -103,10 +103,7 @@ export class Quorum {
     this.#epoch = epoch;
   }
 
-  /**
-   * Those other regions that must hold a write before it is committed: the set, and whoever may still
-   * read.
-   */
+  /** The other regions that must hold a write before its commit: the set, and every possible lease holder. */
   waitedFor(nowMs: number): Origin[] {
     const waitedFor: Origin[] = [];
     for (const [origin, { untilMs }] of this.#peers) {
@@ -116,20 +113,20 @@ export class Quorum {
     return waitedFor;
   }
 
-  /** A region asks for a lease: its length in milliseconds, 0 for none. */
+  /** Answers a region's request for a lease with the length in milliseconds; 0 refuses it. */
   ask(origin: Origin, nowMs: number, view: QuorumView): number {
     if (!this.#members.includes(origin)) return 0;
     const peer = this.#peer(origin);
     peer.askedAtMs = nowMs;
     if (!this.#set.includes(origin) || this.#leaving.has(origin)) return 0;
-    // Once in step it stays so: nothing is committed without it while it is in the set.
+    // A region in the set that has caught up stays so, because nothing is committed without it.
     peer.isInStep ||= view.isInStep(origin);
     if (!peer.isInStep || view.holdsUp(origin, nowMs - SLOW_MS)) return 0;
     peer.untilMs = Math.max(peer.untilMs, nowMs + assumedMs(STRONG_LEASE_MS));
     return STRONG_LEASE_MS;
   }
 
-  /** The set that the directory should be asked for now; undefined: the present one will do. */
+  /** The set to request from the directory now; undefined if no change is needed. */
   propose(nowMs: number, view: QuorumView): readonly Origin[] | undefined {
     if (this.#leaving.size > 0) return undefined;
     const least = Math.floor(this.#members.length / 2) + 1;
@@ -147,7 +144,7 @@ export class Quorum {
     return this.#members.filter((origin) => wanted.has(origin));
   }
 
-  /** Another proposal may be made: this one came to nothing, or nobody knows (`isOpen`). */
+  /** Ends the pending proposal, so that another can be made. `isOpen` means that its outcome is unknown. */
   withdraw({ isOpen = false }: { readonly isOpen?: boolean } = {}): void {
     this.#leaving.clear();
     if (!isOpen) this.#returning.clear();

@@ -26,7 +26,7 @@ export class ReadLeases {
     this.#grantors = grantors;
   }
 
-  /** Adopts the account's terms. At the start there is no `before`: they may have changed a moment ago. */
+  /** Adopts the account's terms. At startup `before` is undefined, and they are assumed to have changed. */
   configure(before?: LevelDemand): void {
     const { kind, operationsMax, lagMsMax, writers, sharers = [] } = this.#context.demand();
     const isNew = (origin: Origin, known: readonly Origin[] = []) => !known.includes(origin);
@@ -63,7 +63,7 @@ export class ReadLeases {
     return this.#context.mayVouch() && this.#isMember && this.#context.nowMs() < this.#holder.untilMs;
   }
 
-  /** Whether a lease is worth waiting for: a new write region has just cost every region its own. */
+  /** Whether a lease is worth waiting for, because a new write region has just invalidated all leases. */
   get isDue(): boolean {
     return !this.isHeld && this.#context.nowMs() < this.#dueUntilMs;
   }
@@ -76,7 +76,7 @@ export class ReadLeases {
   }
 
   take(giver: Origin, lease: Lease): void {
-    // The giver may have heard of looser terms sooner than this region.
+    // The giver may have learned of looser terms before this region did.
     const { kind, lagMsMax } = this.#context.demand();
     const longestMs = kind === 'strong' ? STRONG_LEASE_MS : boundedLeaseMs(0, lagMsMax);
     this.#holder.take(giver, { ...lease, leaseMs: Math.min(lease.leaseMs, longestMs) });

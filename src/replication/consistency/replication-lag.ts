@@ -17,13 +17,13 @@ export interface ReplicationLagOptions {
   /** Origins of the regions that take writes. */
   readonly writers: () => readonly Origin[];
   /**
-   * How many writes of `writer` `origin` had as far as was heard before this region started; 0 when nothing
-   * is on record. No lease may rest on it: its disk may be another one by now.
+   * How many writes of `writer` the region `origin` was reported to have before this region started; 0 if
+   * there is no record. No lease may rely on it, because that region's disk may have been replaced since.
    */
   readonly heardBefore: (partition: PartitionNumber, origin: Origin, writer: Origin) => number;
 }
 
-/** How many writes a region lacks, and for how long the oldest of our own has waited for it. */
+/** How many writes a region lacks, and the age of the oldest local write among them. */
 export interface Backlog {
   readonly origin: Origin;
   readonly operations: number;
@@ -31,12 +31,12 @@ export interface Backlog {
   readonly ms: number;
 }
 
-/** Is told that so many writes became durable here so many milliseconds ago. */
+/** Receives a count of writes that became durable here `ms` milliseconds ago. */
 export type AgeListener = (ms: number, count: number) => void;
 
 /**
- * What other regions lack of the writes that this one answers for: its own, and those it has inherited from
- * origins that write no more, which nobody else would count.
+ * Measures how far other regions lag behind the writes that this region is responsible for: its own, and
+ * those of origins that no longer write, which no other region would count.
  */
 export class ReplicationLag {
   readonly #options: ReplicationLagOptions;
@@ -47,7 +47,7 @@ export class ReplicationLag {
     this.#options = options;
   }
 
-  /** A partition was opened with `count` writes of ours. `parent`: see OpenedListener. */
+  /** Registers a partition that has opened with `count` local writes. See OpenedListener for `parent`. */
   opened(partition: PartitionNumber, count: number, parent: PartitionNumber | undefined): void {
     const own = parent === undefined ? undefined : this.#own.get(parent)?.copy();
     this.#own.set(partition, own ?? new OwnWrites(count));
@@ -56,7 +56,7 @@ export class ReplicationLag {
     if (opened !== undefined) this.#earlier.set(partition, new EarlierWrites(runtime, self, opened));
   }
 
-  /** `count` writes of ours are durable by now. */
+  /** Records that `count` local writes are now durable. */
   durable(partition: PartitionNumber, count: number): void {
     this.#own.get(partition)?.note(count, this.#options.nowMs());
   }
@@ -67,9 +67,8 @@ export class ReplicationLag {
   }
 
   /**
-   * How many writes of `writer` `origin` has on its disk. What it had once it still has, whoever is a member
-   * by now: a region with an older disk is refused before it asks for a lease, and one that lost its disk is
-   * another origin.
+   * How many writes of `writer` the region `origin` holds durably. Reports of earlier epochs still count: a
+   * region with an outdated disk is refused before it asks for a lease, and a wiped one has a new origin.
    */
   acknowledged(partition: PartitionNumber, origin: Origin, writer = this.#options.self): number {
     const { table, reports } = this.#options;
@@ -77,20 +76,22 @@ export class ReplicationLag {
     return Math.max(restedOn, reports.knownCount(partition, origin, writer));
   }
 
-  /** Tells the ages of our writes after `before` and up to `until`, but for those of earlier lives. */
+  /**
+   * Reports the ages of the local writes in (`before`, `until`], except those from before the last restart.
+   */
   ages(partition: PartitionNumber, before: number, until: number, tell: AgeListener): void {
     const nowMs = this.#options.nowMs();
     this.#own.get(partition)?.each(before, until, (atMs, count) => tell(nowMs - atMs, count));
   }
 
-  /** The same of all that `origin` is not known to have. */
+  /** Reports the ages of all local writes that `origin` is not known to have. */
   lacking(origin: Origin, tell: AgeListener): void {
     for (const partition of this.#own.keys()) {
       this.ages(partition, this.acknowledged(partition, origin), Number.POSITIVE_INFINITY, tell);
     }
   }
 
-  /** Forgets the ages of what all these have. */
+  /** Forgets the ages of the writes that all of `origins` have. */
   prune(partition: PartitionNumber, origins: readonly Origin[]): void {
     let least = Number.POSITIVE_INFINITY;
     for (const origin of origins) {
@@ -99,7 +100,7 @@ export class ReplicationLag {
     this.#own.get(partition)?.prune(least);
   }
 
-  /** Age of the oldest write that `origin` lacks: 0 for none, infinite when nobody here knows its age. */
+  /** The age of the oldest write that `origin` lacks: 0 if it lacks none, infinite if the age is unknown. */
   oldestMs(origin: Origin): number {
     const nowMs = this.#options.nowMs();
     let oldest = 0;
@@ -122,7 +123,7 @@ export class ReplicationLag {
     return most;
   }
 
-  /** `head`: own writes so far, durable or not. */
+  /** The backlog of `origin` in one partition. `head` counts the local writes so far, durable or not. */
   backlog(partition: PartitionNumber, origin: Origin, head: number): Backlog {
     const has = (writer: Origin) => this.#heard(partition, origin, writer);
     const acknowledged = has(this.#options.self);
@@ -140,7 +141,7 @@ export class ReplicationLag {
     return Number.isFinite(ms) ? ms : (this.#earlier.get(partition)?.ageMs(heard + 1) ?? ms);
   }
 
-  /** The same over all partitions. */
+  /** The maximum of `waitMs` over all partitions. */
   longestWaitMs(origin: Origin): number {
     let longest = 0;
     for (const partition of this.#own.keys()) longest = Math.max(longest, this.waitMs(partition, origin));

@@ -1,4 +1,4 @@
-/** A question to a peer and its answer. */
+/** The timing of one heartbeat exchange with a peer. */
 export interface DelaySample {
   readonly roundTripMs: number;
   /** This region's wall clock at the answer's arrival, less the peer's at its departure. */

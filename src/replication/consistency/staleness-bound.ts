@@ -12,9 +12,9 @@ import type { Backlog, ReplicationLag } from './replication-lag.ts';
 export class StalenessBound {
   readonly #context: LevelContext;
   readonly #lag: ReplicationLag;
-  /** Origins that shared K until lately, and until when a region may still read under their leases. */
+  /** Origins that recently stopped sharing K, and until when a region may still read under their leases. */
   readonly #departed = new Map<Origin, number>();
-  /** By region: it lacks no write, of any partition, that became durable before this moment. */
+  /** By region: a time before which it has every local write of every partition. */
   readonly #completeAtMs = new Map<Origin, number>();
   /** The waits of `confirmed`. Each resolves its promise if it can. */
   readonly #waits = new Set<() => void>();
@@ -37,7 +37,7 @@ export class StalenessBound {
     this.reported();
   }
 
-  /** Has the ages of earlier writes looked up, so that the first write need not wait for that. */
+  /** Starts to look up the ages of earlier writes, so that the first write need not wait for them. */
   opened(partition: PartitionNumber): void {
     const { kind, members } = this.#context.demand();
     if (kind !== 'bounded') return;
@@ -52,20 +52,20 @@ export class StalenessBound {
       if (origin === this.#context.self) continue;
       const backlog = this.#lag.backlog(partition, origin, head);
       if (backlog.operations >= Math.max(1, this.#shareFor(origin)) || backlog.ms >= lagMsMax) return backlog;
-      // A failover loses what any partition lacks, so an idle one must not begin T seconds of its own.
+      // A failover loses the backlog of every partition, so an idle partition must not get T seconds anew.
       const ms = this.#lagMsAtMost(origin, lagMsMax);
       if (ms >= lagMsMax) return { ...backlog, ms };
     }
     return undefined;
   }
 
-  /** Whether K is too small to give each write region a share, so that some region may lack no write. */
+  /** Whether K is too small to give each write region a share, so that some region must have every write. */
   get isSynchronous(): boolean {
     const { kind, members } = this.#context.demand();
     return kind === 'bounded' && members.some((origin) => this.#mustHaveAll(origin));
   }
 
-  /** Resolves when those regions have what this one has written to the partition; undefined if they have. */
+  /** Resolves when the regions that must have every write have this partition's; undefined if they do now. */
   confirmed(partition: PartitionNumber): CommitWait | undefined {
     const written = this.#context.table.get(partition)?.vector.get(this.#context.self) ?? 0;
     const isConfirmed = () =>
@@ -86,7 +86,7 @@ export class StalenessBound {
     return { promise, cancel };
   }
 
-  /** Another region has reported its position. */
+  /** Call it when another region has reported its position. */
   reported(): void {
     for (const check of this.#waits) check();
   }
@@ -113,7 +113,7 @@ export class StalenessBound {
     return Math.floor(operationsMax / Math.max(1, count));
   }
 
-  /** The age of the oldest write that `origin` lacks. It looks at all partitions only near `limitMs`. */
+  /** An upper bound of the age of the oldest write that `origin` lacks. It is exact from `limitMs` on. */
   #lagMsAtMost(origin: Origin, limitMs: number): number {
     const nowMs = this.#context.nowMs();
     const knownMs = nowMs - (this.#completeAtMs.get(origin) ?? Number.NEGATIVE_INFINITY);

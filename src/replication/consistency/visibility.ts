@@ -2,7 +2,7 @@ import { Histogram, type HistogramSnapshot } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import { type DelaySample, ReturnDelay } from './return-delay.ts';
 
-/** Upper bounds in milliseconds; those that are published as probabilities are among them. */
+/** The histogram's bucket bounds in milliseconds. They include those that are published as probabilities. */
 const BOUNDS_MS = [0, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 60_000] as const;
 
 /** A report that misses the round trip by more than this suggests that the link's delay has changed. */
@@ -35,7 +35,7 @@ export class Visibility {
     this.#nowMs = nowMs;
   }
 
-  /** `origin` has answered a question of this region. */
+  /** Records the timing of a heartbeat that `origin` has answered. */
   answered(origin: Origin, sample: DelaySample): void {
     const delay = this.#delays.get(origin) ?? new ReturnDelay();
     this.#delays.set(origin, delay);
@@ -45,12 +45,12 @@ export class Visibility {
     this.#settle(origin);
   }
 
-  /** The latest round trip to `origin`. */
+  /** Records the latest round trip to `origin`. */
   measured(origin: Origin, roundTripMs: number): void {
     this.#roundTripMs.set(origin, roundTripMs);
   }
 
-  /** How long a word of `origin` takes to come here directly. */
+  /** The estimated one-way delay of a direct message from `origin`. */
   wayMs(origin: Origin): number {
     return this.#delays.get(origin)?.ms ?? (this.#roundTripMs.get(origin) ?? 0) / 2;
   }
@@ -100,8 +100,8 @@ export class Visibility {
   }
 
   /**
-   * Those that `origin` lacks, as `each` tells of them, by how long it surely has: how soon they will be
-   * visible nobody knows, but not sooner than that. `relayMs`: for how long others may keep its word.
+   * A histogram of the writes that `origin` lacks, which `each` lists, by a lower bound of their visibility
+   * delay. `relayMs` is how long relaying regions may hold back a report of `origin`.
    */
   missing(
     origin: Origin,

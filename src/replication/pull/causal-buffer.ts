@@ -23,15 +23,15 @@ export interface Batch<Owner> {
 }
 
 /**
- * Puts the entries that several sources send of one partition into an order that respects causality:
- * n of an origin follows n - 1, and whatever the origin had seen comes before.
+ * Puts the entries that several sources send for one partition into causal order: an origin's write n follows
+ * its write n - 1 and every write in its causal context.
  *
- * An entry waits here until that holds. It is charged to every session that sent it, and forgotten when
- * the last of them ends: a session that lives believes us to have what it sent, and would not send it again.
- * So what waits is bounded by the windows of the sessions that live.
+ * An entry waits here until it is deliverable. It is charged to the window of every session that sent it, and
+ * is kept until the last of them ends, because a live session never sends an entry twice. So the windows of
+ * the live sessions bound the size of the buffer.
  */
 export class CausalBuffer<Owner> {
-  /** What the partition has, plus what was handed out of here to be received. */
+  /** The partition's writes, plus those that this buffer has released for delivery. */
   readonly #frontier: VersionVector;
   readonly #waiting = new Map<Origin, Map<number, Waiting<Owner>>>();
   #waitingCount = 0;
@@ -39,7 +39,7 @@ export class CausalBuffer<Owner> {
   #ready: Uint8Array[] = [];
   #shares = new Map<Owner, number>();
 
-  /** `applied`: what the partition has. */
+  /** `applied` is the partition's version vector. */
   constructor(applied: VersionVector) {
     this.#frontier = applied.clone();
   }
@@ -52,7 +52,7 @@ export class CausalBuffer<Owner> {
     return this.#waitingBytes;
   }
 
-  /** Whether the next entry of some origin depends on one that has not come. */
+  /** Whether the next entry of some origin is missing, or depends on one that has not arrived. */
   get isStarved(): boolean {
     if (this.#waitingCount === 0) return false;
     const lacks = (origin: Origin, n: number) => n > this.#frontier.get(origin) && !this.#next(origin);
@@ -63,8 +63,7 @@ export class CausalBuffer<Owner> {
   }
 
   /**
-   * Takes an entry from a session. False when it is not needed: the owner has nothing of it in its window
-   * then.
+   * Takes an entry from a session. False if it is not needed, and so is not charged to the owner's window.
    */
   offer(bytes: Uint8Array, head: ArrivingHead, owner: Owner, nowMs: number): boolean {
     if (this.#frontier.covers(head.dot)) return false;
@@ -77,10 +76,7 @@ export class CausalBuffer<Owner> {
     return this.#wait(bytes, head, owner, nowMs);
   }
 
-  /**
-   * The partition has `applied` now, its own region's writes included; entries that waited for that
-   * become ready.
-   */
+  /** Adopts the partition's vector, local writes included. Entries that waited for those become ready. */
   advance(applied: VersionVector): void {
     if (this.#frontier.coversAll(applied)) return;
     this.#frontier.join(applied);
@@ -97,7 +93,10 @@ export class CausalBuffer<Owner> {
     });
   }
 
-  /** `received`: the partition has or is getting it. `absent`: nor has the next entry of its origin come. */
+  /**
+   * `received`: the partition has the write or is receiving it. `held`: it waits only for the other parts of
+   * its transaction. `absent`: the next entry of its origin has not arrived. `behind`: any other case.
+   */
   stateOf(dot: Dot): 'received' | 'held' | 'behind' | 'absent' {
     if (this.#frontier.covers(dot)) return 'received';
     const head = this.#next(dot.origin)?.head;
@@ -105,7 +104,7 @@ export class CausalBuffer<Owner> {
     return head.dot.n === dot.n && this.#isDeliverable(head) ? 'held' : 'behind';
   }
 
-  /** Makes the origin's held part ready, and what waited for it. */
+  /** Makes the origin's held part ready, along with the entries that waited for it. */
   releasePart(origin: Origin): void {
     const next = this.#next(origin);
     assert(next !== undefined && this.#isDeliverable(next.head), 'only a held part is released');
@@ -117,7 +116,7 @@ export class CausalBuffer<Owner> {
     return this.#waiting.get(origin)?.get(this.#frontier.get(origin) + 1);
   }
 
-  /** Everything that is ready, or undefined. It counts as received from here on. */
+  /** Takes all ready entries; undefined if there are none. They count as received from now on. */
   take(): Batch<Owner> | undefined {
     if (this.#ready.length === 0 && this.#shares.size === 0) return undefined;
     const batch = { entries: this.#ready, shares: this.#shares };
@@ -126,7 +125,7 @@ export class CausalBuffer<Owner> {
     return batch;
   }
 
-  /** Forgets everything: the partition is no more. How many bytes of it each owner has in its window. */
+  /** Drops everything, for a partition that has ended. Returns the bytes charged to each owner's window. */
   giveUp(): ReadonlyMap<Owner, number> {
     const shares = this.#shares;
     for (const queue of this.#waiting.values()) {
@@ -142,7 +141,7 @@ export class CausalBuffer<Owner> {
     return shares;
   }
 
-  /** A session ended: what only it had sent is forgotten. */
+  /** Drops the entries that only this session sent. Call it when the session ends. */
   disown(owner: Owner): void {
     for (const [origin, queue] of this.#waiting) {
       for (const [n, entry] of queue) {
@@ -154,7 +153,7 @@ export class CausalBuffer<Owner> {
     }
   }
 
-  /** Origins whose entries are missed by something that has waited since `sinceMs` or longer. */
+  /** The origins with a missing entry on which a buffered entry has waited since `sinceMs` or earlier. */
   missing(sinceMs: number): Set<Origin> {
     const missing = new Set<Origin>();
     for (const [origin, queue] of this.#waiting) {
@@ -163,7 +162,7 @@ export class CausalBuffer<Owner> {
       if (first.head.dot.n > this.#frontier.get(origin) + 1) missing.add(origin);
       for (const [other, n] of first.head.context.entries()) {
         const next = this.#frontier.get(other) + 1;
-        // When the next one of that origin is here, the question is what *it* waits for.
+        // If that origin's next entry is buffered, the root cause is whatever that entry waits for.
         if (other !== origin && n >= next && !this.#waiting.get(other)?.has(next)) missing.add(other);
       }
     }
@@ -205,8 +204,7 @@ export class CausalBuffer<Owner> {
   }
 
   /**
-   * Hands out all that became deliverable. Only the lowest n of an origin can be next, so each round is
-   * short.
+   * Releases every entry that has become deliverable. Each round checks only the next entry of each origin.
    */
   #drain(): void {
     let isMoving = true;
@@ -236,7 +234,7 @@ export class CausalBuffer<Owner> {
     this.#remove(head.dot.origin, head.dot.n, entry);
   }
 
-  /** What reached the partition by another way than through here need not wait any longer. */
+  /** Drops the waiting entries that have reached the partition by another path. */
   #dropCovered(): void {
     for (const [origin, queue] of this.#waiting) {
       for (const [n, entry] of queue) {

@@ -6,16 +6,16 @@ import { answerTransfer, isTransferFrame, type TransferHandler } from '../transp
 import type { PositionRow } from '../transport/wire.ts';
 import { SourceSession, type SourceSessionOptions } from './source-session.ts';
 
-/** Bytes read from logs before others get their turn on this thread. */
+/** Bytes read from logs between two yields to the event loop. */
 const TURN_BYTES = 1024 * 1024;
 /**
- * Entries that come sooner than this after a frame gather for the next one. A lone write goes at once; under
- * load a frame, and then a sync of the puller's log, is for many.
+ * Entries that arrive within this time after a frame are batched into the next one. A lone write is sent at
+ * once; under load, one frame and one sync of the puller's log serve many writes.
  */
 const GATHER_MS = 5;
-/** The same at levels where a write is answered, or read, when other regions have it. */
+/** The same interval at Strong, where a client waits until other regions have its write. */
 const AWAITED_GATHER_MS = 2;
-/** So many need not wait for more. */
+/** A batch of this many entries is sent without waiting for more. */
 const GATHERED_ENTRIES = 64;
 const TRANSFER_IDLE_MS = 600_000;
 const OUTAGE_RETRY_MS = 1_000;
@@ -23,17 +23,17 @@ const OUTAGE_RETRY_MS = 1_000;
 export interface FeedOptions extends SourceSessionOptions {
   readonly runtime: Runtime;
   readonly channel: Channel;
-  /** The puller said who it is. */
+  /** Called when the puller has identified itself. */
   readonly onMet: (feed: Feed) => void;
   readonly onRows: (origin: Origin, rows: readonly PositionRow[]) => void;
   /** Serves a channel that carries a transfer in place of a session. */
   readonly onTransfer?: TransferHandler | undefined;
   readonly onEnd: (feed: Feed) => void;
-  /** The log of this region could not be read. */
+  /** Called when this region's log cannot be read. */
   readonly onFailure: (error: unknown) => void;
 }
 
-/** The shell round one SourceSession: its channel, and the loop that reads the log for it. */
+/** The I/O shell around one SourceSession: its channel, and the loop that reads the log for it. */
 export class Feed {
   readonly #options: FeedOptions;
   readonly #session: SourceSession;
@@ -95,7 +95,7 @@ export class Feed {
     this.pump();
   }
 
-  /** Tells the puller soon, together with what else is committed in this moment. */
+  /** Schedules a message with the new commit point, batched with the other commits of this moment. */
   markCommitted(number: PartitionNumber): void {
     this.#session.noteCommitted(number);
     if (this.#isTelling) return;
@@ -113,7 +113,7 @@ export class Feed {
     else if (nowMs - this.#heardAtMs > TRANSFER_IDLE_MS) this.end();
   }
 
-  /** Does `work`, sends what comes of it; a broken protocol ends this feed. */
+  /** Runs `work` and sends the resulting frames. A protocol error ends this feed. */
   #guard(work: () => void): void {
     try {
       work();
@@ -141,12 +141,12 @@ export class Feed {
       })
       .finally(() => {
         this.#isPumping = false;
-        // Something may have become readable between the last look and now.
+        // More entries may have become readable since the loop's last check.
         this.pump();
       });
   }
 
-  /** Whether what there is to send waits for more; then it is pumped later. */
+  /** Whether to wait for more entries before sending. If so, it schedules a later `pump`. */
   #hasToGather(): boolean {
     const { runtime } = this.#options;
     const gatherMs = this.#session.isAwaited ? AWAITED_GATHER_MS : GATHER_MS;
@@ -182,7 +182,7 @@ export class Feed {
       await new Promise<void>((resolve) => runtime.soon(resolve));
       if (this.#isClosed) return;
     }
-    // However the loop ended: what was left to read may have gone with its partition.
+    // Flush however the loop ended: the remaining entries may have been dropped with their partition.
     this.#sentAtMs = runtime.monotonicMs();
     this.#session.flush(this.#sentAtMs);
     this.#send();
@@ -206,7 +206,7 @@ export class Feed {
     });
   }
 
-  /** Ends without a word: the puller notices by the channel. */
+  /** Closes the channel without a message; the puller notices the close. */
   end(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

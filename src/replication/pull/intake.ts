@@ -11,8 +11,9 @@ export type { EntryOwner } from './partition-lane.ts';
 export interface IntakeOptions extends LaneOptions, JointDeliveryOptions {}
 
 /**
- * Brings entries of all sessions into the partitions: each partition receives one batch at a time, in causal
- * order, and what comes meanwhile makes the next batch. So batches are as large as the log is slow.
+ * Delivers the entries of all sessions to the partitions. Each partition receives one batch at a time, in
+ * causal order, and the entries that arrive meanwhile form the next batch. So a slower log gets larger
+ * batches.
  */
 export class Intake {
   readonly #options: IntakeOptions;
@@ -44,10 +45,13 @@ export class Intake {
     return sum;
   }
 
-  /** Takes what one session sent. @throws LogDamagedError when that is not an entry. */
+  /**
+   * Takes the entries that a session received for one partition.
+   * @throws LogDamagedError if one is invalid.
+   */
   offer({ partition: number, entries }: Section, owner: EntryOwner): void {
     const lane = this.#laneOf(number);
-    // Entries often depend on our own latest writes, which reach the partition by another way than this.
+    // Entries often depend on this region's latest writes, which do not pass through the buffer.
     lane?.catchUp();
     let unneededBytes = 0;
     for (const bytes of entries) {
@@ -62,13 +66,15 @@ export class Intake {
     lane?.kick();
   }
 
-  /** Looks at the held parts of transactions again: the account may have changed, or a request was lost. */
+  /**
+   * Rechecks the held parts of transactions: the account may have changed, or a request may have been lost.
+   */
   tick(): void {
     for (const lane of this.#lanes.values()) lane.isAskedFor = false;
     this.#joint.advance();
   }
 
-  /** The partition's log has grown, perhaps by something that entries here wait for. */
+  /** Call it when the partition's log has grown, because buffered entries may have waited for that. */
   advance(number: PartitionNumber): void {
     const lane = this.#lanes.get(number);
     if (lane === undefined || lane.buffer.waitingCount === 0) return;
@@ -77,12 +83,12 @@ export class Intake {
     lane.kick();
   }
 
-  /** A session ended. */
+  /** Drops the buffered entries that only this session sent. Call it when the session ends. */
   disown(owner: EntryOwner): void {
     for (const lane of this.#lanes.values()) lane.buffer.disown(owner);
   }
 
-  /** Origins whose entries something has missed for `ms` or longer. */
+  /** The origins with a missing entry on which a buffered entry has waited for `ms` or longer. */
   missing(ms: number): Set<Origin> {
     const missing = new Set<Origin>();
     const sinceMs = this.#options.nowMs() - ms;
@@ -93,7 +99,7 @@ export class Intake {
     return missing;
   }
 
-  /** The partition is no more; the sessions live on, and get their windows back. */
+  /** Forgets a dropped partition. The sessions continue, and get its bytes back in their windows. */
   drop(number: PartitionNumber): void {
     this.#lanes.get(number)?.close();
     this.#lanes.delete(number);
@@ -107,15 +113,15 @@ export class Intake {
     this.#joint.reset();
   }
 
-  /** Resolves when no partition is receiving. While sessions live that may be never. */
+  /** Resolves when no partition is receiving, which may be never while sessions are live. */
   async settled(): Promise<void> {
     const batches = new Set([...this.#lanes.values()].map((lane) => lane.settled));
     await Promise.all(batches);
-    // What came meanwhile made another batch.
+    // Entries that arrived meanwhile have started another batch.
     if ([...this.#lanes.values()].some((lane) => !batches.has(lane.settled))) await this.settled();
   }
 
-  /** Takes and hands on nothing more; resolves when no partition is receiving. */
+  /** Stops accepting and delivering entries. Resolves when no partition is receiving. */
   async close(): Promise<void> {
     const lanes = [...this.#lanes.values()];
     this.#isClosed = true;
@@ -136,7 +142,7 @@ export class Intake {
   }
 }
 
-/** What another region sent must not trip our asserts, whatever it is. */
+/** Validates the head, because no input from another region may trip an assertion. */
 function readHead(bytes: Uint8Array): ArrivingHead {
   const head = peekEntry(bytes);
   const { origin, n } = head.dot;

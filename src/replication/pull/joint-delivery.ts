@@ -1,6 +1,7 @@
 /**
- * Replication is by partition, so the entries of one transaction arrive apart (decision 133). Each is held
- * until all are deliverable; then their partitions receive them in one step and one group of the log.
+ * Replication is by partition, so the entries (*parts*) of one transaction arrive separately (decision 133).
+ * Each is held until all are deliverable; then their partitions receive them in one step and one group
+ * commit.
  */
 import { assert } from '../../base/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
@@ -8,7 +9,7 @@ import type { JointPart, PartitionTable } from '../../partition/index.ts';
 import type { ArrivingHead } from './causal-buffer.ts';
 import { type PartitionLane, wasSplit } from './partition-lane.ts';
 
-/** Transactions that are applied in one step, during which nothing else runs. */
+/** The most transactions applied in one synchronous step. */
 const TRANSACTIONS_AT_ONCE = 128;
 
 export interface JointDeliveryOptions {
@@ -18,9 +19,9 @@ export interface JointDeliveryOptions {
    * after a split. Undefined while that is not known, or one of them is not open yet.
    */
   readonly partitionsOf: (part: JointPart) => readonly PartitionNumber[] | undefined;
-  /** Whether the others are applied without this partition's part, which only a seed can bring. */
+  /** Whether to apply the other parts without this partition's part, which only a seed can bring. */
   readonly skipsPart: (partition: PartitionNumber) => boolean;
-  /** `receiving` applies parts without such a one. */
+  /** Called when `receiving` applies a transaction without such a part. */
   readonly onSkipping: (receiving: Promise<void>) => void;
   /** Held parts may fill the windows, so the sources must send more of this partition regardless. */
   readonly onStarved: (partition: PartitionNumber) => void;
@@ -50,7 +51,7 @@ export class JointDelivery {
     this.#lanes = lanes;
   }
 
-  /** A part has come to the lane. */
+  /** Call it when a part has arrived in the lane. */
   watch(lane: PartitionLane): void {
     this.#watched.add(lane);
   }
@@ -139,7 +140,7 @@ export class JointDelivery {
     for (const { lane, batch } of batches) lane.follow(batch, receiving);
   }
 
-  /** A lane that is busy is asked for later, which keeps the memory for its entries bounded. */
+  /** Asks the sources for the starved lanes' entries. A busy lane waits, which keeps its memory bounded. */
   #askFor(awaited: ReadonlySet<PartitionLane>): void {
     for (const lane of this.#lanes.values()) {
       if (lane.isAskedFor || lane.isReceiving || lane.isJoined) continue;

@@ -1,13 +1,15 @@
 import { type Origin, VersionVector } from '../../causality/index.ts';
 
 export interface Survivors {
-  /** Origins that write no more: what nobody has of theirs nobody ever will. */
+  /** Origins that no longer write. A write of theirs that no region has is lost for good. */
   readonly writers: readonly Origin[];
-  /** What each region has that is counted on; undefined for one that has not said: it may have everything. */
+  /**
+   * The vector of each region that counts. Undefined for one that has not reported: it may have everything.
+   */
   readonly vectors: readonly (VersionVector | undefined)[];
 }
 
-/** What is left of `writes`: without those of `writers` that no region has. `writes` itself when all are. */
+/** `writes` without those of `writers` that no region has; the same object if none is lost. */
 export function leftOf(writes: VersionVector, { writers, vectors }: Survivors): VersionVector {
   const had = new Map<Origin, number>();
   for (const writer of writers) {

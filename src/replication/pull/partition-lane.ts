@@ -4,17 +4,17 @@ import type { PartitionNumber } from '../../log/index.ts';
 import type { ReplicatedPartition } from '../../partition/index.ts';
 import { type ArrivingHead, type Batch, CausalBuffer } from './causal-buffer.ts';
 
-/** A session as the intake sees it: whose window the entries are charged to. */
+/** A session as the intake sees it: the owner of the window to which entries are charged. */
 export interface EntryOwner {
-  /** This many bytes of its entries are durable here, or were not needed. */
+  /** Reports that this many bytes of the session's entries are durable here, or were not needed. */
   release(bytes: number): void;
 }
 
 export interface LaneOptions {
   readonly nowMs: () => number;
-  /** An entry exists that cannot be received yet. */
+  /** Called for an entry that has arrived but is not deliverable yet. */
   readonly onWaiting: (partition: PartitionNumber, dot: Dot) => void;
-  /** A partition refused entries: nothing that was sent of it can be relied on to arrive. */
+  /** Called when a partition refuses entries. None of those already sent can then be relied on to arrive. */
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -26,7 +26,7 @@ export class PartitionLane {
   readonly #onReceived: () => void;
   isClosed = false;
   isReceiving = false;
-  /** The next batch has a part of a transaction, and goes in together with those of other lanes. */
+  /** The next batch has a part of a transaction, and is applied together with those of other lanes. */
   isJoined = false;
   /** The sources were asked to exceed their windows for this lane, and nothing has come since. */
   isAskedFor = false;
@@ -57,7 +57,7 @@ export class PartitionLane {
     if (batch !== undefined) this.follow(batch, this.partition.receive(batch.entries));
   }
 
-  /** The partition is receiving the batch until `receiving` settles. */
+  /** Marks the lane as busy with the batch until `receiving` settles. */
   follow(batch: Batch<EntryOwner>, receiving: Promise<void>): void {
     this.isReceiving = true;
     for (const bytes of batch.shares.values()) this.receivingBytes += bytes;
@@ -83,8 +83,8 @@ export class PartitionLane {
   #fail(error: unknown, { shares }: Batch<EntryOwner>): void {
     this.isReceiving = false;
     this.receivingBytes = 0;
-    // A partition may well fail while it is being dropped, or while everything stops. One that was split
-    // takes nothing more; those in its place ask for what they lack.
+    // A failure is expected while the partition is being dropped or the region stops. A split partition also
+    // refuses entries, and its children request what they lack.
     if (this.isClosed || wasSplit(error)) {
       release(shares);
       this.#onReceived();

@@ -15,14 +15,14 @@ export interface Member {
   readonly address: string;
 }
 
-/** A source's answer to a question; see the wire. */
+/** A source's answer to a heartbeat; see wire.ts. */
 export type Reply = Extract<PullEvent, { kind: 'answer' }>;
 
 const BACKOFF_MS_MIN = 50;
 const BACKOFF_MS_MAX = 1_000;
 /**
- * Ticks without anything new from a session that others wait on, before it is begun anew with every
- * origin wanted.
+ * A session that holds blocked entries and brings no new ones for this many ticks is restarted, and then
+ * requests every origin.
  */
 const STALL_TICKS = 8;
 
@@ -35,31 +35,30 @@ export interface PullLinkOptions {
   readonly member: Member;
   readonly table: PartitionTable;
   readonly intake: Intake;
-  /** Whose entries to ask this member for; see `wantedOrigins`. */
+  /** The origins whose entries to request from this member; see `wantedOrigins`. */
   readonly wants: () => readonly Origin[];
-  /** Whose entries exist at all, so far as is known. */
+  /** All known origins except this region's. */
   readonly allOrigins: () => readonly Origin[];
   readonly onRows: (rows: readonly RelayedRow[]) => void;
-  /** What the member is known to have had. */
+  /** The writes that the member has ever reported as durable. */
   readonly knownOf: (partition: PartitionNumber) => VersionVector;
-  /** What the member knows this region to have had. */
+  /** Receives the writes that this region once reported to the member, if it has subscribed with fewer. */
   readonly onKnown: (rows: readonly PositionRow[]) => void;
-  /** What this region says of itself when it asks. */
+  /** The contents of this region's next heartbeat. */
   readonly question: () => Question;
   readonly onAnswer: (answer: Reply) => void;
   readonly onCommitted: (rows: readonly PositionRow[]) => void;
-  /** Whether a lease is wanted, which has to be asked for more often than the rest needs. */
+  /** Whether this region needs a read lease, which calls for a heartbeat on every tick. */
   readonly needsLease: () => boolean;
-  /** The log of the member at `address` begins after this region's position. */
+  /** Called when the log of the member at `address` begins after this region's position. */
   readonly onUnavailable?: ((partition: PartitionNumber, address: string) => void) | undefined;
-  /** The session became live, or is no longer. */
+  /** Called when a session becomes live or ends. */
   readonly onChange: () => void;
 }
 
 /**
- * The pulling end towards one other region: keeps a session going for as long as the region is a member.
- * When one ends, the next begins from the partitions' vectors after a short wait that grows while it is
- * in vain.
+ * The pulling end of the link to one other region. It keeps a session open for as long as that region is a
+ * member. When one ends, the next starts from the partitions' vectors, after an exponential backoff.
  */
 export class PullLink {
   readonly #options: PullLinkOptions;
@@ -104,7 +103,7 @@ export class PullLink {
     return this.#attempt?.session?.unreleasedBytes ?? 0;
   }
 
-  /** Nothing came that is not durable here, and the source knows it. */
+  /** Whether all received entries are durable here, and the source has been told so. */
   get isIdle(): boolean {
     const session = this.#attempt?.session;
     return session === undefined || (session.unreleasedBytes === 0 && session.isReported);
@@ -174,7 +173,7 @@ export class PullLink {
     const { runtime } = this.#options;
     const backoffMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.min(this.#failures, 10));
     this.#failures++;
-    // Regions that lost each other at one moment should not all come back at one moment.
+    // Jitter, so that regions that lost contact at the same moment do not all reconnect at once.
     const delayMs = backoffMs * (0.5 + runtime.random() / 2);
     this.#cancelRetry = runtime.after(delayMs, () => {
       this.#cancelRetry = undefined;
@@ -182,7 +181,7 @@ export class PullLink {
     });
   }
 
-  /** Wants a partition that was opened. */
+  /** Subscribes to a partition that has just opened. */
   subscribe(number: PartitionNumber): void {
     const row = rowOf(this.#options, number);
     if (row !== undefined) this.#attempt?.act((session) => session.subscribe([row]));
@@ -197,24 +196,24 @@ export class PullLink {
     this.#attempt?.act((session) => session.askBeyondWindow(number));
   }
 
-  /** Partitions have moved on; the source is told with the next report. */
+  /** Records that these partitions have advanced. The next report tells the source. */
   noteChanges(numbers: readonly PartitionNumber[]): void {
     this.#attempt?.noteChanges(numbers);
   }
 
-  /** Asks for what `wants` says now. */
+  /** Sends the current result of `wants` to the source, if it has changed. */
   updateWants(): void {
     this.#attempt?.act((session) => session.want(this.#options.wants()));
   }
 
-  /** Call it at a steady pace. `isMissing`: something waits here for entries that do not come. */
+  /** Call it at a steady pace. `isMissing` is true if buffered entries have waited too long for others. */
   tick(isMissing: boolean): void {
     const attempt = this.#attempt;
     if (attempt === undefined) return;
     attempt.tick();
     if (!isMissing || attempt.unreleasedBytes === 0) this.#stallTicks = 0;
-    // What others need may be stuck behind a full window. Begun anew, with every origin wanted, the session
-    // comes in the order of the source's log, in which nothing has to wait for anything.
+    // The missing entries may be stuck behind a full window. A new session that requests every origin gets
+    // its entries in the order of the source's log, in which no entry has to wait.
     else if (++this.#stallTicks > STALL_TICKS) {
       this.#wantAllNext = true;
       attempt.end('the writes that an entry depends on did not arrive in time');
@@ -243,7 +242,7 @@ interface AttemptEvents {
   readonly onEnd: (reason: string) => void;
 }
 
-/** One try at a session: its channel and its PullSession. Also what entries of the session are charged to. */
+/** One attempt at a session: its channel and its PullSession. The session's entries are charged to it. */
 class Attempt implements EntryOwner {
   readonly #options: PullLinkOptions;
   readonly #events: AttemptEvents;
@@ -308,7 +307,7 @@ class Attempt implements EntryOwner {
     if (this.#isEnded) return;
     this.#session?.release(bytes);
     if (this.#isReportDue) return;
-    // Whatever else becomes durable in this moment goes into the same report.
+    // Defer the report, so that it includes whatever else becomes durable in this moment.
     this.#isReportDue = true;
     this.#options.runtime.soon(() => {
       this.#isReportDue = false;
@@ -336,7 +335,7 @@ class Attempt implements EntryOwner {
     this.act((session) => session.ask(this.#options.question()));
   }
 
-  /** Does something with the session and sends what comes of it; whatever breaks the protocol ends it. */
+  /** Runs `work` on the session and sends the resulting frames. A protocol error ends the session. */
   act(work: (session: PullSession) => void): void {
     const session = this.#session;
     if (session === undefined || this.#isEnded) return;

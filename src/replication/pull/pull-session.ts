@@ -14,18 +14,18 @@ import {
   type SubscribedRow,
 } from '../transport/wire.ts';
 
-/** Ticks between two questions; the answers are how each side knows that the other is there. */
+/** Ticks between two heartbeats, by which each side knows that the other is alive. */
 export const ASK_TICKS = 2;
 /**
- * Ticks of silence after which the other side counts as gone. Ticks and not milliseconds: a process that
- * was itself held up for long has not waited, it was absent.
+ * Ticks of silence after which the other side counts as gone. It counts ticks, not milliseconds, so that a
+ * process that was itself suspended does not blame its peer.
  */
 export const SILENCE_TICKS = 8;
-/** Ticks for the way there and back on the longest of links. */
+/** Ticks allowed for the handshake: a round trip on the slowest link. */
 export const WELCOME_TICKS = 40;
-/** Ticks without any entry frame although the source says it sent more: the last ones were lost. */
+/** If the source has announced more entry frames and none arrives for this many ticks, they were lost. */
 const TAIL_TICKS = 40;
-/** Rows in one frame; keeps frames small when thousands of partitions are told of at once. */
+/** The most rows in one frame, which keeps frames small when there are thousands of partitions. */
 const ROWS_PER_FRAME = 1_000;
 
 export interface PullSessionOptions {
@@ -46,25 +46,25 @@ export type PullEvent =
   | { readonly kind: 'known'; readonly rows: readonly PositionRow[] }
   | { readonly kind: 'unavailable'; readonly partition: PartitionNumber };
 
-/** What a region says of itself when it is asked. */
+/** The fields of a source's answer to a heartbeat that come from outside the session. */
 export type Told = Pick<Extract<Message, { kind: 'answer' }>, 'wallMs' | 'clocks' | 'leaseMs' | 'revision'>;
 
-/** This region's clock when it asks, and what it knows of the way. */
+/** The contents of a puller's heartbeat. */
 export interface Question {
-  /** Monotonic. */
+  /** On the puller's monotonic clock. */
   readonly askedAtMs: number;
-  /** Of the last question and its answer; -1 before the first. */
+  /** The round trip of the previous heartbeat; -1 before the first. */
   readonly roundTripMs: number;
-  /** How many regions far this one's call for help is to go; 0 for none. See Repair. */
+  /** How many hops this region's call for help should travel; 0 for none. See Repair. */
   readonly helpHops: number;
 }
 
 /**
- * The puller's half of one session: says what it wants, puts the frames that come in order, and tells what
- * became of the entries. One session lives on one channel; any trouble ends it with a ProtocolError, and
- * the next one starts from the partitions' vectors.
+ * The puller's half of one session. It requests entries, puts the arriving frames in order, and reports which
+ * entries are durable. A session uses one channel. Any problem ends it with a ProtocolError, and the next
+ * session starts from the partitions' vectors.
  *
- * Pure: it reads no clock, opens no socket, awaits nothing. The shell sends what `takeFrames` gives.
+ * Pure: it reads no clock, opens no socket, awaits nothing. The shell sends what `takeFrames` returns.
  */
 export class PullSession {
   readonly #options: PullSessionOptions;
@@ -100,7 +100,7 @@ export class PullSession {
     this.subscribe(positions);
   }
 
-  /** The source has answered and is heard. */
+  /** Whether the source has accepted the session. */
   get isLive(): boolean {
     return this.#isLive;
   }
@@ -109,12 +109,12 @@ export class PullSession {
     return this.#wants;
   }
 
-  /** Bytes of entries that came and were not yet released, those of early frames included. */
+  /** Bytes of entries that were received and not yet released, including those of out-of-order frames. */
   get unreleasedBytes(): number {
     return this.#receivedBytes - this.#releasedBytes + this.#entries.heldBytes;
   }
 
-  /** Whether the source was told of everything. */
+  /** Whether there is nothing new to report to the source. */
   get isReported(): boolean {
     return this.#reportedBytes === this.#releasedBytes && this.#changed.size === 0;
   }
@@ -173,15 +173,15 @@ export class PullSession {
 
   #meet(welcome: { readonly region: string; readonly origin: Origin }): void {
     const { region, origin } = this.#options.source;
-    // The address may have been handed on, or the region may have begun a new life that we have not heard
-    // of yet.
+    // The address may now belong to another region, or the region may have been wiped and got an origin that
+    // this one does not know yet.
     if (welcome.region !== region || welcome.origin !== origin) {
       throw new ProtocolError(`expected ${region} (${origin}), met ${welcome.region} (${welcome.origin})`);
     }
     this.#isLive = true;
   }
 
-  /** Wants these partitions too, from these positions on. */
+  /** Subscribes to these partitions, from these positions on. */
   subscribe(rows: readonly SubscribedRow[]): void {
     for (const chunk of chunks(rows)) this.#send({ kind: 'subscribe', rows: chunk });
   }
@@ -196,7 +196,7 @@ export class PullSession {
     this.#send({ kind: 'starved', partition });
   }
 
-  /** Replaces the set of origins; does nothing when it is the same. Both in rising order. */
+  /** Replaces the set of requested origins, unless it is unchanged. `origins` must be in ascending order. */
   want(origins: readonly Origin[]): void {
     if (origins.length === this.#wants.length && origins.every((origin, at) => origin === this.#wants[at]))
       return;
@@ -204,17 +204,17 @@ export class PullSession {
     this.#send({ kind: 'want', origins });
   }
 
-  /** Entries of this session are durable here, or were not needed. */
+  /** Records that this many bytes of the session's entries are durable here, or were not needed. */
   release(bytes: number): void {
     this.#releasedBytes += bytes;
   }
 
-  /** The partition's vector moved on; the next `report` tells the source. */
+  /** Records that the partition's vector has advanced. The next `report` tells the source. */
   noteChange(partition: PartitionNumber): void {
     this.#changed.add(partition);
   }
 
-  /** Tells the source what was released and where the partitions are that changed. */
+  /** Sends the source the released bytes, and the vectors of the partitions that have changed. */
   report(vectorOf: (partition: PartitionNumber) => VersionVector | undefined): void {
     if (this.isReported) return;
     const rows: PositionRow[] = [];
@@ -230,11 +230,11 @@ export class PullSession {
   }
 
   /**
-   * Call it at a steady pace, with the channel's `arrivingBytes`. @throws ProtocolError when the source is
-   * silent or frames stay away.
+   * Call it at a steady pace, with the channel's `arrivingBytes`.
+   * @throws ProtocolError if the source is silent or frames are lost.
    */
   tick(arrivingBytes = 0): void {
-    // Answers queue behind a long frame. Given up for that, it would be as long in every later session.
+    // Answers queue behind a long frame. Timing out on that frame would repeat in every later session.
     if (arrivingBytes > 0 && arrivingBytes !== this.#arrivingBytes) {
       this.#silentTicks = 0;
       this.#tailTicks = 0;
@@ -249,7 +249,7 @@ export class PullSession {
     this.#tickTail();
   }
 
-  /** Says that it is still here, and asks for a lease. Call it every `ASK_TICKS` ticks at least. */
+  /** Sends a heartbeat, which also requests a lease. Call it at least every `ASK_TICKS` ticks. */
   ask(question: Question): void {
     this.#send({ kind: 'ask', ...question });
   }
@@ -264,7 +264,7 @@ export class PullSession {
   }
 }
 
-/** `rows` in pieces of which each fits a frame. */
+/** Splits `rows` into chunks that each fit into a frame. */
 export function* chunks<T>(rows: readonly T[]): Generator<readonly T[]> {
   for (let at = 0; at < rows.length; at += ROWS_PER_FRAME) yield rows.slice(at, at + ROWS_PER_FRAME);
 }

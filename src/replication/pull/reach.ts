@@ -1,22 +1,25 @@
 import type { Origin } from '../../causality/index.ts';
 import { wantedOrigins } from './relay.ts';
 
-/** For how long a missed origin is asked of everybody, counted from when it was last missed. */
+/** How long a missed origin is requested from all sources, counted from when it was last missed. */
 const MISSED_FOR_MS = 5_000;
-/** How long a lost session may take to come back before its region counts as out of reach. */
+/** How long a lost session may take to reconnect before its region counts as unreachable. */
 const GRACE_MS = 750;
 
 export interface ReachOptions {
   readonly self: Origin;
-  /** Of all other regions. */
+  /** The origins of all other regions. */
   readonly members: () => readonly Origin[];
   readonly retired: () => readonly Origin[];
 }
 
-/** Whom this region reaches and whose entries it misses: so, whose entries to ask whom for. Pure. */
+/**
+ * Tracks which regions are reachable and whose entries are missing, to decide which origins to request from
+ * each source. Pure.
+ */
 export class Reach {
   readonly #options: ReachOptions;
-  /** Until when an origin is asked of everybody, on the monotonic clock. */
+  /** Until when each origin is requested from all sources, on the monotonic clock. */
   readonly #missedUntilMs = new Map<Origin, number>();
   readonly #reachedAtMs = new Map<Origin, number>();
 
@@ -24,22 +27,22 @@ export class Reach {
     this.#options = options;
   }
 
-  /** When a member's session was last live, or the member met. */
+  /** When each member's session was last live, or else when its link was created. */
   get reachedAtMs(): ReadonlyMap<Origin, number> {
     return this.#reachedAtMs;
   }
 
-  /** A member's session is live, or the member was met. */
+  /** Records that a member's session is live, or that its link was just created. */
   note(origin: Origin, nowMs: number): void {
     this.#reachedAtMs.set(origin, nowMs);
   }
 
-  /** There is no link to it any more. */
+  /** Forgets a member whose link was closed. */
   leave(origin: Origin): void {
     this.#reachedAtMs.delete(origin);
   }
 
-  /** Entries wait for others of these origins that have not come in good time. Call it at a steady pace. */
+  /** Records the origins whose entries are overdue as dependencies of others. Call it at a steady pace. */
   miss(origins: Iterable<Origin>, nowMs: number): void {
     for (const origin of origins) this.#missedUntilMs.set(origin, nowMs + MISSED_FOR_MS);
     for (const [origin, untilMs] of this.#missedUntilMs)
@@ -56,7 +59,7 @@ export class Reach {
     return wantedOrigins({ home, self, members: members(), retired: retired(), reachable, missed });
   }
 
-  /** Whose entries exist at all, so far as is known; in rising order. */
+  /** All known origins except this region's, in ascending order. */
   allOrigins(): Origin[] {
     const { self, members, retired } = this.#options;
     const all = new Set([...members(), ...retired(), ...this.#missedUntilMs.keys()]);

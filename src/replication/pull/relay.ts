@@ -1,24 +1,24 @@
 import type { Origin } from '../../causality/index.ts';
 
 export interface RelayQuestion {
-  /** Origin of the region that is asked. */
+  /** The origin of the source that is being asked. */
   readonly home: Origin;
   readonly self: Origin;
   /** Origins of all current members. */
   readonly members: Iterable<Origin>;
-  /** Storage lives that ended: their homes are gone, their writes stand in the logs of others. */
+  /** Origins of removed or wiped regions, whose writes survive only in the logs of other regions. */
   readonly retired: Iterable<Origin>;
-  /** Members that this region pulls from without trouble. */
+  /** The members with which this region has a working session. */
   readonly reachable: ReadonlySet<Origin>;
-  /** Origins whose entries something has waited for in vain. */
+  /** Origins whose entries are overdue as dependencies of buffered entries. */
   readonly missed: Iterable<Origin>;
 }
 
 /**
- * Whose entries to ask a source for, in rising order. Each region answers for its own writes; the writes
- * of one that cannot be reached, is gone, or is too slow for what depends on them, are asked of
- * everybody. That makes any connected graph of links enough (trap: causal delivery stalls without
- * relaying), and costs nothing when all links are up.
+ * The origins whose entries to request from a source, in ascending order. Each source sends its own writes.
+ * The writes of a region that is unreachable, retired or too slow for the entries that depend on it are
+ * requested from all sources. Without this relaying, causal delivery would stall. With it, any connected
+ * graph of links is enough, and it costs nothing while all links are up.
  */
 export function wantedOrigins(question: RelayQuestion): Origin[] {
   const wanted = new Set<Origin>([question.home, ...question.retired, ...question.missed]);

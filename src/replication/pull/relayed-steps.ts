@@ -2,18 +2,18 @@ import type { Origin, VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { RelayedRow } from '../transport/wire.ts';
 
-/** Of the steps within so many milliseconds only the last is kept. */
+/** Of the steps within an interval of this many milliseconds, only the last is kept. */
 const SPACING_MS = 10;
 
-/** A position of a region, and when it was there by our monotonic clock. */
+/** A position of a region, and when it reached that position by this region's monotonic clock. */
 export interface Step {
   readonly vector: VersionVector;
   readonly atMs: number;
 }
 
 /**
- * The steps by which other regions have moved on since a puller was last told of them. It is told once a
- * second, so the last position alone would make every write seem to have taken that long: see Visibility.
+ * The positions through which other regions have advanced since they were last relayed to a puller. Relaying
+ * happens once a second, so the last position alone would make every write seem that slow: see Visibility.
  */
 export class RelayedSteps {
   readonly #steps = new Map<PartitionNumber, Map<Origin, Step[]>>();
@@ -28,7 +28,7 @@ export class RelayedSteps {
     steps.push(step);
   }
 
-  /** In the order in which they were heard of. */
+  /** The steps as rows to relay, in the order in which they were reported. */
   rows(partition: PartitionNumber, origin: Origin, nowMs: number): RelayedRow[] {
     const steps = this.#steps.get(partition)?.get(origin) ?? [];
     return steps.map(({ vector, atMs }) => ({ partition, origin, vector, ageMs: Math.floor(nowMs - atMs) }));

@@ -2,31 +2,31 @@ import type { Origin } from '../../causality/index.ts';
 import type { Member } from './pull-link.ts';
 
 /**
- * How long a neighbour may be out of reach before everybody is tried, and for how long everybody is
- * tried after it is back.
+ * A repair starts when a neighbour has been unreachable for `AFTER_MS`, and ends `FOR_MS` after it is back.
  */
 const AFTER_MS = 1_500;
 const FOR_MS = 5_000;
 
-/** How long a region that asked for help counts as asking. */
+/** How long a call for help stays in effect. */
 const HELP_MS = 2_000;
-/** Regions at the most between a break and the link that goes round it. */
+/** The most hops between a broken link and the link that bypasses it. */
 const HOPS_MAX = 16;
 
 /**
- * Whom to replicate with directly. While all is well, with the neighbours that the topology names; but one
- * that is out of reach may have been the only way to others, and then any way will do: a region that lost a
- * neighbour pulls from everybody and asks for help, and so does whoever is asked, since the link that goes
- * round the break may be between two regions that have lost nobody. So what fell apart is joined wherever the
- * network allows. Each that passes a call for help on lets it go one region less far, so none goes round for
- * ever. Pure.
+ * Decides which regions to replicate with directly. Normally those are the neighbours that the topology
+ * names. But an unreachable neighbour may have been the only path to other regions. So a region that loses a
+ * neighbour starts a *repair*: it pulls from all members and sends them a call for help. A region that gets
+ * the call does the same, because the link that bypasses the break may be between two regions that have lost
+ * no neighbour. Each hop lowers the call's hop count, so no call circulates forever. Pure.
  */
 export class Repair {
   #untilMs = Number.NEGATIVE_INFINITY;
-  /** Others that ask for help: until when that is to be believed, and how far it is to go from here. */
+  /** The calls for help from other regions: when each expires, and its remaining hops. */
   readonly #calls = new Map<Origin, { readonly untilMs: number; readonly hops: number }>();
 
-  /** True when the answer of `isWanted` has changed. `reachedAtMs`: when each member was last reached. */
+  /**
+   * Returns true if the result of `isWanted` has changed. `reachedAtMs` is when each member was last reached.
+   */
   update(
     nowMs: number,
     neighbours: ReadonlySet<string> | undefined,
@@ -44,20 +44,20 @@ export class Repair {
     return before !== this.isOn;
   }
 
-  /** A region that pulls from this one asks for help, `hops` regions far. True when that begins a repair. */
+  /** Records a puller's call for help, which is to travel `hops` hops. True if that starts a repair. */
   help(origin: Origin, nowMs: number, hops: number): boolean {
     const before = this.isOn;
     if (hops > 0) this.#calls.set(origin, { untilMs: nowMs + HELP_MS, hops: Math.min(hops, HOPS_MAX) - 1 });
     return before !== this.isOn;
   }
 
-  /** How far this region's call for help is to go; 0 for none. */
+  /** The hop count of this region's call for help; 0 for none. */
   get hops(): number {
     if (this.#untilMs !== Number.NEGATIVE_INFINITY) return HOPS_MAX;
     return Math.max(0, ...[...this.#calls.values()].map(({ hops }) => hops));
   }
 
-  /** Some region is cut off from a neighbour, or was until a moment ago. */
+  /** Whether a repair is running: some region is cut off from a neighbour, or was until a moment ago. */
   get isOn(): boolean {
     return this.#untilMs !== Number.NEGATIVE_INFINITY || this.#calls.size > 0;
   }

@@ -1,10 +1,10 @@
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 
-/** How far this region is behind another's own writes in one partition, as far as it was told. */
+/** This region's lag behind another region's own writes in one partition, as far as it knows of them. */
 export interface Lag {
   readonly operations: number;
-  /** How long the oldest write that is missing has been known of. */
+  /** How long this region has known of the oldest missing write. */
   readonly ms: number;
 }
 
@@ -17,15 +17,15 @@ interface Mark {
 const MARKS_MAX = 32;
 
 /**
- * What each other region is known to have applied, durably, per partition: this region's rows of the matrix
- * clock (Wuu and Bernstein). A row only ever grows, so it may be told twice, late and by anybody. It counts
- * in one membership epoch; that its region had so much on its disk stays true for ever (see `known`).
+ * The writes that each other region is known to have durably applied, per partition: this region's rows of
+ * the matrix clock (Wuu and Bernstein). A row only grows, so a report may be repeated, late or relayed. A row
+ * is valid in one membership epoch, but it stays true that its region once held those writes (see `known`).
  */
 export class Reports {
   readonly #rows = new Map<PartitionNumber, Map<Origin, VersionVector>>();
-  /** Rows that count no more. */
+  /** Rows that `retain` has invalidated, kept for `known`. */
   readonly #past = new Map<PartitionNumber, Map<Origin, VersionVector>>();
-  /** Own writes of other regions that we heard of and may not have, oldest first. */
+  /** When this region learned of other regions' writes that it may not have yet, oldest first. */
   readonly #marks = new Map<PartitionNumber, Map<Origin, Mark[]>>();
 
   /** Learns that `origin` has applied at least `vector`. False when that is nothing new. */
@@ -52,7 +52,7 @@ export class Reports {
     return this.#rows.get(partition) ?? NO_ROWS;
   }
 
-  /** What `origin` is known to have had on its disk at some time: one that has less has an older disk. */
+  /** The writes that `origin` has ever reported. If it now has fewer, its disk is an older copy. */
   known(partition: PartitionNumber, origin: Origin): VersionVector {
     const known = this.#past.get(partition)?.get(origin)?.clone() ?? new VersionVector();
     const row = this.#rows.get(partition)?.get(origin);
@@ -60,17 +60,17 @@ export class Reports {
     return known;
   }
 
-  /** The same of the writes of `writer` alone: it is asked for with each write. */
+  /** Like `known` for the writes of `writer` alone, without a copy: it is called for each write. */
   knownCount(partition: PartitionNumber, origin: Origin, writer: Origin): number {
     const past = this.#past.get(partition)?.get(origin)?.get(writer) ?? 0;
     return Math.max(past, this.#rows.get(partition)?.get(origin)?.get(writer) ?? 0);
   }
 
-  /** `applied`: what this region has of the partition. */
+  /** `applied` is this region's vector of the partition. */
   lag(partition: PartitionNumber, origin: Origin, applied: VersionVector, nowMs: number): Lag {
     const marks = this.#marks.get(partition)?.get(origin);
     const own = applied.get(origin);
-    // What we have will not be missing again.
+    // Marks of writes that this region has are no longer needed.
     while (marks?.[0] !== undefined && marks[0].n <= own) marks.shift();
     const oldest = marks?.[0];
     const newest = marks?.at(-1);
@@ -78,7 +78,7 @@ export class Reports {
     return { operations: newest.n - own, ms: nowMs - oldest.atMs };
   }
 
-  /** What is known of the parent holds for what takes its place: its log has all of the parent's. */
+  /** Copies the parent's rows to a split child, whose log contains all of the parent's. */
   inherit(partition: PartitionNumber, parent: PartitionNumber): void {
     const clone = (vector: VersionVector) => vector.clone();
     copyRows(this.#rows, { partition, parent }, clone);
@@ -92,7 +92,7 @@ export class Reports {
     this.#marks.delete(partition);
   }
 
-  /** The rows of all other origins count no more. */
+  /** Invalidates the rows of all origins except these. */
   retain(origins: ReadonlySet<Origin>): void {
     for (const [partition, rows] of this.#rows) {
       for (const [origin, row] of rows) {
@@ -107,7 +107,7 @@ export class Reports {
     dropRows(this.#marks, (origin) => !origins.has(origin));
   }
 
-  /** These storage lives are over: nobody will ask what their disks had. */
+  /** Forgets the past rows of retired origins, whose disks will never be checked again. */
   bury(retired: Iterable<Origin>): void {
     const origins = new Set(retired);
     dropRows(this.#past, (origin) => origins.has(origin));

@@ -2,10 +2,10 @@ import type { Origin, VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 
 /**
- * This region's disk is an older copy of what it was: another region has writes of it that it does not know,
- * or knows it to have had what it has no more. The numbers of its writes would come to mean other writes, and
- * others may have forgotten, since this region had it too, what its writes would contradict. So it must not
- * go on with this disk.
+ * This region's disk has been replaced by an older copy: another region has writes of this region that the
+ * disk lacks, or was told that it had writes that it no longer has. The region must not continue on this
+ * disk. It would reuse the dots of its lost writes, and other regions may have collected merge state that its
+ * new writes need.
  */
 export class DiskOutdatedError extends Error {
   override name = 'DiskOutdatedError';
@@ -17,8 +17,7 @@ export class DiskOutdatedError extends Error {
 }
 
 /**
- * What is wrong when the region with origin `peer` knows this region to have had `known` durably, and it has
- * `applied`; undefined for nothing.
+ * Returns an error if this region once reported `known` as durable to `peer`, and `applied` lacks some of it.
  */
 export function lossOf(of: {
   readonly partition: PartitionNumber;
@@ -35,14 +34,14 @@ export function lossOf(of: {
 }
 
 /**
- * How many of its own writes this region may have told anybody: those that it began with, and those that it
- * has sent since. Who has more has them from an earlier life, on a disk that was newer than this one. That
- * nothing is sent to who has it already lets this be found out also where new writes took the same numbers.
+ * Counts how many of this region's own writes any peer can have: those that a partition had when it opened,
+ * and those sent since. A peer that has more got them before this disk was rolled back. A write is never sent
+ * to a peer that already has its dot, so the check also works after new writes have reused the same dots.
  */
 export class SentWatermarks {
   readonly #self: Origin;
   readonly #told = new Map<PartitionNumber, number>();
-  /** What is told of a range reaches those that take its place, too. */
+  /** The parents of split children. Writes sent for a parent count for its children too. */
   readonly #parents = new Map<PartitionNumber, PartitionNumber>();
 
   constructor(self: Origin) {
@@ -50,8 +49,8 @@ export class SentWatermarks {
   }
 
   /**
-   * A partition that is open with `applied`, before anything is written. One that takes the place of `parent`
-   * begins with writes of this life, which nobody need have been told.
+   * Registers a partition that has opened with `applied`, before any write. A split child starts from its
+   * parent's count, because it inherits recent writes that may not have been sent yet.
    */
   open(partition: PartitionNumber, applied: VersionVector | undefined, parent?: PartitionNumber): void {
     const isHeir = parent !== undefined && this.#told.has(parent);
@@ -64,12 +63,12 @@ export class SentWatermarks {
     return Math.max(this.#told.get(partition) ?? 0, this.#toldOf(this.#parents.get(partition)));
   }
 
-  /** The n-th own write is being sent. */
+  /** Records that the n-th local write is being sent. */
   note(partition: PartitionNumber, n: number): void {
     this.#told.set(partition, Math.max(this.#told.get(partition) ?? 0, n));
   }
 
-  /** What is wrong when the region with origin `peer` has `vector`; undefined for nothing. */
+  /** Returns an error if the `vector` of `peer` has more of this region's writes than were ever sent. */
   problem(partition: PartitionNumber, peer: Origin, vector: VersionVector): DiskOutdatedError | undefined {
     const [told, known] = [this.#toldOf(partition), vector.get(this.#self)];
     if (!this.#told.has(partition) || known <= told) return undefined;

@@ -18,7 +18,7 @@ import { RelayedSteps, type Step } from './relayed-steps.ts';
 
 const READ_BYTES_MIN = 16 * 1024;
 const READ_BYTES_MAX = 256 * 1024;
-/** Ticks between two tellings of positions. They matter to collection and to lag figures, which have time. */
+/** Ticks between two `rows` messages. They serve garbage collection and lag figures, which are not urgent. */
 const ROWS_TICKS = 4;
 
 export interface SourceSessionOptions {
@@ -28,17 +28,17 @@ export interface SourceSessionOptions {
   readonly self: { readonly region: string; readonly origin: Origin };
   readonly table: PartitionTable;
   readonly isMember: (region: string, origin: Origin) => boolean;
-  /** A puller's question: the wall clocks known here, and the length of the lease it may have, or 0. */
+  /** Answers a heartbeat with the wall clocks known here, and the length of the puller's lease, or 0. */
   readonly answer: (origin: Origin, question: Question) => Told;
-  /** What is known to be globally committed; undefined when nobody keeps account of it. */
+  /** The partition's commit point; undefined if commits are not tracked. */
   readonly committedOf: (partition: PartitionNumber) => VersionVector | undefined;
-  /** The n-th of this region's own writes to a partition is being sent. */
+  /** Called when this region's n-th write to a partition is being sent. */
   readonly onTold: (partition: PartitionNumber, n: number) => void;
-  /** What a puller is known to have had. */
+  /** The writes that a puller has ever reported as durable. */
   readonly knownOf: (partition: PartitionNumber, origin: Origin) => VersionVector;
   /**
-   * `origin` knows this region to have had so much of an open partition: false when it has less, and so must
-   * send nothing.
+   * Checks that this region still has the writes that it once reported to `origin`. If not, it returns false,
+   * and the session must send nothing.
    */
   readonly onKnown: (partition: PartitionNumber, origin: Origin, known: VersionVector) => boolean;
   /** Position of another region, if known. */
@@ -53,21 +53,21 @@ export interface SourceRead {
 }
 
 interface Subscription {
-  /** What the puller has, or will have if this session lives: what it reported and what was sent. */
+  /** The writes that the puller has, or will have if this session lasts: those reported and those sent. */
   readonly sent: VersionVector;
-  /** What the puller knows this region to have had. */
+  /** The writes that this region once reported to the puller. */
   readonly known: VersionVector;
-  /** Where to read on; undefined until the partition exists here. */
+  /** The next LSN to read; undefined until the partition is open here. */
   nextLsn: Lsn | undefined;
 }
 
 /**
- * The source's half of one session: sends the entries that the puller wants and lacks, in the order of the
- * log, taking turns between partitions, and never more than its window admits. It keeps positions only:
- * a slow puller holds no entries in memory, they are read from the log when there is room for them.
+ * The source's half of one session. It sends the entries that the puller requests and lacks, in log order,
+ * round-robin over the partitions, and within the send window. It keeps only positions: entries are read from
+ * the log when there is room to send them, so a slow puller costs no memory.
  *
- * Pure but for looking at the partitions: it reads no clock, opens no socket, awaits nothing. The shell
- * performs the reads that `nextRead` asks for, one at a time, and sends what `takeFrames` gives.
+ * Pure, except that it inspects the partitions: it reads no clock, opens no socket, awaits nothing. The shell
+ * performs the reads that `nextRead` asks for, one at a time, and sends what `takeFrames` returns.
  */
 export class SourceSession {
   /** The partitions that `nextRead` passes over, because their logs cannot be read at present. */
@@ -76,7 +76,7 @@ export class SourceSession {
   readonly #control = new FrameSequence();
   readonly #window = new SendWindow();
   readonly #subscriptions = new Map<PartitionNumber, Subscription>();
-  /** Partitions with something to read, in the order of their turns. */
+  /** The partitions with entries to read, in round-robin order. */
   readonly #dirty = new Set<PartitionNumber>();
   /** Partitions whose next read may exceed the window: the puller cannot release anything without them. */
   readonly #starved = new Set<PartitionNumber>();
@@ -98,7 +98,7 @@ export class SourceSession {
     this.#options = options;
   }
 
-  /** Who pulls; undefined until it said so. */
+  /** The puller; undefined until its `hello` has arrived. */
   get peer(): { readonly region: string; readonly origin: Origin } | undefined {
     return this.#peer;
   }
@@ -123,8 +123,8 @@ export class SourceSession {
   }
 
   /**
-   * Takes a frame from the puller; gives the positions it reported. @throws ProtocolError when this
-   * session cannot go on.
+   * Takes a frame from the puller, and returns the positions that it reports.
+   * @throws ProtocolError if this session cannot continue.
    */
   handle(frame: Buffer, nowMs: number): readonly PositionRow[] {
     this.#silentTicks = 0;
@@ -163,7 +163,7 @@ export class SourceSession {
         return message.rows;
       case 'ask': {
         const told = this.#options.answer(this.#peer.origin, message);
-        // The lease says that what is committed is there; what is committed comes before it.
+        // Send the commit point first: a lease promises that its holder has what is committed.
         this.sendCommitted();
         const { askedAtMs } = message;
         this.#send({ kind: 'answer', askedAtMs, ...told, entryFrames: this.#entryFrames });
@@ -212,7 +212,7 @@ export class SourceSession {
     const before = this.#wants;
     this.#wants = new Set(origins);
     if (origins.every((origin) => before.has(origin))) return;
-    // What was skipped so far is wanted now: read again from where the puller may lack something.
+    // Origins that were skipped so far are now requested, so reread from where the puller may lack entries.
     for (const [number, subscription] of this.#subscriptions) this.#restart(number, subscription);
     this.#window.expand();
   }
@@ -227,8 +227,8 @@ export class SourceSession {
   }
 
   /**
-   * The partition is open here: what was asked of it can begin. @throws ProtocolError when this region has
-   * lost something that it had.
+   * Starts serving a subscription once its partition is open here.
+   * @throws ProtocolError if this region has lost writes that it once reported.
    */
   markOpened(number: PartitionNumber): void {
     const subscription = this.#subscriptions.get(number);
@@ -243,13 +243,13 @@ export class SourceSession {
     this.#forget(number);
   }
 
-  /** The partition's log has grown. */
+  /** Call it when the partition's log has grown. */
   markDurable(number: PartitionNumber): void {
     const subscription = this.#subscriptions.get(number);
     const partition = this.#options.table.get(number);
     if (subscription?.nextLsn === undefined || partition === undefined) return;
     this.#staleRows.add(number);
-    // In a mesh most of a log is what the puller gets from others: that is passed over unread.
+    // In a full mesh the puller gets most entries from other sources, so those are skipped unread.
     if (this.#dirty.has(number) || this.#lacksWanted(subscription, partition)) this.#dirty.add(number);
     else subscription.nextLsn = partition.tail() + 1;
   }
@@ -259,14 +259,14 @@ export class SourceSession {
     return false;
   }
 
-  /** The position of `origin` in this partition has moved on. */
+  /** Records that `origin` has advanced in this partition, so that its position is relayed. */
   noteRow(number: PartitionNumber, origin: Origin, step: Step): void {
     if (!this.#wants.has(origin) || !this.#subscriptions.has(number)) return;
     this.#staleRows.add(number);
     this.#steps.note(number, origin, step);
   }
 
-  /** More of this partition is globally committed; `sendCommitted` tells the puller. */
+  /** Records that the partition's commit point has advanced; `sendCommitted` tells the puller. */
   noteCommitted(number: PartitionNumber): void {
     if (this.#subscriptions.has(number)) this.#staleCommits.add(number);
   }
@@ -282,7 +282,7 @@ export class SourceSession {
     for (const chunk of chunks(rows)) this.#send({ kind: 'committed', rows: chunk });
   }
 
-  /** Entries that were not looked at yet, wanted or not. */
+  /** The number of entries that are not read yet, whether or not the puller wants them. */
   get readableEntries(): number {
     let count = 0;
     for (const number of this.#dirty) {
@@ -292,7 +292,9 @@ export class SourceSession {
     return count;
   }
 
-  /** Whether account is kept of when what is to be read next will be committed. */
+  /**
+   * Whether commits are tracked for the partition that is read next, so that clients wait for its entries.
+   */
   get isAwaited(): boolean {
     const [number] = this.#dirty;
     return number !== undefined && this.#options.committedOf(number) !== undefined;
@@ -346,7 +348,7 @@ export class SourceSession {
     if (entries.length === 0) this.#starved.delete(number);
     if (told > 0) onTold(number, told);
     subscription.nextLsn += done;
-    // Whoever has more goes to the end of the queue.
+    // A partition with more entries goes to the end of the queue.
     if (entries.length > 0 && subscription.nextLsn <= read.partition.tail()) this.#dirty.add(number);
   }
 
@@ -356,7 +358,9 @@ export class SourceSession {
     return section.entries;
   }
 
-  /** The log no longer holds what was to be read: the puller needs a copy of the partition. */
+  /**
+   * Handles a read of trimmed entries. Unless the puller has them already, it is told that it needs a seed.
+   */
   failRead(read: SourceRead): void {
     const { number } = read.partition;
     const subscription = this.#subscriptions.get(number);
@@ -369,7 +373,7 @@ export class SourceSession {
     this.#send({ kind: 'unavailable', partition: number });
   }
 
-  /** Sends what has gathered. */
+  /** Sends the batched entries as one frame. */
   flush(nowMs: number): void {
     if (this.#sections.length === 0) return;
     for (const { entries } of this.#sections) this.#entriesSent += entries.length;
@@ -379,10 +383,13 @@ export class SourceSession {
     this.#sectionBytes = 0;
   }
 
-  /** Call it at a steady pace. @throws ProtocolError when the puller is silent or frames stay away. */
+  /**
+   * Call it at a steady pace.
+   * @throws ProtocolError if the puller is silent or frames are lost.
+   */
   tick(nowMs: number): void {
     this.#ticks++;
-    // The first word may come a whole round trip after the channel was accepted.
+    // The first message may arrive a whole round trip after the channel was accepted.
     const ticksMax = this.#peer === undefined ? WELCOME_TICKS : SILENCE_TICKS;
     if (++this.#silentTicks > ticksMax) throw new ProtocolError('the puller fell silent');
     this.#control.tick();

@@ -1,15 +1,9 @@
-/**
- * The other side does not keep the protocol, or the network lost frames: this session is over, a new one
- * may begin.
- */
+/** The peer violated the protocol, or the network lost frames. The session ends, and a new one may begin. */
 export class ProtocolError extends Error {
   override name = 'ProtocolError';
 }
 
-/**
- * How long a missing frame may still arrive, in ticks: a reordering network is late, a cut one never
- * comes.
- */
+/** How many ticks to wait for a missing frame before it counts as lost, and not just reordered. */
 const GAP_TICKS = 4;
 const HELD_FRAMES_MAX = 10_000;
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
@@ -34,8 +28,8 @@ export class FrameSequence {
   }
 
   /**
-   * The frames that are next in order, now that `frame` came. @throws ProtocolError when too much is
-   * held.
+   * Takes a frame, and returns those that are now deliverable in order.
+   * @throws ProtocolError if too many frames are held.
    */
   accept(seq: number, frame: Buffer): Buffer[] {
     if (seq <= this.#delivered || this.#held.has(seq)) return [];

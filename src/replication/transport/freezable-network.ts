@@ -1,8 +1,8 @@
 import type { Channel, Network, NetworkListener } from '../../runtime/index.ts';
 
 /**
- * A network that can be made to behave as if this region's process had been stopped: nothing is sent, nothing
- * is noticed. What the stopped process would have missed is lost; whoever thaws it begins its sessions anew.
+ * A network that can behave as if this region's process were suspended: while frozen, it sends and delivers
+ * nothing. The frames of that time are lost, so the caller must restart its sessions after `thaw`.
  */
 export class FreezableNetwork implements Network {
   readonly #base: Network;
@@ -29,7 +29,7 @@ export class FreezableNetwork implements Network {
     for (const notice of missed) notice();
   }
 
-  /** Nobody new is met until `ready` resolves: who comes sooner is sent away, and will come again. */
+  /** Makes no new connection until `ready` resolves. Incoming ones are closed, and their peers will retry. */
   hold(ready: Promise<void>): void {
     const held = Promise.all([this.#held, ready]).then(() => {
       if (this.#held === held) this.#held = undefined;

@@ -1,7 +1,9 @@
+/** The channels through which link faults are injected; see links.ts. */
+
 import { assert, ByteReader, ByteWriter } from '../../base/index.ts';
 import type { Cancel, Channel, Runtime } from '../../runtime/index.ts';
 
-/** What the faults amount to for one direction of one link. */
+/** The combined effect of all faults on one direction of one link. */
 export interface Condition {
   readonly isCut: boolean;
   readonly delayMs: number;
@@ -14,12 +16,12 @@ export interface Condition {
 
 /** How long connecting over a cut link takes to fail. */
 export const CONNECT_TIMEOUT_MS = 1_000;
-/** How long a channel that was accepted may take to say who opened it. */
+/** How long an accepted channel may take to send the name of the region that opened it. */
 const NAME_TIMEOUT_MS = 10_000;
-/** A frame that is overtaken, or comes again, is late by up to this, besides the link's own delay. */
+/** The most by which a reordered or duplicated frame is late, in addition to the link's own delay. */
 const DISORDER_MS = 30;
 
-/** One direction of one link: its condition now, and the pace that all its channels share. */
+/** One direction of one link: its current condition, and the throttle that all its channels share. */
 export class Direction {
   readonly from: string;
   readonly to: string;
@@ -48,18 +50,17 @@ interface Queued {
   dueMs: number;
 }
 
-/** The sending side of a channel under the conditions of its link. Receiving is the other side's sending. */
+/**
+ * Applies the link's condition to the frames that a channel sends. The peer does so for the other direction.
+ */
 export class LinkChannel implements Channel {
   readonly #base: Channel;
   readonly #direction: Direction;
   readonly #options: LinkChannelOptions;
-  /**
-   * Frames that keep their order: weightless ones, and ones that a throttle may hold up, which the others
-   * pass by.
-   */
+  /** The ordered queues. Frames of weight 0 are in `#light`, and overtake the throttled ones in `#heavy`. */
   readonly #light: Queued[] = [];
   readonly #heavy: Queued[] = [];
-  /** Frames that go when their time comes, whatever the others do. */
+  /** Reordered and duplicated frames, which are delivered when due, regardless of the queues. */
   readonly #stray = new Set<Queued>();
   #queuedBytes = 0;
   #cancelWake: Cancel | undefined;
@@ -107,7 +108,7 @@ export class LinkChannel implements Channel {
     }
     const { runtime } = this.#options;
     if (condition.duplicate > 0 && runtime.random() < condition.duplicate) this.#sendStray(frame, condition);
-    // A throttled link is paced by its order.
+    // A throttled link does not reorder, because only its ordered queue is paced.
     const mayStray = condition.reorder > 0 && condition.entriesPerSecond === Number.POSITIVE_INFINITY;
     if (mayStray && runtime.random() < condition.reorder) {
       this.#sendStray(frame, condition);
@@ -142,7 +143,7 @@ export class LinkChannel implements Channel {
     this.#wake();
   }
 
-  /** Whether the throttle lets the frame pass now; if so, it is paid for by those that follow. */
+  /** Whether the throttle lets a frame pass now. If so, the frame's weight delays the following ones. */
   #isAdmitted(weight: number): boolean {
     const direction = this.#direction;
     const { entriesPerSecond } = direction.condition;
@@ -153,7 +154,7 @@ export class LinkChannel implements Channel {
     return true;
   }
 
-  /** Faults came or went: what is under way should not suffer longer from one that is gone. */
+  /** Call it when the faults change, so that a removed fault no longer delays the queued frames. */
   conditionChanged(): void {
     const { delayMs, jitterMs } = this.#direction.condition;
     const latestMs = this.#nowMs() + delayMs + jitterMs;
@@ -201,7 +202,7 @@ export class LinkChannel implements Channel {
 
   #deliverOne({ frame }: Queued): void {
     this.#queuedBytes -= frame.length;
-    // What was under way when the link was cut is lost too.
+    // Frames that were in transit when the link was cut are lost too.
     if (this.#direction.condition.isCut) this.#hasLost = true;
     else if (!this.#hasLost) this.#base.send(frame);
   }
@@ -214,14 +215,14 @@ export class LinkChannel implements Channel {
     this.#closeWhenSent();
   }
 
-  /** The end follows what is under way, as on a TCP connection: the last frame may tell why it came. */
+  /** Closes after the frames in transit, as TCP does: the last frame may give the reason for the close. */
   #closeWhenSent(): void {
     if (this.#light.length > 0 || this.#stray.size > 0) {
       this.#wake();
       return;
     }
     this.#clear();
-    // Over a cut link the other side does not even learn that we closed; it finds out by the silence.
+    // Over a cut link the peer does not learn of the close; it notices only the silence.
     if (!this.#direction.condition.isCut) this.#base.close();
     else this.#closeLater();
   }
@@ -262,8 +263,8 @@ export function sayName(channel: Channel, region: string): void {
 }
 
 /**
- * Hands a channel on once its first frame has named the region that opened it. One that stays silent is
- * closed: whoever opened it may be gone without a word, and nobody else looks after it.
+ * Passes a channel to `accept` once its first frame has named the region that opened it. A channel that stays
+ * silent is closed: its opener may have vanished, and nothing else would time it out.
  */
 export function acceptNamed(
   runtime: Pick<Runtime, 'after'>,
@@ -295,7 +296,7 @@ export function acceptNamed(
   });
 }
 
-/** A channel whose first frame was taken off. */
+/** A channel whose first frame, the region's name, has been consumed. */
 class NamedChannel implements Channel {
   readonly #base: Channel;
   #onFrame: ((frame: Buffer) => void) | undefined;

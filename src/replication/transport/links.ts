@@ -1,11 +1,11 @@
 /**
- * Faults and latencies of the links between regions, for trying out what distance and trouble do.
+ * Injects faults and latency into the links between regions, to test the effects of distance and failures.
  *
- * They are applied where a frame is sent, in each direction by itself, so the same list of faults works
- * whether the regions share a process (one LinkConditions) or have one each (every process gets the list).
- * Under delays frames keep their order, as on a TCP connection; only a `reorder` fault breaks it. A cut
- * link loses frames silently; since no connection skips bytes, a channel that lost some closes as soon as
- * a frame could get through again.
+ * Faults are applied at the sender, separately for each direction. So the same list works whether the regions
+ * share a process (one LinkConditions) or each have their own (every process gets the list). Delayed frames
+ * keep their order, as on a TCP connection; only a `reorder` fault changes it. A cut link loses frames
+ * silently. Since a connection never skips bytes, a channel that has lost frames closes as soon as a frame
+ * could get through again.
  */
 import type { Channel, Network, Runtime } from '../../runtime/index.ts';
 import {
@@ -32,7 +32,7 @@ export type LinkFault =
       readonly ms: number;
       readonly jitterMs?: number;
     }
-  /** A frame comes twice with this probability, from 0 to 1. */
+  /** A frame is delivered twice with this probability, from 0 to 1. */
   | { readonly kind: 'duplicate'; readonly from: string; readonly to: string; readonly probability: number }
   /** A frame is overtaken by later ones with this probability, from 0 to 1. */
   | { readonly kind: 'reorder'; readonly from: string; readonly to: string; readonly probability: number }
@@ -50,7 +50,7 @@ export interface ListedLinkFault {
 
 export interface LinkConditionsOptions {
   readonly runtime: Runtime;
-  /** One-way latency between two regions when nothing is wrong, in milliseconds; none without it. */
+  /** The one-way latency between two regions without faults, in milliseconds. Default: none. */
   readonly latencyMs?: (from: string, to: string) => number;
 }
 
@@ -66,7 +66,7 @@ export class LinkConditions {
     this.#channelOptions = { runtime: options.runtime, weigh: countEntries };
   }
 
-  /** Puts a fault into effect and gives its id: `id`, or a new one. */
+  /** Activates a fault and returns its id: `id`, or a new one. */
   add(fault: LinkFault, id = this.#newId()): string {
     this.#faults.set(id, fault);
     this.#refresh();
@@ -95,7 +95,9 @@ export class LinkConditions {
     return from !== to && this.#direction(from, to).condition.isCut;
   }
 
-  /** `base` as `region` sees it. `regionAt` names the region that listens at an address. */
+  /**
+   * Wraps `base` in the link conditions of `region`. `regionAt` names the region that listens at an address.
+   */
   network(region: string, base: Network, regionAt: (address: string) => string): Network {
     const wrap = (channel: Channel, remote: string): Channel =>
       new LinkChannel(channel, this.#direction(region, remote), this.#channelOptions);

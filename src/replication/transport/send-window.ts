@@ -6,12 +6,12 @@ export const WINDOW_BYTES_MAX = 4 * 1024 * 1024;
 const FRAME_BYTES_MAX = 256 * 1024;
 
 /**
- * How much a source may have under way to one puller: bytes sent of which the puller has not said that it
- * holds them no longer. Bounds memory on both sides and in between.
+ * Flow control from a source to one puller: it limits the bytes that were sent and that the puller has not
+ * released yet. That bounds the memory on both sides and in the network.
  *
- * The limit follows the puller's pace, so that a slow link or a slow region has little queued before it and
- * news still gets through quickly: it grows by what is released promptly, and halves when a release takes
- * a second longer than the quickest one did.
+ * The limit adapts to the puller's pace, so that little is queued for a slow link or region, and new messages
+ * still get through quickly. It grows by the bytes that are released promptly, and halves when a release
+ * takes a second longer than twice the fastest one.
  */
 export class SendWindow {
   #limit = LIMIT_BYTES_INITIAL;
@@ -19,19 +19,21 @@ export class SendWindow {
   #released = 0;
   #marks: { readonly upto: number; readonly atMs: number }[] = [];
   #delayMsMin = Number.POSITIVE_INFINITY;
-  /** Bytes sent when the limit was last halved: one verdict for everything that was under way then. */
+  /** The bytes sent when the limit was last halved. Frames that were in flight then do not halve it again. */
   #halvedAt = 0;
 
   get unreleasedBytes(): number {
     return this.#sent - this.#released;
   }
 
-  /** Bytes that may be sent now; negative when the limit shrank below what is under way. */
+  /** The bytes that may be sent now; negative if the limit has shrunk below what is in flight. */
   get room(): number {
     return this.#limit - this.unreleasedBytes;
   }
 
-  /** How large a frame should get: a part of the limit, so that there are some to pace by. */
+  /**
+   * The target size of a frame: a fraction of the limit, so that several are in flight to measure the pace.
+   */
   get frameBytes(): number {
     return Math.min(FRAME_BYTES_MAX, Math.max(512, this.#limit >> 2));
   }
@@ -42,8 +44,8 @@ export class SendWindow {
   }
 
   /**
-   * `total`: bytes that the puller released since the session began. @throws ProtocolError when it cannot
-   * be.
+   * `total` is the bytes that the puller has released since the session began.
+   * @throws ProtocolError if that is more than was sent.
    */
   release(total: number, nowMs: number): void {
     if (total > this.#sent) throw new ProtocolError('more was released than was sent');
@@ -62,10 +64,7 @@ export class SendWindow {
     this.#adapt(delayMs, bytes);
   }
 
-  /**
-   * Admits another window full beside what is under way: for what the puller needs before it can release
-   * that.
-   */
+  /** Makes room beyond the bytes in flight, for entries that the puller needs before it can release those. */
   expand(): void {
     const wanted = this.unreleasedBytes + LIMIT_BYTES_INITIAL * 4;
     this.#limit = Math.max(this.#limit, Math.min(wanted, 2 * WINDOW_BYTES_MAX));

@@ -61,7 +61,7 @@ export class TransferClient<Request = never> {
       this.#channel?.send(Buffer.concat([head, Buffer.from(JSON.stringify(request))])),
     );
     if (this.#isClosed) this.close();
-    // A further question must not put off the verdict on a silent peer.
+    // A further request must not restart the timeout of a silent peer.
     else if (this.#pending.size === 1) this.#restartTimeout();
     return response;
   }
@@ -74,7 +74,7 @@ export class TransferClient<Request = never> {
     this.#restartTimeout();
   }
 
-  /** A long frame that is still arriving is no silence. */
+  /** The timeout does not fire while a long frame is still arriving. */
   #restartTimeout(): void {
     this.#cancelTimeout?.();
     if (this.#pending.size === 0) return;

@@ -1,11 +1,12 @@
 /**
  * The frames that two regions exchange on a channel between a *puller* and the *source* it pulls from.
  *
- * A frame starts with its lane and its number in that lane (from 1 on, per direction and channel):
+ * A frame starts with its lane and its sequence number in that lane (from 1, per direction and channel):
  *   control: lane 0, number, kind, fields                     both directions
  *   entries: lane 1, number, count of entries, sections       source to puller
- * Two lanes, because entries may be held up by a slow link for long, while questions and reports, which
- * weigh nothing, pass by: a slow peer must not look like a dead one.
+ *
+ * There are two lanes so that small heartbeats and reports can overtake entries that a slow link holds up.
+ * Otherwise a slow peer would look like a dead one.
  */
 import { assert, ByteReader, ByteWriter } from '../../base/index.ts';
 import { type ClockReading, type Origin, VersionVector } from '../../causality/index.ts';
@@ -23,15 +24,15 @@ export interface PositionRow {
   readonly vector: VersionVector;
 }
 
-/** Where a puller is in one partition, and what it knows the source to have had there at some time. */
+/** A puller's position in one partition, and in `known` the writes that the source once reported to it. */
 export interface SubscribedRow extends PositionRow {
   readonly known: VersionVector;
 }
 
-/** Another region's position, passed on. */
+/** Another region's position, relayed by the source. */
 export interface RelayedRow extends PositionRow {
   readonly origin: Origin;
-  /** It had been there for at least so many whole milliseconds when this was sent. */
+  /** The minimum age of this position when the row was sent, in whole milliseconds. */
   readonly ageMs: number;
 }
 
@@ -41,37 +42,36 @@ export type Message =
       readonly kind: 'hello';
       readonly version: number;
       readonly account: string;
-      /** Membership epoch of both ends: what they tell each other of their positions counts in it alone. */
+      /** The membership epoch of both ends. The positions that they report are valid only in this epoch. */
       readonly epoch: number;
       readonly region: string;
       readonly origin: Origin;
       readonly wants: readonly Origin[];
     }
-  /** Source: the session stands. */
+  /** Source: accepts the session. */
   | { readonly kind: 'welcome'; readonly region: string; readonly origin: Origin }
-  /** Source: there will be no session. */
+  /** Source: refuses the session. */
   | { readonly kind: 'refuse'; readonly reason: string }
   /**
-   * Puller: send these partitions from these positions on. A source that lacks some of what it is known to
-   * have had is on an older disk, and must send nothing.
+   * Puller: requests these partitions from these positions on. A source that lacks some of the writes in
+   * `known` has an outdated disk, and must send nothing.
    */
   | { readonly kind: 'subscribe'; readonly rows: readonly SubscribedRow[] }
-  /** Source: instead of entries, what it knows a puller to have had that has subscribed with less. */
+  /** Source: sent in place of entries if the puller has subscribed with less than it once reported. */
   | { readonly kind: 'known'; readonly rows: readonly PositionRow[] }
   | { readonly kind: 'unsubscribe'; readonly partitions: readonly PartitionNumber[] }
   /** Puller: replaces the set of origins whose entries it wants from here. */
   | { readonly kind: 'want'; readonly origins: readonly Origin[] }
   /**
-   * Puller: bytes of entries it holds no longer, since the session began, and positions that changed. All
-   * durable.
+   * Puller: the bytes of entries released since the session began, and its durable positions that changed.
    */
   | { readonly kind: 'report'; readonly releasedBytes: number; readonly rows: readonly PositionRow[] }
   /** Source: positions of itself and of regions whose entries it relays. */
   | { readonly kind: 'rows'; readonly rows: readonly RelayedRow[] }
   /**
-   * Puller: still here, and may it have a read lease? `askedAtMs` is its own monotonic clock's and comes back
-   * as it was; `roundTripMs` what the last question and answer took, or -1.
-   * `helpHops`: some region within so many is cut off from a neighbour, so any link is to be tried; 0: none.
+   * Puller: a heartbeat, which also requests a read lease. `askedAtMs` is from the puller's monotonic clock,
+   * and is echoed. `roundTripMs` is that of the previous heartbeat, or -1. A positive `helpHops` means that
+   * some region is cut off from a neighbour, so all links should be tried (see Repair).
    */
   | {
       readonly kind: 'ask';
@@ -80,8 +80,9 @@ export type Message =
       readonly helpHops: number;
     }
   /**
-   * Source: its wall clock and those that it hears itself, the lease's length, counted from `askedAtMs` (0
-   * for none), the revision of the account by which it is given, and how many frames of entries it has sent.
+   * Source: answers a heartbeat. It has the source's wall clock and those that the source hears directly, the
+   * lease's length counted from `askedAtMs` (0 for none), the account revision under which the lease is
+   * granted, and the number of entry frames sent so far.
    */
   | {
       readonly kind: 'answer';
@@ -92,7 +93,7 @@ export type Message =
       readonly revision: number;
       readonly entryFrames: number;
     }
-  /** Source, the write region: what every region that is waited for holds durably. */
+  /** Source, if it is the write region: the commit point, which every awaited region holds durably. */
   | { readonly kind: 'committed'; readonly rows: readonly PositionRow[] }
   /** Puller: parts of transactions wait for this partition, so send its next read even beyond the window. */
   | { readonly kind: 'starved'; readonly partition: PartitionNumber }
@@ -122,7 +123,10 @@ export interface Section {
   readonly entries: readonly Uint8Array[];
 }
 
-/** Which lane a frame belongs to and its number there. @throws ProtocolError when the bytes are no frame. */
+/**
+ * A frame's lane and its sequence number.
+ * @throws ProtocolError if the bytes are not a frame.
+ */
 export function readFrameHead(frame: Uint8Array): { readonly isEntries: boolean; readonly seq: number } {
   return guard(() => {
     const reader = new ByteReader(frame);
@@ -132,10 +136,7 @@ export function readFrameHead(frame: Uint8Array): { readonly isEntries: boolean;
   });
 }
 
-/**
- * How many entries a frame carries: what a throttled link counts. Frames of other protocols count for
- * none.
- */
+/** The number of entries in a frame, which a throttled link counts. 0 for frames of other protocols. */
 export function countEntries(frame: Uint8Array): number {
   if (frame[0] !== LANE_ENTRIES) return 0;
   try {
@@ -216,7 +217,7 @@ function writeRows(writer: ByteWriter, rows: readonly PositionRow[]): void {
   for (const { partition, vector } of rows) vector.encode(writer.uint(partition));
 }
 
-/** @throws ProtocolError when the frame is not one of the control lane, whole and of a known kind. */
+/** @throws ProtocolError unless the frame is a complete control message of a known kind. */
 export function decodeMessage(frame: Uint8Array): Message {
   return guard(() => {
     const reader = new ByteReader(frame, 1);
@@ -233,7 +234,7 @@ function readFields(reader: ByteReader, kind: Message['kind']): Message {
   switch (kind) {
     case 'hello': {
       const version = reader.uint();
-      // Nothing behind the version can be relied on when it is not ours.
+      // The fields after the version cannot be read if the version differs.
       if (version !== PROTOCOL_VERSION)
         throw new RangeError(`protocol version ${version} is not ${PROTOCOL_VERSION}`);
       const hello = { version, account: reader.string(), epoch: reader.uint(), region: reader.string() };
@@ -359,10 +360,7 @@ export function decodeEntries(frame: Uint8Array): Section[] {
   });
 }
 
-/**
- * What comes from outside must not trip our asserts: whatever is wrong with the bytes ends the session
- * only.
- */
+/** Turns any decoding failure into a ProtocolError, so that bad input from a peer ends only the session. */
 function guard<T>(read: () => T): T {
   try {
     return read();
