@@ -1,4 +1,4 @@
-/** Combines two items that concurrent upserts made for one unique value, each with a generated id. */
+/** Combines two items that concurrent upserts created for one unique value, each with a generated id. */
 import { assert, cloneJson, doubleOf, stringifyJson } from '../base/index.ts';
 import {
   ANNOTATION,
@@ -17,8 +17,8 @@ import { joinParts } from './lineage-parts.ts';
 import { absorbSteps } from './replay/corrections.ts';
 
 /**
- * For an item that an upsert found absent by a unique key: that key's name, and a body with the values that
- * the upsert searched for. Undefined once the upsert is collected.
+ * For an item that an upsert created after searching by a unique key: that key's name, and a body with the
+ * values that it searched for. Undefined once the upsert's merge state is collected.
  */
 export function uniqueUpsertOf(
   state: ItemState,

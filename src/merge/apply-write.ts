@@ -1,13 +1,16 @@
 /**
- * What a put, a delete or an expiry does to the siblings of an item, and to their lineages.
+ * How a put, a delete or an expiry changes the siblings of an item, and their lineages.
  *
- * A *lineage* is the patches that go back to one base; they merge. Its *heads* are those that no other of
- * them has seen. Only two things break a lineage up, so that its patches compete like whole writes, each as
- * the base of whoever patches it next: a whole write that they had not seen, and, where somebody is to
- * decide, two of them that did something to one place. Whatever else takes a head from the siblings only
- * withdraws it, since somebody who has not heard of that may still patch it (decision 050).
- * A lineage of upserts spans incarnations. A delete takes its own parts from a divisible one, and breaks up
- * any other whose patches had not seen it.
+ * A *lineage* is the patches that descend from one base; they merge with each other. Its *heads* are the
+ * patches that no other patch of the lineage has seen.
+ *
+ * Only two things break up a lineage: a full write that its patches had not seen, and, in a container that
+ * keeps conflicts, two concurrent patches of one path. Its patches then compete like full writes, and each is
+ * the base for later patches of it. Anything else that removes a head from the siblings only *withdraws* it,
+ * because a region that has not learned of that may still patch it (decision 050).
+ *
+ * A lineage of upserts spans incarnations. A delete removes its own parts from a divisible lineage, and
+ * breaks up an indivisible one whose patches had not seen the delete.
  */
 
 import { assert } from '../base/index.ts';
@@ -43,8 +46,8 @@ export function applyWrite(state: ItemState, operation: Write): ItemState {
   );
   const grave = state.tombstones.find((mark) => mark.incarnation === incarnation);
   assert(!grave?.deletes.some((dot) => context.covers(dot)), 'nobody writes to an incarnation they saw end');
-  // A put that a delete has ended does to the others what any put does: otherwise they would live on only in
-  // the regions that heard of the delete first.
+  // A put to a deleted incarnation still supersedes the puts that it has seen. Otherwise those would survive
+  // only in the regions that received the delete first.
   if (!isPatch(operation)) return applyWhole(state, operation, grave !== undefined);
   const rest = withdraw(state, seenBy(operation), operation.dot);
   if (grave !== undefined)
@@ -59,7 +62,7 @@ function withFreeBase(state: ItemState, { context, patch: { base } }: PatchPut):
   return heads.some((dot) => context.covers(dot)) ? brokenUp(state, (one) => sameDot(one, base)) : state;
 }
 
-/** The siblings of the chosen lineages compete as whole writes, and the rest of those is forgotten. */
+/** Breaks up the chosen lineages: their siblings compete as full writes, and their other state is dropped. */
 function brokenUp(state: ItemState, isChosen: (base: Dot) => boolean): ItemState {
   const isPart = (put: StoredPut) => isInLineage(put) && isChosen(put.patch.base);
   return writesOf({
@@ -77,7 +80,7 @@ function isPatch(put: Put): put is PatchPut {
   return put.patch !== undefined;
 }
 
-/** Which puts the origin of `operation` had seen. */
+/** A predicate for the puts that the origin of an operation had seen. */
 function seenBy({ dot, context }: Write): (put: StoredPut) => boolean {
   return (put) => {
     const isSeen = context.covers(put.dot);
@@ -86,7 +89,7 @@ function seenBy({ dot, context }: Write): (put: StoredPut) => boolean {
   };
 }
 
-/** No patch that is here can have seen a whole write that arrives: no lineage is left. */
+/** Applies a full write. No stored patch can have seen it, so it breaks up every lineage. */
 function applyWhole(state: ItemState, put: Put, isEnded: boolean): ItemState {
   const { tombstones } = state;
   const isSeen = seenBy(put);
@@ -100,7 +103,7 @@ function applyWhole(state: ItemState, put: Put, isEnded: boolean): ItemState {
   return writesOf({ siblings: sorted(siblings), tombstones, wholes: wholes.sort(compareDots) });
 }
 
-/** `rest`: `state` with all withdrawn that the patch had seen. */
+/** `rest` is `state` after the withdrawal of every put that the patch has seen. */
 function applyPatch(state: ItemState, rest: ItemState, put: PatchPut): ItemState {
   const { context, patch } = put;
   const missesWhole =
@@ -119,7 +122,7 @@ function applyPatch(state: ItemState, rest: ItemState, put: PatchPut): ItemState
   return withHead(rest, put, withPatch(pending, put, present?.body));
 }
 
-/** The patch takes the place of the heads of its lineage that it had seen, which `rest` has withdrawn. */
+/** Adds the patch as a head, in place of the withdrawn heads of its lineage that it has seen. */
 function withHead(rest: ItemState, put: PatchPut, pending = rest.pending): ItemState {
   const { context, patch } = put;
   return writesOf({
@@ -136,7 +139,9 @@ function isBrokenByDeletes(base: Dot): boolean {
   return isCreationBase(base) && !isDivisible(base);
 }
 
-/** Somebody is to decide, and so to see each patch of the lineage as it was written. */
+/**
+ * Breaks up a lineage whose patches conflict, because conflict resolution must see each as it was written.
+ */
 function applyContested(state: ItemState, put: PatchPut): ItemState {
   const { dot, context } = put;
   const { base } = put.patch;
@@ -183,8 +188,8 @@ function withDeath(tombstones: readonly Tombstone[], incarnation: Incarnation, d
 }
 
 /**
- * @internal The puts that the operation `by` `takes` compete no more. Of a whole write its dot stays, of a
- * head everything.
+ * @internal Removes the puts that `takes` selects from the siblings, on behalf of the operation `by`. A full
+ * write leaves its dot in `wholes`, and a lineage head moves to `withdrawn`.
  */
 export function withdraw(state: ItemState, takes: (put: StoredPut) => boolean, by: Dot): ItemState {
   const siblings: StoredPut[] = [];
@@ -215,12 +220,12 @@ export function stored(put: Put): StoredPut {
   return isUnmarked(put) ? plain : Object.assign(plain, marksOf(put));
 }
 
-/** Out of its lineage. */
+/** The put detached from its lineage, so that it competes as a full write. */
 function alone(put: StoredPut): StoredPut {
   return isInLineage(put) ? { ...put, patch: { ...put.patch, base: put.dot } } : put;
 }
 
-/** What not all writes have. */
+/** The optional markers of a put. */
 export type PutMarks = Pick<Put, 'keeps' | 'contestsDeletes' | 'isUnindexed' | 'isUpdate' | 'acquisition'>;
 
 export function isUnmarked({
@@ -239,7 +244,7 @@ export function isUnmarked({
   );
 }
 
-/** The marks alone; those that a write does not have are left out. */
+/** Copies the markers that are set, and omits the others. */
 export function marksOf({ keeps, contestsDeletes, isUnindexed, isUpdate, acquisition }: PutMarks): PutMarks {
   return {
     ...(keeps === true ? { keeps } : {}),

@@ -1,7 +1,7 @@
 import { asBuffer, FieldExtractor, type Json, WeightedCache } from '../base/index.ts';
 import { valueAt } from '../resource/index.ts';
 
-/** Applications increment few paths, again and again. The weight is the length of a path's text. */
+/** Cached, because applications increment the same few paths repeatedly. The weight is a path's length. */
 const extractors = new WeightedCache<string, FieldExtractor>(8_192);
 
 /** @internal The same as `valueAt(parseItem(body), path)`, without decoding the rest of the item. */

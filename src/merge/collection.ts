@@ -25,35 +25,36 @@ import { type Counter, isSeenBy, withoutDone } from './pending-edit.ts';
 type IsStable = (dot: Dot) => boolean;
 
 /**
- * The state without what can no longer matter: losing siblings, marks, withdrawn lineages and edits of
- * patches, once they are stable. The same object when nothing can go, undefined when nothing remains. Never
- * changes what is visible, now or after any operations to come.
+ * Garbage collection of merge state: drops losing siblings, tombstones, withdrawn lineages and patch edits
+ * once they are stable. Returns the same object if nothing can be dropped, and undefined if nothing remains.
+ * It never changes what is visible, now or after any future operation.
  *
- * `isStable(dot)` must mean: every operation that can still arrive here, or be written here, was made by
- * somebody who had applied `dot` (see StabilityTracker). Then
+ * `isStable(dot)` must mean that every operation that can still arrive or be written here has seen `dot` (see
+ * StabilityTracker). Then:
  *
- * - losers go together, once they and their winner are stable: whatever arrives later covers all of them and
- *   removes them in the same step.
- * - a stable delete ends its incarnation for good: whoever writes later has applied the delete, sees that
- *   incarnation no more, and so neither replaces it nor deletes it again. One stable delete would be
- *   enough; waiting for all keeps the plain rule that whatever is dropped is known to every member.
- * - a lineage without a sibling goes when its heads are withdrawn everywhere: nobody patches it any more.
- * - patches that were merged stay until all of them are stable, and then are the one write that they make
- *   together: whoever writes later has merged the same. `mayGiveWay`, for items with unique keys: the item as
- *   a whole may lose yet, and each patch is one loser then, so those that are kept stay what they are.
+ * - Losers are dropped together, once they and their winner are stable: any later write covers all of them,
+ *   and would remove them in one step.
+ * - A stable delete ends its incarnation permanently: later writers no longer see that incarnation, so they
+ *   neither replace it nor delete it again. One stable delete would be enough; waiting for all keeps the
+ *   simple rule that every member knows whatever is dropped.
+ * - A lineage without a sibling is dropped when its heads are withdrawn in every region, since none can patch
+ *   it any more.
+ * - Merged patches stay until all are stable, and are then replaced by their merged result: later writers
+ *   have computed the same one. `mayGiveWay` is set for items with unique keys. Such an item may still be
+ *   suppressed, which makes each patch a separate loser, so patches with `keeps` stay separate.
  *
- * The winner stays, stable or not: it is the item. Losers that are kept for somebody to decide stay too.
+ * The winner always stays, because it is the item. So do the losers that await conflict resolution.
  */
 export function collect(state: ItemState, isStable: IsStable, mayGiveWay = false): ItemState | undefined {
   const marked = withoutStableMarks(state, isStable);
-  // Who has not heard of what took a write away may see another winner than we do, and act on that.
+  // A region that has not received a delete, withdrawal or settle may see another winner, and act on it.
   const isAgreed =
     marked.tombstones.every(({ deletes }) => deletes.every(isStable)) &&
     (marked.withdrawn ?? []).every((head) => isWithdrawnEverywhere(head, isStable)) &&
     (state.settled ?? []).every(({ settles }) => settles.every(isStable));
   const decided = withoutLosers(marked, isStable, isAgreed);
-  // A conflict may be all that tells of a rival which still wins elsewhere: what covered it has left no mark
-  // if it was a patch of a deleted item. Whoever sees the patches lose may settle one of them alone.
+  // A conflict may be the only trace of a rival that still wins elsewhere: a patch of a deleted item leaves
+  // no marker when it supersedes a write. A region that sees the patches lose may settle just one of them.
   const mayLose = mayGiveWay || !isAgreed || state.conflicts !== undefined;
   const staysApart = decided.siblings[0]?.keeps === true && mayLose;
   const writes = withoutDoneEdits(asOneWrite(decided, isStable, staysApart), isStable);
@@ -67,7 +68,7 @@ function isSameWrites(a: ItemState, b: ItemState): boolean {
   return isSameMarks && a.siblings === b.siblings && a.withdrawn === b.withdrawn && a.pending === b.pending;
 }
 
-/** The list itself when nothing goes. */
+/** Filters a list, and returns the same array if nothing is removed. */
 function without<T>(list: readonly T[], goes: (one: T) => boolean): readonly T[] {
   return list.some(goes) ? list.filter((one) => !goes(one)) : list;
 }
@@ -107,7 +108,7 @@ function withoutLosers(state: ItemState, isStable: IsStable, isAgreed: boolean):
     return state;
   if (joinsCells(state)) return { ...state, siblings: [joinCells(state)] };
   const loses = (put: StoredPut) => isRival(best, put);
-  // A loser that somebody has to decide about may leave any day, and then only the others compete.
+  // A loser that awaits conflict resolution may be settled at any time, and then only the others compete.
   if (siblings.some((put) => loses(put) && (put.keeps === true || (isInLineage(put) && !isAgreed))))
     return state;
   const left = without(siblings, loses);
@@ -115,7 +116,7 @@ function withoutLosers(state: ItemState, isStable: IsStable, isAgreed: boolean):
   return withoutStableMarks({ ...state, siblings: left }, isStable);
 }
 
-/** When nothing can come that had not seen all the patches that are left. */
+/** Replaces the remaining patches by their merged result, once every future operation must have seen them. */
 function asOneWrite(state: ItemState, isStable: IsStable, staysApart: boolean): ItemState {
   const [best] = state.siblings;
   if (best?.patch?.context === undefined || state.siblings.some((put) => isRival(best, put))) return state;
@@ -141,7 +142,7 @@ function withoutDoneEdits(state: ItemState, isStable: IsStable): ItemState {
     if (heads.length === 0) return own.filter(({ kind }) => kind === 'deleted');
     const shown = heads.map(({ dot, patch }) => ({ dot, context: patch?.context }));
     const isDone = (dot: Dot) => isStable(dot) && shown.every((one) => isSeenBy(dot, one));
-    // Until then, a body may have to be built anew from a seed.
+    // While a deleted part or an unfinished seed remains, a body may have to be rebuilt from a seed.
     if (own.some((one) => one.kind === 'deleted' || (one.kind === 'seed' && !isDone(one.dot)))) return own;
     return withoutDone(
       joinParts(own, base),
@@ -156,8 +157,8 @@ function withoutDoneEdits(state: ItemState, isStable: IsStable): ItemState {
 }
 
 /**
- * Not when the body cannot say the sum to the last bit: what it leaves out would be missing from the sum of
- * later increments in this region, and not in one that collects later.
+ * False if the body cannot represent the sum exactly. Dropping the counter would then lose the remainder from
+ * later sums in this region, but not in a region that collects later.
  */
 function isShownBy({ path, terms }: Counter, { body }: StoredPut): boolean {
   const value = valueInBody(body, path);

@@ -1,15 +1,13 @@
 /**
- * Losers that are kept for somebody to look at: the conflicts of containers without a rule of their own.
+ * Conflicts: the losing writes that are kept for resolution, in containers without an automatic rule.
  *
- * A loser may be covered later by a write whose origin had seen it lose. That write carries it along, so the
- * conflicts that an item has had are, like everything else of it, a function of the set of operations and not
- * of what a region happened to see: those that some operation carries, and the losers among the present
- * siblings, without those that were settled. A loser that was covered by somebody who knew nothing of its
- * rivals was replaced knowingly, and its replacement competes in its place.
+ * A later write whose origin saw a loser lose supersedes it, and then *carries* it in `losers`. So an item's
+ * conflicts are a function of the set of operations, and not of the order in which a region received them.
+ * They are the carried losers and the losing siblings, minus those that were settled. If a write supersedes a
+ * loser without knowing its rivals, that is an ordinary replace, and the new write competes in its place.
  *
- * A write that a concurrent delete ended is one of them where its container says so (`contestsDeletes`): it
- * is *buried*, and like a sibling it stays for as long as no write covers it, and is carried along by who
- * does.
+ * With `contestsDeletes`, a write that loses to a concurrent delete is a conflict too. It is *buried*: like a
+ * sibling it stays until a write covers it, and that write carries it.
  */
 import { compareDots, type Dot, type Origin, sameDot } from '../causality/index.ts';
 import { applyWrite, withdraw } from './apply-write.ts';
@@ -28,7 +26,7 @@ import type { ItemOperation, Loser, Refer, Settle } from './operation.ts';
 export function applyOperation(state: ItemState, operation: ItemOperation): ItemState {
   if (operation.kind === 'refer') return withReferrals(state, operation);
   if (operation.kind === 'settle') {
-    // What was settled may not win later.
+    // A settled write must not win later.
     const isNamed = ({ dot }: StoredPut) => operation.conflicts.some((conflict) => sameDot(conflict, dot));
     return withConflicts(state, withdraw(state, isNamed, operation.dot), operation);
   }
@@ -39,8 +37,8 @@ export function applyOperation(state: ItemState, operation: ItemOperation): Item
 }
 
 /**
- * The present losers that are to be kept; none for most items. `isSuppressed`: the item as a whole has lost
- * against other items, over unique keys.
+ * The current losers that must be kept; none for most items. `isSuppressed` means that the whole item has
+ * lost to another item over a unique key.
  */
 export function losersOf(state: ItemState, isSuppressed = false): readonly Loser[] {
   const { siblings, buried, referred } = state;
@@ -61,7 +59,7 @@ export function losesLastVersion(state: ItemState, operation: ItemOperation, ori
   );
 }
 
-/** Every conflict of the item that nobody has settled, by origin and n. */
+/** All unresolved conflicts of the item, sorted by dot. */
 export function conflictsOf(state: ItemState, isSuppressed = false): readonly Loser[] {
   const present = losersOf(state, isSuppressed);
   if (state.conflicts === undefined) return sortedByDot(present);
@@ -75,7 +73,7 @@ function losingSiblings(state: ItemState, isSuppressed: boolean): readonly Loser
   return others.map((put) => loserOf(put, winner));
 }
 
-/** What is to be kept of writes that a concurrent delete ends: `operation` is the one or the other. */
+/** The writes to bury because a concurrent delete ends them. `operation` is either the put or the delete. */
 function endedBy(
   { siblings, tombstones }: ItemState,
   operation: Exclude<ItemOperation, Settle | Refer>,
@@ -96,13 +94,13 @@ function endedBy(
 }
 
 function buriedOf({ dot, time, incarnation, body }: Omit<StoredPut, 'patch'>): Loser {
-  // Whoever knows of a delete knew the item: what it ends is never the first of its incarnation.
+  // The deleting region knew the incarnation, so a write concurrent with the delete is never its create.
   return { dot, time, incarnation, isCreate: false, isTombstone: true, body };
 }
 
 /**
- * A mark may be collected where its conflict is gone, while a region that still had the conflict carries it
- * along: so what is carried says by itself that it was referred.
+ * Copies the referral into the loser itself. One region may collect the referral once its conflict is gone,
+ * while another region that still had the conflict carries the loser in a write.
  */
 function withReferred(losers: readonly Loser[], referred: readonly Referral[] | undefined): readonly Loser[] {
   if (referred === undefined) return losers;
@@ -116,7 +114,7 @@ function loserOf({ dot, time, incarnation, body }: StoredPut, winner: StoredPut 
   return { dot, time, incarnation, isCreate: incarnation !== winner?.incarnation, body };
 }
 
-/** `after` with the conflicts that it has once `operation` has been applied to `before`. */
+/** Adds to `after` the conflicts that result from applying `operation` to `before`. */
 function withConflicts(
   before: ItemState,
   after: ItemState,
@@ -136,14 +134,14 @@ function withConflicts(
   const conflicts = sortedByDot(known.filter(isOpen));
   const isLeft = (loser: Loser) => isOpen(loser) && (isSettle || !operation.context.covers(loser.dot));
   const buried = sortedByDot([...(before.buried ?? NONE).filter(isLeft), ...ended]);
-  // What was settled is no longer for anybody, whichever of the two arrived first.
+  // A settle overrides a referral, whichever of the two arrived first.
   const referred = (before.referred ?? []).filter(({ conflict }) => isOpen({ dot: conflict }));
   return withBook(after, { conflicts, buried, settled: marks, referred });
 }
 
 /**
- * One loser, as two operations carry it: what either origin saw of it counts, whichever comes first. One may
- * have seen it lose against another version, the other against a delete or another item.
+ * Merges two carried copies of one loser, independently of their order. One origin may have seen it lose to
+ * another version, and the other to a delete or another item.
  */
 function joined(a: Loser, b: Loser): Loser {
   return {
@@ -154,7 +152,7 @@ function joined(a: Loser, b: Loser): Loser {
   };
 }
 
-/** The state in which conflicts that nobody has settled are for people to decide. */
+/** Marks the named conflicts for manual resolution, unless they are already settled. */
 function withReferrals(state: ItemState, { dot, conflicts: named }: Refer): ItemState {
   const { settled = [], conflicts = [], buried = [] } = state;
   const isOpen = (conflict: Dot) => !hasMark(settled, conflict);
@@ -166,8 +164,8 @@ function withReferrals(state: ItemState, { dot, conflicts: named }: Refer): Item
 }
 
 /**
- * `after`, the collected writes of `before`, with its conflicts but for what may be forgotten of them: the
- * settled that everybody knows of, and marks of the referred once there is nothing left that they are about.
+ * Adds the conflict state of `before` to `after`, which holds its garbage-collected writes. Drops stable
+ * settlements, and stable referrals whose write no longer exists.
  */
 export function collectConflicts(
   before: ItemState,
@@ -176,7 +174,7 @@ export function collectConflicts(
 ): ItemState {
   const { conflicts = [], buried = [], settled = [], referred = [] } = before;
   const marks = settled.filter((mark) => !mark.settles.every(isStable));
-  // Also of a write that is alone: the item as a whole may yet lose its unique values.
+  // A referral of a sole sibling stays too, because the item may still lose its unique values.
   const present = [...conflicts, ...buried, ...after.siblings];
   const referrals = referred.filter(
     ({ conflict, refers }) => !refers.every(isStable) || present.some(({ dot }) => sameDot(dot, conflict)),
@@ -193,7 +191,7 @@ interface ConflictBook {
   readonly referred: readonly Referral[];
 }
 
-/** What is empty is left out, so that equal states are equal objects. */
+/** Omits empty lists, so that equal states are equal objects. */
 function withBook(state: ItemState, { conflicts, buried, settled, referred }: ConflictBook): ItemState {
   return {
     ...writesOf(state),
@@ -212,7 +210,7 @@ function withSettlements(marks: readonly Settlement[], { dot, conflicts }: Settl
   return next;
 }
 
-/** The marks with the one of `conflict` made anew, by origin and n of their conflicts. */
+/** Replaces or adds the mark of `conflict`, and keeps the marks sorted by their conflicts' dots. */
 function withMark<M extends { readonly conflict: Dot }>(
   marks: readonly M[],
   conflict: Dot,
@@ -223,7 +221,7 @@ function withMark<M extends { readonly conflict: Dot }>(
   return [...others, make(known)].sort((a, b) => compareDots(a.conflict, b.conflict));
 }
 
-/** By bisection: while a region is away, an item may gather hundreds of conflicts and as many marks. */
+/** A binary search: while a region is unreachable, an item may gather hundreds of conflicts and marks. */
 function hasMark(marks: readonly { readonly conflict: Dot }[], conflict: Dot): boolean {
   let low = 0;
   let high = marks.length;

@@ -22,7 +22,7 @@ export interface Correction {
   readonly edits: PathEdit[];
   /** In place of edits, for an item with a history. */
   readonly program?: UpdateProgram;
-  /** The write number of this region's update that the correction takes back. */
+  /** The write number of this region's update that the correction cancels. */
   readonly cancels?: number;
   /** Asks for a compaction of the item's history; see replay/compaction.ts. */
   readonly isCompaction?: true;

@@ -1,8 +1,8 @@
 /**
  * Inserting upserts are patches of an absent item, so that concurrent ones merge (decision 052).
  *
- * Their lineage has a *creation base*: a dot of origin 0, which no write has. Regions that have not heard of
- * each other choose the same one. The earliest upsert's *seed* stands in for the body of the base.
+ * Their lineage has a *creation base*: a dot of origin 0, which no write has. Regions choose the same one
+ * without coordination. The earliest upsert's initial value, its *seed*, stands in for the body of the base.
  */
 import { asBuffer, type JsonObject } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';
@@ -30,7 +30,9 @@ export interface ItemLinks {
   readonly self: string;
 }
 
-/** What is left of a deleted part while its tombstone stays: it tells which bodies include that part. */
+/**
+ * The marker that a deleted part leaves while its tombstone stays. It tells which bodies include that part.
+ */
 export interface DeletedSeed {
   readonly kind: 'deleted';
   readonly base: Dot;
@@ -67,7 +69,10 @@ function compareSeeds(a: PendingSeed, b: PendingSeed): number {
   return a.time - b.time || a.dot.origin - b.dot.origin;
 }
 
-/** Adds the seed of a new part. An indivisible lineage keeps the earlier seed, and counts from that. */
+/**
+ * Adds the seed of a new part. An indivisible lineage keeps only the earlier seed, and rebases its counters
+ * on it.
+ */
 export function withSeed(
   pending: readonly PendingEdit[],
   { dot, time, incarnation, body, patch: { base } }: PatchPut,

@@ -39,7 +39,7 @@ export function reportDiscards(
   if (operation.update !== undefined || winner === undefined || second === undefined) return;
   const loserDot = sameDot(winner.dot, operation.dot) ? siblings[0]?.dot : operation.dot;
   const loser = loserDot && register.siblings.find(({ dot }) => sameDot(dot, loserDot));
-  // A region writes again what a competition with a compaction would lose.
+  // No write is lost against a compaction: a region rewrites whatever the competition would discard.
   if (loser === undefined || wasCompaction(after, winner) || wasCompaction(after, loser)) return;
   if (isRival(winner, loser) && !hasSameContent(winner, loser)) onDiscard('fullWrite', 1);
 }

@@ -1,13 +1,13 @@
 /**
- * Sums of doubles that do not depend on the order of their terms: increments of one counter arrive in another
- * order in every region, and all have to show the same number. Doubles are whole multiples of 2^-1074, so
- * big integers hold any sum of them exactly.
+ * Sums of doubles that do not depend on the order of their terms. Increments of one counter arrive in a
+ * different order in each region, and all must show the same number. Doubles are whole multiples of 2^-1074,
+ * so big integers hold any sum of them exactly.
  */
 import { doubleOf, fromInteger, integerOf, type Json } from '../base/index.ts';
 
 /**
- * The exact sum as the fewest doubles, each the nearest to what those before it leave; the first is the sum
- * as well as one double can say it. Equal sums give equal lists. Terms are finite.
+ * The exact sum of finite terms, as the shortest list of doubles in which each is the nearest to the
+ * remaining difference. The first is therefore the rounded sum. Equal sums give equal lists.
  */
 export function exactSum(terms: readonly number[]): number[] {
   let plain = 0;
@@ -16,7 +16,7 @@ export function exactSum(terms: readonly number[]): number[] {
     plain += term;
     isPlain &&= Number.isSafeInteger(term) && Number.isSafeInteger(plain);
   }
-  // Counters nearly always count; -0 would be told from 0.
+  // The fast path for safe integers, which nearly all counters are. Adding 0 turns -0 into 0.
   if (isPlain) return [plain + 0];
   let rest = 0n;
   for (const term of terms) rest += unitsOf(term);
@@ -29,7 +29,7 @@ export function exactSum(terms: readonly number[]): number[] {
   return parts;
 }
 
-/** The terms of a number as it is written: two for an integer that no double holds. 0 for other values. */
+/** A JSON number as exact terms: two for an integer that no double holds. [0] for any other type. */
 export function termsOf(value: Json | undefined): number[] {
   const double = doubleOf(value) ?? 0;
   const integer = Number.isSafeInteger(double) ? undefined : integerOf(value);
@@ -46,7 +46,7 @@ export function shownSum(terms: readonly number[]): Json {
 
 const scratch = new DataView(new ArrayBuffer(8));
 
-/** How many times 2^-1074 a double is. */
+/** A double as a multiple of 2^-1074. */
 function unitsOf(value: number): bigint {
   scratch.setFloat64(0, value);
   const bits = scratch.getBigUint64(0);
@@ -56,7 +56,7 @@ function unitsOf(value: number): bigint {
   return bits >> 63n === 1n ? -units : units;
 }
 
-/** The double nearest to so many units, halves to the even one; the largest for what is beyond all. */
+/** The double nearest to this many units, with ties to even. Overflow gives the largest finite double. */
 function nearest(units: bigint): number {
   const isNegative = units < 0n;
   let rest = isNegative ? -units : units;

@@ -36,7 +36,7 @@ export function applyFenced(state: ItemState, operation: ItemOperation, id: stri
       ? { incarnation: operation.incarnation, body: operation.body }
       : { incarnation: operation.incarnations[0] ?? 0, body: Buffer.from(JSON.stringify({ id })) };
   const loser: Loser = { dot, time, ...written, isCreate: false, isReferred: true, fenced: kind };
-  // A transaction may delete an item and create it again: the last operation stands for both.
+  // A transaction may delete an item and create it again: the last operation represents both.
   const register = registerOf(state);
   const others = register.conflicts?.filter((other) => !sameDot(other.dot, dot)) ?? [];
   const next = { ...register, conflicts: [...others, loser].sort((a, b) => compareDots(a.dot, b.dot)) };

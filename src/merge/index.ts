@@ -1,4 +1,23 @@
-/** The item CRDT: merges operations into the visible item. Pure: no I/O, clock or randomness. */
+/**
+ * The item CRDT: merges the operations of all regions into an item's visible version.
+ *
+ * Regions write to the same item concurrently, and receive each other's writes in different orders. They must
+ * still end with the same bytes. So the visible version is a pure function of the set of operations, given
+ * causal delivery. The module uses no I/O, clock or randomness.
+ *
+ * The core is a multi-value register: it keeps each put that no later write has seen as a *sibling*, ranks
+ * the siblings to pick a winner, and keeps tombstones for deletes. A write *has seen* another if its causal
+ * context covers it. Partial updates should not overwrite each other, and merge in one of two ways:
+ *
+ * - By path (`apply-write.ts`, `pending-edit.ts`): concurrent patches of one base combine their edits.
+ * - By replay (`replay`): the updates' operators run again, in an order that all regions share.
+ *
+ * `conflict.ts` keeps losing writes for the conflicts feed, and `unique-claims.ts` decides between items that
+ * have the same unique value. `collection.ts` drops merge state once it is *stable*, which means that every
+ * future operation will have seen it. That never changes what is visible.
+ *
+ * Read `operation.ts` first, then `item-state.ts` and `apply-write.ts`.
+ */
 
 export { absorb, uniqueUpsertOf } from './absorption.ts';
 export { isUnmarked, marksOf, type PutMarks } from './apply-write.ts';

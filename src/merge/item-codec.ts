@@ -23,20 +23,21 @@ import type { Acquisition, Loser } from './operation.ts';
 import { type Counter, inPart, makingParents, type PendingEdit, type PlacedEdit } from './pending-edit.ts';
 
 /**
- * An item's state as bytes for the store. Nearly all items are settled and have their visible body in the
- * document record, so that case is short: about 20 bytes.
+ * The stored encoding of an item's merge state. Nearly all items are settled and have their visible body in
+ * the document record, so that case is short: about 20 bytes.
  *
- * Layout: flags, [numbers of siblings, dead and pending edits, unless settled], siblings, dead, pending.
- *   sibling: head (see `encodePutHead`), incarnation, [body]
- *   tombstones: incarnation, number of deletes, (origin, n) of each
- *   lineages (when flagged): wholes; number, (a sibling, by) of each withdrawn; number, (base, incarnation,
- *     heads) of each contested
- *   conflicts, settled (when flagged): see `encodeLosers`; number, (conflict, settles) of each
- *   referred (when flagged): number, (conflict, refers) of each
- *   buried (when flagged): see `encodeLosers`
- *   pending: kind, base, [part, when flagged], then a counter; or dot, index, context, priority, time, path,
- *     value, counters (each behind its part, when flagged); or dot, time, seed, [rid, self]; or dot, deletes
- *   counter: [an empty path, if it makes its parents], path, terms, increments
+ * Layout, with optional parts in brackets: flags, [counts of siblings, tombstones and pending edits, unless
+ * settled], siblings, tombstones, pending edits, and then the flagged sections.
+ * - sibling: head (see `encodePutHead`), incarnation, [body]
+ * - tombstone: incarnation, count of deletes, (origin, n) of each
+ * - lineages, if flagged: wholes; count, (a sibling, by) of each withdrawn head; count, (base, incarnation,
+ *   heads) of each contested lineage
+ * - conflicts and settled, if flagged: see `encodeLosers`; count, (conflict, settles) of each
+ * - referred, if flagged: count, (conflict, refers) of each
+ * - buried, if flagged: see `encodeLosers`
+ * - pending edit: kind, base, [part, if flagged], then a counter; or dot, index, context, priority, time,
+ *   path, value, counters (each after its part, if flagged); or dot, time, seed, [rid, self]; or dot, deletes
+ * - counter: [an empty path, if it makes its parents], path, terms, increments
  */
 const FLAG_SETTLED = 1;
 const FLAG_BODY_ELSEWHERE = 2;
@@ -51,8 +52,8 @@ const LOSER_TOMBSTONE = 4;
 const LOSER_FENCED = { put: 8, delete: 16 } as const;
 
 /**
- * `withoutVisibleBody`: leaves out the body of the first sibling, if there is one; `decodeItemState` wants it
- * back.
+ * `withoutVisibleBody` omits the body of the first sibling, if there is one. The caller must then pass that
+ * body to `decodeItemState`.
  */
 export function encodeItemState(
   writer: ByteWriter,
@@ -140,7 +141,7 @@ function decodeLineages(reader: ByteReader): Pick<ItemState, 'wholes' | 'withdra
   return { wholes, withdrawn, contested };
 }
 
-/** A conflict, and the operations that dealt with it. */
+/** A conflict, and the operations that settled or referred it. */
 type Mark = readonly [conflict: Dot, by: readonly Dot[]];
 
 function encodeMarks(writer: ByteWriter, marks: readonly Mark[]): void {
@@ -252,7 +253,7 @@ export function decodePriority(reader: ByteReader): number {
   return Number.isNaN(double) ? numberOfText(reader.string()) : double;
 }
 
-/** What a put is beside its incarnation and its body. */
+/** A put's metadata: everything except its incarnation and its body. */
 export type PutHead = Omit<StoredPut, 'incarnation' | 'body'>;
 
 const PUT_PRIORITY = 1;
@@ -264,7 +265,7 @@ const PUT_KEEPS = 32;
 const PUT_UNINDEXED = 64;
 const PUT_CONTESTS_DELETES = 128;
 
-/** The flags have no bit left, so this one, which is above every origin, is added to the origin. */
+/** The flags have no bit left, so this bit, which is above every origin, is set in the origin field. */
 const ORIGIN_ACQUISITION = 1024;
 
 /**

@@ -167,10 +167,12 @@ export function visiblePut(state: ItemState): StoredPut | undefined {
 }
 
 /**
- * @internal Best first: by `compareWinners`, but those last that give way to another lineage.
+ * @internal Sorts siblings best first by `compareWinners`, but puts patches that yield to another lineage
+ * last.
  *
- * A region that is busy with an item finds its own patch the latest at all times, so each would stay with its
- * lineage for good. Of two lineages that knew of each other the same one therefore wins, whoever wrote last.
+ * A region that patches an item constantly always finds its own patch the latest, so each region would stay
+ * with its own lineage forever. So if two lineages know of each other, the higher base wins, whichever was
+ * written last.
  */
 export function sorted(siblings: StoredPut[]): StoredPut[] {
   if (siblings.length < 2) return siblings;
@@ -197,7 +199,7 @@ export function isOfBase(put: StoredPut, base: Dot): boolean {
   return isInLineage(put) && sameDot(put.patch.base, base);
 }
 
-/** @internal Whether at most one of two puts can be in the item. */
+/** @internal Whether two puts compete, so that at most one of them can contribute to the visible item. */
 export function isRival(one: StoredPut, other: StoredPut): boolean {
   return one !== other && !(isInLineage(one) && isOfBase(other, one.patch.base));
 }
@@ -236,13 +238,13 @@ export function registerOf(state: ItemState): ItemState {
   return state.history?.register ?? state;
 }
 
-/** The incarnation of `visiblePut`, which does not read the bodies. */
+/** The incarnation of `visiblePut`, found without reading the bodies. */
 export function visibleIncarnation(state: ItemState): Incarnation | undefined {
   const [best] = state.siblings;
   return best && (isInLineage(best) ? eldestOf(state, best) : best).incarnation;
 }
 
-/** Merged upserts differ in their incarnations. All regions go on with the lowest. */
+/** Merged upserts differ in their incarnations. All regions continue with the lowest. */
 function eldestOf(state: ItemState, best: StoredPut): LiveIncarnation {
   return state.siblings
     .filter((put) => !isRival(best, put))
@@ -258,7 +260,7 @@ function eldestOf(state: ItemState, best: StoredPut): LiveIncarnation {
 
 type LiveIncarnation = StoredPut | { readonly incarnation: Incarnation; readonly links: ItemLinks };
 
-/** The best patch, with everything that the others of its lineage did added to its body. */
+/** The best patch, with the edits of its lineage's other patches applied to its body. */
 function mergePatches(state: ItemState): StoredPut {
   const [best] = state.siblings;
   assert(best?.patch !== undefined, 'patches are merged with patches');
@@ -276,7 +278,7 @@ function mergePatches(state: ItemState): StoredPut {
   const seed = seedOf(own, patch.base);
   let shown = { dot, context: patch.context };
   if (seed !== undefined && (!isSeenBy(seed.dot, shown) || isOutdated(best, state))) {
-    // The body grew from a seed that lost, or includes a deleted part: it is built anew from the winner.
+    // The body started from a losing seed, or includes a deleted part, so rebuild it from the winning seed.
     item = structuredClone(seed.value);
     shown = { dot: patch.base, context: new VersionVector() };
   }
@@ -335,7 +337,7 @@ export function parseItem(body: Uint8Array): JsonObject {
   return parseExact(asBuffer(body).toString('utf8')) as JsonObject;
 }
 
-/** The version that a put shows, as its text says too: the same in every region. */
+/** The put's etag, which equals the one in its text and is the same in every region. */
 export function etagOf({ dot, time, patch, body }: StoredPut): string {
   if (patch?.merged === undefined) return formatEtag({ origin: dot.origin, n: dot.n, time });
   const etag = etagWithin(body);
@@ -344,8 +346,8 @@ export function etagOf({ dot, time, patch, body }: StoredPut): string {
 }
 
 /**
- * No single write has origin 0, so no merged version has the etag of one. The text has a part in it, since
- * the order of its members depends on which head is the best.
+ * No single write has origin 0, so a merged version never has the etag of one. The hash includes the text,
+ * because the order of its members depends on which head is the best.
  */
 function mergedEtag(dots: readonly Dot[], time: number, text: Uint8Array): string {
   let hash = 0xcbf2_9ce4_8422_2325n;
@@ -355,9 +357,7 @@ function mergedEtag(dots: readonly Dot[], time: number, text: Uint8Array): strin
   return formatEtag({ origin: 0, n: Number(hash >> 11n), time });
 }
 
-/**
- * The incarnations that a delete made now has to name: all that its origin can see, losers' ones included.
- */
+/** The incarnations that a new delete must name: all that its origin can see, those of losers included. */
 export function liveIncarnations(state: ItemState): Incarnation[] {
   const { siblings, pending = [] } = state;
   const own = siblings.filter((put) => !isDeleted(put, state)).map(({ incarnation }) => incarnation);
@@ -365,13 +365,13 @@ export function liveIncarnations(state: ItemState): Incarnation[] {
   return [...new Set([...own, ...seeds.flatMap(({ part }) => part ?? [])])].sort((a, b) => a - b);
 }
 
-/** So many withdrawn heads and marks of contested lineages, or so many bytes of the heads, are too much. */
+/** The limit on withdrawn heads plus contested lineages, and on the bytes of those heads. */
 const GATHERED_MAX = { count: 128, bytes: 4 << 20 };
 
 /**
- * What a patch of the visible item has for its base. Undefined when nothing is visible, and when the patch is
- * to be a whole write: where it would begin one more lineage beside too many that wait to be stable. So it
- * goes while a region that lacks a whole write keeps winning with its patches, each the base of a new one.
+ * The base for a new patch of the visible item. Undefined if nothing is visible, or if the patch must be a
+ * full write because it would start another lineage while too many are waiting to become stable. That happens
+ * when a region that lacks a full write keeps winning with its patches, each the base of a new lineage.
  */
 export function patchBase(state: ItemState): Dot | undefined {
   const [best] = state.siblings;
@@ -379,7 +379,9 @@ export function patchBase(state: ItemState): Dot | undefined {
   return hasGatheredTooMuch(state) ? undefined : best.dot;
 }
 
-/** The base of an inserting upsert: one that no lineage of an expired item has. Undefined as above. */
+/**
+ * The base of an inserting upsert: one that no lineage of an expired item has. Undefined as in `patchBase`.
+ */
 export function creationBase(state: ItemState, isDivisible: boolean): Dot | undefined {
   if (hasGatheredTooMuch(state)) return undefined;
   const { siblings, withdrawn = [], contested = [] } = state;
@@ -400,24 +402,24 @@ export function isSettled(state: ItemState): boolean {
   return siblings.length === 1 && tombstones.length === 0 && siblings[0]?.patch?.context === undefined;
 }
 
-/** Whether nothing at all needs to be remembered. */
+/** Whether the item has no state at all. */
 export function isEmpty(state: ItemState): boolean {
   const { siblings, tombstones } = state;
   if (state.history !== undefined) return false;
   return siblings.length === 0 && tombstones.length === 0 && !hasConflictBook(state) && !hasPatchBook(state);
 }
 
-/** Whether anything is kept of conflicts beside the siblings. */
+/** Whether the item has conflict state in addition to its siblings. */
 export function hasConflictBook({ conflicts, buried, settled, referred }: ItemState): boolean {
   return conflicts !== undefined || buried !== undefined || settled !== undefined || referred !== undefined;
 }
 
-/** Whether anything is kept beside the siblings for patches that may still come. */
+/** Whether the item keeps state for concurrent patches that may still arrive. */
 function hasPatchBook({ pending, wholes, withdrawn, contested }: ItemState): boolean {
   return pending !== undefined || wholes !== undefined || withdrawn !== undefined || contested !== undefined;
 }
 
-/** Whether something waits for all regions to have it, or for somebody to decide; see `collect`. */
+/** Whether any of the state waits to become stable, or for conflict resolution; see `collect`. */
 export function isCollectible(state: ItemState): boolean {
   if (state.history !== undefined) return !state.history.isAtRest || isCollectible(state.history.register);
   const { siblings, tombstones, pending, conflicts, buried, settled, referred } = state;
@@ -425,13 +427,15 @@ export function isCollectible(state: ItemState): boolean {
   if (conflicts !== undefined || buried !== undefined || settled !== undefined) return true;
   if (state.wholes !== undefined || state.withdrawn !== undefined || state.contested !== undefined)
     return true;
-  // A mark of the write that is shown stays for as long as that.
+  // A referral of the visible write stays for as long as that write does, and does not count here.
   if (referred?.some(({ conflict }) => !siblings.some(({ dot }) => sameDot(dot, conflict)))) return true;
   if (siblings[0]?.patch?.context !== undefined) return true;
   return pending?.some((edit) => edit.kind !== 'count' || edit.increments.length > 0) === true;
 }
 
-/** @internal Without the conflicts, and without what is empty, so that equal states are equal objects. */
+/**
+ * @internal The state without its conflicts. Empty lists are omitted, so that equal states are equal objects.
+ */
 export function writesOf({
   siblings,
   tombstones,

@@ -30,7 +30,7 @@ export function applyOperation(
   return derive(recordOperation(state, operation), interpreters);
 }
 
-/** See collection.ts. The same object when nothing can go, undefined when nothing remains. */
+/** See collection.ts. Returns the same object if nothing can be dropped, and undefined if nothing remains. */
 export function collect(
   state: ItemState,
   isStable: (dot: Dot) => boolean,
@@ -43,7 +43,7 @@ export function collect(
   return isEmpty(next) ? undefined : collectRegister(next, isStable, mayGiveWay);
 }
 
-/** The incarnations that a delete made now has to name. */
+/** The incarnations that a new delete must name. */
 export function liveIncarnations(state: ItemState): Incarnation[] {
   const own = incarnationsIn(registerOf(state));
   if (state.history === undefined) return own;
@@ -62,7 +62,7 @@ export function conflictsOf(state: ItemState, isSuppressed = false): readonly Lo
   return conflict.conflictsOf(registerOf(state), isSuppressed);
 }
 
-/** See item-codec.ts. A history follows to the end of the bytes. */
+/** See item-codec.ts. A history, if there is one, takes the remaining bytes. */
 export function encodeItemState(
   writer: ByteWriter,
   state: ItemState,

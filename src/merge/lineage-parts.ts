@@ -3,8 +3,8 @@
  * delete drops the edits of its incarnations and no others (decision 052).
  *
  * No edit removes an edit of another part, and the counters of a part hold only what that part added.
- * `joinParts` makes up for both. A head stays for as long as it has seen the seed of a live part, even if its
- * own incarnation is deleted: it may have replaced all heads of that part.
+ * `joinParts` applies both effects across parts. A head stays for as long as it has seen the seed of a live
+ * part, even if its own incarnation is deleted: it may have replaced all heads of that part.
  */
 import type { Json } from '../base/index.ts';
 import { compareDots, type Dot, sameDot } from '../causality/index.ts';
@@ -43,8 +43,8 @@ export function includesDeleted(head: StoredPut, mark: Tombstone, { pending = []
 }
 
 /**
- * Drops the parts that a delete ends, and the heads that have seen no other part. An origin that has joined
- * the parts for good names only one of them, so a delete ends all parts that it has seen beside a named one.
+ * Drops the parts that a delete ends, and the heads that have seen no other part. An origin that has already
+ * collected the parts into one names only that one, so a delete also ends the other parts that it has seen.
  */
 export function withoutDeletedParts(state: ItemState, { incarnations, context, dot }: Delete): ItemState {
   const { siblings, withdrawn = [], pending = [] } = state;
@@ -82,7 +82,7 @@ export function withoutDeletedParts(state: ItemState, { incarnations, context, d
   };
 }
 
-/** The pending edits of one base, as they would be had all live parts been one. */
+/** The pending edits of one base, as if all live parts had been a single part. */
 export function joinParts(pending: readonly PendingEdit[], base: Dot): readonly PendingEdit[] {
   const own = pending.filter((edit) => edit.kind !== 'deleted' && sameDot(edit.base, base));
   const seed = seedOf(own, base);

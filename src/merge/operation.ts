@@ -2,8 +2,9 @@ import type { Dot, HybridTime, VersionVector } from '../causality/index.ts';
 import type { PathEdit, UpdateProgram } from '../resource/index.ts';
 
 /**
- * Identifies one life of an item, uniquely within its partition set: a create assigns a new number, a replace
- * keeps it. It is also the low half of the item's resource id, and increases in insertion order.
+ * The item number: it identifies an item from its create to its delete, uniquely within its partition in all
+ * regions. A create assigns a new number, and a replace keeps it. It is also the low half of the item's
+ * resource id, and increases in insertion order.
  */
 export type Incarnation = number;
 
@@ -54,7 +55,7 @@ export interface Put extends Operation {
 export interface Acquisition {
   readonly dot: Dot;
   readonly context: VersionVector;
-  /** Later than that of the item's acquisition before. */
+  /** Always later than the time of the item's previous acquisition. */
   readonly time: HybridTime;
   readonly isInsert: boolean;
 }
@@ -103,14 +104,16 @@ export type UpdateRole =
   | { readonly kind: 'run'; readonly first: number }
   /** Closes the runs that it has seen. Replay can start from its body. */
   | { readonly kind: 'checkpoint' }
-  /** Takes back an earlier update of its origin. */
+  /** Cancels an earlier update of its origin. */
   | { readonly kind: 'cancellation'; readonly target: number };
 
-/** What a full write says about the updates that its origin kept, so that others can apply on top of it. */
+/**
+ * What a full write records about its origin's unstable updates, so that concurrent ones can apply on top.
+ */
 export interface Overwrite {
   /** What this write and the unstable full writes before it changed. Undefined for a create. */
   readonly changes: readonly PathChange[] | undefined;
-  /** What the origin had of each run, which the body includes. */
+  /** The prefix of each run that the origin had, and that the body therefore includes. */
   readonly runs: readonly RunPrefix[];
   /** The origin kept too many updates, and all regions drop those that it had seen. */
   readonly isCompaction: boolean;

@@ -3,7 +3,10 @@ interface Node<T> {
   readonly inside: Map<string, Node<T>>;
 }
 
-/** Things at places of an item. An item used as a map gathers thousands of edits while a region is away. */
+/**
+ * A trie of values by their path in an item. An item used as a map gathers thousands of edits while a region
+ * is unreachable.
+ */
 export class PathTree<T extends { readonly path: readonly string[] }> {
   readonly #root: Node<T> = { here: [], inside: new Map() };
 
@@ -21,7 +24,7 @@ export class PathTree<T extends { readonly path: readonly string[] }> {
     node.here.push(thing);
   }
 
-  /** Those at the place or around it, from the outside in. */
+  /** The values at the path or at one of its prefixes, outermost first. */
   atOrAbove(path: readonly string[]): T[] {
     let node: Node<T> | undefined = this.#root;
     const found = [...node.here];

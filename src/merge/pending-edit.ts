@@ -1,17 +1,18 @@
 /**
- * Concurrent patches of one item, merged place by place.
+ * Merges concurrent patches of one item, path by path.
  *
- * A patch goes back to a *base*: what the item was when it was first patched. All patches of one base count
- * (see apply-write.ts for when they cease to). What they did is kept as pending edits until every region has
- * it. Of edits of one place, or of a place inside another's:
+ * A patch descends from a *base*: the item as it was when it was first patched. All patches of one base take
+ * effect (see apply-write.ts for the exceptions). Their edits are kept as *pending edits* until every region
+ * has them. For edits of the same path, or of nested paths:
  *
- * - one that had seen another replaces it if it is at the same place or around it, and else goes on top;
- * - of two that had not seen each other the one that ranks higher (`compareWinners`) wins what both touch;
- * - one whose surroundings are no object any more has no effect, but see `PathEdit.makesParents`;
- * - increments do not compete: they add to the value that they had seen, and are lost with it only.
+ * - An edit that has seen another replaces it if its path is the same or encloses it, and else applies on
+ *   top.
+ * - Of two concurrent edits, the one that ranks higher (`compareWinners`) wins where they overlap.
+ * - An edit whose parent is no longer an object has no effect, but see `PathEdit.makesParents`.
+ * - Increments do not compete: they add to the value that they saw, and are lost only with that value.
  *
- * Which edits are pending is a function of the set of patches, not of their order, so an edit that lost
- * stays: it may still win when its winner is replaced by somebody who had not seen it.
+ * The pending edits are a function of the set of patches, not of their order. So a losing edit stays: it may
+ * still win if its winner is replaced by a patch that had not seen the loser.
  */
 
 import { asBuffer, cloneJson, doubleOf, type Json, type JsonObject } from '../base/index.ts';
@@ -32,35 +33,35 @@ import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import type { Incarnation, Patch, Put } from './operation.ts';
 import { PathTree } from './path-tree.ts';
 
-/** A number that patches added to. */
+/** A number that patches have incremented. */
 export interface Counter {
   readonly path: readonly string[];
-  /** Its exact sum, what it was before the first of them included: see `exactSum`. */
+  /** Its exact value, including the value before the first increment: see `exactSum`. */
   readonly terms: readonly number[];
-  /** The increments in it that are not done (see `withoutDone`): the last of each origin. */
+  /** Each origin's last increment, unless that is done (see `withoutDone`). */
   readonly increments: readonly Dot[];
   readonly makesParents?: true;
   /** Set while the lineage is in parts. `terms` then holds the increments of this part alone. */
   readonly part?: Incarnation;
 }
 
-/** A number of the base, increments included. */
+/** A counter on a number of the base. */
 interface CountEdit extends Counter {
   readonly kind: 'count';
   readonly base: Dot;
 }
 
-/** A place that a patch set or removed. */
+/** A path that a patch set or removed. */
 export interface PlacedEdit {
   readonly kind: 'placed';
   readonly base: Dot;
   readonly path: readonly string[];
-  /** As it was set; undefined when it was removed. */
+  /** The value that was set; undefined for a removal. */
   readonly value: Json | undefined;
-  /** What increments that saw it made of the numbers in it, by place. */
+  /** The counters of later increments to numbers inside this value, sorted by path. */
   readonly counters: readonly Counter[];
   readonly dot: Dot;
-  /** Place among the edits of its patch. */
+  /** The edit's index within its patch. */
   readonly index: number;
   readonly context: VersionVector;
   readonly priority: number | undefined;
@@ -76,8 +77,8 @@ export type PendingEdit = PlacedEdit | CountEdit | PendingSeed | DeletedSeed;
 export type PatchPut = Put & { readonly patch: Patch };
 
 /**
- * The pending edits of a base with those of one more patch of it. `baseBody`: the item before, as any write
- * of that base shows it; undefined where none is left, and the patch itself has to tell.
+ * Adds the edits of one more patch to the pending edits. `baseBody` is the item before the patch, from any
+ * write of that base. If none is left it is undefined, and increments use the value that they recorded.
  */
 export function withPatch(
   pending: readonly PendingEdit[],
@@ -93,13 +94,13 @@ export function withPatch(
     else if (edit.kind === 'increment') next = withIncrement(next, put, edit, part, baseBody);
     else next = withPlaced(next, put, edit, part, index);
   }
-  // In one order everywhere, whatever came first here.
+  // Sort, so that all regions have the same order whatever the arrival order.
   return next.length < 2 ? next : [...next].sort(compareEdits);
 }
 
 /**
- * Whether a patch and another, neither of which had seen the other, did something to one place. Increments of
- * one number are no matter: all of them count.
+ * Whether the patch and a concurrent one edit overlapping paths. Increments of one number do not conflict,
+ * because all of them take effect.
  */
 export function isContested(pending: readonly PendingEdit[], put: PatchPut): boolean {
   const own = pending.filter(({ base }) => sameDot(base, put.patch.base));
@@ -115,7 +116,7 @@ export function isContested(pending: readonly PendingEdit[], put: PatchPut): boo
   });
 }
 
-/** @internal By base and place, then by part and write: pending edits stand in this order everywhere. */
+/** @internal The canonical order of pending edits: by base and path, then by part and write. */
 export function compareEdits(a: PendingEdit, b: PendingEdit): number {
   const byPlace = a.base.origin - b.base.origin || a.base.n - b.base.n || comparePlaces(a, b);
   if (byPlace !== 0 || a.kind !== 'placed' || b.kind !== 'placed') return byPlace;
@@ -135,7 +136,7 @@ function withPlaced(
 ): readonly PendingEdit[] {
   const { dot, context, priority, time, patch } = put;
   const { path } = edit;
-  // Whoever sets a place had seen the base's number there, so all that was only added to that number is gone.
+  // A set replaces the base's number at its path, so the increments of that number are dropped too.
   const left = pending.filter(
     (one) =>
       !sameDot(one.base, patch.base) ||
@@ -164,7 +165,7 @@ function withIncrement(
     isReplaced ||= one.part === part;
     return hasSeen(put, one.dot) ? withIncrementInside(one, more) : one;
   });
-  // The number of the base is out of sight for good once anybody has set the place.
+  // Once any patch has set the path, the base's number can never be visible again.
   if (isReplaced) return next;
   const place = next.findIndex(
     (one) =>
@@ -185,7 +186,7 @@ function withIncrement(
   return [...next, { kind: 'count', base, ...increased({ path, terms, increments: [] }, more) }];
 }
 
-/** What an increment added to. Those of earlier programs only say what came of it. */
+/** The value to which an increment added. Increments of earlier releases record only the result. */
 function foundBy({ body }: PatchPut, { path, by, from }: Extract<PathEdit, { kind: 'increment' }>): Json {
   if (from !== undefined) return from;
   const after = valueAt(JSON.parse(asBuffer(body).toString('utf8')) as Json, path);
@@ -204,7 +205,7 @@ interface Increment {
 function withIncrementInside(one: PlacedEdit, more: Increment): PlacedEdit {
   const { path, part } = more;
   const before = one.value === undefined ? undefined : valueAt(one.value, path.slice(one.path.length));
-  // Its origin saw a number there, in another edit that won; here it has nothing to add to.
+  // The origin saw a number here in another, winning edit. This edit has no number to add to.
   if (!isCountable(before)) return one;
   const known = one.counters.find((counter) => counter.part === part && isSamePath(counter.path, path));
   const terms = part === undefined ? termsOf(before) : [];
@@ -213,7 +214,7 @@ function withIncrementInside(one: PlacedEdit, more: Increment): PlacedEdit {
   return { ...one, counters: [...counters, counter].sort(comparePlaces) };
 }
 
-/** The last increment of each origin is enough: whoever has it has those before. */
+/** Keeps only the last increment of each origin: a region that has it also has the earlier ones. */
 function increased(counter: Counter, { by, dot, makesParents, part }: Increment): Counter {
   const others = counter.increments.filter((one) => one.origin !== dot.origin);
   const increments = [...others, dot].sort((a, b) => a.origin - b.origin);
@@ -231,10 +232,10 @@ export function makingParents<T extends object>(edit: T, makesParents: boolean |
   return makesParents ? { ...edit, makesParents } : edit;
 }
 
-/** A write that is being shown: which pending edits its body already has. */
+/** The write whose body a merge starts from. It tells which pending edits that body already includes. */
 export interface Shown {
   readonly dot: Dot;
-  /** Undefined when it had seen everything. */
+  /** Undefined if the write has seen every edit. */
   readonly context: VersionVector | undefined;
 }
 
@@ -244,7 +245,7 @@ export function isSeenBy(dot: Dot, shown: Shown): boolean {
 
 export type Ranking = (a: PlacedEdit, b: PlacedEdit) => number;
 
-/** Brings the body of one of several competing patches, as `item`, to what all of them make together. */
+/** Turns `item`, the body of one of several concurrent patches, into the merged result of all of them. */
 export function applyPending(
   item: JsonObject,
   pending: readonly PendingEdit[],
@@ -253,9 +254,9 @@ export function applyPending(
 ): void {
   const survivors = survivorsOf(pending, compare);
   const fresh = placedOf(pending).filter(({ dot }) => !isSeenBy(dot, shown));
-  // New edits may have replaced what the body shows in their place, even those that lose: then what is around
-  // them, and beats them, is put there again. Beside all that, what it may uncover. Nothing else: it would
-  // get back the order of its members, but only where it was not collected yet.
+  // Reapply the surviving edits at or below a path that a new edit touches. A new edit that loses may still
+  // have replaced what the body shows, so the enclosing edit that beats it is reapplied too. Reapply nothing
+  // else: that would restore the order of members only in regions that have not collected the edit yet.
   const [surviving, byPlace] = [new Set(survivors), new PathTree(survivors)];
   const around = fresh
     .filter((one) => !surviving.has(one))
@@ -267,7 +268,7 @@ export function applyPending(
     if (value === undefined) removeAt(item, path);
     else setAt(item, path, cloneJson(value));
   }
-  // Also where nothing is new: the origin of the body added up in its own order, and rounded on the way.
+  // Set counters even if no edit is new: the body's origin added in its own order, with its own rounding.
   for (const { path, terms, makesParents } of shownCounters(pending, survivors)) {
     if (canSetAt(item, path, makesParents) && isCountable(valueAt(item, path))) {
       setAt(item, path, shownSum(terms));
@@ -279,7 +280,7 @@ function isCountable(value: Json | undefined): boolean {
   return value === undefined || doubleOf(value) !== undefined;
 }
 
-/** What is counted in the base, and in its surviving edits that are `chosen`, unless another hides it. */
+/** The counters of the base and of the `chosen` surviving edits, except those that a deeper edit hides. */
 function shownCounters(
   pending: readonly PendingEdit[],
   survivors: readonly PlacedEdit[],
@@ -309,7 +310,9 @@ function survivorsOf(pending: readonly PendingEdit[], compare: Ranking): PlacedE
   });
 }
 
-/** `over` is at the place of `edit` or around it. */
+/**
+ * Whether `over`, whose path equals or encloses that of `edit`, is concurrent with `edit` and outranks it.
+ */
 function beats(over: PlacedEdit, edit: PlacedEdit, compare: Ranking): boolean {
   return !isSeenBy(over.dot, edit) && compare(over, edit) > 0;
 }
@@ -318,11 +321,11 @@ function placedOf(pending: readonly PendingEdit[]): PlacedEdit[] {
   return pending.filter((one) => one.kind === 'placed');
 }
 
-/** From the outside in, and then an order that goes with causality whatever the clocks say. */
+/** Outer paths first, and then an order that respects causality whatever the clocks say. */
 function compareOrder(a: PlacedEdit, b: PlacedEdit): number {
   return (
     a.path.length - b.path.length ||
-    // Later edits knew of more writes.
+    // A causally later edit has a larger context.
     a.context.total() - b.context.total() ||
     a.dot.origin - b.dot.origin ||
     a.dot.n - b.dot.n ||
@@ -339,16 +342,17 @@ export function comparePlaces(a: EditPath, b: EditPath): number {
 }
 
 /**
- * The pending edits of one base without what is done: see `collect`. `isDone`: stable, and seen by every
- * sibling, so that nobody can come who had not seen it. `isShown`: whether every sibling's body says the
- * counter to the last bit, or does not show it.
+ * Drops the pending edits of one base that are *done*; see `collect`. `isDone` means stable and seen by every
+ * sibling, so that every future write has seen it. `isShown` means that every sibling's body has the
+ * counter's exact value, or does not show the counter.
  *
- * What is left depends on the set of patches and on what is done, but not on what was collected before. So
- * whoever comes after an edit was dropped finds the same pending edits as where it was not:
+ * The result depends on the set of patches and on what is done, but not on earlier collections. So a later
+ * patch finds the same pending edits whether or not a region has dropped an edit:
  *
- * - an edit stays with what it may still beat, and inside what stays: put there again, that would bury it;
- * - whoever comes later has seen an edit that is done: it can only go on top, or replace it;
- * - increments that are not done outlive the edit in which they count, as counts of the base.
+ * - A done edit stays while it may still beat an edit that stays. It also stays inside an edit that stays,
+ *   which would otherwise overwrite it when reapplied.
+ * - A later patch has seen every done edit, so it can only replace that edit or apply on top of it.
+ * - Increments that are not done outlive the edit that holds their counter, and become counters of the base.
  */
 export function withoutDone(
   pending: readonly PendingEdit[],

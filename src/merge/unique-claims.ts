@@ -1,27 +1,26 @@
 /**
- * Which of several items that claim the same unique value are shown.
+ * Decides which of several items that claim the same unique value are visible.
  *
  * Regions may accept the same value for different items before they hear of each other. Deciding on arrival
- * would diverge: B loses to C on one key, A lost to B on another; whoever hears of C last must bring A back.
- * So nobody's claim is forgotten, and the verdict is a function of the set of claims.
+ * would diverge: if A loses to B on one key and B loses to C on another, a region that receives C last must
+ * bring A back. So no claim is forgotten, and the result is a function of the set of claims.
  */
 import { compareDots, VersionVector } from '../causality/index.ts';
 import { compareWinners, type StoredPut } from './item-state.ts';
 import type { Acquisition, Put } from './operation.ts';
 
-/** An item that would be shown if it were alone. */
+/** An item that would be visible if no other item had its unique values. */
 export interface Claim {
-  /** Names the item. */
   readonly key: string;
   readonly put: Pick<StoredPut, 'priority' | 'time' | 'dot' | 'acquisition'>;
-  /** The unique values that it has: no two items that are shown share one. */
+  /** The item's unique values. No two visible items share one. */
   readonly values: readonly string[];
 }
 
 /**
- * The keys of those claims that have to give way: the strongest claim stands (see `rankOf`), then
- * each next one that shares no value with one that stands. Every loser shares a value with a stronger claim
- * that stands. What shares no value with others, directly or through others, has no part in their verdict.
+ * The keys of the claims that lose. The strongest claim wins (see `rankOf`), and then each next one that
+ * shares no value with a winner. So every loser shares a value with a stronger winner. Claims affect each
+ * other only if they share values, directly or through other claims.
  */
 export function losingClaims(claims: readonly Claim[]): ReadonlySet<string> {
   const losing = new Set<string>();
@@ -64,7 +63,7 @@ export function acquisitionOf(
   return shown.acquisition ?? { dot: shown.dot, context: new VersionVector(), time: 0, isInsert: true };
 }
 
-/** @internal The acquisition of a version that these writes make together. */
+/** @internal The acquisition of the version that results from merging these writes. */
 export function latestAcquisition(writes: readonly Pick<Put, 'acquisition'>[]): Acquisition | undefined {
   let latest: Acquisition | undefined;
   for (const { acquisition: one } of writes) {
@@ -74,7 +73,7 @@ export function latestAcquisition(writes: readonly Pick<Put, 'acquisition'>[]): 
   return latest;
 }
 
-/** Writes of one transaction have one dot, so their items' names decide between them. */
+/** The writes of one transaction share a dot, so the item keys break the tie. */
 function compareClaims(a: Claim, b: Claim): number {
   const byWrite = compareWinners(a.put, b.put);
   if (byWrite !== 0) return byWrite;

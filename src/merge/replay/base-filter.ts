@@ -48,8 +48,9 @@ export class BaseFilter {
   }
 
   /**
-   * Most full writes do not list their changes, which would cost two parses each. The first step that touches
-   * a path then found there the value that the full write replaced, and later steps share its verdict.
+   * Most full writes do not list their changes, which would cost two parses each. In that case the first step
+   * that touches a path has the hash of the value that the full write replaced. Later steps share its
+   * verdict.
    */
   #isChanged(base: StoredPut, step: Step, path: readonly string[], foundHash: number | undefined): boolean {
     const changes = this.#overwrite?.changes;

@@ -1,10 +1,10 @@
 /**
- * While a region is away, no step can be folded. A *compaction* bounds such a history: it is a full write of
- * the visible item that makes every region drop the steps that it has seen.
+ * While a region is unreachable, no step can be folded. A *compaction* bounds such a history: it is a full
+ * write of the visible item that makes every region drop the steps that it has seen.
  *
- * Of two concurrent full writes only one stands, and the loser's dropped steps would be lost with it. But a
- * region receives those steps before the compaction that drops them, so at that moment it shows the updates
- * of both sides. It keeps that version by writing it as one more compaction, which has seen both.
+ * Of two concurrent full writes only one wins, and the steps that the loser dropped would be lost with it.
+ * But a region receives those steps before the compaction that drops them, so at that moment it shows the
+ * updates of both sides. It keeps that version by writing it as another compaction, which has seen both.
  */
 import { type Origin, sameDot } from '../../causality/index.ts';
 import { type Correction, rewriteOf } from '../correction.ts';
@@ -33,9 +33,9 @@ export function wasCompaction({ history }: ItemState, put: StoredPut): boolean {
 }
 
 /**
- * Whether the region `origin` must keep what it shows across another region's compaction, because that
- * competes with the region's own full write. Between two compactions only the lower origin acts: if both did,
- * their new compactions would compete in turn.
+ * Whether the region `origin` must rewrite its visible version after another region's compaction, because
+ * that competes with its own full write. Between two compactions only the lower origin acts: if both did,
+ * their new compactions would compete again.
  */
 export function outlivesCompaction(state: ItemState, compaction: ItemOperation, origin: Origin): boolean {
   const own = (state.history?.register ?? state).siblings.find(({ dot }) => dot.origin === origin);

@@ -15,7 +15,7 @@ import { replay } from './derive.ts';
 import type { Step, UpdateHistory } from './history.ts';
 import { ReplayedItem } from './replayed-item.ts';
 
-/** `visible` after those of the programs that fit it. */
+/** The correction that runs the programs on `visible`, skipping those that fail or have another language. */
 function corrected(
   visible: StoredPut,
   programs: readonly [UpdateProgram, ...UpdateProgram[]],
@@ -35,7 +35,7 @@ export function absorbSteps(
   { steps: [first, ...rest] }: UpdateHistory,
   interpreters: Interpreters,
 ): Correction | undefined {
-  // The winner was written later, so its own assignments stand.
+  // The winner was written later, so its own assignments take precedence.
   const applies = ({ effect, paths: [path = []] }: Instruction) =>
     effect !== 'assign' || valueInBody(winner.body, path) === undefined;
   const programOf = ({ program }: Step) => ({
@@ -46,9 +46,9 @@ export function absorbSteps(
 }
 
 /**
- * Takes back the update `own`, which repeated `update` of another region. That one turned `before` into
- * `after`. Sums are subtracted, because a run or a full write may have taken them in. Undefined if the repeat
- * did no harm.
+ * Cancels the update `own`, which repeated `update` of another region. Applying `update` turned `before` into
+ * `after`. Sums are subtracted, because a run or a full write may already include them. Undefined if the
+ * repeat had no effect to undo.
  */
 export function withoutRepeat(
   { update: { program }, own }: { readonly update: Update; readonly own: Dot },

@@ -42,7 +42,7 @@ export function expired(register: ItemState, expiries: readonly Stamped[]): Item
   );
 }
 
-/** The item after `steps`, which are the history's first ones. Adds those that lose to `losers`. */
+/** Computes the item after `steps`, a prefix of the history. Adds the steps that lose to `losers`. */
 export function replay(
   history: UpdateHistory,
   steps: readonly Step[],

@@ -1,4 +1,4 @@
-/** Garbage collection of a history. It changes no visible version, now or after any operations to come. */
+/** Garbage collection of a history. It changes no visible version, now or after any future operation. */
 import type { Interpreters } from '../../resource/index.ts';
 import { collect } from '../collection.ts';
 import { dotsOf, EMPTY_ITEM, type ItemState, type StoredPut } from '../item-state.ts';
@@ -12,10 +12,10 @@ export interface FoldOptions {
   readonly mayGiveWay: boolean;
 }
 
-/** The same object when nothing can go. */
+/** Folds stable steps into the base. Returns the same object if nothing can be dropped. */
 export function fold(state: ItemState, history: UpdateHistory, options: FoldOptions): ItemState {
   const { isStable, mayGiveWay } = options;
-  // The register must keep its losers while an expiry may yet take away their winner.
+  // The register must keep its losers while an expiry may still remove their winner.
   if (!history.expiries.every(({ dot }) => isStable(dot))) return state;
   let next = history.expiries.length === 0 ? history : withoutExpiries(history);
   const register = collect(next.register, isStable, mayGiveWay) ?? EMPTY_ITEM;
@@ -89,8 +89,9 @@ function folded(history: UpdateHistory, visible: StoredPut | undefined, options:
 }
 
 /**
- * How many of the first steps can be folded. They are final, and no later step lies within one of their
- * runs. They include all steps that had not seen a full write, because those share its verdicts.
+ * The length of the prefix of steps that can be folded. Its steps are final, and no later step lies within
+ * one of their runs. It includes all steps that are concurrent with the base, which share BaseFilter's
+ * verdicts.
  */
 function foldableCount(
   {

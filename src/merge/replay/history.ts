@@ -1,16 +1,17 @@
 /**
- * Concurrent updates by operators end as if one server had run them in turn (decision 054).
+ * Concurrent updates by operators end as if one server had run them one after another (decision 054).
  *
- * An item's *register* decides between its full writes and deletes, and its winner is the *base*. Beside it,
- * the item keeps each unstable update as a *step*. The visible item is the base with the steps that the base
- * has not seen, replayed in the order of their turns. That order respects causality and is the same in every
- * region. Garbage collection folds stable steps into the base, because nothing can be ordered before them.
+ * An item's *register* decides between its full writes and deletes, and its winner is the *base*. The item
+ * also keeps each unstable update as a *step*. The visible item is the base, with the steps that the base has
+ * not seen replayed in the order of their *turns*. A turn is a timestamp that respects causality and is the
+ * same in every region. Garbage collection folds stable steps into the base, because nothing can be ordered
+ * before them.
  *
- * While a region is away, nothing becomes stable. Repeats of one update then share one step, a *run*: its
- * additions are summed and run at its first turn, and its latest assignments run at its last turn. Replay
- * of a run can differ from what its origin wrote, in the rounding of a sum for example. So no region folds a
- * run until a stable write has *closed* it, and a *checkpoint* gives all regions the same bytes to go on
- * from.
+ * While a region is unreachable, nothing becomes stable. Repeats of one update then share one step, a *run*:
+ * its additions are summed and applied at its first turn, and its latest assignments at its last turn. Replay
+ * of a run can differ from what its origin wrote, for example in the rounding of a sum. So no region folds a
+ * run until a stable write has *closed* it, and a *checkpoint* update gives all regions the same bytes to
+ * continue from.
  */
 import { type Dot, type HybridTime, sameDot, type VersionVector } from '../../causality/index.ts';
 import { type Instruction, isAtOrAbove, type UpdateProgram } from '../../resource/index.ts';
@@ -22,15 +23,15 @@ export interface UpdateHistory {
   readonly register: ItemState;
   /** Sorted by `compareSteps`. */
   readonly steps: readonly Step[];
-  /** For the register's siblings that have one. */
+  /** The overwrite records of those siblings in the register that have one. */
   readonly overwrites: readonly (Overwrite & Stamped)[];
-  /** Expiries that are not stable, and that the register has not been told of. */
+  /** Expiries that are not stable, and are not applied to the register yet. */
   readonly expiries: readonly Stamped[];
   /** The highest turn so far, folded steps included. */
   readonly lastTurn: HybridTime;
   /** The visible version has yet to be derived. Such a state is never stored. */
   readonly isStale: boolean;
-  /** All writes are stable, and only a further write can let the remaining steps go. */
+  /** All writes are stable, and the remaining steps can be dropped only after a further write. */
   readonly isAtRest: boolean;
 }
 
@@ -49,7 +50,7 @@ export interface Step extends Stamped {
   readonly acquisition: Acquisition | undefined;
   /** For an upsert that found no item: the item that it made, which replay uses if it finds none either. */
   readonly creation: { readonly body: Uint8Array; readonly uniqueKey: string | undefined } | undefined;
-  /** The body of a checkpoint, for as long as that has seen everything ordered before it. */
+  /** The body of a checkpoint update, kept while that update has seen everything ordered before it. */
   readonly checkpoint: Uint8Array | undefined;
   readonly run: Run | undefined;
   readonly isCancellation: boolean;

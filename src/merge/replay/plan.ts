@@ -17,7 +17,7 @@ import {
 } from './history.ts';
 import { changedPaths, hashOfValue } from './value-changes.ts';
 
-/** Below both figures every update is a step of its own, and is ordered exactly by its turn. */
+/** Below both limits, every update is a step of its own and is ordered exactly by its turn. */
 const RUNS_FROM = { steps: 128, bytes: 1 << 20 };
 const RUNS_MAX = 4096;
 
@@ -26,7 +26,7 @@ export interface PlannedWrite {
   readonly dot: Dot;
   readonly time: HybridTime;
   readonly state: ItemState;
-  /** The version that the writer was shown; undefined if it creates the item. */
+  /** The version that the writer saw; undefined if it creates the item. */
   readonly shown: StoredPut | undefined;
   readonly isStable: IsStable;
 }
@@ -118,7 +118,7 @@ export function planOverwrite(
   return { changes: [...byPath.values()], runs, isCompaction };
 }
 
-/** What the present base has changed, as far as an update that has not seen it may still arrive. */
+/** The current base's changes for which a concurrent update may still arrive. */
 function inheritedChanges({ register, overwrites }: UpdateHistory, isStable: IsStable): PathChange[] {
   const [base] = register.siblings;
   const changes = base && overwrites.find(({ dot }) => sameDot(dot, base.dot))?.changes;

@@ -41,7 +41,7 @@ export function record(state: ItemState, operation: ItemOperation): ItemState {
   const rest = role.kind === 'cancellation' ? withoutStep(history, put, role.target) : history;
   if (isDeleted(put, history.register)) return rest === history ? state : stale(rest);
   const next = withUpdate(rest, put);
-  // Its origin showed what this region shows, so its body is the result of replay.
+  // If the origin had seen everything that this region has, the put's body is already the result of replay.
   return hasSeenAll(put, rest, rest.steps)
     ? { siblings: [stored(put)], tombstones: [], history: next }
     : stale(next);
@@ -93,7 +93,7 @@ function isEndedBy(write: Put | Delete | Expiry, step: Step): boolean {
   );
 }
 
-/** The step, once `write` takes effect before it. A checkpoint's body lacks a write that it had not seen. */
+/** The step after `write` is ordered before it. A checkpoint that had not seen the write loses its body. */
 function overtaken(step: Step, write: Stamped): Step {
   return step.checkpoint === undefined || write.context.covers(step.dot)
     ? step
