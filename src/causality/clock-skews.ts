@@ -1,4 +1,4 @@
-/** A span in which the dates of writes cannot be trusted, because two clocks differed. */
+/** A time span in which write timestamps cannot be trusted, because two clocks differed. */
 export interface ClockSkew {
   /** Unix milliseconds: the first reading of the slower clock, and the last of the faster one. */
   readonly fromMs: number;
@@ -7,10 +7,10 @@ export interface ClockSkew {
   readonly differenceMs: number;
 }
 
-/** Told that another clock showed `aheadMs` more than the own wall clock, which showed `nowMs`. */
+/** Called when another clock is `aheadMs` ahead of the local wall clock, which shows `nowMs`. */
 export type OnClockAhead = (reading: { readonly nowMs: number; readonly aheadMs: number }) => void;
 
-/** Synchronized clocks stay within this. */
+/** Synchronized clocks differ by less than this. */
 export const SKEW_MS_MIN = 250;
 const SKEWS_MAX = 100;
 

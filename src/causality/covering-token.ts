@@ -2,11 +2,11 @@
 const VECTOR_TOKEN = /^(\d+):(\d{1,15})#(\d{1,15})((?:#\d+=\d{1,15})*)$/;
 
 /**
- * The token `answered`, raised so that none of its numbers lies below that of `asked`. In direct mode the
- * .NET and Java clients take a lower number for a lagging replica, and repeat the request until they give up.
- * They merge the two tokens by the same maxima afterwards, so their session does not change.
+ * Raises the token `answered` so that none of its numbers is below that of `asked`. In direct mode the .NET
+ * and Java clients take a lower number as a sign of a lagging replica, and retry until they give up. They
+ * merge the two tokens by the same maxima afterwards, so their session does not change.
  *
- * `startsEachVersion`: the client takes the global LSN of a newer version as it is.
+ * `startsEachVersion` is set for a client that accepts any global LSN in a token of a newer version.
  */
 export function coveringToken(answered: string, asked: string, startsEachVersion: boolean): string {
   if (answered === asked) return answered;

@@ -29,7 +29,7 @@ export class HybridClock {
   #last: HybridTime = 0;
   #refused = 0;
 
-  /** `driftMsMax`: how far ahead of our wall clock another region's time may pull us. */
+  /** `driftMsMax` is how far ahead of the local wall clock another region's time may pull this clock. */
   constructor(runtime: Pick<Runtime, 'nowMs'>, driftMsMax = SPREAD_MS_MAX, onAhead?: OnClockAhead) {
     this.#onAhead = onAhead;
     this.#runtime = runtime;
@@ -49,9 +49,8 @@ export class HybridClock {
   }
 
   /**
-   * Moves past a time that another region gave to a write. A time further ahead than the drift limit
-   * does not move us: one region's wrong clock must not become everybody's. Returns whether it was in the
-   * limit.
+   * Advances the clock past the time of another region's write. A time beyond the drift limit is ignored, so
+   * that one region's wrong clock does not spread to all. Returns whether the time was within the limit.
    */
   observe(time: HybridTime): boolean {
     const nowMs = this.#runtime.nowMs();
@@ -64,12 +63,12 @@ export class HybridClock {
     return true;
   }
 
-  /** How many times were not followed, for being too far ahead. */
+  /** How many timestamps `observe` has ignored because they were too far ahead. */
   get refused(): number {
     return this.#refused;
   }
 
-  /** Never gives a time at or before `time` again; for what our own log says we gave before a restart. */
+  /** Makes all later readings exceed `time`. Used after a restart, with the latest time in the local log. */
   resumeAfter(time: HybridTime): void {
     this.#last = Math.max(this.#last, time);
   }

@@ -1,13 +1,13 @@
 /**
- * Session tokens of ranges that are several partitions, each with a vector of its own (decision 091). The
- * published form has room for them: a region may be any number, and clients keep the highest position of
- * each. So every partition has a *lane* of numbers, one for each origin, above those of the origins.
+ * Session tokens of ranges that consist of several partitions, each with its own vector (decision 091). The
+ * published format has room for them: a region id may be any number, and clients keep the highest position of
+ * each. So each partition gets a *lane*: a block of ids above the real origins, one for each origin.
  */
 import type { Origin, VersionVector } from './version-vector.ts';
 
-/** Numbers in a lane; round, so that 30002 can be read as origin 2 in the lane of partition 2. */
+/** The ids in one lane. A round number, so that 30002 reads as origin 2 in the lane of partition 2. */
 const LANE_WIDTH = 10_000;
-/** By so much a version rises with the id of a range: more than epochs do in the life of a session. */
+/** The token version rises by this much per range id: more than the epoch rises during one session. */
 const EPOCHS = 1_000;
 
 const LANES = /#(\d{5,10})=(\d+)/g;
@@ -15,12 +15,12 @@ const LANES = /#(\d{5,10})=(\d+)/g;
 export interface MergedToken {
   readonly epoch: number;
   /**
-   * Id of the range whose partitions have the lanes. Of two tokens with different lanes clients keep those
-   * with the higher version, and refuse equal ones: so it goes into the version.
-   * Later ranges have higher ids.
+   * The id of the range whose partitions have the lanes; later ranges have higher ids. It is part of the
+   * version, because clients refuse two tokens with equal versions and different lanes, and else keep the
+   * newer's lanes.
    */
   readonly lanesOf: string;
-  /** Under the origins' own numbers: the vector of a range that was never merged, else nothing. */
+  /** The positions under the real origin ids: the vector of a range that was never merged, and else empty. */
   readonly own: VersionVector;
   /** By id of partition. */
   readonly lanes: ReadonlyMap<string, VersionVector>;
@@ -40,11 +40,11 @@ export function formatMergedToken(rangeId: string, token: MergedToken, origins: 
 }
 
 /**
- * The header with each lane as a token of its own, under its partition's id; the same text when it has none.
- * What is wrong with it is left for `parseSessionTokens` to find.
+ * Rewrites the header so that each lane is a token of its own, under its partition's id. A header without
+ * lanes is returned unchanged. Validation is left to `parseSessionTokens`.
  */
 export function withoutLanes(header: string): string {
-  // Every request with a token comes here.
+  // A fast path, since every request with a token passes here.
   if (header.search(LANES) < 0) return header;
   const lanes = new Map<number, string>();
   const rest = header.replace(LANES, (_, region: string, n: string) => {

@@ -2,30 +2,30 @@ import type { Runtime } from '../runtime/index.ts';
 import { type OnClockAhead, SKEW_MS_MIN } from './clock-skews.ts';
 import type { Origin } from './version-vector.ts';
 
-/** How late a reading can be: one that took longer is not noted. */
+/** The longest delay of a usable clock reading. A slower one is not used for corrections. */
 export const READING_MS_MAX = 1_000;
 /**
- * How far this machine's wall clock may seem to be from what most regions' clocks say: half a minute, and
- * what late readings add to that.
+ * How far the local wall clock may seem to be from the median of all regions: half a minute, plus the delay
+ * of a reading.
  */
 const DEVIATION_MS_MAX = 30_000 + READING_MS_MAX;
-/** How far two clocks that are believed can be apart: late readings let the one behind seem nearer. */
+/** How far apart two accepted clocks can be. Delayed readings make a slow clock seem closer to the others. */
 export const SPREAD_MS_MAX = 2 * DEVIATION_MS_MAX + READING_MS_MAX;
-/** How near a clock that was wrong has to come to be right again: one at the limit would go to and fro. */
+/** A wrong clock counts as right again only within this distance, so that one at the limit does not flap. */
 const RETURN_MS_MAX = 25_000;
 
-/** Readings are compared within one and the last of such spans of time. */
+/** The length of a window of readings. An offset is the maximum of the current and the previous window. */
 const READINGS_MS = 10_000;
 
-/** A region's wall clock (Unix), as somebody knows it at this moment. */
+/** An estimate of a region's wall clock at this moment, in Unix milliseconds. */
 export interface ClockReading {
   readonly origin: Origin;
   readonly wallMs: number;
 }
 
 /**
- * How far a wall clock is ahead of our monotonic clock. Readings come late, never early, so the highest of
- * the last ones is the best.
+ * How far a peer's wall clock is ahead of the local monotonic clock. Readings arrive late, never early, so
+ * the highest recent one is the best estimate.
  */
 class ClockOffset {
   #highest = Number.NEGATIVE_INFINITY;
@@ -40,7 +40,7 @@ class ClockOffset {
     } else this.#highest = Math.max(this.#highest, offset);
   }
 
-  /** Whether a whole span has passed without a reading. */
+  /** Whether a whole window has passed without a reading. */
   isOld(monotonicMs: number): boolean {
     return monotonicMs - this.#sinceMs >= 2 * READINGS_MS;
   }
@@ -50,27 +50,27 @@ class ClockOffset {
   }
 }
 
-/** Of two that disagree nobody can tell which is wrong: both are doubted, and go on as they are. */
+/** `doubted`: only two clocks are known and they disagree. Either may be wrong, so neither is corrected. */
 export type ClockStatus = 'right' | 'wrong' | 'doubted';
 
 /**
- * This region's wall clock, held near those of the other regions: one machine whose clock is an hour wrong
- * must neither date its writes an hour ahead, and so win every conflict for that hour, nor end the life of
- * items early, nor refuse what was signed a moment ago.
+ * This region's wall clock, corrected by those of the other regions (decision 071). A machine whose clock is
+ * an hour wrong must not date its writes an hour ahead and win every conflict, nor expire items early, nor
+ * reject a request that was signed a moment ago.
  *
- * Regions tell each other their wall clocks now and then. Each reading is kept as its distance from our own
- * monotonic clock, which does not jump; half of all clocks, ours included, must agree that ours is wrong
- * before it is held back (to the upper median) or drawn on (to the lower one). Two regions that
- * disagree leave each other alone. Readings are late by the way they took, which the limit allows for. Who
- * has few neighbours hears of the other clocks from them: in a star the ends know only the middle themselves.
+ * Regions exchange their wall clocks periodically. Each reading is kept as an offset from the local monotonic
+ * clock, which does not jump. The local clock is corrected only if it is too far above the upper median of
+ * all clocks, its own included, or too far below the lower median. So two regions that disagree do not
+ * correct each other. The limit allows for the delay of readings. Neighbours also relay the clocks that they
+ * hear, because in a star topology a leaf hears only the centre directly.
  *
- * Within the limit clocks still differ by seconds. What has to end at one time in all regions, and never
- * before its time, goes by the earliest of them: see `earliestMs`.
+ * Within the limit, clocks still differ by seconds. A deadline that must pass at the same time in all
+ * regions, and never early, uses the earliest clock: see `earliestMs`.
  */
 export class PeerClocks {
   readonly #runtime: Pick<Runtime, 'nowMs' | 'monotonicMs'>;
   readonly #offsets = new Map<Origin, ClockOffset>();
-  /** Of regions that others know better: used as long as they are not heard themselves. */
+  /** Offsets that neighbours have relayed. They are used only for regions that are not heard directly. */
   readonly #hearsay = new Map<Origin, ClockOffset>();
   readonly #late = new ClockOffset();
   readonly #onRead: (() => void) | undefined;
@@ -80,7 +80,7 @@ export class PeerClocks {
   #lowestOther = Number.POSITIVE_INFINITY;
   #standing: ClockStatus = 'right';
 
-  /** `onRead`: called after each reading that bears our clock out, or is enough to correct it. */
+  /** `onRead` is called after each reading that confirms the local clock, or suffices to correct it. */
   constructor(runtime: Pick<Runtime, 'nowMs' | 'monotonicMs'>, onRead?: () => void, onAhead?: OnClockAhead) {
     this.#onAhead = onAhead;
     this.#onRead = onRead;
@@ -88,8 +88,8 @@ export class PeerClocks {
   }
 
   /**
-   * Another region's wall clock showed `wallMs` a moment ago, and it had heard of `others`, this region not
-   * among them. Nonsense is not listened to.
+   * Records that the wall clock of `origin` showed `wallMs` a moment ago. `others` are the clocks that it
+   * relays, without this region's. Readings that are not finite are ignored.
    */
   note(origin: Origin, wallMs: number, others: readonly ClockReading[] = []): void {
     this.#read(this.#offsets, { origin, wallMs });
@@ -102,13 +102,13 @@ export class PeerClocks {
     if (agrees || this.#knownCount > 1) this.#onRead?.();
   }
 
-  /** A reading that took long corrects nothing, but says that it is at least so late. */
+  /** Records a reading that was too slow for corrections. It still gives a lower bound of the time. */
   noteLate(wallMs: number): void {
     const monotonicMs = this.#runtime.monotonicMs();
     if (Number.isFinite(wallMs)) this.#late.note(wallMs - monotonicMs, monotonicMs);
   }
 
-  /** Whether another region's clock bears out that `earliestMs` is not far ahead. */
+  /** Whether another region's clock confirms that `earliestMs` is not far ahead. */
   get isConfirmed(): boolean {
     if (this.#offsets.size > 0) return true;
     return this.#runtime.nowMs() <= this.#late.ms + this.#runtime.monotonicMs() + DEVIATION_MS_MAX;
@@ -117,7 +117,7 @@ export class PeerClocks {
   #hearOf(reading: ClockReading): void {
     if (!Number.isFinite(reading.wallMs)) return;
     this.#read(this.#hearsay, reading);
-    // It is a neighbour no more, and its clock may have been set since it was heard here.
+    // The region is no longer heard directly, and its clock may have been set since then.
     if (this.#offsets.get(reading.origin)?.isOld(this.#runtime.monotonicMs())) {
       this.#offsets.delete(reading.origin);
     }
@@ -127,7 +127,7 @@ export class PeerClocks {
     if (!Number.isFinite(wallMs)) return;
     const monotonicMs = this.#runtime.monotonicMs();
     let offset = offsets.get(origin);
-    // None comes so late: the clock was set back, and what it showed must not side with another wrong one.
+    // No reading is this late, so the clock was set back. Its old offset must not back another wrong clock.
     if (offset === undefined || wallMs - monotonicMs < offset.ms - DEVIATION_MS_MAX) {
       offset = new ClockOffset();
       offsets.set(origin, offset);
@@ -135,14 +135,14 @@ export class PeerClocks {
     offset.note(wallMs - monotonicMs, monotonicMs);
   }
 
-  /** The clocks of the regions that are heard here, but for one, to tell that one of. */
+  /** The directly heard clocks of all regions except `origin`, to relay to `origin`. */
   heardBeside(origin: Origin): ClockReading[] {
     const monotonicMs = this.#runtime.monotonicMs();
     const others = [...this.#offsets].filter(([other]) => other !== origin);
     return others.map(([other, offset]) => ({ origin: other, wallMs: offset.ms + monotonicMs }));
   }
 
-  /** Forgets all others: they are members no more. */
+  /** Forgets the clocks of all regions except these, after a change of membership. */
   retain(origins: ReadonlySet<Origin>): void {
     for (const known of [this.#offsets, this.#hearsay])
       for (const origin of known.keys()) if (!origins.has(origin)) known.delete(origin);
@@ -174,8 +174,8 @@ export class PeerClocks {
   }
 
   /**
-   * Unix milliseconds by the earliest clock of all regions that is not known to be wrong: the same in all of
-   * them, but for the way that readings took, and no later than the clock that dated any recent write.
+   * Unix milliseconds by the earliest regional clock that is not known to be wrong. It is the same in all
+   * regions, apart from the delay of readings, and no later than the clock that dated any recent write.
    */
   earliestMs(): number {
     const wallMs = this.#runtime.nowMs();
@@ -190,26 +190,26 @@ export class PeerClocks {
     const monotonicMs = this.#runtime.monotonicMs();
     const floorMs = this.#floor + monotonicMs;
     const ceilingMs = this.#ceiling + monotonicMs;
-    // To the median, not to the limit: the others' hybrid clocks follow whatever this one dates.
+    // Correct to the median, not to the limit: other regions' hybrid clocks follow this one's timestamps.
     if (wallMs > ceilingMs) return Math.floor(ceilingMs - DEVIATION_MS_MAX);
     return Math.floor(wallMs < floorMs ? floorMs + DEVIATION_MS_MAX : wallMs);
   }
 
-  /** How far the wall clock is ahead of what it is taken for, in milliseconds; 0 while it is believed. */
+  /** How far the wall clock is ahead of the corrected time, in milliseconds; 0 while it is not corrected. */
   get correctionMs(): number {
-    // One reading: of two, the later would seem to be ahead.
+    // Read the clock once: a second reading would seem to be ahead of the first.
     const wallMs = this.#runtime.nowMs();
     return wallMs - this.#corrected(wallMs);
   }
 
-  /** What has become of the wall clock since this was asked last; undefined while it stays what it was. */
+  /** The wall clock's new status, if it has changed since the last call; undefined otherwise. */
   change(): ClockStatus | undefined {
     const wallMs = this.#runtime.nowMs();
     const offset = wallMs - this.#runtime.monotonicMs();
     const slack = this.#standing === 'right' ? 0 : DEVIATION_MS_MAX - RETURN_MS_MAX;
     const isWrong = offset > this.#ceiling - slack || offset < this.#floor + slack;
-    // Of more than two, most agree, or the others are further from each other than this one from them.
-    // Hearsay alone is not compared with.
+    // Doubt needs exactly one other clock, heard directly. With more, either most clocks agree, or the others
+    // are further from each other than from this one.
     const isAlone = this.#knownCount === 1 && this.#offsets.size === 1;
     const isDoubted = isAlone && Math.abs(offset - this.#lowestOther) > DEVIATION_MS_MAX - slack;
     const standing = isWrong ? 'wrong' : isDoubted ? 'doubted' : 'right';

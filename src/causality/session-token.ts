@@ -3,9 +3,9 @@ import { ORIGIN_MAX, VersionVector } from './version-vector.ts';
 
 /**
  * A client's position in one physical partition, in the vector form that the SQL protocol publishes:
- * `{version}#{globalLsn}#{region}={lsn}#…`, where region is our origin and lsn its n.
- * Facts: the clients refuse two tokens of one version with different region sets, and compare local
- * LSNs as decimal text, so all origins are always listed, also those at 0, without leading zeros.
+ * `{version}#{globalLsn}#{region}={lsn}#…`, where region is an origin and lsn its counter. Clients refuse two
+ * tokens of one version with different sets of regions, and compare local LSNs as decimal text. So all
+ * origins are always listed, even those at 0, and without leading zeros.
  */
 export interface SessionToken {
   /** See `tokenVersion`. Rises whenever the set of origins changes. */
@@ -42,8 +42,9 @@ export function formatSessionToken(rangeId: string, token: SessionToken, origins
 }
 
 /**
- * The demand that a session-token header makes on one range: the join of the entries for `rangeId` and its
- * ancestors; undefined when it names none of them. Simple tokens (`0:5`) carry no vector and demand nothing.
+ * The writes that a session-token header requires of one range: the join of its tokens for `rangeIds`, which
+ * are the range and its ancestors. Undefined if it names none of them. Simple tokens (`0:5`) carry no vector
+ * and require nothing.
  * @throws DatabaseError `BadRequest` when the header is not a list of tokens.
  */
 export function parseSessionTokens(header: string, rangeIds: readonly string[]): VersionVector | undefined {
@@ -60,8 +61,8 @@ export function parseSessionTokens(header: string, rangeIds: readonly string[]):
 }
 
 /**
- * One header that names all that these do, with one token for each range. For headers that regions made, and
- * as clients merge them: the highest version says which positions there are.
+ * Merges headers that regions have produced into one, with one token for each range. As in the clients, the
+ * token with the highest version decides which positions are listed.
  */
 export function joinSessionTokens(headers: Iterable<string>): string {
   const byRange = new Map<string, string>();
@@ -81,7 +82,7 @@ function joinTokens(one: string, other: string): string {
   let [own, inLanes, text] = [0, 0, ''];
   for (const [region, position] of newer.positions) {
     const n = Math.max(position, older.positions.get(region) ?? 0);
-    // Where there are lanes (see merged-token.ts) they have all writes, the range's own once more.
+    // Lanes (see merged-token.ts) count all writes, the range's own included, so the sums are not added.
     if (region > ORIGIN_MAX) inLanes += n;
     else own += n;
     text += `#${region}=${n}`;

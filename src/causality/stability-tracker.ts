@@ -2,53 +2,50 @@ import { assert } from '../base/index.ts';
 import { type Origin, VersionVector } from './version-vector.ts';
 
 /**
- * When may a region forget what it keeps only for the sake of writes that have not arrived yet?
+ * Causal stability: decides when a region may drop state that it keeps only for writes that have not arrived.
  *
- * A dot is *stable* at R once every operation that can still reach R was made by somebody who had applied
- * that dot (Wuu and Bernstein 1984; Baquero, Almeida and Shoker 2014). Two things must hold for each member
- * m:
+ * A dot is *stable* at region R once every operation that can still reach R was made by a region that had
+ * applied that dot (Wuu and Bernstein 1984; Baquero, Almeida and Shoker 2014). For each member m:
  *
- * 1. m had applied the dot. That is what m's report says, a row of the matrix clock.
+ * 1. m has applied the dot. m's report says so; it is a row of the matrix clock.
  * 2. R has applied everything that was written before m made this report. Otherwise a write that m made
- *    *before* it applied the dot may still be under way to R, since reports travel faster than logs.
+ *    *before* it applied the dot may still be in transit to R, since reports travel faster than logs.
  *
- * So a report counts only from the moment when R's own vector covers it whole. Covering m's own entry would
- * be enough for what m writes; covering all of it settles those writers too who are members no longer:
- * whatever the members hold of a retired origin, R then holds as well. A report is replaced only by one that
- * R covers in turn, and a newer one waits behind it; taking always the newest would never end under steady
- * load.
+ * So a report takes effect only once R's own vector covers all of it. Covering m's own entry would be enough
+ * for m's writes. Covering all of it also handles former members: whatever the members hold of a retired
+ * origin, R then holds too. An effective report is replaced only by the next one that R covers, and newer
+ * ones wait behind that. If R always waited for the newest, none would take effect under steady load.
  *
- * Membership. Reports count in the epoch in which they were made and in no other:
- * - An origin retires: the others' earlier reports may lack writes that reached them from it later. In the
- *   new epoch nobody takes operations from the retired origin itself, so new reports name all that is left
- *   of it.
- * - An origin is added: what the others collected in earlier epochs was covered by every member then. So the
- *   newcomer must not write until it covers what a member had in the new epoch, as its contexts could be too
- *   small. Whoever admits regions to clients sees to that.
+ * A report is valid only in the membership epoch in which it was made:
+ * - When an origin retires, earlier reports may lack writes that arrived from it later. In the new epoch no
+ *   region accepts operations from the retired origin itself, so new reports name all its surviving writes.
+ * - When an origin is added, the others may already have collected whatever every earlier member covered. So
+ *   the new region must not write until it covers what a member had in the new epoch, or its causal contexts
+ *   could be too small. The code that admits a region to clients enforces that.
  */
 export interface StabilityReport {
   readonly origin: Origin;
   /** The membership epoch in which `origin` made this report. */
   readonly epoch: number;
-  /** Durable and applied at `origin`. Not to be changed afterwards. */
+  /** The writes that are durable and applied at `origin`. Do not mutate it. */
   readonly applied: VersionVector;
 }
 
-/** Who takes part in a partition set; `epoch` rises with every change. */
+/** The origins that replicate a partition. `epoch` rises with every change. */
 export interface Membership {
   readonly epoch: number;
   readonly origins: readonly Origin[];
 }
 
 interface Row {
-  /** Covered by our own vector: this is the report that counts. */
+  /** The report in effect, which this region's own vector covers. */
   effective: StabilityReport | undefined;
   /** The next to become effective; kept until it does, so that steady load cannot starve it. */
   waiting: StabilityReport | undefined;
   newest: StabilityReport | undefined;
 }
 
-/** One region's knowledge of how far all members of one partition set have come. */
+/** One region's knowledge of how far all replicas of one partition have advanced. */
 export class StabilityTracker {
   readonly #self: Origin;
   #membership: Membership;
@@ -73,8 +70,8 @@ export class StabilityTracker {
   }
 
   /**
-   * Takes a member's report, from itself or passed on by another. Repeated and old ones are harmless; those
-   * of other epochs and of strangers do not count.
+   * Takes a member's report, direct or relayed. Repeated and old reports are harmless. Those of other epochs
+   * and of non-members are ignored.
    */
   observe(report: StabilityReport): void {
     const row = this.#rows.get(report.origin);
@@ -85,8 +82,8 @@ export class StabilityTracker {
   }
 
   /**
-   * What is stable when `applied` is what this region has durably applied: every dot that the answer covers
-   * is. Empty while some member has not reported. Grows with `applied` within one epoch.
+   * The stable writes, given that this region has durably applied `applied`. Empty while some member has not
+   * reported. Grows with `applied` within one epoch.
    */
   stable(applied: VersionVector): VersionVector {
     this.#promote(applied);
@@ -99,15 +96,15 @@ export class StabilityTracker {
   }
 
   /**
-   * Whether every member has reported in this epoch, and `applied` covers what they reported: then it covers
-   * all that is left of origins that retired.
+   * Whether every member has reported in this epoch, and `applied` covers those reports. It then also covers
+   * all surviving writes of retired origins.
    */
   hasHeardAll(applied: VersionVector): boolean {
     this.#promote(applied);
     return [...this.#rows.values()].every(({ effective }) => effective !== undefined);
   }
 
-  /** What to tell others: our own report, and the newest known of every other member. */
+  /** The reports to send to other regions: this region's own, and the newest known of every other member. */
   reports(applied: VersionVector): StabilityReport[] {
     const own = { origin: this.#self, epoch: this.#membership.epoch, applied: applied.clone() };
     return [...[...this.#rows.values()].flatMap(({ newest }) => newest ?? []), own];
@@ -120,7 +117,7 @@ export class StabilityTracker {
     }
   }
 
-  /** Lets those reports count that `applied` covers. */
+  /** Puts into effect the waiting reports that `applied` covers. */
   #promote(applied: VersionVector): void {
     for (const row of this.#rows.values()) {
       while (row.waiting !== undefined && applied.coversAll(row.waiting.applied)) {

@@ -1,14 +1,14 @@
 import { assert, type ByteReader, type ByteWriter } from '../base/index.ts';
 
 /**
- * Names one storage life of one region, for ever: a region that comes back with an empty or an older
- * disk gets a new origin, because numbers once given must never mean something else. From 1 to 1023.
+ * A replica id, from 1 to 1023: one region with one continuous history on disk. A region that returns with an
+ * empty or older disk gets a new origin, because a dot must never be reused for another write.
  */
 export type Origin = number;
 
 export const ORIGIN_MAX = 1023;
 
-/** The identity of one write for ever: the n-th write of `origin` in its partition set; n counts from 1. */
+/** The permanent identity of a write: the n-th write of `origin` to its partition. n counts from 1. */
 export interface Dot {
   readonly origin: Origin;
   readonly n: number;
@@ -18,17 +18,17 @@ export function sameDot(a: Dot, b: Dot): boolean {
   return a.origin === b.origin && a.n === b.n;
 }
 
-/** By origin, then by n: an order that every region has, and nothing more. */
+/** By origin, then by n. The order is the same in every region, but says nothing about causality. */
 export function compareDots(a: Dot, b: Dot): number {
   return a.origin - b.origin || a.n - b.n;
 }
 
 /**
- * Per origin, the highest n applied; 0 for an origin never heard of. Since n is contiguous it names a set
- * of writes.
+ * For each origin, the highest n applied; 0 for an unknown origin. Counters have no gaps, so a vector names a
+ * set of writes.
  */
 export class VersionVector {
-  /** Indexed by origin; missing ends count as 0. */
+  /** Indexed by origin. Entries past the end count as 0. */
   #applied: number[];
 
   constructor(entries: Iterable<readonly [Origin, number]> = []) {
