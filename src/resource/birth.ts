@@ -1,20 +1,22 @@
 /**
- * A birth tells an item from earlier ones with its id. It is the version vector of the item's partition just
- * after the create, with the create's own dot first: `2:15,1:40`. Unlike a rid it is part of the body, so it
- * survives an export and an import.
+ * A *birth* distinguishes an item from earlier items with the same id. It is the version vector of the item's
+ * partition just after the create, with the create's own dot first: `2:15,1:40`. Unlike a rid it is part of
+ * the body, so it survives an export and an import.
  */
 import { dotOfEtag } from './etag.ts';
 
 type Entry = readonly [origin: number, count: number];
 
-/** The birth of the next write of `origin` to a partition that has these writes. */
+/** The birth of the next write of `origin` to a partition whose version vector is `applied`. */
 export function formatBirth(origin: number, applied: readonly Entry[]): string {
   const own = applied.find(([one]) => one === origin)?.[1] ?? 0;
   const entries = [[origin, own + 1], ...applied.filter(([one]) => one !== origin)];
   return entries.map((entry) => entry.join(':')).join();
 }
 
-/** Names an item's create if it has a birth, and else its version. Undefined for a merged version. */
+/**
+ * The dot of an item's create if it has a birth, and else that of its version. Undefined for a merged one.
+ */
 export function markOf(birth: unknown, etag: string): string | undefined {
   return typeof birth === 'string' ? birth.split(',', 1)[0] : dotOfEtag(etag)?.join(':');
 }

@@ -3,15 +3,15 @@ import { DatabaseError } from '../errors/index.ts';
 import { NESTING_MAX } from './json-check.ts';
 
 /**
- * Small readers of what a user sent: each gives the value in its type or throws DatabaseError `BadRequest`
- * saying what is wrong with it. A null object or list counts as left out, since some clients write it so.
+ * Small typed readers of a request body. Each returns a value, or throws DatabaseError `BadRequest` with the
+ * reason. A null object or list counts as omitted, since some clients send null for an omitted value.
  */
 
 export function refuse(message: string): DatabaseError {
   return new DatabaseError('BadRequest', message);
 }
 
-/** Runs a check, and starts its refusal with a phrase of the hosted service that applications match on. */
+/** Runs a check, and prefixes its error with a phrase of the hosted service that applications match on. */
 export function withPhrase<T>(phrase: string, check: () => T): T {
   try {
     return check();
@@ -76,8 +76,9 @@ export function plainPath(value: unknown, what: string): string {
 }
 
 /**
- * The rules of an index are a tree that is built by recursion, at every start; and no item has a value so far
- * down. @throws DatabaseError `BadRequest` when a path has too many steps.
+ * Index rules form a tree that is built recursively at every start, and no item is nested more deeply than
+ * this limit.
+ * @throws DatabaseError `BadRequest` when a path has too many steps.
  */
 export function checkIndexDepth(steps: number): void {
   if (steps > NESTING_MAX) throw refuse(`An indexing path leads deeper than ${NESTING_MAX} levels.`);

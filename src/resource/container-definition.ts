@@ -18,26 +18,28 @@ import { uniqueKeysOf } from './unique-keys.ts';
 
 export interface NormalizeOptions {
   /**
-   * The request's protocol version knows no partition keys (before 2018-12-31), so a missing one is legal.
+   * Set for protocol versions before 2018-12-31, which have no partition keys, so that one may be missing.
    */
   readonly allowMissingKey?: boolean;
-  /** For a replacement: immutable policies that the body leaves out stay as they are. */
+  /** For a replacement: the current definition. Immutable policies that the body omits are kept from it. */
   readonly previous?: ContainerDefinition;
   readonly model?: ContainerModel | undefined;
   /** Ids of the client encryption keys of the database; none unless given. */
   readonly encryptionKeyIds?: ReadonlySet<string>;
 }
 
-/** Of the policies kept in `others`, those that a replacement must not change, with what it is told. */
+/** The policies in `others` that a replacement must not change, each with its error message. */
 const IMMUTABLE_OTHERS = {
-  // In the original's words.
+  // The hosted service's wording.
   uniqueKeyPolicy:
     'The unique index cannot be modified. ' +
     'To change the unique index, remove the collection and re-create a new one.',
   clientEncryptionPolicy: "'clientEncryptionPolicy' of a container cannot be changed.",
 } as const;
 
-/** Those and the embeddings, which may only grow, stay when a replacement does not name them. */
+/**
+ * The policies that a replacement inherits if it omits them: the immutable ones, and the vector embeddings.
+ */
 const INHERITED_OTHERS = [...Object.keys(IMMUTABLE_OTHERS), 'vectorEmbeddingPolicy'];
 
 /**
@@ -101,7 +103,7 @@ function parseKey(body: JsonObject, { allowMissingKey, previous }: NormalizeOpti
   );
 }
 
-/** The definition as the original shows it, in its order; system properties come after it. */
+/** The definition as the hosted service returns it, in its order. The system properties follow it. */
 export function containerBody(definition: ContainerDefinition): JsonObject {
   const { uniqueKeyPolicy, ...others } = definition.others;
   return {
@@ -117,7 +119,7 @@ export function containerBody(definition: ContainerDefinition): JsonObject {
 }
 
 /**
- * Lets a replacement through that changes only what may change.
+ * Checks that a replacement changes only what may change.
  * @throws DatabaseError `BadRequest` naming the first immutable part that differs.
  */
 export function checkReplacement(old: ContainerDefinition, changed: ContainerDefinition): void {
@@ -134,7 +136,7 @@ export function checkReplacement(old: ContainerDefinition, changed: ContainerDef
   checkVectorReplacement(old, changed);
 }
 
-/** A unique-key policy without keys says the same as none at all. */
+/** A policy's value for comparison. A unique key policy without keys equals no policy at all. */
 function shown(others: JsonObject, name: string): unknown {
   const value = others[name];
   const isEmpty =
@@ -142,7 +144,9 @@ function shown(others: JsonObject, name: string): unknown {
   return isEmpty ? undefined : value;
 }
 
-/** Stored vectors and their indexes were built for the old entries; new ones may come. */
+/**
+ * Existing embeddings must not change, since vectors and indexes were built for them. New ones may be added.
+ */
 function checkVectorReplacement(old: ContainerDefinition, changed: ContainerDefinition): void {
   const embeddings = (definition: ContainerDefinition) =>
     objectsAt(objectAt(definition.others, 'vectorEmbeddingPolicy') ?? {}, 'vectorEmbeddings') ?? [];

@@ -14,9 +14,7 @@ import { checkUniqueKeys } from './unique-keys.ts';
 const COMPUTED_PROPERTIES_MAX = 20;
 const DEFAULT_CONFLICT_PATH = '/_ts';
 
-/**
- * Missing parts become last-writer-wins by time, which is also the documented answer to a path that is none.
- */
+/** Defaults to last-writer-wins by `_ts`, which is also the documented fallback for an invalid path. */
 export function parseConflictPolicy(body: JsonObject = {}): ConflictResolutionPolicy {
   const modes = ['LastWriterWins', 'Custom'] as const;
   const mode = body.mode === undefined ? 'LastWriterWins' : wordAt(body, 'mode', modes);
@@ -60,7 +58,7 @@ export interface PolicyContext {
   readonly encryptionKeyIds: ReadonlySet<string>;
 }
 
-/** The optional policies by name, in the order in which they are shown, each with its check. */
+/** The check of each optional policy, in the order in which the policies are returned. */
 const CHECKS: Readonly<Record<string, (value: Json, context: PolicyContext) => void>> = {
   uniqueKeyPolicy: checkUniqueKeys,
   ttlPropertyPath: (value) => plainPath(value, "'ttlPropertyPath'"),
@@ -74,10 +72,10 @@ const CHECKS: Readonly<Record<string, (value: Json, context: PolicyContext) => v
   fullTextPolicy: checkFullText,
 };
 
-/** Policies that would have to do something which is not done yet: silence about them would mislead. */
+/** Policies that are not implemented. They are refused, because ignoring them would mislead the user. */
 const UNSUPPORTED = ['materializedViewDefinition', 'dataMaskingPolicy'];
 
-/** The known optional policies of a container's body, checked, as they were given. */
+/** Checks the known optional policies in a container's body, and returns them as they were given. */
 export function checkOthers(body: JsonObject, context: PolicyContext): JsonObject {
   for (const name of UNSUPPORTED) {
     if (body[name] !== undefined && body[name] !== null) throw refuse(`'${name}' is not supported yet.`);
@@ -98,10 +96,7 @@ function asObject(value: Json, name: string): JsonObject {
   return value;
 }
 
-/**
- * For how long all versions of a container's items are to be had, by its `changeFeedPolicy`; 0 for not at
- * all.
- */
+/** How many minutes a container keeps all versions of its items, by its `changeFeedPolicy`; 0 for none. */
 export function historyMinutes({ others }: Pick<ContainerDefinition, 'others'>): number {
   const { changeFeedPolicy } = others;
   const minutes = isJsonObject(changeFeedPolicy) ? changeFeedPolicy.retentionDuration : 0;

@@ -10,11 +10,11 @@ import type {
 } from './types.ts';
 
 /**
- * Where a partition key stands in its container's key space. The published functions, bit for bit: clients
- * compute them too and send requests to the range they find.
+ * Effective partition keys: the position of a partition key in its container's key space. These are the
+ * published hash functions, bit for bit, because clients compute them too to route their requests.
  *
- * Version 1 keys come out in the service's form. The JavaScript client leaves out a last group `00` of a
- * number; its shorter text sorts between the same neighbours, so ranges made of it hold the same items.
+ * Version 1 keys have the hosted service's form. The JavaScript client omits a number's last group if it is
+ * `00`; its shorter text sorts between the same neighbours, so ranges made from it hold the same items.
  */
 
 /** V1 hashes and stores this many UTF-16 units of a string, and at most this many bytes of them. */
@@ -53,7 +53,7 @@ export function partitionKeyRange(definition: PartitionKeyDefinition, keyOrPrefi
   const key = completeKeyOrPrefix(definition, keyOrPrefix);
   if (key.length === definition.paths.length) return pointRange(effectivePartitionKey(definition, key));
   const min = key.map(hashV2).join('');
-  // Hashes start with at most 3F, so nothing that goes on from here reaches FF.
+  // A hash starts with at most 3F, so every key with this prefix sorts below the prefix plus FF.
   return { min, max: `${min}FF` };
 }
 
@@ -78,7 +78,7 @@ function hashV2(component: KeyComponent): string {
 
 let noKeyHash: string | undefined;
 
-/** Every item of a container without a partition key has this one. */
+/** The effective key of every item in a container without a partition key. */
 function hashOfNoKey(): string {
   noKeyHash ??= hashV1(undefined);
   return noKeyHash;
@@ -148,9 +148,9 @@ function writeOrderedString(value: string, start: number): number {
   return end;
 }
 
-/** Request units per second that a range grants at the most: a container with more has more of them. */
+/** The most request units per second that one range serves. A higher rate needs more ranges. */
 const RATE_PER_RANGE_MAX = 10_000;
-/** What a new container with a manual rate above that starts with has room to grow. */
+/** The rate per range for a new container with a manual rate above that limit, which leaves room to grow. */
 const MANUAL_PER_RANGE = 6_000;
 
 /**
@@ -198,7 +198,7 @@ function middleOfV1(min: string, max: string): string | undefined {
   return middle > from ? boundV1(middle) : undefined;
 }
 
-/** The least hash whose keys stand at `key` or behind it; 2^32 when there is none. */
+/** The lowest hash whose keys sort at or after `key`; 2^32 if there is none. */
 function firstHashFrom(key: string): number {
   let [low, high] = [0, 2 ** 32];
   while (low < high) {
@@ -209,7 +209,7 @@ function firstHashFrom(key: string): number {
   return low;
 }
 
-/** Halving often enough cuts a hierarchical key’s first level in two, never a whole key. */
+/** Repeated halving may split within the first level of a hierarchical key, but never within a full key. */
 function middleOfV2(min: string, max: string, levels: number): string | undefined {
   const digits = V2_HEX_LENGTH * levels;
   const from = BigInt(`0x${min.padEnd(digits, '0')}`);

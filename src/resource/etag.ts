@@ -1,6 +1,6 @@
-/** What makes one write unlike all others: its dot, and its hybrid time for writes of unrelated logs. */
+/** What makes a write's etag unique: its dot, and its hybrid time to tell apart writes of unrelated logs. */
 export interface EtagSource {
-  /** From 0 to 2^11 - 1; 0 for what the directory writes. */
+  /** From 0 to 2^11 - 1; 0 for writes of the account directory. */
   readonly origin: number;
   /** Below 2^53. */
   readonly n: number;
@@ -8,9 +8,7 @@ export interface EtagSource {
   readonly time: number;
 }
 
-/**
- * A quoted text in the form of a GUID, the quotes being part of the value; different for different sources.
- */
+/** The etag of a write: a text in the form of a GUID, with quotes that are part of the value. */
 export function formatEtag({ origin, n, time }: EtagSource): string {
   const nHigh = Math.floor(n / 2 ** 32);
   let at = writeHex(n >>> 0, 8, 1);
@@ -23,7 +21,7 @@ export function formatEtag({ origin, n, time }: EtagSource): string {
   return etag.toString('latin1');
 }
 
-/** Put together in place and made a string once: every write makes two of them. */
+/** A reused buffer in which each etag is assembled, because every write formats two of them. */
 const etag = Buffer.from('"00000000-0000-0000-0000-000000000000"');
 const DIGITS = Buffer.from('0123456789abcdef');
 
@@ -39,7 +37,7 @@ export function timeOfEtag(quoted: string): number {
   return Number.parseInt(quoted.slice(20, 24) + quoted.slice(25, 37), 16);
 }
 
-/** For a version that several writes made together: 32 bits of a hash of its text. */
+/** For a version that was merged from several writes: 32 bits of a hash of its text. */
 export function hashOfEtag(quoted: string): number {
   return Number.parseInt(quoted.slice(1, 9), 16);
 }

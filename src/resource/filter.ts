@@ -35,7 +35,7 @@ export type SearchFilter = {
       readonly match: 'any' | 'all';
       /** Also finds the words with diacritics added. */
       readonly ignoresDiacritics?: boolean;
-      /** Also finds what stands between typographic apostrophes within a word. */
+      /** Also finds the parts of a word that typographic apostrophes separate. */
       readonly findsParts?: boolean;
       /** Also finds these terms of the index, and the terms that start with these prefixes. */
       readonly also?: { readonly terms: readonly string[]; readonly prefixes: readonly string[] };

@@ -16,10 +16,7 @@ const LOCALE_IDS: Readonly<Record<number, FullTextLanguage>> = {
 /** The language of a policy that names none. */
 export const FULL_TEXT_LANGUAGE_DEFAULT = 'en-US';
 
-/**
- * The language of a tag such as `en-US`; undefined for one that cannot be analysed. Regions make no
- * difference.
- */
+/** The language of a tag such as `en-US`, ignoring its country part; undefined if it cannot be analysed. */
 export function languageOfTag(tag: string): FullTextLanguage | undefined {
   if (/^\d{4,5}$/.test(tag)) return LOCALE_IDS[Number(tag) % 1024];
   const [language = ''] = tag.toLowerCase().split('-');

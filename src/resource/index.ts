@@ -1,5 +1,21 @@
 /**
- * Databases, containers and items as data: ids, rids, etags, partition keys and their hash, policies, limits.
+ * Databases, containers and items as plain data: ids, rids, etags, partition keys, policies and limits.
+ *
+ * Cosmos DB clients depend on details. They hash partition keys themselves, read structure out of rids, and
+ * match on error phrases. This module holds those rules as pure functions, so that every API and region
+ * applies the same ones. It has no storage and no I/O.
+ *
+ * - `item-text.ts` and `json-check.ts` validate an item without parsing it, so it keeps the bytes that the
+ *   client sent. The system properties are appended to that text.
+ * - `partition-key.ts` extracts and checks keys, and `effective-key.ts` hashes them into the key space.
+ * - `container-definition.ts` validates a container and its policies, and fills in the defaults.
+ * - `rid.ts` and `etag.ts` have the formats of the system-assigned ids and versions.
+ * - `item-patch.ts` applies a patch. `path-edit.ts` and `update-program.ts` are the two forms in which an
+ *   update replicates.
+ * - `model.ts` and `filter.ts` are the data that the other APIs share with the engine, and `cells` has the
+ *   CRDT of a Cassandra row.
+ *
+ * Read `types.ts` first, then `item-text.ts` and `effective-key.ts`.
  */
 
 export {

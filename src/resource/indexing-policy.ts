@@ -4,24 +4,21 @@ import { splitPath } from './partition-key.ts';
 import { parseFullTextIndexes, parseVectorIndexes } from './search-policies.ts';
 import type { IncludedPath, IndexingPolicy } from './types.ts';
 
-/** What else of the container the policy's parts refer to. */
+/** The other parts of the container's definition to which an indexing policy refers. */
 export interface IndexingContext {
   /** `Geometry` has a flat space, which needs bounds. */
   readonly geospatialType: 'Geography' | 'Geometry';
-  /**
-   * Paths of the vector embedding policy with the dimensions of each, and of the full-text policy: see
-   * there.
-   */
+  /** The dimensions of each vector embedding, and the full-text paths: see search-policies.ts. */
   readonly vectorDimensions: ReadonlyMap<string, number>;
   readonly fullTextPaths: ReadonlySet<string>;
-  /** The policy replaces one under which only chosen items are indexed. It may keep that. */
+  /** Whether the policy being replaced has `automatic: false`. Only then may the new one keep that. */
   readonly isManual?: boolean;
 }
 
 const PATHS_MAX = 1500;
 /**
- * Spatial and full-text indexes together. The original publishes no limit; ours is that of other paths, since
- * every step of each takes memory in every region, and a request can name a million steps.
+ * The limit on spatial and full-text indexes together. The hosted service publishes none. Orrery uses that of
+ * other paths, since every path step takes memory in every region, and a request can name a million steps.
  */
 const SPECIAL_INDEXES_MAX = 1500;
 const COMPOSITES_MAX = 100;
@@ -79,7 +76,7 @@ function parsePaths(body: JsonObject): Pick<IndexingPolicy, 'includedPaths' | 'e
   const both = excluded.find(({ path }) => included.some((each) => each.path === path));
   if (both !== undefined) throw refuse(`The indexing path '${both.path}' is both included and excluded.`);
   if (included.length + excluded.length > PATHS_MAX) throw refuse(`More than ${PATHS_MAX} indexing paths.`);
-  // The etag changes with every write and nobody looks for it by value, so it is kept out unless asked in.
+  // The etag changes with every write and is not searched by value, so it is excluded by default.
   const isEtag = ({ path }: IncludedPath) => path === ETAG_PATH || path === '/_etag/?';
   if (![...included, ...excluded].some(isEtag)) excluded.push({ path: ETAG_PATH });
   return { includedPaths: included, excludedPaths: excluded };
@@ -106,7 +103,7 @@ const INDEX_PATH = /^(?:\/|(?:\/(?:"(?:[^"\\]|\\.)+"|\[\]|[^/"?*[\]]+))*\/[?*])$
 
 function indexPath(path: Json | undefined): string {
   if (typeof path === 'string' && INDEX_PATH.test(path) && path !== '/?') {
-    // Its ending is no step.
+    // The final `?` or `*` does not count as a step.
     checkIndexDepth(splitPath(path).length - 1);
     return path;
   }
@@ -155,7 +152,7 @@ function checkBox(path: string, box: JsonObject | undefined): void {
     throw refuse(`The spatial index on '${path}' of a Geometry container needs a bounding box.`);
   const [xmin, ymin, xmax, ymax] = ['xmin', 'ymin', 'xmax', 'ymax'].map((name) => {
     const value = box[name];
-    // The account is kept and sent as JSON, in which an infinite one turns into null.
+    // The account is stored and sent as JSON, in which an infinite number becomes null.
     if (!Number.isFinite(value)) throw refuse(`'${name}' of a bounding box must be a finite number.`);
     return value;
   }) as [number, number, number, number];
@@ -163,7 +160,7 @@ function checkBox(path: string, box: JsonObject | undefined): void {
     throw refuse(`The bounding box of the spatial index on '${path}' is empty.`);
 }
 
-/** As the original shows it. */
+/** The policy as the hosted service returns it. */
 export function indexingPolicyBody(policy: IndexingPolicy): JsonObject {
   return { ...policy } as unknown as JsonObject;
 }

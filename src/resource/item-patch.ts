@@ -1,6 +1,6 @@
 /**
- * Partial update of an item: a list of JSON-pointer operations, applied in order, all or none. What comes out
- * is the changed item, for the region that applies it, and the same as edits of places, for all others.
+ * The partial update of an item: a list of JSON Pointer operations, applied in order, all or none. Applying
+ * it gives the changed item, and the same change as path edits, which other regions merge.
  */
 import {
   cloneJson,
@@ -71,7 +71,7 @@ function parseOperation(entry: Json, keyPaths: readonly (readonly string[])[]): 
   checkTarget(path, keyPaths);
   const from = op === 'move' ? parsePointer(entry.from) : undefined;
   if (from !== undefined) checkTarget(from, keyPaths);
-  // In an array the next element would take its place, and get the value.
+  // In an array, the next element would shift into the removed one's position and receive the value.
   if (from !== undefined && from.length < path.length && isAtOrAbove(from, path)) {
     throw new DatabaseError('BadRequest', 'A patch cannot move a value into itself.');
   }
@@ -83,8 +83,8 @@ function parseOperation(entry: Json, keyPaths: readonly (readonly string[])[]): 
 }
 
 /**
- * `levels`: of objects and arrays that there is room for. Checked before the value is worked with, since what
- * copies and writes values goes as deep as they do. A number that no double holds would be null to others.
+ * `levels` is the nesting depth that remains. It is checked first, because copying and serializing a value
+ * are recursive. A number outside the range of doubles is refused, since other regions would get null.
  */
 function checkValue(value: Json, levels: number): void {
   if (typeof value === 'number' && !Number.isFinite(value)) {
@@ -97,7 +97,7 @@ function checkValue(value: Json, levels: number): void {
   for (const inner of Object.values(value)) checkValue(inner, levels - 1);
 }
 
-/** A path replicates as UTF-8, in which half a surrogate pair would become the name of another place. */
+/** A path replicates as UTF-8, in which a lone surrogate would turn into the name of another property. */
 function parsePointer(value: Json | undefined): string[] {
   if (typeof value !== 'string' || !value.startsWith('/') || value.length < 2 || !isWellFormed(value)) {
     throw new DatabaseError('BadRequest', `The patch path ${told(value)} is not valid.`);
@@ -108,7 +108,9 @@ function parsePointer(value: Json | undefined): string[] {
     .map((segment) => segment.replaceAll('~1', '/').replaceAll('~0', '~'));
 }
 
-/** What is no text cannot always be made one: an object's `toString` may be the caller's, and no function. */
+/**
+ * Describes a value in an error. It converts only strings: a client's object may have a member `toString`.
+ */
 function told(value: Json | undefined): string {
   return typeof value === 'string' ? `'${value}'` : `of type ${typeof value}`;
 }
@@ -127,7 +129,7 @@ function checkTarget(path: readonly string[], keyPaths: readonly (readonly strin
 }
 
 /**
- * Changes `item` itself, and returns it with what was done to it. `operations` stay as they are.
+ * Changes `item` in place, and returns it with the edits that were made. `operations` are not modified.
  * @throws DatabaseError `BadRequest` when an operation does not fit. The earlier ones have then been applied.
  */
 export function applyPatch(
@@ -155,7 +157,7 @@ function applyOne(item: JsonObject, operation: PatchOperation, edits: PathEdit[]
   appendEdit(edits, editOf(item, path));
 }
 
-/** Functions that take back the changes made so far, when they are called from last to first. */
+/** Functions that undo the changes made so far, when they are called from last to first. */
 export type UndoLog = (() => void)[];
 
 /** Changes `item` itself. @throws DatabaseError `BadRequest` when the operation does not fit the item. */
@@ -165,21 +167,23 @@ export function applyInPlace(item: JsonObject, operation: PatchOperation, undo?:
   if (op === 'incr') increment(item, path, value, undo);
   else if (op === 'remove') remove(item, path, undo);
   else if (op === 'move') put(item, path, remove(item, from, undo), true, undo);
-  // A copy, since later operations change what is inside, and a patch may be applied more than once.
+  // A copy, since later operations may change its contents, and a patch may be applied more than once.
   else put(item, path, cloneJson(value), op === 'add', undo);
 }
 
-/** What brings about the state that `path` is in now, in an item where it was different. */
+/** The edit that reproduces the item's current value at `path`, or its absence. */
 function editOf(item: JsonObject, path: readonly string[]): PathEdit {
   const place = arrayAround(item, path) ?? path;
   const value = get(item, place);
-  // A copy, since a later operation of the patch may change what is inside; and such as others will read.
+  // A copy through JSON, as other regions will read it: a later operation may change the original.
   return value === undefined
     ? { kind: 'remove', path: place }
     : { kind: 'set', path: place, value: parseExact(stringifyJson(value)) };
 }
 
-/** The outermost array that a path leads into: elements have no names that would mean the same elsewhere. */
+/**
+ * The path of the outermost array that `path` enters. An index may mean another element in another region.
+ */
 export function arrayAround(item: JsonObject, path: readonly string[]): readonly string[] | undefined {
   let value: Json | undefined = item;
   for (const [place, segment] of path.entries()) {
@@ -189,7 +193,7 @@ export function arrayAround(item: JsonObject, path: readonly string[]): readonly
   return undefined;
 }
 
-/** A long integer as it is, any other number as a double; undefined for what is no number. */
+/** A long integer as it is, and any other number as a double; undefined if the value is not a number. */
 function operandOf(value: Json): Json | undefined {
   const double = doubleOf(value);
   return Number.isSafeInteger(double) || integerOf(value) === undefined ? double : value;
@@ -210,7 +214,7 @@ function increment(
       `The patch path '/${path.join('/')}' can only be incremented by a number if it holds a number.`,
     );
   }
-  // Never -0, as no merged sum is: else it would show only where the counter has been collected.
+  // Adding 0 avoids -0, which no merged sum has. It would show only where the counter was collected.
   const sum = Number(doubleOf(from)) + Number(doubleOf(by)) + 0;
   if (!Number.isFinite(sum)) throw new DatabaseError('BadRequest', 'The incremented value is out of range.');
   const [a, b] = [integerOf(from), integerOf(by)];

@@ -14,24 +14,24 @@ import { defineMember } from './path-edit.ts';
 import { checkItemId } from './resource-id.ts';
 
 /**
- * From the bytes that a client sent to the bytes that are stored, without parsing the JSON or writing it
- * anew: property order, number spelling and escapes stay the user's, and an item costs one look at each byte
- * and one copy. Only what the server itself sets at the top level is cut out, and appended in the fixed order
- * that clients compare.
+ * Turns the bytes that a client sent into the bytes that are stored, without parsing or reserializing the
+ * JSON. Property order, number spelling and escapes are preserved, and an item costs one pass over its bytes
+ * and one copy. Only the top-level system properties are cut out, and appended in the fixed order that
+ * clients compare.
  */
 
-/** Of an item without its system properties, in bytes of UTF-8. */
+/** The size limit of an item without its system properties, in bytes of UTF-8. */
 export const ITEM_BYTES_MAX = 2 * 1024 * 1024;
-/** Of a MongoDB document: JSON takes less than 18 times the 16 MiB that its BSON may have. */
+/** The limit for a MongoDB document: its JSON takes less than 18 times the 16 MiB that its BSON may have. */
 export const LARGE_ITEM_BYTES_MAX = 288 * 1024 * 1024;
-/** Room for those, however they are spelled: an item that was read is sent back, and patched, with them. */
+/** An allowance for the system properties, which clients send back with an item that they have read. */
 const SYSTEM_BYTES_MAX = 1024;
 
 /** What the server sets on an item, in the order in which it is shown. */
 export const SYSTEM_PROPERTIES = ['_rid', '_self', '_etag', '_attachments', '_ts'] as const;
 
 export interface ReadItem {
-  /** Those that were wanted, as `JSON.parse` gives them; never system properties. */
+  /** The wanted members, as `JSON.parse` returns them; never system properties. */
   readonly members: JsonObject;
   /**
    * The user's text without surrounding white space and system properties; may be a view of what was
@@ -49,7 +49,7 @@ export interface SystemProperties {
   readonly ts: number;
 }
 
-/** Names of members at the top level, each with its bytes as JSON mostly spells it. */
+/** The names of top-level members, each with the bytes of its usual JSON spelling. */
 export type WantedMembers = readonly { readonly name: string; readonly quoted: Buffer }[];
 
 /** `id`, `ttl`, and the members with which these paths begin. */
@@ -68,8 +68,9 @@ const ALWAYS_WANTED = wantedMembers([]);
 const systemNames: ReadonlySet<string> = new Set(SYSTEM_PROPERTIES);
 
 /**
- * @throws DatabaseError `RequestEntityTooLarge` above `bytesMax`, `BadRequest` for what is not a JSON object
- * in UTF-8, is nested too deeply, holds a number that no double can say, or has no legal `id`.
+ * Validates an item's text, and extracts the wanted members.
+ * @throws DatabaseError `RequestEntityTooLarge` above `bytesMax`. `BadRequest` if the text is not a JSON
+ * object in UTF-8, is nested too deeply, has a number outside the range of doubles, or has no legal `id`.
  */
 export function readItem(
   received: Buffer,
@@ -87,10 +88,10 @@ export function readItem(
   }
 }
 
-/** The letter that stands for a tab, line feed or carriage return behind a backslash. */
+/** The escape letters of tab, line feed and carriage return. */
 const ESCAPES: Readonly<Record<number, number>> = { 9: 0x74, 10: 0x6e, 13: 0x72 };
 
-/** Azure accepts bare tabs and line breaks in strings, which JSON forbids. Undefined when there are none. */
+/** Escapes raw tabs and line breaks in strings, which Azure accepts and JSON forbids. Undefined if none. */
 function withEscapes(text: Buffer): Buffer | undefined {
   const escaped = Buffer.allocUnsafe(2 * text.length);
   let length = 0;
@@ -138,7 +139,7 @@ function tooLarge(): DatabaseError {
   return new DatabaseError('RequestEntityTooLarge', 'Request size is too large');
 }
 
-/** The name quoted there; undefined when its bytes show that it is neither wanted nor the system's. */
+/** Decodes a member's name; undefined if its bytes show that it is neither wanted nor a system property. */
 function telltaleName(text: Buffer, from: number, to: number, wanted: WantedMembers): string | undefined {
   for (const { name, quoted } of wanted) {
     if (quoted.length === to - from && spells(text, from, quoted)) return name;
@@ -160,10 +161,10 @@ function isSpace(byte: number): boolean {
   return byte === SPACE || byte === 0x0a || byte === 0x0d || byte === 0x09;
 }
 
-/** From a member's name to behind its value. */
+/** From the start of a member's name to the end of its value, exclusive. */
 type Span = readonly [from: number, to: number];
 
-/** Cuts these members of an object, each with the white space round it and a comma. */
+/** Removes these members from an object, each with its surrounding white space and one comma. */
 function withoutMembers(text: Buffer, spans: readonly Span[]): Buffer {
   const parts = [text.subarray(0, 1)];
   // Members are kept in runs: a run starts after an opening brace or comma and ends before a comma or brace.
@@ -184,7 +185,7 @@ function withoutMembers(text: Buffer, spans: readonly Span[]): Buffer {
   return Buffer.concat(parts);
 }
 
-/** Items stay in memory until the store has them. */
+/** Complete items stay in memory until they are flushed, so they get slabs of their own. */
 const completeItems = new ByteSlabs();
 
 /** The complete item: `text` (a JSON object without system properties) and the system properties after it. */
@@ -207,7 +208,7 @@ export function withoutSystemProperties(complete: Buffer): string {
   return `${complete.toString('utf8', 0, complete.lastIndexOf(',"_rid":"'))}}`;
 }
 
-/** A complete item with the `_etag` and `_ts` of another: both as `withSystemProperties` made them. */
+/** A complete item with the `_etag` and `_ts` of another. Both must come from `withSystemProperties`. */
 export function withVersionOf(complete: Buffer, other: Buffer): Buffer {
   const at = (item: Buffer) => item.lastIndexOf('"_etag":');
   return Buffer.concat([complete.subarray(0, at(complete)), other.subarray(at(other))]);
@@ -277,7 +278,7 @@ export function itemTtl(item: JsonObject): number | undefined {
   return Object.hasOwn(item, 'ttl') ? checkTtl(item.ttl, 'ttl') : undefined;
 }
 
-/** As `itemTtl`, for items of containers that do not look at it: what is no time to live is none. */
+/** Like `itemTtl`, for containers that do not validate `ttl`: an invalid value counts as none. */
 export function ownTtl(item: JsonObject): number | undefined {
   const ttl = Object.hasOwn(item, 'ttl') ? doubleOf(item.ttl) : undefined;
   return isTtl(ttl) ? ttl : undefined;

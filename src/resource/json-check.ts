@@ -1,13 +1,13 @@
 /**
- * Whether bytes are JSON (RFC 8259) that the database can keep. No value is built: of an item, the write path
- * wants two or three members, and making all the others took a tenth of a write.
+ * Checks that bytes are JSON (RFC 8259) that the database can store. It builds no values: the write path
+ * needs only two or three members of an item, and building all the others would take a tenth of a write.
  */
 import { DatabaseError } from '../errors/index.ts';
 
 /** Levels of objects and arrays, the outermost being the first. */
 export const NESTING_MAX = 128;
 
-/** Told of a member: where its quoted name and its value begin, and where they end (exclusive). */
+/** Called for a member, with the start and exclusive end offsets of its quoted name and of its value. */
 export type MemberVisitor = (nameFrom: number, nameTo: number, from: number, to: number) => void;
 
 const SPACE = 0x20;
@@ -30,16 +30,15 @@ const LOWER_CASE_BIT = 0x20;
 const LITERALS = ['true', 'false', 'null'];
 const ESCAPED = byteSet('"\\/bfnrt');
 const HEX_DIGITS = byteSet('0123456789abcdefABCDEF');
-/** So many bytes of a string are looked at one by one: that costs what beginning to read words does. */
+/** This many bytes of a string are checked one by one, which costs as much as setting up the word loop. */
 const NEAR_BYTES = 64;
-/** A number of no more bytes, with an exponent below 100, is less than the largest double. */
+/** A number of at most this many bytes, with an exponent below 100, is less than the largest double. */
 const SAFE_NUMBER_BYTES = 200;
 
 /**
- * `visit` hears of the members of the outermost object, if it is one. Whether the bytes are UTF-8 is not
- * looked at.
- * @throws DatabaseError `BadRequest` for what is not JSON, has more levels than NESTING_MAX, or holds a
- * number that no double can say: that would read as null wherever it is written anew.
+ * Calls `visit` for each member of the outermost value, if that is an object. It does not validate UTF-8.
+ * @throws DatabaseError `BadRequest` if the text is not JSON, has more levels than NESTING_MAX, or has a
+ * number outside the range of doubles, which would become null when it is serialized again.
  */
 export function checkJson(text: Buffer, visit?: MemberVisitor): void {
   const at = behindSpace(text, 0);
@@ -47,7 +46,7 @@ export function checkJson(text: Buffer, visit?: MemberVisitor): void {
   if (behindSpace(text, end) < text.length) throw notJson(text, behindSpace(text, end));
 }
 
-/** The refusal of a body; `reason` begins with "it". */
+/** The error for an invalid body; `reason` begins with "it". */
 export function invalidContent(reason: string): DatabaseError {
   return new DatabaseError('BadRequest', `The input content is invalid: ${reason}.`);
 }
@@ -56,7 +55,7 @@ function notJson(text: Buffer, at: number): DatabaseError {
   return invalidContent(`it is not JSON: ${causeAt(text, at)}`);
 }
 
-/** Names the common slips, and gives the place of any other. */
+/** Names the common mistakes, and gives the position of any other. */
 function causeAt(text: Buffer, at: number): string {
   if (at >= text.length)
     return behindSpace(text, 0) === text.length ? 'the body is empty' : `it ends early, at byte ${at}`;
@@ -68,7 +67,7 @@ function causeAt(text: Buffer, at: number): string {
   return followsComma && /^[\]}]/.test(near) ? `trailing comma ${place}` : `unexpected text ${place}`;
 }
 
-/** Like all those below it, returns the place behind what begins at `from`. */
+/** Like the other checks below, returns the offset after the token that begins at `from`. */
 function checkValue(text: Buffer, from: number, level: number): number {
   const first = text[from];
   if (first === QUOTE) return checkString(text, from);
@@ -122,14 +121,14 @@ function checkString(text: Buffer, from: number): number {
   throw notJson(text, from);
 }
 
-/** Passes by four bytes at a time while none is a quote, a backslash or a control character. */
+/** Skips four bytes at a time while none is a quote, a backslash or a control character. */
 function behindPlainWords(text: Buffer, from: number): number {
   const view = new DataView(text.buffer, text.byteOffset, text.length);
   let at = from;
   for (const last = text.length - 4; at <= last; at += 4) {
     const word = view.getInt32(at, true);
-    // A byte that is below what is subtracted borrows, which sets its high bit. The first exchange of bits
-    // makes the quote 0x20, the second the backslash 0.
+    // A byte that is less than its subtrahend borrows, which sets its high bit. The first XOR turns a quote
+    // into 0x20, and the second turns a backslash into 0.
     const borrows = ((word ^ 0x0202_0202) - 0x2121_2121) | ((word ^ 0x5c5c_5c5c) - 0x0101_0101);
     if ((borrows & ~word & 0x8080_8080) !== 0) break;
   }
@@ -143,7 +142,7 @@ function checkEscape(text: Buffer, from: number): number {
   return from + 6;
 }
 
-/** By byte: 1 for those of these characters, else 0. */
+/** A lookup table by byte: 1 for these characters, and 0 for all others. */
 function byteSet(characters: string): Uint8Array {
   const set = new Uint8Array(256);
   for (const byte of Buffer.from(characters)) set[byte] = 1;
@@ -185,7 +184,7 @@ function isDigit(byte: number | undefined): boolean {
   return byte !== undefined && byte >= ZERO && byte <= ZERO + 9;
 }
 
-/** Not the one for checked text, which takes any control character for white space. */
+/** Stricter than `behindSpace` of `base`, which treats every control character as white space. */
 function behindSpace(text: Buffer, from: number): number {
   for (let at = from; at < text.length; at++) {
     const byte = text[at];

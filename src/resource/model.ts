@@ -100,7 +100,7 @@ export interface EqualCharacters extends UnlistedCharacters {
 export interface UnlistedCharacters {
   /** Ranges, as in a regular expression, of those that equal their compatibility decomposition. */
   readonly decomposed: string;
-  /** The same of those that equal the empty string. */
+  /** Ranges of those that equal the empty string. */
   readonly ignored: string;
   /** Runs of code points, each of which equals the code point `offset` further on. */
   readonly runs: readonly (readonly [first: number, count: number, stride: number, offset: number])[];

@@ -7,7 +7,7 @@ import type { PartitionKeyDefinition } from './types.ts';
 
 const LEVELS_MAX = 3;
 
-/** What clients that know partitioned containers must see for one that was created without a key. */
+/** The definition that partition-aware clients must see for a container that was created without a key. */
 export const LEGACY_DEFINITION: PartitionKeyDefinition = {
   paths: ['/_partitionKey'],
   kind: 'Hash',
@@ -66,7 +66,7 @@ function withDoubleQuotes(path: Json): Json {
   );
 }
 
-/** The refusal of a path, in the words that applications match on. */
+/** The error for an invalid path, in the words that applications match on. */
 export function invalidKeyPath(path: string): Error {
   return refuse(
     `The partition key component definition path '${path}' could not be accepted. ` +
@@ -87,7 +87,7 @@ function keyPath(path: unknown): string {
   return path;
 }
 
-/** As the original shows it. */
+/** The definition as the hosted service returns it. */
 export function partitionKeyDefinitionBody(definition: PartitionKeyDefinition): JsonObject {
   return {
     paths: [...(definition.spelling ?? definition.paths)],

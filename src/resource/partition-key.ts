@@ -3,7 +3,7 @@ import { DatabaseError } from '../errors/index.ts';
 import { isWellFormed } from './resource-id.ts';
 import type { KeyComponent, PartitionKey, PartitionKeyDefinition } from './types.ts';
 
-/** Bytes of UTF-8 that one component may have. */
+/** The most bytes of UTF-8 that one component may have. */
 const COMPONENT_BYTES_MAX = 2048;
 
 /** Applications match on these words. */
@@ -11,7 +11,7 @@ const KEY_MISMATCH =
   "Partition key provided either doesn't correspond to definition in the collection or doesn't match " +
   'partition key field values specified in the document.';
 
-/** Most keys: one text in which JSON escapes nothing. */
+/** The most common header: a single string without JSON escapes. */
 const PLAIN_TEXT_KEY = /^\["[ !#-[\]-~]*"\]$/;
 
 /**
@@ -57,7 +57,7 @@ export function extractPartitionKey(definition: PartitionKeyDefinition, item: Js
   return key;
 }
 
-/** Definitions are never changed in place, so the split paths of each live as long as it does. */
+/** Caches the split paths of each definition, which is safe because definitions are immutable. */
 const pathNames = new WeakMap<PartitionKeyDefinition, readonly (readonly string[])[]>();
 
 function keyPathNames(definition: PartitionKeyDefinition): readonly (readonly string[])[] {
@@ -79,7 +79,8 @@ export function splitPath(path: string): string[] {
 }
 
 /**
- * The full key that a client named for one item, made regular: a legacy container's `[]` means undefined.
+ * Checks and normalizes the full key that a client gave for one item: in a legacy container, `[]` means
+ * undefined.
  * @throws DatabaseError `PartitionKeyMismatch` when it has too few or too many components, `BadRequest` when
  * a component is too long or not well-formed.
  */
@@ -97,7 +98,7 @@ export function requireKey(definition: PartitionKeyDefinition, key: PartitionKey
 }
 
 /**
- * The key or, of a hierarchical one, its prefix, that a client named for a feed or a query.
+ * Checks the key that a client gave for a feed or a query, which may be a prefix of a hierarchical key.
  * @throws DatabaseError as `completeKey`.
  */
 export function completeKeyOrPrefix(definition: PartitionKeyDefinition, key: PartitionKey): PartitionKey {
@@ -125,20 +126,22 @@ function checkComponents(key: PartitionKey): void {
   }
 }
 
-/** Whether a text may be a component of a key. Keys are hashed as UTF-8, where half pairs would be alike. */
+/**
+ * Whether a text may be a key component. Keys are hashed as UTF-8, in which all lone surrogates are alike.
+ */
 export function isKeyText(text: string): boolean {
   // A UTF-16 unit takes at most three bytes, so short strings need no counting.
   const isShort = text.length * 3 <= COMPONENT_BYTES_MAX || Buffer.byteLength(text) <= COMPONENT_BYTES_MAX;
   return isShort && isWellFormed(text);
 }
 
-/** Whether two keys name one logical partition. 0 and -0 are two: they hash differently. */
+/** Whether two keys name the same logical partition. 0 and -0 differ, because they hash differently. */
 export function samePartitionKey(a: PartitionKey, b: PartitionKey): boolean {
   return a.length === b.length && a.every((component, index) => Object.is(component, b[index]));
 }
 
 /**
- * Demands that the key a client named (if it did) is the one in the item's body; returns the latter.
+ * Returns the key in the item's body, after checking that it equals the key that the client gave, if any.
  * @throws DatabaseError `PartitionKeyMismatch` otherwise.
  */
 export function matchPartitionKey(

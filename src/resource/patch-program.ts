@@ -67,7 +67,7 @@ function instructionOf(item: JsonObject, { op, path, from, value }: PatchOperati
   return { operator: op, target: path, operand, effect: isAssignment ? 'assign' : 'other', paths };
 }
 
-/** A contended item runs the same instructions whenever another update arrives. */
+/** Caches parsed instructions, since a contended item replays the same ones whenever an update arrives. */
 const parsed = new WeakMap<Instruction, PatchOperation>();
 
 function operationOf(instruction: Instruction): PatchOperation {

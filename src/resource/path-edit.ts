@@ -1,6 +1,6 @@
 /**
- * Changes of single places inside an item, as patches replicate them. A path names members of nested objects
- * only: an array is one unit, so whoever changes an element sets the whole array.
+ * A change at one path of an item, in the form in which patches replicate. A path names members of nested
+ * objects only: an array is one unit, so a change of an element sets the whole array.
  */
 import {
   type ByteReader,
@@ -20,7 +20,7 @@ export type PathEdit = (
       readonly within?: readonly (readonly string[])[] | undefined;
     }
   | { readonly kind: 'remove' }
-  /** Adds to the number at the path, which was `from` for its writer; a missing one counts as 0. */
+  /** Adds to the number at the path, which the writer saw as `from`. A missing number counts as 0. */
   | { readonly kind: 'increment'; readonly by: Json; readonly from?: Json | undefined }
   | SeedEdit
 ) & {
@@ -35,7 +35,9 @@ export interface SeedEdit {
   readonly value: JsonObject;
   /** If the item's id was generated: the name of the unique key by which the upsert searched. */
   readonly uniqueKey?: string | undefined;
-  /** Asks for a lineage from which a delete takes only its own incarnations. The log has it in the base. */
+  /**
+   * Requests a divisible lineage, from which a delete removes only its own incarnations. Logged in the base.
+   */
   readonly isDivisible?: boolean;
 }
 
@@ -43,14 +45,14 @@ export function hasSeed(edits: readonly PathEdit[] | undefined): boolean {
   return edits?.[0]?.kind === 'seed';
 }
 
-/** The places that the edits' writer assigned, also those within arrays. */
+/** The paths that the edits assigned, including those within arrays. */
 export function assignedPaths(edits: readonly PathEdit[] = []): (readonly string[])[] {
   return edits.flatMap((edit) =>
     edit.kind === 'set' && edit.within ? edit.within.map((inner) => [...edit.path, ...inner]) : [edit.path],
   );
 }
 
-/** Whether `above` names the same place as `path`, or an object around it. */
+/** Whether `above` equals `path` or is a prefix of it. */
 export function isAtOrAbove(above: readonly string[], path: readonly string[]): boolean {
   if (above.length > path.length) return false;
   for (let place = 0; place < above.length; place++) if (above[place] !== path[place]) return false;
@@ -58,7 +60,7 @@ export function isAtOrAbove(above: readonly string[], path: readonly string[]): 
 }
 
 /**
- * Appends an edit to those before it, without the ones that it overwrites: ten changes of elements of one
+ * Appends an edit, and drops the earlier edits that it overwrites. Otherwise ten changes to elements of one
  * large array would replicate the array ten times.
  */
 export function appendEdit(edits: PathEdit[], edit: PathEdit): void {
@@ -69,7 +71,7 @@ export function appendEdit(edits: PathEdit[], edit: PathEdit): void {
   edits.push(edit);
 }
 
-/** What stands at a path; undefined when nothing does. Arrays are not entered. */
+/** The value at a path; undefined if there is none. Arrays are not entered. */
 export function valueAt(item: Json, path: readonly string[]): Json | undefined {
   let value: Json | undefined = item;
   for (const segment of path) {
@@ -96,7 +98,7 @@ export function canSetAt(item: JsonObject, path: readonly string[], makesParents
   return true;
 }
 
-/** Sets a value in place. What stands in the way, or is missing on it, becomes an object. */
+/** Sets a value in place. A parent that is missing or is not an object becomes an empty object. */
 export function setAt(item: JsonObject, path: readonly string[], value: Json): void {
   let parent = item;
   for (const segment of path.slice(0, -1)) {
@@ -112,7 +114,7 @@ export function setAt(item: JsonObject, path: readonly string[], value: Json): v
   defineMember(parent, path.at(-1) ?? '', value);
 }
 
-/** Removes a member in place; nothing when it is not there. */
+/** Removes a member in place, if it exists. */
 export function removeAt(item: JsonObject, path: readonly string[]): void {
   const parent = valueAt(item, path.slice(0, -1));
   if (isJsonObject(parent)) delete parent[path.at(-1) ?? ''];
@@ -123,7 +125,7 @@ export function defineMember(object: JsonObject, name: string, value: Json): voi
   Object.defineProperty(object, name, { value, enumerable: true, configurable: true, writable: true });
 }
 
-/** Increments of earlier programs do not say `from`. */
+/** `increment` is the form of earlier releases, which did not record `from`. */
 const CODES = {
   set: 0,
   remove: 1,

@@ -44,7 +44,7 @@ export function checkItemId(id: unknown, modelBytesMax?: number): string {
   return id;
 }
 
-/** Half a surrogate pair has no UTF-8 form: two different ids would become one key. */
+/** A lone surrogate has no UTF-8 form, so two different ids would become one key. */
 function checkWellFormed(id: string): void {
   if (!isWellFormed(id)) throw invalid('Id is not well-formed Unicode.');
 }

@@ -1,10 +1,9 @@
 import { assert } from '../base/index.ts';
 
 /**
- * Resource ids as clients meet them: base64 of a few bytes with '/' replaced by '-', a child's bytes starting
- * with its parent's. Clients read structure from them: a container's must be 8 bytes, those of documents must
- * rise with insertion when bytes 8 to 15 are read as a little-endian number, and a recreated resource must
- * have another.
+ * Resource ids as clients see them: base64 of a few bytes, with '/' replaced by '-'. A child's bytes start
+ * with its parent's. Clients rely on the structure: a container's rid must have 8 bytes, bytes 8 to 15 of a
+ * document's must rise with insertion as a little-endian number, and a recreated resource must get a new rid.
  */
 export type Rid =
   | { readonly kind: 'offer' | 'database'; readonly number: number }
@@ -18,7 +17,9 @@ export type Rid =
 
 export type ContainerChild = keyof typeof CHILD_MARKS;
 
-/** Top nibble of a container child's last byte, and the word of its kind in a self link. */
+/**
+ * For each kind of container child: the top nibble of its rid's last byte, and its segment in a self link.
+ */
 const CHILD_MARKS = {
   document: { nibble: 0, segment: 'docs' },
   conflict: { nibble: 4, segment: 'conflicts' },
@@ -34,15 +35,17 @@ const CONTAINER_BYTES = 8;
 const CHILD_BYTES = 16;
 const OFFER_BYTES = 3;
 
-/** Databases and offers ever made: their rids have three bytes that carry something. */
+/** The most databases or offers that can ever be created, since their rids have three significant bytes. */
 export const RID_NUMBER_MAX = 2 ** 24 - 1;
-/** Containers and users ever made in one database: one bit of four bytes tells which it is. */
+/** The most containers or users ever created in one database. One bit of the four bytes tells the kind. */
 const SIBLINGS_MAX = 2 ** 31 - 1;
 
-/** Of the 53 bits of a number. */
+/** The high bits of a 53-bit number. */
 const NUMBER_BITS_ABOVE_32 = 21;
 
-/** Odd, so that multiplying by it is reversible modulo any power of two: neighbours get unlike ids. */
+/**
+ * Odd, so that multiplying by it is reversible modulo any power of two. Consecutive numbers get unlike rids.
+ */
 const SCATTER = 0x9e3779b1 | 0;
 const GATHER = inverse(SCATTER);
 
@@ -113,23 +116,25 @@ function siblingRid(database: string, number: number, mark: number): string {
   return encode(bytes);
 }
 
-/** Partitions of a container told apart in the rids of items: seven bits stand above the 53 of a number. */
+/** How many partitions an item's rid can tell apart: it has seven bits above the 53 of the item number. */
 const PARTITIONS_MAX = 128;
 
 /**
- * `incarnation`: the item's number in its partition, below 2^53. It sits in the rid as it is, below some bits
- * of the partition's number, since clients tell the items of all partitions apart by rid: rids differ as long
- * as a container has no more than 128 partitions with consecutive numbers.
+ * `incarnation` is the item's number in its partition, below 2^53. The rid holds it unchanged, with the low
+ * bits of the partition's number above it, since clients tell the items of all partitions apart by rid. Rids
+ * are unique as long as a container has no more than 128 partitions with consecutive numbers.
  */
 export function documentRid(container: string, incarnation: number, partition: number): string {
   return childRid('document', container, incarnation, partition % PARTITIONS_MAX);
 }
 
-/** The rid of something in a container; `number` is below 2^53, `above` (what stands above it) below 2^7. */
+/**
+ * The rid of a container's child. `number` is below 2^53; `above` is below 2^7, and fills the higher bits.
+ */
 export function childRid(kind: ContainerChild, container: string, number: number, above = 0): string {
   assert(Number.isSafeInteger(number) && number >= 0, 'numbers in rids are exact');
   const bytes = childBytes;
-  // Writers come in runs for one container, whose half then stands there already.
+  // Consecutive calls are usually for the same container, whose bytes are then already in the buffer.
   if (container !== childBytesOwner) {
     decode(container, CONTAINER_BYTES).copy(bytes);
     childBytesOwner = container;
@@ -143,7 +148,7 @@ export function childRid(kind: ContainerChild, container: string, number: number
 const childBytes = Buffer.alloc(CHILD_BYTES);
 let childBytesOwner = '';
 
-/** What a rid names; undefined when the text is not a rid of a known kind in its one and only spelling. */
+/** Parses a rid; undefined unless the text is a rid of a known kind in its canonical spelling. */
 export function parseRid(text: string): Rid | undefined {
   const bytes = Buffer.from(text.replaceAll('-', '/'), 'base64');
   if (bytes.length === 0 || encode(bytes) !== text) return undefined;
@@ -175,7 +180,7 @@ function parseChild(bytes: Buffer, database: string): Rid | undefined {
   return undefined;
 }
 
-/** The resource's `_self`: a rid path without a leading, with a trailing slash. */
+/** The resource's `_self`: a path of rids with a trailing slash and no leading one. */
 export function selfLink(rid: string): string {
   const parsed = parseRid(rid);
   assert(parsed !== undefined, 'self links are made of our own rids');
@@ -193,10 +198,7 @@ export function selfLink(rid: string): string {
   }
 }
 
-/**
- * `_self` of something in a container whose own `_self` is known: for hot paths, where parsing rids would
- * show.
- */
+/** The `_self` of a container's child, from the container's own `_self`. It parses no rid, for hot paths. */
 export function childSelfLink(kind: ContainerChild, containerSelfLink: string, rid: string): string {
   return `${containerSelfLink}${CHILD_MARKS[kind].segment}/${rid}/`;
 }
@@ -207,7 +209,7 @@ function encode(bytes: Buffer): string {
 }
 
 function decode(rid: string, length: number): Buffer {
-  // Node reads '-' as the URL alphabet's '+', so it must be put back first.
+  // Node reads '-' as the URL alphabet's '+', so each '-' must first be changed back to '/'.
   const bytes = Buffer.from(rid.replaceAll('-', '/'), 'base64');
   assert(bytes.length === length, 'a parent rid has its kind’s length');
   return bytes;

@@ -2,7 +2,7 @@ import type { JsonObject } from '../base/index.ts';
 import { refuse, stringAt, wordAt } from './body-shape.ts';
 import { checkResourceId } from './resource-id.ts';
 
-/** Kinds of server-side script, by the names that their rids know them under. */
+/** The kinds of server-side script, named as in `ContainerChild`. */
 export type ScriptResourceKind = 'storedProcedure' | 'trigger' | 'userDefinedFunction';
 
 const TRIGGER_TYPES = ['Pre', 'Post'] as const;
@@ -15,11 +15,13 @@ export type TriggerOperation = (typeof TRIGGER_OPERATIONS)[number];
 export interface ScriptDefinition {
   readonly kind: ScriptResourceKind;
   readonly id: string;
-  /** Source text of a function. Whether it is one shows when it runs. */
+  /** The source text of a function. Its syntax is not checked here. */
   readonly body: string;
   /** Of triggers only. */
   readonly trigger?: { readonly type: TriggerType; readonly operation: TriggerOperation };
-  /** `triggerType` and `triggerOperation` as they were sent, if in another case. */
+  /**
+   * `triggerType` and `triggerOperation` as they were sent, if their letter case is not the canonical one.
+   */
   readonly spelling?: JsonObject;
 }
 
@@ -48,7 +50,7 @@ export function normalizeScript(kind: ScriptResourceKind, body: JsonObject): Scr
   return { kind, id, body: source, trigger: { type, operation }, ...(isCanonical ? {} : { spelling }) };
 }
 
-/** The definition as its resource shows it, without what the system adds. */
+/** The definition as the API returns it, without system properties. */
 export function scriptBody({ id, body, trigger, spelling }: ScriptDefinition): JsonObject {
   if (trigger === undefined) return { id, body };
   return { id, body, triggerType: trigger.type, triggerOperation: trigger.operation, ...spelling };

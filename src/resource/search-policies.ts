@@ -20,14 +20,14 @@ import {
 import { splitPath } from './partition-key.ts';
 import type { ContainerDefinition } from './types.ts';
 
-/** Checks of what concerns vectors and full text; all throw DatabaseError `BadRequest`. */
+/** Checks of the vector and full-text policies. All throw DatabaseError `BadRequest`. */
 
 export const VECTOR_DATA_TYPES = ['float32', 'float16', 'uint8', 'int8'] as const;
 export const VECTOR_DISTANCE_FUNCTIONS = ['cosine', 'dotproduct', 'euclidean'] as const;
 const VECTOR_INDEX_TYPES = ['flat', 'quantizedFlat', 'diskANN'] as const;
 const DIMENSIONS_MAX = 4096;
 const FLAT_DIMENSIONS_MAX = 505;
-/** Published ranges of the optional figures of a vector index. */
+/** The published ranges of a vector index's optional parameters. */
 const QUANTIZATION_BYTES = [1, 512] as const;
 const SEARCH_LIST_SIZES = [25, 500] as const;
 
@@ -41,14 +41,14 @@ export interface VectorEmbedding {
   readonly dataType: VectorDataType;
   readonly dimensions: number;
   readonly distanceFunction: VectorDistanceFunction;
-  /** Undefined when no index is kept of it. */
+  /** Undefined if the property has no vector index. */
   readonly indexType: VectorIndexType | undefined;
 }
 
-/** What a container says of search, as queries and indexes need it. */
+/** A container's vector and full-text policies, in the form that queries and indexes need. */
 export interface SearchPolicies {
   readonly embeddings: readonly VectorEmbedding[];
-  /** Of properties that the full-text policy does not name. */
+  /** The language of properties that the full-text policy does not name. */
   readonly defaultLanguage: FullTextLanguage;
   readonly textPaths: readonly { readonly path: readonly string[]; readonly language: FullTextLanguage }[];
 }
@@ -82,7 +82,7 @@ export function searchPolicies({
   return { embeddings, defaultLanguage, textPaths };
 }
 
-/** Two spellings of one path have one name. */
+/** A canonical name that is the same for all spellings of a path. */
 function nameOf(path: string): string {
   return JSON.stringify(splitPath(path));
 }

@@ -12,7 +12,7 @@ const AUTOSCALE_MIN = 1000;
 const AUTOSCALE_STEP = 1000;
 const THROUGHPUT_MAX = 1_000_000;
 
-/** Containers that a database's shared throughput carries before its minimum rises with each further one. */
+/** How many containers can share a database's throughput before each further one raises its minimum. */
 const SHARED_INCLUDED = 25;
 
 /**
@@ -69,7 +69,10 @@ function asNumber(value: unknown): number {
   return typeof value === 'number' ? value : Number.NaN;
 }
 
-/** Gives `throughput` back. @throws DatabaseError `BadRequest` when its rate is out of bounds or step. */
+/**
+ * Returns `throughput`.
+ * @throws DatabaseError `BadRequest` if its rate is out of bounds or off the step.
+ */
 export function checkThroughput(throughput: Throughput): Throughput {
   const isManual = throughput.kind === 'manual';
   const rate = throughputRate(throughput);
@@ -84,12 +87,12 @@ export function checkThroughput(throughput: Throughput): Throughput {
   );
 }
 
-/** The highest rate that it ever grants. */
+/** The highest rate that this throughput ever allows. */
 export function throughputRate(throughput: Throughput): number {
   return throughput.kind === 'manual' ? throughput.throughput : throughput.maxThroughput;
 }
 
-/** The lowest rate that may be asked for, given what the resource has seen. */
+/** The lowest rate that may be requested, given the resource's highest rate so far and its size. */
 export function throughputMin(
   kind: Throughput['kind'],
   {
@@ -99,7 +102,7 @@ export function throughputMin(
   }: {
     readonly highestEver: number;
     readonly storedGb?: number;
-    /** Containers that share it; 0 for a container's own. */
+    /** How many containers share the throughput; 0 for a container's own. */
     readonly sharedBy?: number;
   },
 ): number {

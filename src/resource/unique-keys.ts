@@ -13,17 +13,17 @@ import { valueAt } from './path-edit.ts';
 import type { ContainerDefinition } from './types.ts';
 
 /**
- * What no two items of one logical partition may have in common: the paths of each unique key, split. Never
- * changed in the life of a container.
+ * The split paths of each unique key. No two items of one logical partition may have the same values at a
+ * key's paths. A container's unique keys never change.
  */
 export type UniqueKeys = readonly (readonly (readonly string[])[])[];
 
 const UNIQUE_KEYS_MAX = 10;
 const UNIQUE_KEY_PATHS_MAX = 16;
-/** Longer values are known by their hash. */
+/** Longer values are represented by their hash. */
 const TEXT_MAX = 96;
 
-/** @throws DatabaseError `BadRequest` when the value is no unique key policy. */
+/** @throws DatabaseError `BadRequest` when the value is not a valid unique key policy. */
 export function checkUniqueKeys(value: Json): void {
   if (!isJsonObject(value)) throw refuse("'uniqueKeyPolicy' must be an object.");
   const keys = objectsAt(value, 'uniqueKeys') ?? [];
@@ -44,13 +44,13 @@ export function checkUniqueKeys(value: Json): void {
   }
 }
 
-/** By its name and not by its text, in which the name may be quoted. */
+/** Compares the parsed name, because the path's text may quote it. */
 function isSystemPath(path: string): boolean {
   const [name, ...below] = splitPath(path);
   return below.length === 0 && SYSTEM_PROPERTIES.some((system) => system === name);
 }
 
-/** The unique keys of a container; undefined when it has none, as nearly all. */
+/** The unique keys of a container; undefined if it has none, which is the usual case. */
 export function uniqueKeysOf({ others }: Pick<ContainerDefinition, 'others'>): UniqueKeys | undefined {
   const keys = objectsAt(objectAt(others, 'uniqueKeyPolicy') ?? {}, 'uniqueKeys') ?? [];
   if (keys.length === 0) return undefined;
@@ -58,9 +58,10 @@ export function uniqueKeysOf({ others }: Pick<ContainerDefinition, 'others'>): U
 }
 
 /**
- * What an item has at each of the unique keys, as short texts: two items have the same text exactly when they
- * have the same values there. A missing value is null; members of objects have no order. Where integers that
- * differ share a double, the text goes on behind `EXACT_MARK` with their digits, from `exactItem`.
+ * An item's values at each unique key, as short texts. Two items have the same text exactly when they have
+ * the same values. A missing value is null, and the order of an object's members is ignored. If different
+ * integers could round to a value's double, the text continues after `EXACT_MARK` with the digits from
+ * `exactItem`.
  */
 export function uniqueTexts(keys: UniqueKeys, item: JsonObject, exactItem: () => JsonObject): string[] {
   return keys.map((paths, place) => {
@@ -73,10 +74,10 @@ export function uniqueTexts(keys: UniqueKeys, item: JsonObject, exactItem: () =>
   });
 }
 
-/** JSON text has this character only escaped. */
+/** A safe separator, because JSON text has this character only in escaped form. */
 const EXACT_MARK = '\u0001';
 
-/** A text that ends with one of `uniqueTexts`, without the digits that doubles lack. */
+/** Strips the exact digits from a text that ends with a result of `uniqueTexts`. */
 export function roundedUniqueText(text: string): string {
   const at = text.indexOf(EXACT_MARK);
   return at < 0 ? text : text.slice(0, at);

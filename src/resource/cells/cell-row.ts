@@ -48,7 +48,7 @@ export function emptyRow(key: JsonObject): CellRow {
   return { key, deletedAt: NEVER_DELETED, cells: new Map(), groups: new Map(), ranges: [] };
 }
 
-/** Writes a cell, unless a tombstone or the present cell beats it. */
+/** Writes a cell, unless a tombstone or the existing cell wins over it. */
 export function putCell(set: CellSet, name: string, cell: Cell): void {
   const present = set.cells.get(name);
   if (cell.time > set.deletedAt && (present === undefined || beats(cell, present))) set.cells.set(name, cell);
