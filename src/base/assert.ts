@@ -1,4 +1,4 @@
-/** A broken invariant: a bug of ours, never a caller's mistake. The process must not go on after one. */
+/** A broken invariant: a bug in Orrery, never a caller's mistake. The process must not continue after one. */
 export class AssertionError extends Error {
   override name = 'AssertionError';
 }

@@ -1,26 +1,26 @@
 import { fmix32, hashText } from './murmur3.ts';
 
-/** Texts for each block of 64 bits: a full layer then mistakes one in 250 for its own. */
+/** Texts per 64-bit block. A full layer then has a false positive rate of 1 in 250. */
 const TEXTS_PER_BLOCK = 4;
 const GROWTH = 4;
 
 /**
- * A set of texts in two to ten bytes each, which may take a text for a member that is none, and never the
- * other way round. Blocked (Putze et al., 2007): a look costs one miss of the processor's cache. Scalable
- * (Almeida et al., 2007): a layer that is full is followed by a larger one.
+ * A Bloom filter of strings, at two to ten bytes each: it may give false positives, but no false negatives.
+ * It is blocked (Putze et al., 2007), so a lookup in a layer costs one CPU cache miss. It is scalable
+ * (Almeida et al., 2007): when a layer is full, a larger one is added.
  */
 export class BloomFilter {
-  /** The newest first; two words are a block. */
+  /** Newest first. Each block is two words. */
   readonly #layers: Int32Array[] = [];
   #capacity = 0;
   #size = 0;
 
-  /** `expected`: how many texts fit the first layer, 1 at least. */
+  /** `expected` is the capacity of the first layer, at least 1. */
   constructor(expected: number) {
     this.#addLayer(expected);
   }
 
-  /** How many texts were added that it did not take for members already. */
+  /** How many texts were added, not counting those for which `mayHave` was already true. */
   get size(): number {
     return this.#size;
   }
@@ -58,7 +58,7 @@ export class BloomFilter {
   }
 }
 
-/** Three bits of a word, chosen by the lowest fifteen. */
+/** A mask of up to three bits, selected by the lowest fifteen bits of the argument. */
 function maskOf(bits: number): number {
   return (1 << bits) | (1 << (bits >>> 5)) | (1 << (bits >>> 10));
 }

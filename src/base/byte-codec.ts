@@ -9,7 +9,7 @@ export class ByteWriter {
   #buffer: Buffer;
   #length = 0;
 
-  /** `room`: how many bytes it begins with, or the memory itself. */
+  /** `room` is the initial capacity in bytes, or the buffer to write into. */
   constructor(room: number | Buffer = 256) {
     this.#buffer = typeof room === 'number' ? Buffer.allocUnsafe(room) : room;
   }
@@ -83,14 +83,14 @@ export class ByteWriter {
   }
 
   /**
-   * The same without a copy, for bytes that soon go: they may stand in a longer buffer. Nothing is written
-   * after it, unless after `clear`, which may overwrite them.
+   * Like `finish` without a copy, for short-lived bytes: the result may be a view of a longer buffer. Write
+   * nothing more until `clear`, after which the result may be overwritten.
    */
   take(): Buffer {
     return this.#buffer.subarray(0, this.#length);
   }
 
-  /** Begins anew, in the same memory. */
+  /** Starts again, reusing the same memory. */
   clear(): this {
     this.#length = 0;
     return this;
@@ -105,12 +105,12 @@ export class ByteWriter {
 }
 
 /**
- * Reads what ByteWriter wrote. Reading past the end throws RangeError: the caller decides what damage
- * means.
+ * Reads what ByteWriter wrote. Reading past the end throws RangeError, and the caller decides whether that
+ * means corruption.
  */
 export class ByteReader {
   readonly #buffer: Buffer;
-  /** Asking the buffer for it costs more than reading a byte does. */
+  /** Cached, because reading the buffer's `length` costs more than reading a byte. */
   readonly #length: number;
   #position: number;
 
@@ -147,7 +147,7 @@ export class ByteReader {
 
   uint(): number {
     const first = this.u8();
-    // Apart, so that the many small numbers stay integers to the compiler.
+    // The long case is a separate method, so that V8 keeps treating the common small values as integers.
     return first < 0x80 ? first : this.#longUint(first);
   }
 

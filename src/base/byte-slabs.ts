@@ -1,17 +1,17 @@
 const SLAB_BYTES = 64 << 10;
-/** What is longer gets memory of its own: little of a slab is left over at its end. */
+/** A longer slice gets its own buffer, so that little is wasted at the end of a slab. */
 const SLICE_BYTES_MAX = SLAB_BYTES / 16;
 
 /**
- * Memory for many small pieces that live for about as long as each other, and longer than what Buffer's own
- * pool is mostly used for. In that pool one of them keeps all its short-lived neighbours; the memory that is
- * held so counts as growth, and growth is what brings on major collections of garbage.
+ * A slab allocator for many small buffers with similar, fairly long lifetimes. In Buffer's own pool, each
+ * would keep its short-lived neighbours alive. V8 counts that memory as growth, which triggers major
+ * collections.
  */
 export class ByteSlabs {
   #slab: Buffer = Buffer.alloc(0);
   #used = 0;
 
-  /** `length` bytes that hold anything. They go when everything of their slab has gone. */
+  /** Returns `length` uninitialized bytes. A slab is freed once none of its slices is reachable. */
   take(length: number): Buffer {
     if (length > SLICE_BYTES_MAX) return Buffer.allocUnsafeSlow(length);
     if (this.#used + length > this.#slab.length) {

@@ -1,6 +1,6 @@
 /**
- * Most keys are told apart, and most values copied, within so many bytes: by hand that takes a fraction of
- * what a call into the runtime does.
+ * Up to this many bytes, a JavaScript loop is much faster than a native call. That is enough to tell most
+ * keys apart and to copy most values.
  */
 const BY_HAND_MAX = 32;
 
@@ -35,12 +35,12 @@ export function prefixEnd(prefix: Uint8Array): Buffer | undefined {
   return undefined;
 }
 
-/** Longer texts are written faster by the runtime. */
+/** A native call writes longer texts faster. */
 const SHORT_TEXT_MAX = 96;
 
 /**
- * Writes a short text of ASCII, as most keys are, without a call into the runtime. False for any other; then
- * up to `text.length` bytes hold anything.
+ * Writes a short ASCII text, as most keys are, without a native call. Returns false for any other text, and
+ * may then have overwritten up to `text.length` bytes.
  */
 export function writeShortAscii(bytes: Uint8Array, at: number, text: string): boolean {
   if (text.length > SHORT_TEXT_MAX) return false;
@@ -53,7 +53,7 @@ export function writeShortAscii(bytes: Uint8Array, at: number, text: string): bo
   return all < 0x80;
 }
 
-/** The bytes of a text that has one character for each, from the place `from` on. */
+/** The Latin-1 bytes of a text, from the index `from` on. */
 export function latin1Bytes(text: string, from = 0): Buffer {
   if (text.length - from > SHORT_TEXT_MAX) return Buffer.from(text.slice(from), 'latin1');
   const bytes = Buffer.allocUnsafe(text.length - from);
@@ -61,7 +61,7 @@ export function latin1Bytes(text: string, from = 0): Buffer {
   return bytes;
 }
 
-/** The same memory as a Buffer, which it mostly is already. */
+/** The same memory as a Buffer, without a copy. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

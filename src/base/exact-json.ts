@@ -1,7 +1,10 @@
 /** JSON whose numbers keep their digits, for code that parses an item and writes it again. */
 import { isJsonObject, type Json, type JsonObject, NumberText } from './json.ts';
 
-/** Matches wherever a number may change in a double. It also matches inside some strings, but no ISO time. */
+/**
+ * Matches every number that a double might print differently. It also matches in some strings, but no ISO
+ * time.
+ */
 const DOUBTFUL_NUMBER = /(?:^|[:,[])\s*-?(?:[\d.]{16}|\d+\.\d*0(?![^\s,\]}])|[\d.]+[eE]|0\.0{6})/;
 const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;
 const LONG_INTEGER = /^-?\d{16,20}$/;
@@ -20,11 +23,11 @@ export function parseExact(text: string): Json {
   return DOUBTFUL_NUMBER.test(text) ? convertNumbers(value, text, exactNumber) : value;
 }
 
-/** Changes `parsed`, the result of `JSON.parse(text)`, to have what `convert` makes of each literal. */
+/** Replaces each number in `parsed`, the result of `JSON.parse(text)`, by `convert` of its literal. */
 export function convertNumbers(parsed: Json, text: string, convert: (literal: string) => Json): Json {
   const root: JsonObject = { value: parsed };
   const quoted = withQuotedNumbers(text, convert);
-  // A loop, because nobody has checked the depth of the text yet.
+  // A loop, not recursion, because the depth of the text has not been checked yet.
   const pairs: [JsonObject, JsonObject][] = quoted === text ? [] : [[root, { value: JSON.parse(quoted) }]];
   for (const [parent, twin] of pairs) {
     for (const key of Object.keys(parent)) {
@@ -37,7 +40,7 @@ export function convertNumbers(parsed: Json, text: string, convert: (literal: st
   return root.value as Json;
 }
 
-/** Turns the numbers that `convert` does not make doubles into strings. */
+/** Puts quotes around each number for which `convert` does not return a double. */
 function withQuotedNumbers(text: string, convert: (literal: string) => Json): string {
   let isInString = false;
   return text.replace(TOKEN, (token) => {

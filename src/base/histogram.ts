@@ -32,7 +32,7 @@ export function addCounts(a: readonly number[], b: readonly number[], factor = 1
   return sums;
 }
 
-/** Counts values by the upper bounds of classes; a last class takes what exceeds them all. */
+/** Counts values in buckets with given upper bounds. A last bucket takes the values above all bounds. */
 export class Histogram {
   readonly bounds: readonly number[];
   readonly #counts: number[];
@@ -40,14 +40,14 @@ export class Histogram {
   #sum = 0;
   #count = 0;
 
-  /** `bounds`: rising; a value belongs to the first bound that it does not exceed. */
+  /** `bounds` must ascend. A value belongs to the first bound that it does not exceed. */
   constructor(bounds: readonly number[], { isFine = false }: { readonly isFine?: boolean } = {}) {
     this.#fine = isFine ? [] : undefined;
     this.bounds = bounds;
     this.#counts = new Array<number>(bounds.length + 1).fill(0);
   }
 
-  /** `count`: how often the value was found. */
+  /** Records `count` occurrences of the value. */
   add(value: number, count = 1): void {
     const { bounds } = this;
     let place = 0;
@@ -73,7 +73,7 @@ export class Histogram {
 
 export interface HistogramSnapshot {
   readonly bounds: readonly number[];
-  /** One for each bound, and a last one for what exceeds them all; each counts its class alone. */
+  /** One count for each bound, and a last one for larger values. The counts are not cumulative. */
   readonly counts: readonly number[];
   readonly sum: number;
   /** The same values by `FINE_BOUNDS`, up to the highest. Absent without `isFine`. */

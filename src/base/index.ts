@@ -1,4 +1,20 @@
-/** General-purpose types and utilities, with no database logic. */
+/**
+ * General-purpose types and utilities. The module knows no database concepts, and imports no other module.
+ *
+ * Most of it exists because the standard library is too slow or too lossy for a database that serves all
+ * requests on one thread:
+ *
+ * - JSON: `JSON.parse` builds every value and rounds long integers. `json-text.ts` and `fields` read only the
+ *   wanted members from the bytes, and `exact-json.ts` and `long-integers.ts` preserve digits.
+ * - Long work: `steps.ts` writes it as a generator, which a caller runs to its end or interleaves with other
+ *   requests. `sorting.ts` and `text-pieces.ts` build on that.
+ * - Memory: `byte-slabs.ts`, `slots.ts` and `spread-map.ts` avoid pauses of V8's garbage collector and maps.
+ * - Bytes: `byte-codec.ts` encodes the fields of stored and transmitted records. Hashes, a Bloom filter and a
+ *   weighted cache are here too.
+ *
+ * Read `assert.ts` first, then `byte-codec.ts` and `steps.ts`, which most other modules use.
+ */
+
 export { AssertionError, assert, unreachable } from './assert.ts';
 export { BloomFilter } from './bloom-filter.ts';
 export { ByteReader, ByteWriter } from './byte-codec.ts';

@@ -1,6 +1,6 @@
 /**
- * Ways through JSON text in its bytes, for those who want little of it and would pay `JSON.parse` for all.
- * Nothing is checked: the text must be JSON in UTF-8. Places are offsets, and ends are exclusive.
+ * Navigates the bytes of JSON text, for callers that need too little of it to pay for `JSON.parse`. Nothing
+ * is validated: the text must be JSON in UTF-8. Positions are byte offsets, and ends are exclusive.
  */
 import type { Json } from './json.ts';
 
@@ -16,27 +16,27 @@ const CLOSING_BRACE = 0x7d;
 /** The bit in which brackets differ from braces. */
 const BRACE_BIT = 0x20;
 
-/** By their first bytes. */
+/** The three JSON literals, by their first bytes. */
 const LITERALS = new Map([true, false, null].map((value) => [String(value).charCodeAt(0), value]));
 
-/** Bytes of a string looked at one by one before its end is searched for, which costs as much to begin. */
+/** This many bytes of a string are scanned in a loop, which costs as much as one call of `indexOf`. */
 const NEAR = 48;
-/** Digits that are read here without a double losing any. */
+/** The most digits that a double holds exactly. */
 const DIGITS_MAX = 15;
 
-/** The first place from `from` on that holds no white space. */
+/** The first offset from `from` on that is not white space. */
 export function behindSpace(text: Buffer, from: number): number {
   let at = from;
   while (at < text.length && (text[at] as number) <= SPACE) at++;
   return at;
 }
 
-/** Whether an array or object begins there. */
+/** Whether an array or object begins at `at`. */
 export function isNestedAt(text: Buffer, at: number): boolean {
   return ((text[at] as number) | BRACE_BIT) === OPENING_BRACE;
 }
 
-/** Of the quoted string that begins at `from`. */
+/** The end of the quoted string that begins at `from`. */
 export function endOfString(text: Buffer, from: number): number {
   let at = from + 1;
   for (const near = at + NEAR; at < near; at++) {
@@ -55,7 +55,7 @@ export function endOfString(text: Buffer, from: number): number {
   }
 }
 
-/** Of the string, number or name that begins at `from`. */
+/** The end of the string, number or literal that begins at `from`. */
 export function endOfScalar(text: Buffer, from: number): number {
   let at = from;
   if (text[at] === QUOTE) return endOfString(text, at);
@@ -66,7 +66,7 @@ export function endOfScalar(text: Buffer, from: number): number {
   return at;
 }
 
-/** Of whatever value begins at `from`. */
+/** The end of the value of any type that begins at `from`. */
 export function endOfValue(text: Buffer, from: number): number {
   if (!isNestedAt(text, from)) return endOfScalar(text, from);
   let depth = 0;
@@ -80,13 +80,13 @@ export function endOfValue(text: Buffer, from: number): number {
   throw new SyntaxError(`an array or object without an end at ${from}`);
 }
 
-/** Whether the text has these very bytes from `at` on. */
+/** Whether the text has exactly these bytes from `at` on. */
 export function spells(text: Buffer, at: number, bytes: Uint8Array): boolean {
   for (let i = 0; i < bytes.length; i++) if (text[at + i] !== bytes[i]) return false;
   return true;
 }
 
-/** The value that stands there, as `JSON.parse` gives it. */
+/** The value between `from` and `to`, as `JSON.parse` returns it. */
 export function valueIn(text: Buffer, from: number, to: number): Json {
   if (text[from] === QUOTE) {
     const value = text.toString('utf8', from + 1, to - 1);
@@ -101,8 +101,8 @@ export function valueIn(text: Buffer, from: number, to: number): Json {
 }
 
 /**
- * NaN for anything but a number of few digits and no exponent. Those digits and a power of ten are exact as
- * doubles, so their quotient is rounded as the number is (Clinger, 1990).
+ * Parses a number with few digits and no exponent; NaN for any other. Its digits and a power of ten are exact
+ * as doubles, so their quotient is correctly rounded (Clinger, 1990).
  */
 function shortNumberIn(text: Buffer, from: number, to: number): number {
   const isNegative = text[from] === MINUS;

@@ -24,7 +24,7 @@ export function isJsonObject(value: unknown): value is JsonObject {
   );
 }
 
-/** As `JSON.stringify`, but keeps each `NumberText`, each long, and -0, a partition key other than 0. */
+/** Like `JSON.stringify`, but keeps each `NumberText`, each long, and -0, which is its own partition key. */
 export function stringifyJson(value: Json): string {
   return hasSpecialNumber(value) ? exactText(value) : JSON.stringify(value);
 }

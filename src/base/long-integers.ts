@@ -7,7 +7,7 @@ import { convertNumbers } from './exact-json.ts';
 import { type Json, stringifyJson } from './json.ts';
 
 const MAGNITUDE_END = 2n ** 64n;
-/** A deeper value is parsed as if it had a long, which takes no recursion. */
+/** A more deeply nested value is assumed to have a long, since the exact parse needs no recursion. */
 const DEPTH_MAX = 256;
 const LONG_INTEGER = /^-?\d{16,20}$/;
 
@@ -19,7 +19,7 @@ export function isNumeric(value: unknown): boolean {
   return typeof value === 'number' || typeof value === 'bigint';
 }
 
-/** Whether longs round to this double, so that it does not tell which number it was made from. */
+/** Whether longs round to this double, so that it does not identify the original number. */
 export function isSharedDouble(value: number): boolean {
   const magnitude = Math.abs(value);
   return magnitude >= 2 ** 53 && magnitude <= 2 ** 64;
@@ -30,7 +30,7 @@ export function rounded<T>(value: T): T | number {
   return typeof value === 'bigint' ? Number(value) : value;
 }
 
-/** The one form of an integer: a long, or else the nearest double. */
+/** The canonical form of an integer: a long, or else the nearest double. */
 export function numberOfInteger(integer: bigint): number {
   const double = Number(integer);
   if (Number.isSafeInteger(double) || integer >= MAGNITUDE_END || -integer >= MAGNITUDE_END) return double;

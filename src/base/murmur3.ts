@@ -15,7 +15,7 @@ function rotl32(value: number, bits: number): number {
   return (value << bits) | (value >>> (32 - bits));
 }
 
-/** The last step of the 32-bit variant: every bit of the result, a signed number, depends on every bit. */
+/** The 32-bit variant's finalizer: every bit of the signed result depends on every bit of the input. */
 export function fmix32(hash: number): number {
   let h = hash ^ (hash >>> 16);
   h = Math.imul(h, 0x85ebca6b);
@@ -54,8 +54,8 @@ export function murmur3x64Hash128(bytes: Uint8Array, seed = 0): Hash128 {
   let h2Low = h1Low;
   let h2 = 0;
   const length = bytes.length;
-  // A last block that is short reads as zeros, and zeros mix to nothing: the tail needs no code of its own
-  // except that the state is not stirred after it.
+  // A short last block is padded with zeros, which do not change the state. So the tail needs no code of its
+  // own, except that the state is not mixed again after it.
   for (let i = 0; i < length; i += 16) {
     const whole = i + 16 <= length;
     let low = multiply(wordAt(bytes, i + 4), wordAt(bytes, i), C1_HIGH, C1_LOW);
@@ -141,7 +141,7 @@ function fmix64(high: number, low: number): number {
   return l ^ (h >>> 1);
 }
 
-/** Four bytes, little-endian; zeros stand where the array has ended. */
+/** Four bytes, little-endian, with zeros past the end of the array. */
 function wordAt(bytes: Uint8Array, index: number): number {
   return (
     byteAt(bytes, index) |

@@ -10,8 +10,8 @@ export function nextNameHash(hash: number, byte: number): number {
 }
 
 /**
- * The hashes of the member names of the objects that a transcoder has open. It tells the transcoder when
- * a name may occur twice, which only a decoder into objects resolves. Closing an object restores `size`.
+ * The hashes of the member names of the objects that a transcoder has open. They tell it when a name may be
+ * repeated, which only a full decoder can resolve. The caller restores `size` when it closes an object.
  */
 export class NameStack {
   size = 0;
@@ -20,7 +20,7 @@ export class NameStack {
   /** `first` is `size` when the object was opened. False if the object has this hash, or too many. */
   add(first: number, hash: number): boolean {
     const hashes = this.#hashes;
-    // The smallest integers of V8 have 31 bits.
+    // V8's unboxed small integers have 31 bits.
     const small = hash >> 1;
     for (let at = first; at < this.size; at++) if (hashes[at] === small) return false;
     hashes[this.size++] = small;

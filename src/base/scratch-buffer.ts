@@ -2,9 +2,9 @@ import { ByteSlabs } from './byte-slabs.ts';
 import { writeShortAscii } from './bytes.ts';
 
 const FIRST_BYTES = 64 << 10;
-/** A longer buffer goes with its result. */
+/** A buffer that has grown beyond this is handed over with its result, and not reused. */
 const KEPT_BYTES_MAX = 1 << 20;
-/** Up to this length, a loop copies faster than a call into the runtime. */
+/** Up to this length, a loop copies faster than a native call. */
 const BY_HAND_MAX = 40;
 
 /**
@@ -17,7 +17,7 @@ export class ScratchBuffer {
   length = 0;
   readonly #results = new ByteSlabs();
 
-  /** Makes room for `count` bytes behind `length`. */
+  /** Makes room for `count` more bytes after `length`. */
   reserve(count: number): void {
     if (this.length + count > this.bytes.length) this.#grow(count);
   }
@@ -35,7 +35,7 @@ export class ScratchBuffer {
     this.length = length + to - from;
   }
 
-  /** In UTF-8. */
+  /** Appends a text in UTF-8. */
   text(text: string): void {
     this.reserve(text.length);
     if (writeShortAscii(this.bytes, this.length, text)) this.length += text.length;

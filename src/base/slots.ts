@@ -1,29 +1,30 @@
 /**
- * Things under way, thousands a second and each for a short time only.
+ * An unordered collection of short-lived objects, such as requests in flight, for thousands of changes a
+ * second.
  *
- * Not a Set: that puts its members into a new table every few dozen changes, and the table it leaves keeps
- * the next one alive for iterators. Once one of them has grown old, all that come after it are promoted with
- * everything that was in them, however short its life, and only a major collection ends the chain.
+ * A Set would not do. V8 moves its members to a new table every few dozen changes, and each old table keeps
+ * the next one alive for iterators. Once one table is in the old generation, all later ones are promoted with
+ * their contents, however short-lived, until a major collection ends the chain.
  */
 export class Slots<T extends object> {
   #values: (T | undefined)[] = [];
   #free: number[] = [];
 
-  /** What to call `remove` with. */
+  /** Returns the slot to pass to `remove`. */
   add(value: T): number {
     const slot = this.#free.pop() ?? this.#values.length;
     this.#values[slot] = value;
     return slot;
   }
 
-  /** Does nothing when `drain` has taken it. */
+  /** Does nothing if `drain` has already taken the value. */
   remove(slot: number): void {
     if (this.#values[slot] === undefined) return;
     this.#values[slot] = undefined;
     this.#free.push(slot);
   }
 
-  /** Takes all; nothing may be added afterwards. */
+  /** Removes and returns all values. Nothing may be added afterwards. */
   drain(): T[] {
     const values = this.#values.filter((value) => value !== undefined);
     this.#values = [];

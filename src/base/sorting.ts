@@ -1,12 +1,12 @@
-/** Sorting of lists that are too long to be sorted while others wait. */
+/** Merge sorts that yield, for lists that are too long to sort without blocking the event loop. */
 import { finishInTurns, type Steps } from './steps.ts';
 
-/** Elements that are sorted, or merged, before others are asked whether they have waited. */
+/** Elements sorted or merged between two chances to yield. */
 const SLICE = 512;
-/** The same of bare numbers, which compare at a fraction of the cost. */
+/** The same limit for plain numbers, which are much cheaper to compare. */
 const NUMBERS_SLICE = 8_192;
 
-/** The list sorted, equal elements in their order. `turn` lets others run. */
+/** A stable sort that awaits `turn` between slices, to yield to the event loop. */
 export function sortInTurns<T>(
   list: T[],
   compare: (a: T, b: T) => number,
@@ -15,7 +15,7 @@ export function sortInTurns<T>(
   return finishInTurns(sortSteps(list, compare), turn);
 }
 
-/** The same in steps. */
+/** The same sort as a generator of steps. */
 export function* sortSteps<T>(list: T[], compare: (a: T, b: T) => number): Steps<T[]> {
   if (list.length <= SLICE) return list.sort(compare);
   let runs: T[][] = [];
@@ -44,7 +44,7 @@ function* mergeSteps<T>(a: readonly T[], b: readonly T[], compare: (a: T, b: T) 
   return merged;
 }
 
-/** The numbers sorted, in memory of their own or in place. */
+/** Sorts numbers, awaiting `turn` between slices. The result is the input array or a new one. */
 export async function sortNumbersInTurns(
   numbers: Float64Array,
   turn: () => Promise<void>,
@@ -65,7 +65,7 @@ export async function sortNumbersInTurns(
   return from;
 }
 
-/** Merges the sorted halves of `[at, at + 2 * width)` of `from` into the same place of `to`. */
+/** Merges the sorted halves of `[at, at + 2 * width)` of `from` into the same range of `to`. */
 async function mergeNumbers(
   from: Float64Array,
   to: Float64Array,

@@ -1,16 +1,16 @@
 /** A map with fewer entries grows in a fraction of a millisecond. */
 const SPREAD_FROM = 4_096;
 const PARTS = 64;
-/** Characters of a text that say where it belongs; its end tells most texts apart. */
+/** How many trailing characters of a key are hashed to choose its part. Most keys differ near their end. */
 const TOLD_BY = 64;
 
 /**
- * A map of texts that grows without a pause. `Map` moves all its entries when it has twice as many: for half
- * a million that takes a tenth of a second. This one spreads them over many maps, once there are many
- * entries. In no order.
+ * An unordered map with string keys that grows without long pauses. `Map` rehashes all its entries whenever
+ * it doubles, which takes a tenth of a second for half a million. This one shards them over many maps once it
+ * is large.
  */
 export class SpreadMap<V> {
-  /** One, or all. */
+  /** A single map, or `PARTS` maps once the entries are spread. */
   #parts: Map<string, V>[] = [new Map()];
   #size = 0;
 
@@ -49,7 +49,7 @@ export class SpreadMap<V> {
   }
 }
 
-/** In which part a key belongs, from 0 to 63. */
+/** The index of a key's part, from 0 to 63. */
 export function placeOf(key: string): number {
   let hash = 0;
   for (let at = Math.max(0, key.length - TOLD_BY); at < key.length; at++)

@@ -1,10 +1,10 @@
 /**
- * Work that can be left in the middle: a generator that yields where others may have their turn. Whoever
- * cannot wait runs it to its end, so there is one way to do the work and not two.
+ * Interruptible work: a generator that yields wherever the event loop may run other requests. A synchronous
+ * caller runs it to its end, so one implementation serves both kinds of caller.
  */
 export type Steps<T> = Generator<undefined, T, undefined>;
 
-/** Does all of it now. */
+/** Runs the work to its end synchronously. */
 export function finish<T>(steps: Steps<T>): T {
   for (;;) {
     const step = steps.next();
@@ -12,7 +12,7 @@ export function finish<T>(steps: Steps<T>): T {
   }
 }
 
-/** Does it while others have their turn. Rejects with what the work throws. */
+/** Runs the work, and awaits `turn` at each yield. Rejects with what the work throws. */
 export async function finishInTurns<T>(steps: Steps<T>, turn: () => Promise<void>): Promise<T> {
   for (;;) {
     const step = steps.next();
@@ -21,25 +21,24 @@ export async function finishInTurns<T>(steps: Steps<T>, turn: () => Promise<void
   }
 }
 
-/** Tells now and then that others have waited for long enough. */
+/** Counts units of work, to tell a long loop when it should yield. */
 export class StepCounter {
-  /** All pieces noted so far. */
+  /** All units counted so far. */
   total = 0;
   readonly #most: number;
   #count = 0;
 
-  /** `most`: pieces of work between two turns of others. */
+  /** `most` is the number of units between two yields. */
   constructor(most: number) {
     this.#most = most;
   }
 
-  /** Notes pieces of work. */
   add(count = 1): void {
     this.#count += count;
     this.total += count;
   }
 
-  /** Whether it is time; true once. */
+  /** Whether it is time to yield. A true result resets the count. */
   isDue(): boolean {
     if (this.#count < this.#most) return false;
     this.#count = 0;

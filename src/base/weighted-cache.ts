@@ -1,15 +1,15 @@
 interface Entry<V> {
   readonly value: V;
   readonly weight: number;
-  /** Asked for since it was set, or last spared. */
+  /** Whether the entry was read since it was set or last got a second chance. */
   isHit: boolean;
 }
 
 /**
- * Cache bounded by the sum of its entries' weights (usually bytes). Who makes room is the oldest entry that
- * nobody asked for lately; one that was asked for is spared once and counts as new (the "second chance" of
- * operating systems). A hit only sets a mark: moving it to the end of the Map, as an exact order of use
- * needs, leaves a dead entry in its hash chain each time, and one hot key among thousands gets slow by that.
+ * A cache bounded by the sum of its entries' weights (usually bytes), with second-chance eviction: the oldest
+ * entry is evicted, unless it was read recently, in which case it moves to the end. A hit only sets a flag.
+ * Exact LRU would move the entry on every hit, which leaves a dead entry in the Map's hash chain each time
+ * and makes a hot key slow.
  */
 export class WeightedCache<K, V> {
   readonly #entries = new Map<K, Entry<V>>();
@@ -47,7 +47,7 @@ export class WeightedCache<K, V> {
         this.#weight -= entry.weight;
         continue;
       }
-      // Comes by again at the end of this very loop, should nobody else make room.
+      // This same loop reaches the entry again if evicting the others does not free enough.
       entry.isHit = false;
       this.#entries.set(oldest, entry);
     }

@@ -43,7 +43,7 @@ export class FieldExtractor {
   readonly #isExact: boolean;
   readonly #simd: SimdSearch | null;
   #expected: readonly Buffer[] = [];
-  /** The place after that of the expected text which was read last. */
+  /** The index after that of the last expected text that was read. */
   #next = 0;
   /** The spans of the expected texts from `#from` to `#to`. */
   #spans = NO_SPANS;
@@ -89,7 +89,7 @@ export class FieldExtractor {
     return this.#object(tree.root, text, spans, 0);
   }
 
-  /** The same for a long text. `parseSteps` decodes a long value. */
+  /** Like `read` for a long text, as a generator of steps. `parseSteps` decodes a long value. */
   *readSteps(text: Buffer, parseSteps: (value: Buffer) => Steps<Json>): Steps<JsonObject> {
     const tree = this.#tree;
     if (tree === undefined) return (yield* parseSteps(text)) as JsonObject;
@@ -115,7 +115,7 @@ export class FieldExtractor {
     this.#to = from + found.length / width;
   }
 
-  /** `values`: by node, if they are decoded already. */
+  /** `values` has the values by node index, if they are already decoded. */
   #object({ children }: FieldNode, text: Buffer, spans: Spans, base: number, values?: Json[]): JsonObject {
     const object: JsonObject = {};
     for (let place = 0; place < children.length; place++) {

@@ -5,7 +5,7 @@ export type FieldPath = readonly string[];
 
 /** The root, or a member on a wanted path. */
 export interface FieldNode {
-  /** The place in the tree's `nodes`. The node's descendants follow it, up to `end`. */
+  /** The index in the tree's `nodes`. The node's descendants follow it, up to `end`. */
   readonly index: number;
   readonly end: number;
   readonly name: string;
@@ -31,7 +31,7 @@ export type Spans = Int32Array;
 
 export const NODES_MAX = 128;
 export const NAME_BYTES_MAX = 16_384;
-/** A longer path wants the whole value at this depth. */
+/** For a longer path, the whole value at this depth is extracted. */
 const DEPTH_MAX = 16;
 const CACHE_BYTES = 1 << 20;
 const NODE_BYTES = 256;
@@ -53,7 +53,7 @@ export function fieldTreeOf(paths: readonly FieldPath[]): FieldTree | undefined 
   return tree;
 }
 
-/** `paths`: those that lead through the node, which is at `depth`. */
+/** `paths` are the paths that lead through the node, which is at `depth`. */
 function addNode(nodes: FieldNode[], name: string, paths: readonly FieldPath[], depth: number): FieldNode {
   const spelled = JSON.stringify(name).slice(1, -1);
   // A slice of Buffer's pool would keep the whole pool in the cache.

@@ -9,7 +9,8 @@ const recent: string[] = new Array(SLOTS).fill('');
 
 /**
  * The string with these bytes; undefined unless they are short, plain ASCII. Filters and groups mostly read
- * a few values again and again. Finding one here saves a call into the runtime, and its hash is known.
+ * the same few values repeatedly. Finding one in the cache saves a native call, and V8 already knows its
+ * hash.
  */
 export function shortStringIn(text: Buffer, from: number, to: number): string | undefined {
   const length = to - from;
