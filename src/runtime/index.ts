@@ -1,4 +1,23 @@
-/** Clocks, timers, randomness, disks, sockets and threads: the only module that accesses them directly. */
+/**
+ * Clocks, timers, randomness, disks, sockets and threads: the only module that accesses them directly.
+ *
+ * Bugs in a distributed database hide in rare orders of events, and a test can repeat such an order only if
+ * it controls every source of nondeterminism. So other modules take these as interfaces: `Runtime` for time
+ * and randomness, `Disk` for files, `Network` for channels between regions, and `Connection` and
+ * `HttpHandler` for clients. This module has the Node.js implementations. The simulator supplies its own, and
+ * replays a whole deployment from one seed.
+ *
+ * - `clock` shares the event loop: `CooperativeScheduler` slices long requests, and `SpareTime` runs
+ *   background work in the time that requests leave idle.
+ * - `disk` has durable files, locks, spill files and the handling of a full disk.
+ * - `net` has framed channels, RPC, TCP and WebSocket listeners, and the limits on clients before sign-in.
+ * - `http` has the HTTP server with its fast path, and the HTTP clients. `tls` issues and serves
+ *   certificates.
+ * - `process` starts child processes, worker threads and WebAssembly.
+ *
+ * Read `runtime.ts` first, then `disk/disk.ts` and `net/network.ts`.
+ */
+
 export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustable-clocks.ts';
 export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
 export { CLAIM_AWAITED, SpareTime } from './clock/spare-time.ts';

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cancel, Runtime } from './runtime.ts';
 
-/** setTimeout takes a longer delay for 1 ms. */
+/** setTimeout treats any longer delay as 1 ms. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 /** Waits in real time without keeping the process running. Rejects when `signal` aborts. */
@@ -11,8 +11,8 @@ export function sleepInBackground(ms: number, signal: AbortSignal): Promise<void
 }
 
 /**
- * The real clock, timers and randomness of this machine. Whatever waits keeps the process running, since a
- * timer may be all that a start or a stop waits for: a program that is done has to exit.
+ * The real clock, timers and randomness of this machine. A pending timer keeps the process running, since it
+ * may be all that a start or a stop is waiting for. A program that is done must therefore exit explicitly.
  */
 export function createNodeRuntime(): Runtime {
   const after = (delayMs: number, task: () => void): Cancel => {
@@ -21,7 +21,7 @@ export function createNodeRuntime(): Runtime {
       const stepMs = Math.min(leftMs, TIMEOUT_MS_MAX);
       timer = setTimeout(() => (leftMs > stepMs ? wait(leftMs - stepMs) : task()), stepMs);
     };
-    // Timers count whole milliseconds and cut the rest off, so a fraction could end too soon.
+    // Timers truncate to whole milliseconds, so a fractional delay could end too soon.
     wait(Math.max(0, Math.ceil(delayMs)));
     return () => clearTimeout(timer);
   };

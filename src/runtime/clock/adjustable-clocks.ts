@@ -1,22 +1,22 @@
 import type { Runtime } from '../runtime.ts';
 
-/** A machine whose clocks can be made wrong, for trying out what that does. */
+/** A runtime whose clocks can be skewed, to test the effects of wrong clocks. */
 export interface AdjustableClocks {
   readonly runtime: Runtime;
-  /** The wall clock is `skewMs` ahead of what it should show; all clocks run fast by `ppm` millionths. */
+  /** Sets the wall clock `skewMs` ahead, and makes all clocks run fast by `ppm` parts per million. */
   adjust(error: { readonly skewMs: number; readonly ppm: number }): void;
 }
 
-/** `base`, with clocks that are right until they are adjusted. */
+/** Wraps `base` in clocks that are correct until they are adjusted. */
 export function createAdjustableClocks(base: Runtime): AdjustableClocks {
   let skewMs = 0;
   let rate = 1;
-  /** Since when `rate` holds: the base's reading, and what was shown then. */
+  /** When `rate` was last set: the base's monotonic reading then, and this runtime's. */
   let since = { baseMs: 0, shownMs: 0 };
   const monotonicMs = () => since.shownMs + (base.monotonicMs() - since.baseMs) * rate;
   return {
     runtime: {
-      // What the drift has gained so far is in the wall clock too.
+      // The wall clock also includes the drift that has accumulated so far.
       nowMs: () =>
         rate === 1 && since.baseMs === since.shownMs
           ? base.nowMs() + skewMs

@@ -1,27 +1,29 @@
 import type { Runtime } from '../runtime.ts';
 
-/** How long others wait before they have their turn. */
+/** The length of a time slice: how long a task runs before it yields to the event loop. */
 const TURN_MS = 2;
-/** Whoever asked so often has worked for long enough, whatever the clock says. */
+/** A task also yields after this many checks, whatever the clock says. */
 const ASKED_MAX = 16;
 
 const AT_ONCE = Promise.resolve();
 
 /**
- * Lets the other work of a process run while something long is under way. Whoever works for long asks after
- * each small piece, a fraction of a millisecond: mostly it may go on at once. Of several that ask, one goes
- * on between two turns of everybody else: many long ones do not make others wait longer than one does.
+ * Time-slices long tasks, so that the process's other work keeps running. A task checks in after each small
+ * piece of work, a fraction of a millisecond, and usually continues at once. Of the tasks that have yielded,
+ * only one resumes in each turn of the event loop, so many long tasks delay other work no more than one does.
  */
 export class CooperativeScheduler {
   readonly #runtime: Pick<Runtime, 'soon' | 'monotonicMs'>;
-  /** Those who go on next, the first first. */
+  /** The tasks that have yielded, in the order in which they resume. */
   readonly #waiting: (() => void)[] = [];
 
   constructor(runtime: Pick<Runtime, 'soon' | 'monotonicMs'>) {
     this.#runtime = runtime;
   }
 
-  /** For work that begins now: what it asks resolves when it is time to go on. */
+  /**
+   * Starts a task. It awaits the returned function after each piece, which yields if its slice is used up.
+   */
   begin(): () => Promise<void> {
     const runtime = this.#runtime;
     let startMs = runtime.monotonicMs();

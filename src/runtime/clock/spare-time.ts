@@ -1,16 +1,16 @@
 import type { Runtime } from '../runtime.ts';
 
-/** What a request that comes just too late has to wait. */
+/** The normal length of a slice, and so the delay for a request that arrives just after one starts. */
 const SLICE_MS = 0.2;
-/** However pressing work is, requests get their turn after so long. */
+/** The longest slice, however urgent the background work is. */
 const SLICE_MS_MAX = 2;
-/** A turn of the event loop that took less had nothing to do. */
+/** A turn of the event loop that took less than this counts as idle. */
 const IDLE_TURN_MS = 0.04;
-/** What every job may claim: it ends some time, however busy the loop is. */
+/** The minimum claim of every job, so that it finishes eventually however busy the loop is. */
 const CLAIM_MIN = 0.05;
-/** What a job claims when somebody waits for it: two thirds of a busy loop. */
+/** The claim of a job for which a caller is waiting: two thirds of a busy loop. */
 export const CLAIM_AWAITED = 2;
-/** A job that has worked for so long counts as a new one: a long one does not starve the others. */
+/** A job that has run for this long goes to the back of the queue, so that it does not starve the others. */
 const QUANTUM_MS = 64;
 
 const AT_ONCE = Promise.resolve();
@@ -22,19 +22,19 @@ interface Waiter {
 }
 
 /**
- * Gives work that no client waits for the time that requests leave of an event loop, in short slices, and of
- * a loop that is never idle as much as the work claims. The job that began first is served first: regions
- * that get the same writes have the same work at the same moment, and so they do not also end it, and turn to
- * the disk, at the same moment. See decision 123.
+ * Schedules background work in short slices, in the time that requests leave idle. On an event loop that is
+ * never idle, a job gets the share that it claims. The oldest job is served first. Regions that receive the
+ * same writes start the same work at the same moment, and this order keeps them from also finishing it, and
+ * writing to the disk, at the same moment. See decision 123.
  */
 export class SpareTime {
   readonly #runtime: Pick<Runtime, 'soon' | 'monotonicMs'>;
   /** The oldest job first. */
   readonly #waiting: Waiter[] = [];
   #jobs = 0;
-  /** Since when the loop has belonged to others. */
+  /** When the current turn of the event loop began to run other work. */
   #sinceMs = 0;
-  /** Claimed and not yet given. */
+  /** The time that jobs have claimed and not yet received. */
   #owedMs = 0;
 
   constructor(runtime: Pick<Runtime, 'soon' | 'monotonicMs'>) {
@@ -42,16 +42,16 @@ export class SpareTime {
   }
 
   /**
-   * For a job that begins now: what it asks after each small piece resolves when it is time to go on, the
-   * first time in a later event. `claim`: how many milliseconds it needs now for each that others work;
-   * also the jobs that it waits behind get them.
+   * Starts a job. It awaits the returned function after each small piece of work; the first call always
+   * yields. `claim` returns how many milliseconds the job needs now for each millisecond of other work. The
+   * jobs ahead of it in the queue get that time too.
    */
   begin(claim: () => number = () => 0): () => Promise<void> {
     let job = ++this.#jobs;
     let [beganMs, endMs, hadMs] = [0, 0, 0];
     return () => {
       const nowMs = this.#runtime.monotonicMs();
-      // By a clock that stands still, as a simulated one does, a slice is one piece.
+      // If the clock stands still, as a simulated one does, a slice is a single piece of work.
       if (beganMs < nowMs && nowMs < endMs) return AT_ONCE;
       if (hadMs >= QUANTUM_MS) [job, hadMs] = [++this.#jobs, 0];
       this.#sinceMs = nowMs;
@@ -73,7 +73,7 @@ export class SpareTime {
     if (waiting.length === 1) this.#runtime.soon(this.#look);
   }
 
-  /** Once in each turn of the loop, while somebody waits. */
+  /** Runs once in each turn of the event loop while any job is waiting. */
   readonly #look = (): void => {
     const nowMs = this.#runtime.monotonicMs();
     const turnMs = nowMs - this.#sinceMs;

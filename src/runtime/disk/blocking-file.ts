@@ -21,7 +21,10 @@ export class BlockingFile {
     }
   }
 
-  /** Fills `target` from `position`. Returns the number of bytes, which is less at the end of the file. */
+  /**
+   * Fills `target` from `position`. Returns the number of bytes read, which is smaller at the end of the
+   * file.
+   */
   read(position: number, target: Buffer): number {
     let filled = 0;
     while (filled < target.length) {
@@ -40,7 +43,7 @@ export class BlockingFile {
     fs.closeSync(this.#descriptor);
   }
 
-  /** For a deleted file, whose last descriptor frees its blocks: that can take milliseconds. */
+  /** For a deleted file: closing its last descriptor frees its blocks, which can take milliseconds. */
   closeInBackground(): Promise<void> {
     return new Promise((resolve) => fs.close(this.#descriptor, () => resolve()));
   }

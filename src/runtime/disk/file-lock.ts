@@ -2,26 +2,25 @@ import { promises as fs } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 
-/** The file in the folder that LevelDB locks. Never deleted: the next one of that name would be another. */
+/** The file in the folder that LevelDB locks. It is never deleted, because a new one would be a new lock. */
 const LOCK = 'LOCK';
 
-/** Folders that this process holds, or is about to. */
+/** The folders that this process has locked, or is about to lock. */
 const held = new Set<string>();
 
 /**
- * An exclusive lock that the kernel gives back when its holder dies, however it dies: an empty LevelDB in the
- * folder `path`, whose parent exists. Node offers no lock of files, and LevelDB takes one (fcntl, on Windows
- * LockFile). It belongs to the file, so containers that share a volume see each other, as do machines where
- * the file system tells them.
+ * An exclusive lock that the kernel releases when its holder dies, however it dies. Node has no file locks,
+ * but LevelDB takes one (fcntl, or LockFile on Windows), so this opens an empty LevelDB in the folder `path`,
+ * whose parent must exist. The lock belongs to the file, so it works between containers that share a volume,
+ * and between machines if the file system supports that. It costs about 10 ms, for LevelDB's syncs.
  *
- * Refused were names that the kernel keeps (sockets, pipes), since every container has its own; and a file
- * with the holder's pid in it, since between finding the holder dead and taking its place another process can
- * do the same. A lock costs some 10 ms, which is what LevelDB syncs.
+ * Named sockets and pipes would not do, since every container has its own names. Nor would a pid file:
+ * between finding the holder dead and taking its place, another process can do the same.
  */
 export async function lockFile(path: string): Promise<(() => Promise<void>) | undefined> {
   const folder = join(await fs.realpath(dirname(path)), basename(path));
-  // LevelDB would refuse as well, but opens and closes the file before, and with that the lock is gone: it is
-  // the process's, not the descriptor's.
+  // LevelDB would refuse too, but it opens and closes the file first. That would release the lock, which
+  // belongs to the process and not to the descriptor.
   if (held.has(folder)) return undefined;
   held.add(folder);
   const level = await openLocked(folder).catch((error) => {
@@ -45,7 +44,7 @@ async function openLocked(folder: string): Promise<ClassicLevel | undefined> {
   } catch (error) {
     if (isLocked(error)) return undefined;
   }
-  // A power cut can have damaged it. Nothing in it is of worth.
+  // A power loss may have damaged the database. It holds no data, so clear it.
   await clear(folder);
   try {
     return await openLevel(folder);
@@ -74,7 +73,7 @@ function isLocked(error: unknown): boolean {
   return cause instanceof Error && 'code' in cause && cause.code === 'LEVEL_LOCKED';
 }
 
-/** What LevelDB said, without the words around it. */
+/** LevelDB's own error, without the wrapper that classic-level adds. */
 function causeOf(error: unknown): unknown {
   return error instanceof Error && error.cause !== undefined ? error.cause : error;
 }

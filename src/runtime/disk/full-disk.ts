@@ -8,8 +8,8 @@ export function isDiskFull(error: unknown): boolean {
 }
 
 /**
- * A disk that repeats what fails for lack of space. `onFull` resolves when to try again, or returns undefined
- * to give up. A failed sync is never repeated, since the kernel may have dropped the pages.
+ * Wraps a disk to retry operations that fail for lack of space. `onFull` resolves when to retry, or returns
+ * undefined to give up. A failed sync is never retried, since the kernel may have dropped the pages.
  */
 export function retryWhenFull(disk: Disk, onFull: () => Promise<void> | undefined): Disk {
   const retry = <T>(attempt: () => Promise<T>): Promise<T> =>

@@ -1,39 +1,43 @@
 /**
- * Takes the cost of deleting files from whoever deletes them.
+ * Moves the cost of deleting large files off the code that deletes them.
  *
- * The blocks of a file are freed with its last name or descriptor. That holds up the caller and, where the
- * file system discards what it frees, the whole disk, for about half a millisecond a MiB. Of a file that is
- * held open here, a deletion takes only the name; its blocks are given back a piece at a time, as RocksDB's
- * delete scheduler does it. What is held when the process ends, the system frees.
+ * A file's blocks are freed when its last name or descriptor goes. That blocks the caller for about half a
+ * millisecond per MiB, and the whole disk too if the file system discards freed blocks. This class holds the
+ * files open, so a deletion removes only the name. It then frees the blocks a piece at a time, like RocksDB's
+ * delete scheduler. The operating system frees whatever is still held when the process ends.
  */
 import { promises as fs } from 'node:fs';
 import { join } from 'node:path';
 import { sleepInBackground } from '../node-runtime.ts';
 
-/** Between two looks at the folder. A file that lives for less is deleted as ever. */
+/** The interval between listings of the folder. A file with a shorter life may be deleted the normal way. */
 const LOOK_MS = 500;
-/** The same for each name, where there are thousands: a listing is taken in by one turn of the event loop. */
+/** The interval per name for a folder with thousands, since one turn of the event loop handles a listing. */
 const LOOK_MS_PER_NAME = 0.2;
-/** A file up to this size is freed whole, a larger one in steps. With the rests, some 200 MiB a second. */
+/**
+ * A file up to this size is freed at once, a larger one in steps. With the pauses, about 200 MiB a second.
+ */
 const WHOLE_BYTES_MAX = 4 << 20;
 const STEP_BYTES = 1 << 20;
 const REST_MS = 4;
 
 export interface GradualDeletionOptions {
   readonly directory: string;
-  /** Of the files there, those to hold: nobody reads them once deleted, and their names never come again. */
+  /**
+   * Selects the files to hold. They must not be read after deletion, and their names must never be reused.
+   */
   readonly choose: (names: readonly string[]) => readonly string[];
   /** Descriptors that may be open at a time; the first chosen files get them. */
   readonly filesMax: number;
 }
 
-/** Nothing depends on it but latency, so it tells of no failure, and keeps no process running. Linux only. */
+/** Affects only latency, so it reports no failure and does not keep the process running. Linux only. */
 export class GradualDeletion {
   readonly #options: GradualDeletionOptions;
   readonly #held = new Map<string, fs.FileHandle>();
   readonly #end = new AbortController();
   readonly #watching: Promise<void> | undefined;
-  /** Files that are chosen no more are freed one after the other. */
+  /** The queue that frees the files which are no longer chosen, one at a time. */
   #freeing = Promise.resolve();
   #descriptors = 0;
 
@@ -42,7 +46,7 @@ export class GradualDeletion {
     this.#watching = process.platform === 'linux' ? this.#watch() : undefined;
   }
 
-  /** Frees at once what is left. Resolves when no file is open any more. */
+  /** Frees all remaining files at once. Resolves when all are closed. */
   async close(): Promise<void> {
     this.#end.abort();
     await this.#watching;
@@ -68,9 +72,9 @@ export class GradualDeletion {
     }
     for (const name of wanted) {
       if (this.#held.has(name)) continue;
-      // Also bounds the space that waits to be freed, should files be deleted faster than that.
+      // This wait also bounds the space that is yet to be freed, if files are deleted faster than that.
       if (this.#descriptors >= filesMax) await this.#freeing;
-      // Not for writing: an overlay file system would copy it first.
+      // Open read-only: an overlay file system would copy a file that is opened for writing.
       const file = await fs.open(join(directory, name), 'r').catch(ignore);
       if (file === undefined) continue;
       this.#held.set(name, file);
@@ -87,8 +91,8 @@ export class GradualDeletion {
 
   async #shorten(file: fs.FileHandle, path: string): Promise<void> {
     const { nlink, size, ino } = await file.stat({ bigint: true });
-    // With a name anywhere, in a copy made of links for instance, it is somebody's data. Not every file
-    // system counts names, so its own is looked for as well.
+    // A file that still has a name, such as a hard link in a copy, is live data and must not be truncated.
+    // Not every file system counts links, so check its own path too.
     if (size <= WHOLE_BYTES_MAX || nlink > 0 || !(await isMissing(path)) || (await isMapped(ino))) return;
     for (let left = Number(size) - STEP_BYTES; left > 0 && !this.#end.signal.aborted; left -= STEP_BYTES) {
       await fs.truncate(`/proc/self/fd/${file.fd}`, left);
@@ -108,7 +112,10 @@ function isMissing(path: string): Promise<boolean> {
   );
 }
 
-/** A file that was deleted behind its owner's back may be; reading there beyond its end kills the process. */
+/**
+ * Whether this process has the file mapped, as it may if the file was deleted from outside. Reading a mapping
+ * past the file's end kills the process.
+ */
 async function isMapped(inode: bigint): Promise<boolean> {
   return (await fs.readFile('/proc/self/maps', 'latin1')).includes(` ${inode} `);
 }

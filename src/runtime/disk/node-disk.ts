@@ -8,7 +8,7 @@ const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const;
 const PERMISSIONS = { all: 0o644, owner: 0o600 } as const;
 const FOLDER_PERMISSIONS = { all: 0o777, owner: 0o700 } as const;
 
-/** Gives a file of this machine a second name. */
+/** Creates `path` as a second name of the file `existing`. */
 export function createHardLink(existing: string, path: string): Promise<void> {
   return fs.promises.link(existing, path);
 }
@@ -29,9 +29,9 @@ export function createNodeDisk(): Disk {
     makeDirectory: async (directory, readers = 'all') => {
       const mode = FOLDER_PERMISSIONS[readers];
       const first = await fs.promises.mkdir(directory, { recursive: true, mode });
-      // Windows syncs no folders, and spells `first` with a prefix that the loop would never meet.
+      // Windows cannot sync folders, and returns `first` with a prefix that the loop would never match.
       if (process.platform === 'win32') return;
-      // A folder is a name in its parent, and as easily lost.
+      // A new folder is an entry in its parent, and is durable only once that parent is synced.
       for (let path = resolve(directory); first !== undefined; path = dirname(path)) {
         await syncDirectory(dirname(path));
         if (path === resolve(first) || path === dirname(path)) break;
@@ -61,10 +61,10 @@ async function syncDirectory(directory: string): Promise<void> {
   }
 }
 
-/** Over the callback face of node:fs: a FileHandle adds checks and promises of its own to every call. */
+/** Uses the callback API of node:fs, because a FileHandle adds its own checks and promises to every call. */
 class NodeFile implements DiskFile {
   readonly #open: number;
-  /** The same file, opened so that every write is synced; undefined where the system has no such thing. */
+  /** A second descriptor of the file, on which every write is synced; undefined if the system has none. */
   #durable: Promise<number | undefined> | undefined;
   #isClosed = false;
 
@@ -72,7 +72,7 @@ class NodeFile implements DiskFile {
     this.#open = descriptor;
   }
 
-  /** A number that was closed may already name another file: writing to it would damage that one. */
+  /** A closed descriptor's number may already belong to another file, which a write would then corrupt. */
   get #descriptor(): number {
     assert(!this.#isClosed, 'a closed file is not used again');
     return this.#open;
@@ -103,11 +103,11 @@ class NodeFile implements DiskFile {
     return call((done) => fs.fdatasync(this.#descriptor, done));
   }
 
-  /** One trip through the thread pool where write and sync are two: half the latency of a small group. */
+  /** One trip through the thread pool in place of a write and a sync: half the latency of a small group. */
   async writeDurably(position: number, bytes: Uint8Array): Promise<void> {
     this.#durable ??= openDurably(this.#descriptor);
     const durable = await this.#durable;
-    // Also where `durable` is used: it is closed with the other one.
+    // This also asserts that the file is open when `durable` is used, since both are closed together.
     const descriptor = this.#descriptor;
     await writeAll(durable ?? descriptor, position, bytes);
     if (durable === undefined) await this.sync();
@@ -130,7 +130,7 @@ class NodeFile implements DiskFile {
   }
 }
 
-/** The kernel may take less than it was given, for example at 2 GiB or when the disk fills up. */
+/** The kernel may write fewer bytes than it was given, for example at 2 GiB or when the disk fills up. */
 async function writeAll(descriptor: number, position: number, bytes: Uint8Array): Promise<void> {
   let written = 0;
   while (written < bytes.length) {
@@ -141,8 +141,8 @@ async function writeAll(descriptor: number, position: number, bytes: Uint8Array)
 }
 
 /**
- * A second descriptor of an open file, whose writes return when they are synced. By its place in /proc, since
- * its name may have changed. Elsewhere than on Linux such writes promise less than a sync does.
+ * Opens a second descriptor of a file with O_DSYNC, through /proc since the file may have been renamed. Linux
+ * only: on other systems such writes guarantee less than a sync does.
  */
 async function openDurably(descriptor: number): Promise<number | undefined> {
   if (process.platform !== 'linux') return undefined;

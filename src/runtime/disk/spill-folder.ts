@@ -9,7 +9,7 @@ class NoRoomError extends Error {
   readonly code = 'ENOSPC';
 }
 
-/** Where some bytes are in their file. */
+/** The position and length of some bytes in a spill file. */
 export interface SpillExtent {
   readonly position: number;
   readonly length: number;

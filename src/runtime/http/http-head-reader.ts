@@ -1,28 +1,28 @@
 /**
- * Reads the heads of *plain* requests: those about which no two readers of HTTP can disagree (decision 121).
+ * Parses the heads of *plain* requests: those that every HTTP parser reads the same way (decision 121).
  *
  *   METHOD SP /target SP HTTP/1.1 CRLF   *( name ":" SP value CRLF )   CRLF
  *
- * All of it is printable ASCII, no value begins or ends with a space, no name comes twice, a body has a
- * `content-length`, and nothing is asked of the connection but to stay. It refuses nothing: what is not plain
- * is for a complete parser to judge.
+ * A plain head is printable ASCII. No value begins or ends with a space, no name is repeated, a body has a
+ * `content-length`, and the only connection option is keep-alive. The parser rejects nothing: it leaves any
+ * other request to a complete parser.
  */
 
 export interface RequestHead {
   readonly method: string;
   readonly target: string;
-  /** By lower-case names. */
+  /** By lower-case name. */
   readonly headers: Readonly<Record<string, string>>;
-  /** With the empty line. */
+  /** The size of the head, including the empty line. */
   readonly headBytes: number;
   readonly bodyBytes: number;
 }
 
-/** A header; or, of the first line, method and target. */
+/** A header's name and value; for the request line, the method and the target. */
 interface Line {
   readonly name: string;
   readonly value: string;
-  /** With its CRLF. */
+  /** The line's length, including its CRLF. */
   readonly length: number;
 }
 
@@ -36,22 +36,24 @@ const TILDE = 0x7e;
 const REQUEST_LINE = /^(GET|POST|PUT|PATCH|DELETE) (\/[!-~]*) HTTP\/1\.1$/;
 const NAME = /^[a-z][a-z0-9-]*$/;
 const BODY_LENGTH = /^\d{1,9}$/;
-/** They change how a message ends or what follows it; the last is a list to node:http. */
+/**
+ * Headers that change how a message ends or what follows it, and `set-cookie`, which node:http makes a list.
+ */
 const SPECIAL_NAMES = new Set(['transfer-encoding', 'expect', 'upgrade', 'proxy-connection', 'set-cookie']);
 
 /**
- * For one connection. A client's requests differ in few lines, so a line that is what it was the last time is
- * neither checked nor made into texts again. Not to be shared: how long that takes would tell one client
- * about the signatures of another.
+ * The head parser of one connection. A client's requests differ in few lines, so a line that equals the
+ * previous request's is neither validated nor decoded again. Never share one between connections: its timing
+ * would tell one client about the signatures of another.
  */
 export class HeadReader {
-  /** The last head, and what was made of it. */
+  /** The previous head's bytes, and its parsed lines. */
   #last: DataView = new DataView(new ArrayBuffer(0));
   #lines: readonly Line[] = [];
 
   /**
-   * The head with which `bytes` begin; undefined when it is not plain, or not all there. They are
-   * kept until the next one, and must not change.
+   * Parses the head at the start of `bytes`; undefined if it is incomplete or not plain. The bytes are kept
+   * until the next head, and must not change.
    */
   read(bytes: Buffer): RequestHead | undefined {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -90,7 +92,7 @@ export class HeadReader {
   }
 }
 
-/** Undefined when a name comes twice. */
+/** Undefined if a name is repeated. */
 function headersOf(lines: readonly Line[]): Record<string, string> | undefined {
   const headers: Record<string, string> = {};
   for (let place = 1; place < lines.length; place++) {
@@ -108,7 +110,7 @@ function readRequestLine(bytes: Buffer): Line | undefined {
   return match === null ? undefined : { name: match[1] ?? '', value: match[2] ?? '', length: end + 2 };
 }
 
-/** `knownName`: when the line is known to begin with it, a colon and a space. */
+/** `knownName` is set if the line is known to begin with that name, a colon and a space. */
 function readHeader(bytes: Buffer, at: number, knownName: string | undefined): Line | undefined {
   const end = lineEnd(bytes, at);
   if (end === undefined) return undefined;
@@ -127,7 +129,7 @@ function nameIn(line: string): string | undefined {
   return NAME.test(name) && !SPECIAL_NAMES.has(name) ? name : undefined;
 }
 
-/** Where the next CRLF stands; undefined when anything but printable ASCII comes first. */
+/** The offset of the next CRLF; undefined if any byte before it is not printable ASCII. */
 function lineEnd(bytes: Buffer, from: number): number | undefined {
   for (let at = from; at < bytes.length; at++) {
     const byte = bytes[at] as number;

@@ -2,7 +2,7 @@ import { STATUS_CODES } from 'node:http';
 import { assert } from '../../base/index.ts';
 import type { HttpResponse } from './http.ts';
 
-/** SDKs pool their connections and take a close under their feet for a failure of the region. */
+/** Long, because SDKs pool their connections and treat an unexpected close as a failure of the region. */
 export const KEEP_ALIVE_MS = 600_000;
 const KEEP_ALIVE = `timeout=${KEEP_ALIVE_MS / 1000}`;
 
@@ -11,21 +11,21 @@ const TAB = 0x09;
 const SPACE = 0x20;
 const DELETE = 0x7f;
 
-/** Whether answers with this status have no body, and say nothing of its length. */
+/** Whether responses with this status have neither a body nor a `content-length`. */
 export function isBodiless(status: number): boolean {
   return status === 204 || status === 304;
 }
 
 /**
- * Makes answers into what is sent, with the headers that node:http would add. Each is written over the one
- * before, from which it differs in few values: a text that stands in its place already is left there.
+ * Serializes responses, with the headers that node:http would add. Each is written over the previous one,
+ * from which it differs in few values: a string that is already at the right offset is not written again.
  */
 export class ResponseWriter {
   #bytes = Buffer.allocUnsafeSlow(16 << 10);
-  /** What stands in the bytes, and from where: the status line, then names and values in turn. */
+  /** The strings in the buffer, and their offsets: the status line, then alternating names and values. */
   readonly #texts: string[] = [];
   readonly #starts: number[] = [];
-  /** How many of them the last head had. Its body has overwritten the others. */
+  /** How many of those strings the last head had. Its body has overwritten the others. */
   #standing = 0;
   #place = 0;
   #at = 0;
@@ -34,8 +34,8 @@ export class ResponseWriter {
   readonly #statusLines = new Map<number, string>();
 
   /**
-   * The head, and `attached` behind it: a view that the next answer overwrites, unless `leave` is called.
-   * `isLast`: the connection ends after it.
+   * Returns the head followed by `attached`, as a view that the next response overwrites unless `leave` is
+   * called. `isLast` means that the connection closes after this response.
    */
   write(answer: HttpResponse, bodyBytes: number, isLast: boolean, attached?: Uint8Array): Buffer {
     const { status, headers } = answer;
@@ -57,7 +57,7 @@ export class ResponseWriter {
     return this.#bytes.subarray(0, end);
   }
 
-  /** The last answer is still needed: the next ones are written elsewhere. */
+  /** Switches to a new buffer, because the last response is still in use. */
   leave(): void {
     this.#bytes = Buffer.allocUnsafeSlow(this.#bytes.length);
     this.#standing = 0;
@@ -79,7 +79,7 @@ export class ResponseWriter {
     const bytes = this.#bytes;
     for (let i = 0; i < text.length; i++) {
       const code = text.charCodeAt(i);
-      // A line break would let whoever chose the text write an answer of their own.
+      // A line break would let the author of the text inject a response.
       assert(code < SPACE ? code === TAB : code !== DELETE && code <= 0xff, 'headers are printable Latin-1');
       bytes[at++] = code;
     }

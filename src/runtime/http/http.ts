@@ -54,7 +54,7 @@ export interface RequestSink {
 export interface SecondProtocol {
   /** Whether a connection that begins with these bytes speaks it; undefined asks for more bytes. */
   recognize(first: Buffer): boolean | undefined;
-  /** A listener that closes calls the result's `linger`. */
+  /** When the listener closes, it calls `linger` of the returned handler. */
   accept(connection: Connection, sink: RequestSink): ConnectionHandler;
   /** A client that did not ask for HTTP (ALPN) left right after the TLS handshake. */
   onAbandoned?(peer: string): void;
@@ -67,9 +67,9 @@ export interface HttpListenOptions {
   readonly handler: HttpHandler;
   /** If set, the same port also accepts TLS, detected by the first byte. */
   readonly tls?: ServedCertificate;
-  /** Whether only a client that has signed in gets such a response. Absent: connections stay anonymous. */
+  /** Whether a response proves that its client has signed in. Without it, connections stay anonymous. */
   readonly provesSignIn?: ((response: HttpResponse) => boolean) | undefined;
-  /** The pool of the process, unless given. */
+  /** Default: the process's shared pool. */
   readonly anonymous?: AnonymousConnections | undefined;
   /** IPv4 addresses or ranges of load balancers whose connections begin with a PROXY header. */
   readonly proxies?: readonly string[] | undefined;

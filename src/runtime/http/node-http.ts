@@ -24,20 +24,20 @@ import { SecondConnections } from './second-connections.ts';
 /**
  * HTTP and HTTPS on one TCP port.
  *
- * The first byte of a connection tells whether a TLS handshake comes. Then it is served as a plain one (see
- * plain-connections.ts) until it shows itself to be anything else, and from there on by node:http: the
- * listening http.Server keeps its own connection handling, which is only called later.
+ * A connection's first byte tells whether a TLS handshake follows. The fast path (plain-connections.ts) then
+ * serves the connection until it sends a request that is not plain, and node:http serves it from there on.
+ * For that, the http.Server's own connection listener is detached, and called at the handover.
  */
 
 const TLS_HANDSHAKE = 0x16;
 /** How a ClientHello lists HTTP/1.1 among its application protocols (ALPN). */
 const ALPN_HTTP1 = Buffer.from('\x08http/1.1');
 const HEADER_BYTES_MAX = 128 * 1024;
-/** How long `close` waits for clients that do not read their answers. */
+/** How long `close` waits for clients that do not read their responses. */
 const GRACE_MS = 10_000;
-/** Bodies up to so many times the limit are read and dropped, so that the client lives to see the 413. */
+/** Bodies up to this many times the limit are read and dropped, so that the client can receive the 413. */
 const DRAIN_FACTOR = 8;
-/** Answers above this size may still be on their way out when `end` returns. */
+/** A response above this size may still be unsent when `end` returns. */
 const FLUSH_BYTES = 65_536;
 const NO_BODY = Buffer.alloc(0);
 
@@ -60,9 +60,12 @@ class NodeHttpListener {
   readonly #plain: PlainConnections;
   readonly #second: SecondConnections;
   readonly #accept: (socket: Socket) => void;
-  /** Connections that nobody serves yet: before their first byte, or shaking hands. By peer. */
+  /** Connections that are waiting for their first byte or their TLS handshake, by peer address. */
   readonly #greeting = new Map<string, Socket>();
-  /** Large answers on their way out, by open connection: not every answer hears of that one's end. */
+  /**
+   * Large responses that are still being sent, by connection: not all are notified when the connection
+   * closes.
+   */
   readonly #flushing = new Map<Socket, Set<ServerResponse>>();
   readonly #pipelines = new WeakMap<Socket, Pipeline>();
   #closing: Promise<void> | undefined;
@@ -73,16 +76,16 @@ class NodeHttpListener {
       {
         maxHeaderSize: HEADER_BYTES_MAX,
         keepAliveTimeout: KEEP_ALIVE_MS,
-        // A missing Host would be answered by node itself, without a body.
+        // Otherwise Node itself would reject a request without Host, with no body.
         requireHostHeader: false,
         noDelay: true,
       },
       (request, response) => this.#enqueue(request, response),
     );
-    // A client that has said all it has to say still wants its answer; without this node ends the connection
-    // at once, and a write that happened looks like one that did not. Node has it, its types do not.
+    // A client that has closed its sending side still wants its response. Without this option Node closes at
+    // once, and a write that happened looks like one that did not. Node's types lack the option.
     Object.assign(this.#server, { httpAllowHalfOpen: true });
-    // Or node drops all beyond a thousand in silence, and a page could so hide the `Origin` of its browser.
+    // Otherwise Node silently drops headers beyond a thousand, and a page could hide its browser's `Origin`.
     this.#server.maxHeadersCount = 0;
     this.#server.on('clientError', (error: NodeJS.ErrnoException, socket) =>
       this.#refuseSocket(error, socket as Socket),
@@ -92,8 +95,9 @@ class NodeHttpListener {
       this.#flushing.set(socket, new Set());
       socket.once('close', () => this.#flushing.delete(socket));
       accept?.call(this.#server, socket);
-      // A listener makes node:http read through the stream. From the handle, it loses records of TLS that are
-      // decrypted while it pauses a client that pipelines, and hides its input from the anonymous pool.
+      // A `data` listener makes node:http read through the stream. Reading from the handle, it would lose TLS
+      // records that are decrypted while it pauses a pipelining client, and hide its input from the anonymous
+      // pool.
       if ('encrypted' in socket || anonymousOf(socket) !== undefined) socket.on('data', () => undefined);
       socket.resume();
     };
@@ -134,7 +138,7 @@ class NodeHttpListener {
       this.#server.once('error', reject);
       this.#server.listen(this.#options.port, this.#options.host, () => {
         this.#server.off('error', reject);
-        // A failing accept (no file descriptor left) costs that connection; its client tries again.
+        // A failed accept, for lack of file descriptors, costs only that connection; its client retries.
         this.#server.on('error', () => undefined);
         const { port } = this.#server.address() as AddressInfo;
         resolve({ port, close: () => this.close() });
@@ -148,7 +152,7 @@ class NodeHttpListener {
   }
 
   async #close(): Promise<void> {
-    await undefined; // lets `#closing` be set first: from here on every answer ends its connection
+    await undefined; // Lets `#closing` be set first, so that every later response closes its connection.
     for (const socket of this.#greeting.values()) socket.destroy();
     this.#plain.close();
     this.#second.close();
@@ -175,7 +179,7 @@ class NodeHttpListener {
     });
   }
 
-  /** Waits for the first byte of a connection and hands the connection on. */
+  /** Waits for a connection's first bytes, and passes it to TLS, the second protocol or HTTP. */
   #greet(socket: Socket): void {
     if (this.#closing !== undefined) {
       socket.destroy();
@@ -186,8 +190,7 @@ class NodeHttpListener {
     const forget = () => this.#greeting.delete(peer);
     this.#greeting.set(peer, socket);
     socket.on('error', give);
-    // A server's sockets stay half open after the other side's end: one that says nothing at all would
-    // linger.
+    // Server sockets stay half open after the peer's FIN, so one that never sent anything would linger.
     socket.once('end', give);
     socket.once('close', forget);
     let chunk: Buffer = NO_BODY;
@@ -263,7 +266,7 @@ class NodeHttpListener {
   }
 
   #handle(message: IncomingMessage, response: ServerResponse, body: Buffer): void {
-    // After a refusal it cannot be answered any more, and so must not be done.
+    // After a refusal on this connection no response can be sent, so the request must not be executed.
     if (!message.socket.writable) return;
     const request: HttpRequest = {
       method: message.method ?? 'GET',
@@ -313,7 +316,7 @@ class NodeHttpListener {
     return this.#options.refuse?.(status) ?? plainRefusal(status);
   }
 
-  /** Answers on a connection whose bytes node:http could not read as a request. */
+  /** Sends an error response on a connection whose bytes node:http could not parse as a request. */
   #refuseSocket(error: NodeJS.ErrnoException, socket: Socket): void {
     if (!socket.writable || error.code === 'ECONNRESET') {
       socket.destroy();
@@ -322,7 +325,7 @@ class NodeHttpListener {
     const refusal = this.#refusal(REFUSALS[error.code ?? ''] ?? 400);
     const body = Buffer.from(refusal.body ?? '');
     socket.end(new ResponseWriter().write(refusal, body.length, true, body), 'latin1');
-    // Other refused connections are ended by this time-out at the latest; it does not come twice.
+    // The request timeout eventually closes other refused connections, but it does not fire twice.
     if (refusal.status === 408) socket.destroySoon();
   }
 }

@@ -1,10 +1,10 @@
 /**
- * Connections for as long as they are *plain*: one request at a time, each with a plain head (see
- * http-head-reader.ts), as the pools of SDKs send them. They are served straight from the socket, without the
- * two streams and dozen events that node:http makes of a request (decision 121).
+ * The HTTP fast path. It serves a connection for as long as it is *plain*: one request at a time, each with a
+ * plain head (see http-head-reader.ts), as the connection pools of SDKs send them. It works directly on the
+ * socket, without the two streams and dozen events that node:http creates for a request (decision 121).
  *
- * At the first sign of anything else a connection is handed over, between two requests and with every byte
- * that is not answered yet. So nothing is refused here, and nothing that is difficult about HTTP is known.
+ * At the first sign of anything else, the connection is handed over to node:http between two requests, with
+ * all unanswered bytes. So the fast path rejects nothing, and implements none of HTTP's difficult parts.
  */
 import type { Socket } from 'node:net';
 import { type AnonymousConnection, anonymousOf, LARGE_REQUEST_BYTES } from '../net/anonymous-connections.ts';
@@ -14,16 +14,16 @@ import type { HttpListenOptions, HttpRequest, HttpResponse } from './http.ts';
 import { HeadReader, type RequestHead } from './http-head-reader.ts';
 import { isBodiless, KEEP_ALIVE_MS, ResponseWriter } from './http-response-writer.ts';
 
-/** One timer for all: a socket's own is set anew at each read and write. */
+/** One timer sweeps all connections, because a socket's own timeout is reset at each read and write. */
 const SWEEP_MS = 5_000;
-/** Up to here, one piece of head and body is cheaper to write than two pieces. */
+/** Up to this body size, copying the body after the head is cheaper than two writes. */
 const ATTACHED_BYTES_MAX = 8_192;
 const NO_BODY = Buffer.alloc(0);
 
 export interface PlainConnectionsOptions extends Pick<HttpListenOptions, 'handler' | 'provesSignIn'> {
-  /** Requests with more are not plain. */
+  /** A request with a larger body is not plain. */
   readonly bodyBytesMax: number;
-  /** Gets a paused socket, from which the next thing to be read is the beginning of a request. */
+  /** Receives a paused socket whose next unread byte begins a request. */
   readonly handOver: (socket: Socket) => void;
 }
 
@@ -31,7 +31,7 @@ export interface PlainConnectionsOptions extends Pick<HttpListenOptions, 'handle
 interface ListenerState extends PlainConnectionsOptions {
   readonly writer: ResponseWriter;
   readonly open: Set<PlainConnection>;
-  /** Runs a task when all sockets that have something were read. */
+  /** Runs a task after all readable sockets have been read. */
   readonly afterReads: (task: () => void) => void;
 }
 
@@ -49,8 +49,8 @@ export class PlainConnections {
   }
 
   /**
-   * Requests that are handled in a row, with no system call between them, find the handler's code in the
-   * processor's caches: that saves a tenth of a write.
+   * Requests that are handled back to back, with no system call between them, find the handler's code in the
+   * CPU caches. That saves a tenth of the cost of a write.
    */
   readonly #afterReads = (task: () => void): void => {
     if (this.#tasks.push(task) > 1) return;
@@ -61,18 +61,18 @@ export class PlainConnections {
     });
   };
 
-  /** Serves a socket of which nothing was read yet. */
+  /** Serves a socket from which nothing has been read yet. */
   accept(socket: Socket): void {
     this.#commons.open.add(new PlainConnection(socket, this.#commons));
   }
 
-  /** Each connection ends once it has answered what it has begun to read. */
+  /** Closes each connection once it has answered the request that it has begun to read. */
   close(): void {
     clearInterval(this.#sweeps);
     for (const connection of this.#commons.open) connection.close();
   }
 
-  /** Each ends now. */
+  /** Destroys all connections at once. */
   cut(): void {
     for (const connection of this.#commons.open) connection.cut();
   }
@@ -85,11 +85,11 @@ class PlainConnection {
   readonly #peer: string;
   readonly #anonymous: AnonymousConnection | undefined;
   readonly #reader = new HeadReader();
-  /** A request whose body is still on its way, with all its bytes so far. */
+  /** A request whose body is still arriving, with all its bytes so far. */
   #partial: { readonly head: RequestHead; readonly chunks: Buffer[]; lackingBytes: number } | undefined;
   #isAnswering = false;
   #isClosing = false;
-  /** Since the last request began, or was answered. */
+  /** The number of sweeps since the last request began or was answered. */
   #sweeps = 0;
 
   constructor(socket: Socket, commons: ListenerState) {
@@ -112,7 +112,7 @@ class PlainConnection {
   }
 
   #end(): void {
-    // Closing over unread bytes resets the connection, and takes the rest of the last answer with it.
+    // Closing with unread input resets the connection, which discards the rest of the last response.
     if (this.#socket.isPaused()) this.#socket.end().resume();
     else this.#socket.destroySoon();
   }
@@ -120,7 +120,7 @@ class PlainConnection {
   sweep(): void {
     if (this.#isAnswering) return;
     const quietMs = SWEEP_MS * this.#sweeps++;
-    // How long a slow client may take is not decided here.
+    // Leave a slow client to node:http, which has the timeouts.
     if (this.#partial !== undefined && quietMs > 0) this.#handOver(Buffer.concat(this.#partial.chunks));
     else if (quietMs > KEEP_ALIVE_MS) this.cut();
   }
@@ -129,7 +129,7 @@ class PlainConnection {
     this.#commons.open.delete(this);
   };
 
-  /** A client that has said all it has to say still wants its answer. Half a request has none. */
+  /** A client that has closed its sending side still gets its response. An incomplete request gets none. */
   readonly #ended = (): void => {
     this.#partial = undefined;
     this.close();
@@ -137,7 +137,7 @@ class PlainConnection {
 
   readonly #read = (chunk: Buffer): void => {
     const socket = this.#socket;
-    // What cannot be answered any more must not be done.
+    // A request that can no longer be answered must not be executed.
     if (!socket.writable) return;
     if (this.#isAnswering) {
       socket.pause().unshift(chunk);
@@ -157,7 +157,7 @@ class PlainConnection {
 
   #begin(chunk: Buffer): void {
     this.#sweeps = 0;
-    // Who asks on without reading answers has to be slowed down.
+    // A client that sends requests without reading the responses is left to node:http, to be slowed down.
     const head = this.#socket.writableNeedDrain ? undefined : this.#reader.read(chunk);
     if (head === undefined || head.bodyBytes > this.#commons.bodyBytesMax) {
       this.#handOver(chunk);
@@ -219,7 +219,10 @@ class PlainConnection {
     else if (socket.isPaused()) this.#handOver(NO_BODY);
   };
 
-  /** Of the writer's own memory. The system nearly always takes all of it at once; TLS never does. */
+  /**
+   * Sends bytes from the writer's reusable buffer. A TCP socket nearly always takes them at once; TLS never
+   * does.
+   */
   #send(bytes: Buffer): void {
     const socket = this.#socket;
     if (this.#isSecure) {
@@ -234,7 +237,7 @@ class PlainConnection {
     const socket = this.#socket.pause();
     socket.unshift(unanswered);
     this.#partial = undefined;
-    // To node:http, a connection with an answer of ours on its way is idle, and may be cut.
+    // node:http would take a connection with an unsent fast-path response for idle, and might close it.
     if (socket.writableNeedDrain) {
       socket.once('drain', () => this.#handOver(NO_BODY));
       return;

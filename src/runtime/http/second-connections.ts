@@ -9,7 +9,7 @@ import { handleAnonymous } from './anonymous-requests.ts';
 import type { HttpHandler, HttpListenOptions } from './http.ts';
 import { KEEP_ALIVE_MS } from './http-response-writer.ts';
 
-/** Such clients keep idle connections for ever, so only TCP can notice one whose machine is gone. */
+/** Such clients keep idle connections forever, so only TCP keep-alive notices one whose machine is gone. */
 const KEEP_ALIVE_DELAY_MS = 60_000;
 
 export class SecondConnections {

@@ -8,13 +8,13 @@ import { clientAddress } from './proxy-protocol.ts';
 
 export interface AnonymousLimits {
   readonly connections: number;
-  /** What all of them may hold without a reservation: unanswered input, and output that was not read. */
+  /** The bytes that all connections may hold without a reservation: unanswered input and unread output. */
   readonly bytes: number;
-  /** The same for one connection. */
+  /** The unanswered input that one connection may hold without a reservation. */
   readonly connectionBytes: number;
-  /** What they may reserve for large requests. One client address gets half. */
+  /** The bytes that all connections may reserve for large requests. One client address may take half. */
   readonly reservedBytes: number;
-  /** The time to sign in, and the longest use of a reservation for which others wait. */
+  /** The time allowed to sign in, and the longest time to hold a reservation while others wait for one. */
   readonly signInMs: number;
   /** While others wait, a reservation ends when less than `LARGE_REQUEST_BYTES` arrive in this time. */
   readonly stallMs: number;
@@ -53,7 +53,7 @@ export function processAnonymousConnections(): AnonymousConnections {
   return processPool;
 }
 
-/** Only Linux tells it cheaply. */
+/** The process's limit of file descriptors. Infinite except on Linux, which alone reports it cheaply. */
 function openFilesMax(): number {
   try {
     return Number(
@@ -66,7 +66,7 @@ function openFilesMax(): number {
 
 export class AnonymousConnections {
   readonly limits: AnonymousLimits;
-  /** The one that has gone longest without an answer comes first. */
+  /** Ordered by the time of the last response, oldest first. */
   readonly #open = new Set<AnonymousConnection>();
   readonly #reserving = new Set<AnonymousConnection>();
   readonly #waiting = new Map<AnonymousConnection, { readonly bytes: number; readonly resume: () => void }>();
@@ -141,7 +141,7 @@ export class AnonymousConnections {
     return true;
   }
 
-  /** Drops connections that weigh `excess` together, first those of the address that weighs most. */
+  /** Drops connections with a total weight of `excess`, starting with those of the heaviest address. */
   #shed(weightOf: (connection: AnonymousConnection) => number, excess: number): void {
     const weights = new Map<string, number>();
     for (const one of this.#open) weights.set(one.address, (weights.get(one.address) ?? 0) + weightOf(one));
@@ -203,12 +203,14 @@ export class AnonymousConnection {
     return this.#inFlight > 0;
   }
 
-  /** What has arrived since the server last held none of this connection's input. */
+  /** The bytes that have arrived since the server last held none of this connection's input. */
   get heldBytes(): number {
     return this.#carrier.bytesRead - this.#settledBytes;
   }
 
-  /** Measures after each chunk of `socket`, which is the carrier or its TLS socket. */
+  /**
+   * Measures usage after each chunk from `socket`, which is the TCP socket (the carrier) or its TLS socket.
+   */
   watch(socket: Socket): void {
     this.#socket.off('data', this.#measure);
     this.#socket = socket;
@@ -231,7 +233,9 @@ export class AnonymousConnection {
     this.#setCharge(0);
   }
 
-  /** A whole request has arrived. The time that the server takes for it does not count. */
+  /**
+   * Records that a whole request has arrived. The connection is not timed out while the server handles it.
+   */
   beginRequest(): void {
     if (this.#inFlight++ === 0) this.#bytesAtRequest = this.#carrier.bytesRead;
   }
@@ -240,7 +244,7 @@ export class AnonymousConnection {
     this.#inFlight--;
   }
 
-  /** The server holds none of the connection's input any more. */
+  /** Records that the server no longer holds any of the connection's input. */
   settle(): void {
     if (this.#hasLeft) return;
     this.#settledBytes = this.#carrier.bytesRead;
@@ -255,7 +259,7 @@ export class AnonymousConnection {
     this.#pool.noteAnswer(this);
   }
 
-  /** The connection has signed in or closed. */
+  /** Removes the connection from the pool, when it has signed in or closed. */
   readonly leave = (): void => {
     if (this.#hasLeft) return;
     this.#setCharge(0);
@@ -287,7 +291,7 @@ export class AnonymousConnection {
     return nowMs - this.#progress.atMs >= stallMs || nowMs - this.#grantedMs >= signInMs;
   }
 
-  /** With a reservation, the protocol's own limit bounds a request until it is whole. */
+  /** With a reservation, only the protocol's own limit bounds a request until it is complete. */
   readonly #measure = (): void => {
     if (this.#hasLeft) return;
     const behindRequest = this.isBusy ? this.#carrier.bytesRead - this.#bytesAtRequest : 0;

@@ -1,5 +1,5 @@
 /**
- * Questions and answers over a channel: numbered frames, so that answers may overtake each other. Values are
+ * RPC over a channel. Calls (*questions*) are numbered, so their answers may arrive in any order. Values are
  * structured clones; buffers arrive as plain byte arrays. A frame holds one message, or an array of them.
  */
 import { deserialize, serialize } from 'node:v8';
@@ -19,7 +19,9 @@ interface Reply {
   readonly isUnsendable?: true;
 }
 
-/** No answer came: the channel closed, or the time was up. The other side may have acted or not. */
+/**
+ * No answer arrived, because the channel closed or the call timed out. The peer may or may not have acted.
+ */
 export class NoResponseError extends Error {
   override name = 'NoAnswerError';
 }
@@ -41,8 +43,8 @@ export class Caller {
   #isClosed = false;
 
   /**
-   * Takes over the channel's handlers. `onClosed`: the channel is gone. `isBatching`: the calls of one turn
-   * of the event loop share a frame, which older releases cannot read.
+   * Takes over the channel's handlers, and calls `onClosed` when the channel closes. With `isBatching`, the
+   * calls of one turn of the event loop share a frame, which older releases cannot read.
    */
   constructor(runtime: Runtime, channel: Channel, onClosed: () => void, isBatching = false) {
     this.#runtime = runtime;
@@ -93,7 +95,7 @@ export class Caller {
 
   close(): void {
     this.#channel.close();
-    // A channel tells only the other end that it was closed.
+    // Closing a channel notifies only the other end.
     this.#failAll();
   }
 
@@ -148,7 +150,7 @@ export function answerCalls(
   channel.onClose(onClosed);
 }
 
-/** Undefined for what is no message: whoever sends that gets no answer, and nothing else comes of it. */
+/** Undefined for a frame that is not a valid message. The caller then closes the channel. */
 function read<T extends Question | Reply>(frame: Buffer): T | T[] | undefined {
   try {
     const content: unknown = deserialize(frame);
@@ -160,7 +162,7 @@ function read<T extends Question | Reply>(frame: Buffer): T | T[] | undefined {
   }
 }
 
-/** The id is sent back: any other value than a number could make the answer longer than a frame may be. */
+/** The id is echoed, so any value but a number could make the answer exceed the size of a frame. */
 function isMessage(value: unknown): boolean {
   return typeof value === 'object' && value !== null && 'id' in value && typeof value.id === 'number';
 }

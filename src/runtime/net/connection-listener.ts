@@ -18,7 +18,7 @@ export interface ConnectionListenOptions extends TcpListenOptions {
   /** IPv4 addresses or ranges of load balancers whose connections begin with a PROXY header. */
   readonly proxies?: readonly string[] | undefined;
   readonly tls: ListenerTls;
-  /** The pool of the process, unless given. */
+  /** Default: the process's shared pool. */
   readonly anonymous?: AnonymousConnections | undefined;
   /** Called once the client has sent its first bytes. */
   readonly accept: AcceptConnection;

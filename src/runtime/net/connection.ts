@@ -43,8 +43,8 @@ export interface ConnectionHandler {
    */
   onShutdown?(): Promise<void> | undefined;
   /**
-   * Asked before the server closes the connection. A handler whose client cannot bear that at this moment
-   * returns a promise: it goes on receiving input, closes the connection itself, and then resolves.
+   * Called before the server closes the connection. If the client cannot tolerate a close at this moment, the
+   * handler returns a promise: it keeps receiving input, closes the connection itself, and then resolves.
    */
   linger?(): Promise<void> | undefined;
   /** Called once, whichever side closed the connection. */

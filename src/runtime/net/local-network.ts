@@ -3,10 +3,10 @@ import type { Runtime } from '../runtime.ts';
 import type { Channel, Network, NetworkListener } from './network.ts';
 
 /**
- * A network inside one process. Frames are handed over by reference, never copied, so a sender must not
- * touch a frame again; they arrive in a later event (`Runtime.soon`), all that gathered until then at once.
+ * A network inside one process. Frames are passed by reference, so a sender must not modify a frame after
+ * sending it. All frames that have queued up arrive together in a later event (`Runtime.soon`).
  *
- * Addresses are any text; one that ends with ':0' gets a number of its own in place of the 0.
+ * An address is any text. A trailing ':0' is replaced by a unique number.
  */
 export function createLocalNetwork(runtime: Pick<Runtime, 'soon'>): Network {
   const accepts = new Map<string, (channel: Channel) => void>();
@@ -55,7 +55,7 @@ class LocalChannel implements Channel {
   #inboxBytes = 0;
   #isScheduled = false;
   #isClosed = false;
-  /** The other side closed: what it sent before still arrives, then we close too. */
+  /** The peer has closed. The frames that it sent before are still delivered, and then this end closes. */
   #isEnding = false;
   #onFrame: ((frame: Buffer) => void) | undefined;
   #onClose: (() => void) | undefined;

@@ -16,7 +16,7 @@ export interface NetworkListener {
 }
 
 export interface Channel {
-  /** Frames are at most 64 MiB. Sending on a closed channel does nothing. */
+  /** Frames over TCP are at most 1 GiB. Sending on a closed channel does nothing. */
   send(frame: Uint8Array): void;
   /** Bytes accepted by `send` but not yet transmitted to the peer; senders use it for backpressure. */
   readonly queuedBytes: number;

@@ -8,15 +8,17 @@ import type { Channel, Network } from './network.ts';
 const FRAME_BYTES_MAX = 1 << 30;
 const HEADER_BYTES = 4;
 const CONNECT_TIMEOUT_MS = 3_000;
-/** How long a caller may take to show its proof. Generous: a region's start fails when it is turned away. */
+/**
+ * How long a caller may take to send its proof. Generous, because a region's start fails if it is refused.
+ */
 const PROOF_TIMEOUT_MS = 10_000;
 
 /**
- * Frames over TCP: each is its length (4 bytes, big-endian) and its bytes. Nagle's delay is off, since
- * senders batch by themselves. Addresses are `host:port`, IPv6 hosts in brackets.
+ * Frames over TCP: each is its length (4 bytes, big-endian) and its bytes. Nagle's algorithm is off, since
+ * senders do their own batching. Addresses are `host:port`, with IPv6 hosts in brackets.
  *
- * Only networks with the same `secret` hear each other: both sides begin with a proof of it, and send no
- * frame before they have the other's. Nothing is encrypted.
+ * Only networks with the same `secret` can communicate: both sides first send a proof of it, and send no
+ * frame before they have the other's proof. Nothing is encrypted.
  */
 export function createTcpNetwork(secret: string): Network {
   return {
@@ -51,7 +53,7 @@ export function createTcpNetwork(secret: string): Network {
         server.once('error', reject);
         server.listen({ host, port }, () => {
           server.off('error', reject);
-          // A failing accept (no file descriptor left) costs that connection; whoever called tries again.
+          // A failed accept, for lack of file descriptors, costs only that connection; its caller retries.
           server.on('error', () => undefined);
           resolve({ address: formatAddress(server, host), close: () => closeServer(server, sockets) });
         });
@@ -61,14 +63,14 @@ export function createTcpNetwork(secret: string): Network {
 }
 
 /**
- * Anybody may take the port of a process that died, and is then called by its peers. So the secret itself is
- * never sent, and what he hears is good neither as an answer nor at another port.
+ * Any process may take over the port of one that died, and then receives its peers' connections. So the
+ * secret is never sent, and a caller's proof is valid neither as a listener's proof nor at another port.
  */
 function proofOf(secret: string, side: 'caller' | 'listener', port: number): Buffer {
   return createHmac('sha256', secret).update(`${side} ${port}`).digest();
 }
 
-/** Until its proof has come, a caller is told nothing and `accept` does not learn of it. */
+/** Until a caller's proof has arrived, nothing is sent to it and `accept` is not called. */
 function admit(socket: Socket, secret: string, accept: (channel: Channel) => void): void {
   const port = socket.localPort ?? 0;
   const anonymous = processAnonymousConnections().admit(socket);
@@ -82,13 +84,15 @@ function admit(socket: Socket, secret: string, accept: (channel: Channel) => voi
   });
 }
 
-/** Takes `proof` off the beginning of the stream and leaves the rest; any other beginning ends the socket. */
+/**
+ * Consumes `proof` from the start of the stream, and leaves the rest. Any other start destroys the socket.
+ */
 function awaitProof(socket: Socket, proof: Buffer, onProven: () => void): void {
   const check = (): void => {
     const shown: Buffer | null = socket.read(proof.length);
     if (shown === null) return;
     socket.off('readable', check);
-    // It is shorter when the stream has ended.
+    // `shown` is shorter than the proof if the stream has ended.
     if (sameSecret(shown, proof)) onProven();
     else socket.destroy();
   };
@@ -127,10 +131,10 @@ export class TcpChannel implements Channel {
   #onFrame: ((frame: Buffer) => void) | undefined;
   #onClose: (() => void) | undefined;
 
-  /** Frames are given out, and leave, only behind the other side's `proof`. Mutual TLS needs none. */
+  /** No frame is delivered or sent before the peer's `proof` has arrived. Mutual TLS needs no proof. */
   constructor(socket: Socket, proof?: Buffer, onProven?: () => void) {
     this.#socket = socket;
-    // 'close' follows every error and is where we act.
+    // A 'close' event follows every error, and is handled below.
     socket.on('error', () => undefined);
     socket.on('end', () => socket.destroy());
     socket.on('close', () => this.#closed());
@@ -138,7 +142,7 @@ export class TcpChannel implements Channel {
       this.#isProven = true;
       return;
     }
-    // Whoever has taken the port of a process that died must not read what is asked of that one.
+    // Hold back all output: a process that has taken over a dead peer's port must not read its requests.
     socket.cork();
     awaitProof(socket, proof, () => {
       this.#isProven = true;
@@ -187,7 +191,7 @@ export class TcpChannel implements Channel {
     if (this.#isProven) this.#end();
   }
 
-  /** Not before the proof: ending a socket uncorks it. */
+  /** Call it only after the proof has arrived, because ending a socket uncorks it. */
   #end(): void {
     this.#socket.end();
     this.#socket.resume();
@@ -196,7 +200,7 @@ export class TcpChannel implements Channel {
   #flow(): void {
     const handler = this.#onFrame;
     if (handler === undefined || !this.#isProven) return;
-    // Without a listener the socket does not flow, so whatever came earlier waits in it.
+    // A socket without a `data` listener does not flow, so earlier input is still buffered in it.
     this.#socket.on('data', (chunk: Buffer) => this.#receive(chunk, handler));
   }
 
@@ -217,19 +221,21 @@ export class TcpChannel implements Channel {
   }
 }
 
-/** Cuts a stream of bytes into frames. Holds no more than was really received, whatever a header claims. */
+/**
+ * Splits a byte stream into frames. It allocates only for bytes that have arrived, whatever a header claims.
+ */
 class FrameReader {
   #chunks: Buffer[] = [];
   #bytes = 0;
-  /** Length of the frame under way; undefined while its header is incomplete. */
+  /** The length of the current frame; undefined while its header is incomplete. */
   #length: number | undefined;
 
-  /** Received and not given out yet. */
+  /** The bytes that were received and not yet returned. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Whether the frame under way may not be accepted: there is no way on from here. */
+  /** Whether the current frame exceeds the limit. The stream cannot be read any further then. */
   get isTooLong(): boolean {
     return this.#length !== undefined && this.#length > FRAME_BYTES_MAX;
   }

@@ -28,7 +28,7 @@ export class SocketConnection implements Connection {
   readonly #drainWaiters: (() => void)[] = [];
   readonly #anonymous: AnonymousConnection | undefined;
   #isPaused = false;
-  /** Whether reading has stopped for the sake of the anonymous pool. */
+  /** Whether reading is paused because of the anonymous pool's limits. */
   #isHeld = false;
   #isClosed = false;
 

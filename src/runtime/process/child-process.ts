@@ -11,9 +11,9 @@ export interface Child {
 }
 
 /**
- * Starts Node.js on `entry` with `args`, with the flags that this process has, but for a debugger's port.
- * What it prints appears among our own output; it must end itself when the given `input` line's sender is
- * gone: its standard input closes with this process.
+ * Starts Node.js on `entry` with `args`, and with this process's flags except those of the debugger. The
+ * child shares this process's output, and gets the line `input` on its standard input. That input closes when
+ * this process ends, and the child must then exit.
  */
 export function startChild(entry: string, args: readonly string[], input: string): Child {
   const flags = process.execArgv.filter((flag) => !flag.startsWith('--inspect'));
@@ -21,7 +21,7 @@ export function startChild(entry: string, args: readonly string[], input: string
     stdio: ['pipe', 'inherit', 'inherit'],
   });
   child.stdin?.write(`${input}\n`);
-  // A child that dies early must not take us with it through a broken pipe.
+  // If the child dies early, the broken pipe must not crash this process.
   child.stdin?.on('error', () => undefined);
   const exited = new Promise<{ code: number | null; signal: string | null }>((resolve) => {
     child.once('error', () => resolve({ code: null, signal: null }));
@@ -42,19 +42,19 @@ export function startChild(entry: string, args: readonly string[], input: string
 }
 
 /**
- * A frozen process does not notice that we are gone, and would keep its files and its port from the next one
- * for ever. A shell that waits for our end thaws it then; killed, it does nothing.
+ * A stopped child cannot notice that its parent is gone, and would hold its files and its port forever. So a
+ * shell waits for this process to end, and then sends the child SIGCONT. Killing the shell cancels that.
  */
 function wakeWhenAlone(pid: number): ChildProcess {
   const script = 'trap "" INT TERM HUP; read line; kill -CONT "$0"';
   const waker = spawn('/bin/sh', ['-c', script, String(pid)], { stdio: ['pipe', 'ignore', 'ignore'] });
-  // Without a shell the process is frozen all the same.
+  // If there is no shell, the child is still stopped.
   waker.on('error', () => undefined);
   waker.stdin?.on('error', () => undefined);
   return waker;
 }
 
-/** The first line that the process which started us wrote to our standard input. */
+/** The first line that the parent process wrote to this process's standard input. */
 export function readFirstInputLine(): Promise<string> {
   return new Promise((resolve) => {
     let text = '';
@@ -67,7 +67,7 @@ export function readFirstInputLine(): Promise<string> {
   });
 }
 
-/** Calls `listener` once the process that started us is gone. */
+/** Calls `listener` once the parent process is gone. */
 export function onParentGone(listener: () => void): void {
   process.stdin.once('end', listener);
   process.stdin.once('close', listener);

@@ -1,29 +1,29 @@
 import { parentPort, Worker } from 'node:worker_threads';
 import { assert } from '../../base/index.ts';
 
-/** A thread of its own that runs one of our own entry points, for work that would hold up the event loop. */
+/** A worker thread that runs one of Orrery's own entry points, for work that would block the event loop. */
 export interface Thread {
-  /** Structured clone: plain data arrives as it was. */
+  /** Sends a message as a structured clone. */
   post(message: unknown): void;
-  /** Ends it at once, in the middle of whatever it does. */
+  /** Terminates the thread at once, whatever it is doing. */
   end(): void;
 }
 
 export interface ThreadListeners {
   readonly onMessage: (message: unknown) => void;
-  /** It is gone: ended, crashed or out of memory. Called once. */
+  /** Called once, when the thread has been terminated, has crashed or has run out of memory. */
   readonly onGone: () => void;
 }
 
-/** Starts one more thread of some kind. */
+/** Starts a new thread of one kind. */
 export type StartThread = (listeners: ThreadListeners) => Thread;
 
 /** Megabytes of JavaScript heap that one thread may use; what WebAssembly holds comes on top. */
 const HEAP_MB = 64;
 
 /**
- * Starts threads on the module at `entry`. They hold no process: one that is waiting for a message ends with
- * it. A thread has the environment, arguments and options of none.
+ * Returns a function that starts threads on the module at `entry`. They do not keep the process running, and
+ * inherit no environment variables, arguments or Node.js options.
  */
 export function threadStarter(entry: URL): StartThread {
   return ({ onMessage, onGone }) => {
@@ -35,7 +35,7 @@ export function threadStarter(entry: URL): StartThread {
     });
     worker.unref();
     worker.on('message', onMessage);
-    // Whatever it died of, its exit follows.
+    // An 'exit' event follows every error.
     worker.on('error', () => undefined);
     worker.once('exit', onGone);
     return {
@@ -45,7 +45,7 @@ export function threadStarter(entry: URL): StartThread {
   };
 }
 
-/** Inside a thread: hears what its starter posts; the returned function posts back. */
+/** For use inside a thread: subscribes to its parent's messages, and returns a function that posts to it. */
 export function listenToStarter(listener: (message: unknown) => void): (message: unknown) => void {
   assert(parentPort !== null, 'the entry point of a thread runs in a thread');
   const port = parentPort;

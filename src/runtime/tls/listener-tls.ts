@@ -64,7 +64,9 @@ export function renewingTlsServer(
   };
 }
 
-/** Returns a function that shakes hands on a TCP socket, and passes on the TLS socket with that carrier. */
+/**
+ * Returns a function that runs the TLS handshake on a TCP socket (the carrier), and passes both sockets on.
+ */
 export function terminateTls(
   certificate: ServedCertificate,
   options: TlsOptions,
