@@ -43,7 +43,7 @@ export function absorb(winner: StoredPut, loser: ItemState, interpreters: Interp
   assert(seed !== undefined && visible !== undefined, 'only an upserted item is absorbed');
   const [correction, source] = [beginCorrection(winner), parseItem(visible.body)];
   const { item, edits } = correction;
-  // An annotation follows its value: beside the winner's own value, it would change that value's type.
+  // An annotation is taken only with its value: next to the winner's own value, it would change its type.
   const pending = joinParts(loser.pending ?? [], seed.base).toSorted(
     (a, b) => Number(isAnnotation(a)) - Number(isAnnotation(b)),
   );

@@ -1,3 +1,8 @@
+/**
+ * The operations on an item, as the log holds them and regions exchange them. Each has a dot that identifies
+ * it, and a causal context that names the writes which its origin had seen.
+ */
+
 import type { Dot, HybridTime, VersionVector } from '../causality/index.ts';
 import type { PathEdit, UpdateProgram } from '../resource/index.ts';
 

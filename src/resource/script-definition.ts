@@ -15,7 +15,7 @@ export type TriggerOperation = (typeof TRIGGER_OPERATIONS)[number];
 export interface ScriptDefinition {
   readonly kind: ScriptResourceKind;
   readonly id: string;
-  /** The source text of a function. Its syntax is not checked here. */
+  /** The source text of a function. Whether it is valid shows only when it runs. */
   readonly body: string;
   /** Of triggers only. */
   readonly trigger?: { readonly type: TriggerType; readonly operation: TriggerOperation };

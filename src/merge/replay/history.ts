@@ -63,7 +63,7 @@ export interface Run {
   readonly first: number;
   readonly count: number;
   readonly lastTurn: HybridTime;
-  /** This region has applied a write across which the run's origin must not continue it. */
+  /** This region has applied a write after which the run's origin must not continue the run. */
   readonly isBroken: boolean;
   /** A write that broke the run and had seen it. Once that write is stable, the run gets no more updates. */
   readonly closedBy: Dot | undefined;
@@ -80,7 +80,9 @@ export function hasSeen({ dot, context }: Stamped, other: Dot): boolean {
   return context.covers(other) || sameDot(dot, other);
 }
 
-/** One origin gives no two updates of an item the same turn. */
+/**
+ * The order of replay. It has no ties, because an origin never gives two updates of an item the same turn.
+ */
 export function compareSteps(a: Pick<Step, 'turn' | 'dot'>, b: Pick<Step, 'turn' | 'dot'>): number {
   return a.turn - b.turn || a.dot.origin - b.dot.origin;
 }
@@ -93,7 +95,7 @@ export function firstDotOf({ dot, run }: Step): Dot {
   return run === undefined ? dot : { origin: dot.origin, n: run.first };
 }
 
-/** An expiry has no effect if a concurrent update renewed the item. One that made a new item did not. */
+/** Whether a concurrent update has renewed the item, which voids the expiry. Creating a new item does not. */
 export function isRevoked(expiry: Stamped, steps: readonly Step[]): boolean {
   const unseen = steps.filter(({ dot }) => !expiry.context.covers(dot));
   const created = new Set(unseen.filter(({ creation }) => creation).map(({ incarnation }) => incarnation));
@@ -104,7 +106,7 @@ export function overlaps(a: readonly string[], b: readonly string[]): boolean {
   return isAtOrAbove(a, b) || isAtOrAbove(b, a);
 }
 
-/** Whether a run with one of the two instructions must not be continued across the other. */
+/** Whether two instructions do not commute, so that a run of one must end when the other is applied. */
 export function interferes(a: Instruction, b: Instruction): boolean {
   if (a.effect === b.effect && a.effect !== 'other') return false;
   return a.paths.some((path) => b.paths.some((other) => overlaps(path, other)));

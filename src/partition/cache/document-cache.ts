@@ -3,7 +3,7 @@ import type { Incarnation } from '../../merge/index.ts';
 import { StoredDocument } from '../codec/stored-document.ts';
 import { HintTable, neighbourOf } from './hint-table.ts';
 
-/** Also the distance between the addresses of two slabs. */
+/** The largest slab, and also the distance between the addresses of two slabs. */
 const SLAB_BYTES_MAX = 256 << 10;
 const SLABS_MIN = 8;
 /** A record larger than this share of a slab gets a slab of its own. */
@@ -98,7 +98,7 @@ export class DocumentCache {
   /** Counts a miss, and says whether a document of `length` bytes is to be cached. */
   admits(length: number): boolean {
     if (this.#bytes + this.#slabBytes + length <= this.#bytesMax) return true;
-    // Hashed, or a loop over the same items would always admit the same ones.
+    // The count is hashed, or a loop over the same items would always admit the same ones.
     return fmix32(++this.#misses) % MISSES_PER_ADMISSION === 0;
   }
 

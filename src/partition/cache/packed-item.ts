@@ -5,7 +5,7 @@ import type { ItemKey } from '../codec/item-key.ts';
 import { readPut } from '../codec/put-record.ts';
 import type { HeldItem } from './item-cache.ts';
 
-/** Items above this fraction of a slab stay unpacked: they would waste slab space, and save little. */
+/** An item stays unpacked if fewer than this many fit a slab: it would waste slab space, and save little. */
 const PACKED_SHARE = 8;
 const SLAB_BYTES_MAX = 64 << 10;
 /** Under steady load slabs are freed as fast as they are taken, but a whole flush batch at a time. */

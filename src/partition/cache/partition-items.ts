@@ -138,7 +138,7 @@ export class PartitionItems {
 
   /** Applies one change of the entry at the applied LSN. Returns the write if it is a sibling afterwards. */
   apply(key: ItemKey, before: HeldItem | undefined, operation: ItemOperation): StoredPut | undefined {
-    // A notice changes nothing, and judging its item again would call for another notice.
+    // A notice (a settle without conflicts) changes nothing, and judging its item would cause another notice.
     if (operation.kind === 'settle' && operation.conflicts.length === 0) return undefined;
     const fences = this.#options.fences();
     const change = { itemKey: key, operation };
@@ -261,7 +261,7 @@ export class PartitionItems {
   /** See Partition.collectItem. Returns false if there is nothing to drop. */
   collect(key: ItemKey, stable: VersionVector): boolean {
     const before = this.lookup(key);
-    // The edits of a duplicate are needed to absorb it.
+    // Keep the merge state of a duplicate upsert: absorbing it needs its edits (see duplicate-upserts.ts).
     if (before === undefined || duplicatesOf(before, this.unique).length > 0) return false;
     const isStable = (dot: Dot) => stable.covers(dot);
     const { interpreters } = this.#options;

@@ -80,7 +80,7 @@ interface Extension {
   /** The store at `last`. */
   readonly snapshot: StoreSnapshot;
   readonly last: Lsn;
-  /** The snapshot has every write that is concurrent with one of these. */
+  /** The stable writes. The snapshot has every write that is concurrent with one of them. */
   readonly stable: VersionVector;
   readonly turn: () => Promise<void>;
 }

@@ -19,7 +19,7 @@ export interface ChangesRequest {
   readonly seen: VersionVector;
   /** An LSN of this region's log up to which `seen` covers every entry; 0 if none is known. */
   readonly knownLsn: Lsn;
-  /** Only changes of these keys are shown. */
+  /** Only changes to keys in this range are reported. */
   readonly range: EpkRange;
   /** Reads the previous text of every version, not only of a delete. */
   readonly withPrevious?: boolean;

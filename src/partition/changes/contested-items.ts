@@ -19,7 +19,7 @@ export function isContestedAfter(before: ItemState, operation: ItemOperation, af
   );
 }
 
-/** The state with the mark, or without it. */
+/** The state with `isContested` set or cleared. */
 export function withContested(state: ItemState, isContested: boolean): ItemState {
   if ((state.isContested === true) === (isContested && state.siblings.length > 0)) return state;
   const { isContested: wasContested, ...rest } = state;

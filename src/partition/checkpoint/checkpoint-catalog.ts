@@ -1,3 +1,5 @@
+/** Names and tracks the checkpoint blobs of a node, from their first write to their deletion. */
+
 import { SerialQueue } from '../../base/index.ts';
 import {
   BlobDamagedError,
@@ -27,7 +29,7 @@ export function checkpointName({ partition, lsn, id, stage }: CheckpointName): s
   return `${partition}-${lsn}-${id}.${stage}`;
 }
 
-/** Undefined for a blob that is no checkpoint. */
+/** Undefined if the name is not that of a checkpoint. */
 export function parseCheckpointName(name: string): CheckpointName | undefined {
   const [, partition, lsn, id, stage] = NAME.exec(name) ?? [];
   if (id === undefined) return undefined;

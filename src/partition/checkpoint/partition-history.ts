@@ -17,7 +17,10 @@ import type { Checkpoint } from './checkpoint-file.ts';
 /** The writes that were trimmed from a log. */
 export type LogBase = Pick<Position, 'lsn' | 'vector'>;
 
-/** The fences that overlap a range. Those of a sibling count other writes, and perhaps other generations. */
+/**
+ * The fences that overlap a range. Those of another split child refer to that child's writes, and may have
+ * other generations.
+ */
 export function fencesOver(fences: readonly Fence[], { min, max }: EpkRange): Fence[] {
   return fences.filter(({ range }) => range.min < max && min < range.max);
 }

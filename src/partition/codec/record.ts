@@ -1,3 +1,5 @@
+/** The encodings of a partition's position and item state records in the store; see store-key.ts. */
+
 import { assert, ByteReader, ByteWriter } from '../../base/index.ts';
 import { type HybridTime, VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';

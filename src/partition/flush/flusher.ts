@@ -39,9 +39,7 @@ const PIECE_POSTINGS = 256;
  */
 const CREATED_EVERY_MS = 100;
 const CREATED_SHARE_MIN = 1 / 4;
-/**
- * The share of a busy event loop that the flusher claims when the next batch fills during the current one.
- */
+/** The flusher's claim on the event loop (see SpareTime) when the next batch fills during the current one. */
 const CLAIM_BEHIND = 0.25;
 /** After `scans` scans that each visit at least `dirtyItemsMin` dirty items, scans wait for a flush. */
 const SCAN_BACKPRESSURE = { scans: 16, dirtyItemsMin: 256, waitMsMax: 1_000 };
@@ -268,7 +266,7 @@ export class Flusher {
       });
   }
 
-  /** The share of the event loop to claim; near zero while idle time is enough to keep up. See SpareTime. */
+  /** The flusher's claim on the event loop; near zero while idle time is enough to keep up. See SpareTime. */
   #claim(): number {
     if (this.#isAwaited || this.#backpressureWaiters.length > 0) return CLAIM_AWAITED;
     const batches = Math.max(this.#waitingItems / this.#options.batchItems, this.#waitingBytes / BATCH_BYTES);

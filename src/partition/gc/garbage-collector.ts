@@ -58,7 +58,7 @@ export class GarbageCollector {
     { stableIn, isOurs, members }: Stability,
   ): Promise<void> {
     for (const partition of partitions) {
-      // It may have been dropped, or split, since the round began.
+      // The partition may have been dropped or split since the round began.
       if (partition.isEnded) continue;
       // A region that is still catching up must not write, and has nothing stable until it has caught up.
       if (partition.unique !== undefined && stableIn(partition).total() > 0)

@@ -25,7 +25,7 @@ type Count = 'siblings' | 'tombstones' | 'conflicts' | 'undecided';
 /** Sums over all items; see `Leftovers`. */
 export type LeftoverCounts = Readonly<Pick<Leftovers, Count>>;
 
-/** By cause, how many acknowledged writes have lost. */
+/** How many acknowledged writes have lost, by cause. */
 export type Discards = Record<DiscardCause, number>;
 
 export class UnsettledItems {

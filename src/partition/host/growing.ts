@@ -1,3 +1,5 @@
+/** A *growing* partition is one that is catching up with its log before it opens, as a split child does. */
+
 import { ObjectOutageError } from '../../log/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import type { Partition } from '../partition.ts';

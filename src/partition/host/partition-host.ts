@@ -369,7 +369,7 @@ export class PartitionHost implements PartitionTable {
     return this.#partitions.keys();
   }
 
-  /** Whether the store has items of the partition in the range. Recently deleted items count too. */
+  /** Whether the store has items of the partition in the range. Recently deleted items may count too. */
   async hasItems(number: PartitionNumber, { min, max }: EpkRange): Promise<boolean> {
     const snapshot = this.#options.store.snapshot();
     const cursor = snapshot.scan({ from: stateKey(number, min), to: stateKey(number, max) });

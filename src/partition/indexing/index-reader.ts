@@ -1,3 +1,8 @@
+/**
+ * Reads a partition's inverted index. The index is a list of immutable runs of posting blocks, and a later
+ * run can remove postings that an earlier one added, so every read merges all runs.
+ */
+
 import { assert, type WeightedCache } from '../../base/index.ts';
 import {
   blocksWithin,

@@ -17,7 +17,7 @@ interface Page {
  * cheap, because they share pages until one of them writes (copy-on-write).
  */
 export class NumberSet {
-  /** By range of numbers and region. */
+  /** Keyed by a range of numbers and an origin. */
   readonly #pages: Map<number, Page>;
   /** The pages that no copy shares. */
   #own = new Set<Page>();

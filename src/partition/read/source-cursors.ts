@@ -57,7 +57,7 @@ export class HiddenNumbers {
   }
 }
 
-/** A source of sorted values, in the shape of the query module's cursors. */
+/** A source of sorted values, with the interface of the cursors of `scan`. */
 export interface Cursor<T> {
   next(count: number): Promise<T[]>;
   close(): Promise<void>;
@@ -208,7 +208,7 @@ export class StoredPostings implements Cursor<TermPosting> {
   }
 }
 
-/** Postings in the shape of the query module. */
+/** Converts postings to the form that `scan` reads. */
 export class IndexPostings implements PostingCursor {
   readonly #postings: Cursor<TermPosting>;
   readonly #pathLength: number;

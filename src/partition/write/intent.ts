@@ -1,3 +1,8 @@
+/**
+ * An *intent* is what the engine decides to do with an item: put it or delete it. The partition stamps the
+ * intent, and turns it into an operation of the merge module (see put-operation.ts).
+ */
+
 import type { Origin } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { Incarnation, StoredPut } from '../../merge/index.ts';

@@ -44,7 +44,7 @@ export class CommitTracker {
     this.#recomputePending();
   }
 
-  /** The write role has moved to or from this region. Commits stand, and waiting requests keep waiting. */
+  /** Call it when the write role has moved to or from this region. Commits and waiting requests are kept. */
   changeRole(): void {
     this.#floors.clear();
     if (!this.#context.isWriter()) return;

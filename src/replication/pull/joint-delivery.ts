@@ -132,7 +132,7 @@ export class JointDelivery {
       .receiveTogether(new Map(batches.map(({ lane, batch }) => [lane.partition, batch.entries])))
       .catch((error: unknown) => {
         if (!wasSplit(error) && !lanes.some(({ isClosed }) => isClosed)) throw error;
-        // The other lanes count their batches as received.
+        // Restart everything, because the other lanes already count their batches as received.
         this.#options.onInterrupted();
       });
     if (this.#isSkipping) this.#options.onSkipping(receiving);

@@ -1,7 +1,7 @@
 import { type Origin, VersionVector } from '../../causality/index.ts';
 
 export interface Survivors {
-  /** Origins that no longer write. A write of theirs that no region has is lost for good. */
+  /** Origins that no longer write. If no region has one of their writes, it is permanently lost. */
   readonly writers: readonly Origin[];
   /**
    * The vector of each region that counts. Undefined for one that has not reported: it may have everything.

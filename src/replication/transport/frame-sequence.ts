@@ -1,3 +1,5 @@
+/** Restores the order of frames that a faulty link has repeated, reordered or lost. */
+
 /** The peer violated the protocol, or the network lost frames. The session ends, and a new one may begin. */
 export class ProtocolError extends Error {
   override name = 'ProtocolError';

@@ -186,7 +186,7 @@ export class TcpChannel implements Channel {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    // Finishes what was sent, then closes; a peer that does not read must not keep the socket for ever.
+    // Sends the remaining output, then closes. The timeout frees the socket if the peer does not read.
     this.#socket.setTimeout(CONNECT_TIMEOUT_MS, () => this.#socket.destroy());
     if (this.#isProven) this.#end();
   }
