@@ -1,3 +1,5 @@
+/** The composition root of the engine: builds one region's `Engine` and starts its background jobs. */
+
 import type { ContainerRecord, ListedRange, PartitionRecord } from '../account/index.ts';
 import type { Partition } from '../partition/index.ts';
 import { DISCARD_CAUSES, type DiscardCause } from '../partition/index.ts';
@@ -36,35 +38,40 @@ export interface EngineParts {
   /** The same items for requests that other regions forwarded: these are never forwarded again. */
   readonly localItems: Items;
   readonly serveForwarded: ServeForwarded;
-  /** What operations of clients came to; those that other regions forwarded are counted there. */
+  /**
+   * Counts the outcomes of client operations. A forwarded operation is counted by the region that sent it.
+   */
   readonly meter: Meter;
   usage(): RegionUsage;
   /** Runs a round of the consistency prober if one is due. */
   probe(): Promise<void>;
-  /** Looks for conflicts to decide, as it does by itself when something is written. */
+  /** Looks for conflicts to resolve now. The conflict hub also does that by itself after each write. */
   decideConflicts(): void;
-  /** Whether conflicts are being decided here, or are about to be. */
+  /** Whether this region is resolving conflicts, or is about to. */
   isDeciding(): boolean;
-  /** Operations under way are answered no more. */
+  /** Stops the timers and background jobs. Operations in progress may never be answered. */
   stop(): void;
   /**
-   * Opens the partitions of a container as the account has it now, unless it has it no more. What was split
-   * is succeeded by those in its place.
+   * Opens the container's current partitions, unless it has been deleted. A partition that was split is
+   * replaced by its children.
    */
   open(record: ContainerRecord): Promise<void>;
-  /** Makes ready what is to take the place of ranges that are being split; gives the ids of those. */
+  /** Builds the children of the ranges that are being split. Returns the ids of the ranges that are ready. */
   prepareSplits(record: ContainerRecord): Promise<string[]>;
-  /** Applies to the copy of a moving partition what its log has so far. Only while the move lasts. */
+  /**
+   * Applies the entries that its log has so far to the copy of a moving partition. Valid only during the
+   * move.
+   */
   growCopy(containerRid: string, copy: PartitionRecord): Promise<Partition>;
-  /** The target of a move adopts those of the source. */
+  /** The fences of retryable writes. The target shard of a move adopts those of the source shard. */
   readonly attempts: AttemptFences;
   /** Closes a partition that has moved to another shard. */
   retire(partition: number): Promise<void>;
-  /** Forgets a container that the account has no more, with all its items. */
+  /** Forgets a container that was deleted from the account, and drops its items. */
   drop(record: ContainerRecord): Promise<void>;
 }
 
-/** The engine of one region over parts that exist; its parts open partitions as they are wanted. */
+/** Builds the engine of one region on its existing storage and directory. Partitions are opened on demand. */
 export function createEngine(options: EngineOptions): EngineParts {
   const { runtime, directory, region, host } = options;
   const now = ({ rid }: ContainerRecord) => directory.state.containers[rid];

@@ -15,7 +15,7 @@ export interface EngineOptions {
   readonly settings?: Settings | undefined;
   readonly runtime: Runtime;
   readonly region: string;
-  /** Under which this region writes. */
+  /** The origin that this region stamps on its writes. */
   readonly origin: Origin;
   readonly directory: Directory;
   readonly host: PartitionHost;
@@ -24,13 +24,13 @@ export interface EngineOptions {
   readonly otherShards?: OtherShards | undefined;
   readonly sharedBudgets?: SharedBudgets | undefined;
   readonly gate: LevelGate;
-  /** What runs the scripts of users. */
+  /** Runs stored procedures, triggers and user-defined functions. */
   readonly runner: ScriptRunner;
-  /** Whether this region decides conflicts of the partition that a merge procedure is for, as of now. */
+  /** Whether this region is now the one that runs the merge procedure for the partition's conflicts. */
   readonly decidesConflicts: (partition: PartitionReader) => boolean;
-  /** The other regions of the account, and how far they are in the partition. */
+  /** The other regions of the account, and their progress in the partition. */
   readonly peersOf: (partition: PartitionReader) => ReadonlyMap<Origin, Peer>;
-  /** The region can go on no longer. */
+  /** Reports a failure that the region cannot survive. */
   readonly onFailed: (reason: unknown) => void;
   /** How long a request waits for its session token before another region is asked, in milliseconds. */
   readonly sessionTimeoutMs: number;
@@ -40,9 +40,12 @@ export interface EngineOptions {
   readonly backpressureTimeoutMs: number;
   /** Resolves when fenced writes have been rolled back; undefined when none has to be. */
   readonly rolledBack?: (() => Promise<void> | undefined) | undefined;
-  /** Whether the partition, or without one any, lacks a part of a transaction that another one has. */
+  /**
+   * Whether the partition lacks its part of a cross-partition transaction that another partition has applied.
+   * Without an argument: whether any partition does.
+   */
   readonly lacksParts?: ((partition?: number) => boolean) | undefined;
-  /** Resolves when the region has checked its clock and finished a takeover; undefined when it has. */
+  /** Resolves when the region has checked its clock and finished a takeover; undefined if it already has. */
   readonly readyToWrite?: () => Promise<void> | undefined;
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;

@@ -77,7 +77,7 @@ export interface ResultHead {
   readonly charge: number;
   /** The part of `charge` that other shards pay from their budgets, for their work in this read. */
   readonly chargedElsewhere?: number | undefined;
-  /** What the partition holds. */
+  /** The number and size of the items in the partition. */
   readonly usage?: Pick<ContainerUsage, 'itemCount' | 'itemBytes'> | undefined;
 }
 
@@ -86,7 +86,7 @@ export interface ItemResult extends ResultHead {
   readonly etag: string | undefined;
   /** The item as JSON text; undefined for 204 and 304. */
   readonly body: Buffer | undefined;
-  /** Of a point read: the LSN of the item's last write. */
+  /** Set by a point read: the LSN of the item's last write. */
   readonly itemLsn?: number;
 }
 
@@ -97,7 +97,10 @@ export interface FeedResult extends ResultHead {
   readonly metrics: QueryMetrics | undefined;
   /** The number of items loaded for this page of a list, query or scan. */
   readonly examinedCount?: number;
-  /** Of an empty page of a query with `maySuspend`: what a client that follows a plan makes of its rows. */
+  /**
+   * Set on an empty page of a query with `maySuspend`: whether a client that follows a query plan groups or
+   * ranks the query's rows.
+   */
   readonly emptyPartOf?: 'groups' | 'ranking' | undefined;
 }
 
@@ -138,7 +141,7 @@ export interface ItemWrite extends RequestContext, Preconditions, IndexingChoice
   readonly partitionKey: PartitionKey | undefined;
   /** JSON text as received. */
   readonly body: Buffer;
-  /** A `create` adds a member of this name, with the item's birth; see resource/birth.ts. */
+  /** A `create` adds a property of this name that records the item's creation; see resource/birth.ts. */
   readonly birthName?: string | undefined;
   /** Omitted if there are none, which is the common case. */
   readonly triggers?: TriggerNames;
@@ -193,7 +196,10 @@ export interface QueryRequest extends FeedScope {
   readonly metrics?: TraceDetail;
   /** If the named range was split or merged, its successors serve the query as if they were that range. */
   readonly followsSplits?: boolean;
-  /** The same for a client that sends the right token and bounds to each range, so they need no check. */
+  /**
+   * Like `followsSplits`, for a client that sends each range the right token and bounds, so they are not
+   * checked.
+   */
   readonly keepsFormerRange?: boolean;
   /** The client cannot follow a query plan: the server sorts, groups and ranks over up to 64 ranges. */
   readonly mergesRanges?: boolean;
@@ -234,18 +240,22 @@ export interface ChangeRequest extends FeedScope {
   /** In mode `latest`: each row is `{"current":…,"metadata":…}`, as in mode `all`. */
   readonly isWrapped?: boolean;
   /**
-   * `number`: the client parses the etag as a 64-bit integer (decision 112). `checked`: the client does not
-   * name the container's rid, so an LSN must tell the container from a later one of the same name.
-   * `bounding`: the client names a merged range without bounds, so the etag must tell which part it reads.
+   * The form of etag that the client needs.
+   * - `number`: the client parses the etag as a 64-bit integer (decision 112).
+   * - `checked`: the client does not send the container's rid, so an etag that is an LSN must distinguish the
+   *   container from a later one of the same name.
+   * - `bounding`: the client names a merged range without bounds, so the etag must say which part it reads.
    */
   readonly etagForm?: 'number' | 'checked' | 'bounding' | undefined;
   /** Long polling: how long to wait for a change if there is none. Ends before the request's deadline. */
   readonly waitMs?: number;
-  /** Set by a shard that reads one partition for its own page. With no room, it asks for the etag alone. */
+  /**
+   * The bytes left in the page of a shard that reads another shard's partition. 0 asks for the etag alone.
+   */
   readonly roomBytes?: number;
   /**
-   * With `withDetails`: the caller takes an etag of any length and pages of any count, so the request may
-   * cover any number of ranges.
+   * With `withDetails`: the caller accepts an etag of any length and any number of rows in a page, so the
+   * request may cover any number of ranges.
    */
   readonly isWide?: boolean;
   /** Set for one shard's part of a wide read: that shard, and its partitions. */
@@ -258,7 +268,7 @@ export interface ChangeResult extends FeedResult {
   readonly etag: string;
   /** True if there are changes or more may follow; false once the reader has caught up. */
   readonly isModified: boolean;
-  /** With `withDetails`: the writes that the reader has had by now. */
+  /** With `withDetails`: the writes that the reader has consumed so far. */
   readonly seen?: Positions;
 }
 
@@ -285,7 +295,7 @@ export interface Items extends ModelOperations, TransactionOperations {
    * `all` for a start before the container's retention window.
    */
   changes(request: ChangeRequest): Promise<ChangeResult>;
-  /** Free of charge. */
+  /** Tells which containers of a shard have new writes. Costs no request units. */
   logMarks(request: LogMarksRequest): Promise<LogMarks>;
   deletePartitionKey(request: KeyDeletion): Promise<KeyDeletionResult>;
   /** Also resolves when an operation fails, which aborts the whole batch: check `isCommitted`. */
@@ -328,7 +338,7 @@ export interface Resources {
   renameContainer(rid: string, id: string, deletedRids: readonly string[]): Promise<void>;
   /** A MongoDB collection is kept a while for its change streams, unless it `isUnwatched`. */
   deleteContainer(path: ContainerPath, ifMatch?: string, isUnwatched?: boolean): Promise<void>;
-  /** Puts off the deletion of such a collection. A read region may ask too. */
+  /** Defers the final deletion of a dropped MongoDB collection. A read region may call this too. */
   keepDropped(containerRid: string): Promise<void>;
   listPartitionKeyRanges(path: ContainerPath): JsonObject[];
   /** The account's cluster version. A token that needs a higher one could reach a node that refuses it. */

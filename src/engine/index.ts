@@ -1,4 +1,22 @@
-/** The internal interface of a region, shared by all APIs: resource operations as plain data. */
+/**
+ * A region's operations as plain data: the one interface through which every API reads and writes.
+ *
+ * Five wire protocols share the same items, and each request must be routed to its shard, bounded by a
+ * deadline, charged and rate limited, and served at the account's consistency level. The engine does all of
+ * that once, so an API only decodes requests and encodes results.
+ *
+ * `operations.ts` lists the item operations, and each layer wraps that whole list. From the outside in:
+ * - `routing` sends an operation to the shard that holds its keys, if the account has several shards.
+ * - `requests` applies the deadline and counts the outcome; `throughput` charges the budget.
+ * - `consistency` waits for session tokens, leases and commits, or forwards to another region.
+ * - The core runs the operation on partitions: `items` (point operations and batches), `feeds` (lists and
+ *   queries), `change-feed`, `scripts`, `models` (the APIs besides NoSQL) and `transactions`.
+ *
+ * `catalog` resolves paths to containers and open partitions, and serves metadata. `conflicts` holds the
+ * conflicts feed and runs merge procedures. `remote` reads snapshots of other shards.
+ *
+ * Read `engine.ts` first for the interface, then `create-engine.ts` and `create-items.ts` for the wiring.
+ */
 
 export { uniqueViolationOf } from '../errors/index.ts';
 export type { RetryKey } from '../partition/index.ts';

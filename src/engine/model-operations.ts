@@ -55,13 +55,15 @@ export interface PutChange extends Write {
 
 interface DeleteChange extends Write {
   readonly kind: 'delete';
-  /** The item's time is up. Unlike a delete, this loses to a concurrent write of another region. */
+  /** The item has expired. Unlike a plain delete, an expiry loses to a concurrent write of another region. */
   readonly isExpiry?: boolean | undefined;
 }
 
 interface KeepChange {
   readonly kind: 'keep';
-  /** An update that changed nothing here. It may still change what a concurrent update makes of the item. */
+  /**
+   * An update that changed nothing here. Replayed after a concurrent update, it may still change the item.
+   */
   readonly program?: UpdateProgram | undefined;
 }
 

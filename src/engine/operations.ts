@@ -4,9 +4,12 @@ import type { PartitionKey } from '../resource/index.ts';
 import type { ContainerPath, Items, RequestContext, ResultHead, TriggerNames } from './engine.ts';
 
 interface OperationTraits {
-  /** It changes nothing: another region may serve it, and a router may repeat it after an unknown outcome. */
+  /**
+   * The operation changes nothing, so another region may serve it, and a router may retry it after an unknown
+   * outcome.
+   */
   readonly isRead: boolean;
-  /** It may run for many turns of the event loop, and then checks its own deadline. */
+  /** The operation may run for many turns of the event loop, and checks its own deadline. */
   readonly isLongRunning: boolean;
 }
 

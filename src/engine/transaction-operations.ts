@@ -13,11 +13,13 @@ export interface JointScope extends PartitionScope {
   readonly shard?: number;
   /** For each logical partition, the statements whose retry records count in place of that of `retry`. */
   readonly statements?: readonly (readonly number[])[] | undefined;
-  /** The owner of reservations. A commit ends all that it has in these logical partitions. */
+  /**
+   * The owner of reservations. A commit releases all of the owner's reservations in these logical partitions.
+   */
   readonly reserver?: string;
   /**
-   * `make` commits nothing: it checks the writes, and keeps other writers from their keys and unique values.
-   * `use` commits them, and no budget refuses that. Both need `reserver`.
+   * `make` commits nothing: it checks the writes, and reserves their keys and unique values against other
+   * writers. `use` commits the reserved writes, and is never rate limited. Both need `reserver`.
    */
   readonly reservation?: 'make' | 'use' | undefined;
 }

@@ -86,8 +86,10 @@ export class AccessResources {
   }
 
   /**
-   * What the `sig` of a resource token grants. Deleting its permission or changing the scope revokes it.
-   * @throws DatabaseError `Unauthorized` unless one of `accountKeys` obtained it, `Forbidden` if it ended.
+   * The permissions that a resource token grants, given its `sig`. Deleting the permission or changing its
+   * scope revokes the token.
+   * @throws DatabaseError `Unauthorized` unless one of `accountKeys` obtained it, `Forbidden` if it has
+   * expired or was revoked.
    */
   scopeOfToken(signature: string, accountKeys: readonly string[]): PermissionScope {
     const { directory, runtime, seal } = this.#options;

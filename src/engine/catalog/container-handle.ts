@@ -25,40 +25,42 @@ import {
 } from '../../sql/index.ts';
 import { hasDefaultPolicy } from './merge-policy.ts';
 
-/**
- * A container prepared for requests: everything that would otherwise be worked out again for each of them.
- */
+/** A container prepared for requests: caches what each request would otherwise derive from the definition. */
 export interface ContainerHandle {
   readonly record: ContainerRecord;
   /** `dbs/d/colls/c` */
   readonly path: string;
-  /** The container's `_self`, which those of its items start with. */
+  /** The container's `_self`, which is the prefix of its items' `_self`. */
   readonly selfLink: string;
   readonly keyPaths: readonly (readonly string[])[];
-  /** Where the number stands that decides between concurrent writes; undefined for the hybrid time. */
+  /** The path of the number that ranks concurrent writes; undefined if the hybrid time ranks them. */
   readonly priorityPath: readonly string[] | undefined;
   /** Whether a write with an invalid `ttl` is refused. */
   readonly checksTtl: boolean;
-  /** What a write has to know of its item. */
+  /**
+   * The properties that a write extracts from its item's text: the partition key and the priority among them.
+   */
   readonly wanted: WantedMembers;
   /** Undefined for the SQL API's limit. */
   readonly idBytesMax: number | undefined;
-  /** Set when concurrent writes that lose are conflicts for somebody to decide. */
+  /** Set if the losers among concurrent writes are kept as conflicts, rather than discarded. */
   readonly keepsConflicts: true | undefined;
-  /** Set when writes that a concurrent delete ends are conflicts too. */
+  /** Set if a write that loses to a concurrent delete is a conflict too. */
   readonly contestsDeletes: true | undefined;
   /** Whether updates come with a program, which the partition logs if the account calls for replay. */
   readonly mayReplay: boolean;
-  /** What decides them, as the container's policy names it; undefined where people do. */
+  /** The stored procedure that resolves conflicts, as the policy names it; undefined if there is none. */
   readonly mergeProcedure: string | undefined;
   readonly indexer: Indexer;
-  /** Which items go into indexes: those whose write says so, all but those whose write says no, or none. */
+  /**
+   * `chosen` indexes only the items whose write says `Include`; `automatic` all but those that say `Exclude`.
+   */
   readonly indexing: 'chosen' | 'automatic' | 'none';
-  /** What the spatial functions take coordinates for. */
+  /** Whether the spatial functions treat coordinates as points on the globe or in a plane. */
   readonly geospatialType: 'Geography' | 'Geometry';
-  /** Languages of its texts, and what its vectors are. */
+  /** The full-text and vector embedding policies. */
   readonly search: SearchPolicies;
-  /** Undefined when it has none, as nearly all. */
+  /** Undefined if the container has no computed properties, which is the common case. */
   readonly computed: ComputedProperties | undefined;
 }
 
@@ -79,7 +81,7 @@ function indexerFor(record: ContainerRecord): Indexer {
   return indexer;
 }
 
-/** `hasOneWriter`: of an account with a single write region. */
+/** `hasOneWriter`: the account has a single write region. */
 export function prepareContainer(
   database: DatabaseRecord,
   record: ContainerRecord,
@@ -100,8 +102,8 @@ export function prepareContainer(
     checksTtl: definition.defaultTtl !== undefined || (isStrict && definition.model === undefined),
     idBytesMax: definition.model === undefined ? undefined : MODEL_ID_BYTES_MAX,
     wanted: wantedMembers([...keyPaths, priorityPath ?? []]),
-    // Where one region writes, conflicts come only of a failover that left writes behind: no policy was
-    // chosen for those, and none of them may vanish without a trace.
+    // With a single write region, conflicts arise only when a failover leaves unreplicated writes behind. The
+    // user chose no policy for that case, so the losers are kept rather than silently discarded.
     keepsConflicts:
       hasOneWriter || retainsLosers || definition.conflictResolutionPolicy.mode === 'Custom'
         ? true
@@ -171,7 +173,7 @@ export function partitionFor(handle: ContainerHandle, epk: EffectivePartitionKey
   throw new DatabaseError('InternalServerError', `No partition key range holds the effective key ${epk}.`);
 }
 
-/** Partitions that hold any part of `range`, by rising range. */
+/** The partitions that overlap `range`, in key order. */
 export function partitionsOverlapping(handle: ContainerHandle, range: EpkRange): readonly PartitionRecord[] {
   return handle.record.partitions.filter(
     (partition) => partition.range.min < range.max && range.min < partition.range.max,

@@ -16,7 +16,7 @@ type PartitionAccess = Pick<RegionPartitions, 'get' | 'requireOpen'>;
 /** See `awaitWholeParts`. */
 type AwaitWhole = (partition: number) => Promise<void> | undefined;
 
-/** From the paths that callers name to prepared containers and their partitions. */
+/** Resolves the paths in requests to prepared containers and their open partitions. */
 export class Containers {
   readonly #directory: Directory;
   readonly #partitions: PartitionAccess;
@@ -44,8 +44,8 @@ export class Containers {
   }
 
   /**
-   * @throws DatabaseError `OwnerNotFound` when database or container is missing: for requests on what is
-   * inside. Only a change stream `readsDropped`.
+   * Resolves the container for a request on its contents. Only a change stream sets `readsDropped`.
+   * @throws DatabaseError `OwnerNotFound` if the database or the container is missing.
    */
   owner(path: ContainerPath, readsDropped = false): ContainerHandle {
     const record = this.#directory.findContainer(path.database, path.container);
@@ -53,7 +53,10 @@ export class Containers {
     return this.handle(record);
   }
 
-  /** @throws DatabaseError `NotFound`: for requests on the container itself. */
+  /**
+   * Resolves the container for a request on the container itself.
+   * @throws DatabaseError `NotFound`
+   */
   container(path: ContainerPath): ContainerRecord {
     this.database(path.database);
     const record = this.#directory.findContainer(path.database, path.container);
@@ -71,7 +74,7 @@ export class Containers {
     }
     const known = this.#handles.get(record.rid);
     if (known?.record === record) return known;
-    // Not as a reference: another database may have this rid for its name.
+    // Do not use `findDatabase`, which also matches names: another database may be named like this rid.
     const database = databases[record.databaseRid];
     if (database === undefined) throw ownerNotFound();
     const handle = prepareContainer(database, record, {
@@ -100,8 +103,10 @@ export class Containers {
   }
 
   /**
-   * @throws DatabaseError `OwnerNotFound` when the container is gone, `PartitionKeyRangeGone` when the
-   * partition was split, `ServiceUnavailable` when it keeps lacking a part of a transaction.
+   * The open partition, or a promise of it.
+   * @throws DatabaseError `OwnerNotFound` if the container was deleted, `PartitionKeyRangeGone` if the
+   * partition was split, `ServiceUnavailable` if its part of a cross-partition transaction does not arrive in
+   * time.
    */
   partition(handle: ContainerHandle, record: PartitionRecord): PartitionWriter | Promise<PartitionWriter> {
     const partition = this.#partitions.get(handle.record, record, handle.indexer);
@@ -109,7 +114,10 @@ export class Containers {
     return waiting === undefined ? partition : waiting.then(() => this.partition(handle, record));
   }
 
-  /** To be asked again after every wait. @throws DatabaseError as `partition`. */
+  /**
+   * Checks that the partition is still open. Call it after every wait.
+   * @throws DatabaseError as `partition`.
+   */
   requireOpen(
     { record: container }: ContainerHandle,
     record: PartitionRecord,
@@ -119,7 +127,10 @@ export class Containers {
     this.#partitions.requireOpen(container, record, partition);
   }
 
-  /** A region takes no write under a name once it has reported its last one; see dropped-containers.ts. */
+  /**
+   * The container's current record, unless it was deleted or renamed. A region must accept no write under a
+   * name after it has reported its last write under that name; see account/dropped-containers.ts.
+   */
   #underSameName({ rid, formerNames }: ContainerRecord): ContainerRecord {
     const now = this.#directory.state.containers[rid];
     if (now === undefined || now.formerNames?.at(-1)?.untilMs !== formerNames?.at(-1)?.untilMs)

@@ -1,11 +1,13 @@
 /**
- * With several write regions, a new unique key needs all of them: any may hold a duplicate that the others
- * lack, or accept one before it knows of the key. For each shard, the region that adds the key leads:
+ * Agreement between write regions on a new unique key.
  *
- * 1. It catches up with all regions, and checks its items. Most duplicates end the build here.
+ * Every write region must take part: any of them may hold a duplicate that the others lack, or accept one
+ * before it knows of the key. For each shard, the region that adds the key leads:
+ *
+ * 1. The leader catches up with all regions, and checks its items. Most duplicates end the build here.
  * 2. The others catch up too, check their items, and from then on refuse duplicates.
- * 3. All catch up again, so that each knows every write that was accepted without the key.
- * 4. It catches up with what the others accepted until then, and checks once more.
+ * 3. All regions catch up again, so that each has every write that was accepted without the key.
+ * 4. The leader catches up with what the others accepted until then, and checks once more.
  *
  * After that, only two concurrent writes can share a value, as under any unique key.
  */
@@ -39,9 +41,9 @@ export interface KeyCheck {
 }
 
 export interface KeyReport {
-  /** What each partition of the shard had after the check. */
+  /** The version vector of each partition of the shard after the check. */
   readonly positions: Positions;
-  /** Whether all of them enforced the keys before the check. */
+  /** Whether all of these partitions already enforced the keys before the check. */
   readonly isUnchanged: boolean;
 }
 
@@ -50,7 +52,7 @@ export interface KeyRequest {
   readonly id: string;
   readonly containerRid: string;
   readonly keys: readonly ModelUniqueKey[];
-  /** Of the sender's account. */
+  /** The revision of the account state that the sender has. */
   readonly revision: number;
   /** Polls of one check have the same `number`. */
   readonly step: (KeyCheck & { readonly number: number }) | 'renew' | 'withdraw';
@@ -65,7 +67,7 @@ export interface AgreementOptions {
   readonly forwarder: { keys(region: string, request: KeyRequest, timeoutMs: number): Promise<KeyAnswer> };
 }
 
-/** The other regions that may have writes of their own. Those of an offline region are given up. */
+/** The other regions that may have writes of their own. An offline region's writes are abandoned. */
 export function regionsToAsk(state: AccountState, region: string): string[] {
   if (!state.multipleWriteRegions || clusterVersionOf(state) < AGREEMENT_VERSION) return [];
   return state.regions.flatMap(({ name, phase, isInterrupted }) =>
@@ -115,7 +117,7 @@ export class KeyAgreement {
     throw buildTimedOut('the ranges kept changing');
   }
 
-  /** The keys stay in force in each region that has them in its account by then. */
+  /** Ends the proposal. The keys stay in force in each region whose account state has them by then. */
   async withdraw(): Promise<void> {
     this.stop();
     await this.#tell('withdraw');
@@ -134,7 +136,7 @@ export class KeyAgreement {
     return (await Promise.all(reports)).flatMap((report) => report ?? []);
   }
 
-  /** Undefined if the region has been given up meanwhile. */
+  /** Polls a region for its report. Undefined if the region went offline or the proposal ended meanwhile. */
   async #check(name: string, step: KeyRequest['step']): Promise<KeyReport | undefined> {
     const { runtime, directory, region } = this.#options;
     let heardMs = runtime.monotonicMs();

@@ -27,7 +27,7 @@ export function missingIndexes(
       return { paths: unindexedPaths(paths, indexer), composites: [] };
     }
     const compiled = (computed?.compile ?? compileQuery)(query.query, query.parameters);
-    // No index depends on chance.
+    // The choice of indexes does not depend on random numbers.
     const environment = beginEnvironment({ nowMs: () => runtime.nowMs(), random: () => 0 }, handle);
     return missingIndexesOf(compiled, { parameters: query.parameters, environment, indexer });
   } catch (error) {

@@ -4,7 +4,9 @@ import type { PartitionHost } from '../../partition/index.ts';
 import { Containers } from './containers.ts';
 import { RegionPartitions } from './region-partitions.ts';
 
-/** Opens the account's partitions without an engine, and clears the views of all others. */
+/**
+ * Opens the account's partitions without an engine, and deletes all other partitions' data from the store.
+ */
 export async function openPartitions(
   host: PartitionHost,
   origin: Origin,

@@ -5,14 +5,16 @@ import type { ContainerPath, RequestContext } from '../engine.ts';
 export interface RangeBarrierOptions {
   readonly runtime: Pick<Runtime, 'after'>;
   readonly directory: Pick<Directory, 'findContainer' | 'onChange'>;
-  /** How long a request waits at the most, in milliseconds. */
+  /** The longest time that a request waits, in milliseconds. */
   readonly timeoutMs: number;
 }
 
 /**
- * A session may have written to a range of which this region has not heard yet: where each region is a
- * process, one hears of a split later than another. What its token says of that range means nothing here
- * until then, and an answer could be older than what the session knows.
+ * Holds back a request whose session token names a range that this region does not know yet.
+ *
+ * When regions run in separate processes, one learns of a split later than another, so a session may already
+ * have written to a child range. Until this region knows that range it cannot interpret the token, and could
+ * return data older than the session has seen.
  */
 export class RangeBarrier {
   readonly #options: RangeBarrierOptions;
@@ -22,8 +24,8 @@ export class RangeBarrier {
   }
 
   /**
-   * Resolves when the account names all ranges that the request's session token does, or when the patience is
-   * over: then nobody knows them. Undefined when there is nothing to wait for.
+   * Resolves when the account state has all ranges of the request's session token, or after the timeout, when
+   * the ranges are presumed not to exist. Undefined if there is nothing to wait for.
    */
   awaited(request: RequestContext & { readonly path: ContainerPath }): Promise<void> | undefined {
     const { sessionToken, path } = request;
@@ -37,7 +39,7 @@ export class RangeBarrier {
     return this.awaitedRanges(path, rangesIn(sessionToken));
   }
 
-  /** The same for ranges by id. */
+  /** Like `awaited`, for a list of range ids. */
   awaitedRanges(path: ContainerPath, rangeIds: readonly number[]): Promise<void> | undefined {
     if (this.#areKnown(path, rangeIds)) return undefined;
     const { runtime, directory, timeoutMs } = this.#options;
@@ -66,13 +68,17 @@ function isKnown(record: ContainerRecord, rangeId: number): boolean {
 }
 
 interface KnownRanges {
-  /** Ids rise with each split and merge: what is gone has a lower one than what is in its place. */
+  /**
+   * The highest range id. Ids rise with each split and merge, so a range has a higher id than its parents.
+   */
   readonly newest: number;
-  /** Of two splits that are under way the one that was begun later may end first. */
+  /**
+   * The children of unfinished splits. They may be below `newest`, because a later split can finish first.
+   */
   readonly toCome: ReadonlySet<number>;
 }
 
-/** Records are immutable, and every request with a token asks. */
+/** A cache: records are immutable, and every request with a session token needs this. */
 const known = new WeakMap<ContainerRecord, KnownRanges>();
 
 function knownRangesOf(record: ContainerRecord): KnownRanges {
@@ -93,7 +99,9 @@ const [COLON, COMMA, ZERO, NINE] = [':', ',', '0', '9'].map((one) => one.charCod
   number,
 ];
 
-/** The highest range id that a session token names; 0 for none. No text is cut out: every request asks. */
+/**
+ * The highest range id in a session token; 0 for none. Runs for every request, so it allocates no strings.
+ */
 function newestIn(token: string): number {
   let highest = 0;
   let id = 0;
@@ -104,7 +112,7 @@ function newestIn(token: string): number {
       isInId = true;
       id = 0;
     } else if (!isInId) {
-      // Positions end with the next comma.
+      // Skip the range's position, which ends at the next comma.
       const next = token.indexOf(',', at);
       if (next < 0) break;
       at = next - 1;

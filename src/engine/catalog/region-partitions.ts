@@ -23,7 +23,7 @@ import { historyMinutes, ttlPathOf, uniqueKeysOf } from '../../resource/index.ts
 import { redirectTo } from '../routing/redirect.ts';
 import { replaysUpdates } from './merge-policy.ts';
 
-/** What a partition follows of its container's policies. */
+/** The policies of a container that its partitions apply. */
 export interface PartitionPolicies {
   readonly indexer: Indexer;
   readonly defaultTtl: number | undefined;
@@ -33,9 +33,8 @@ export interface PartitionPolicies {
 }
 
 /**
- * Keeps the partitions that a region's node has open in step with those that the account's containers have.
- * A request may come before the region has heard of its container's birth, or has done what the account says
- * of a split, so whoever needs a partition opens it.
+ * Keeps a shard's open partitions in step with the containers in the account state. A request may arrive
+ * before the region has reacted to a new container or a split, so a partition is opened at its first use.
  */
 export class RegionPartitions {
   readonly #host: PartitionHost;
@@ -58,9 +57,9 @@ export class RegionPartitions {
 
   /**
    * The open partition, or a promise of it.
-   * @throws DatabaseError `OwnerNotFound` when the account has the container no more, and
-   * `PartitionKeyRangeGone` when the partition was split: a request may have found it before, and come here
-   * after. A redirect when it is in another shard, or sealed for a move.
+   * @throws DatabaseError `OwnerNotFound` if the container was deleted, and `PartitionKeyRangeGone` if the
+   * partition was split after the request looked it up. Throws a redirect if the partition is in another
+   * shard, or sealed for a move.
    */
   get(container: ContainerRecord, record: PartitionRecord, indexer: Indexer): Partition | Promise<Partition> {
     if (isSealed(this.#directory.state, record.number)) throw redirectTo(this.#shard);
@@ -75,7 +74,7 @@ export class RegionPartitions {
     return this.#host.get(record.number) ?? this.#open(container, record, indexer);
   }
 
-  /** @throws DatabaseError as `get` when the partition is not there any more. */
+  /** @throws DatabaseError as `get`, if the partition is no longer open. */
   requireOpen(container: ContainerRecord, record: PartitionRecord, partition: PartitionReader): void {
     if (this.#host.get(record.number) !== partition) throw this.#absent(container);
   }
@@ -103,12 +102,12 @@ export class RegionPartitions {
   #note(number: PartitionNumber, opening: Promise<Partition>): Promise<Partition> {
     const noted = opening.finally(() => this.#opening.delete(number));
     this.#opening.set(number, noted);
-    // One that fails to open is told to whoever asked for it.
+    // Avoids an unhandled rejection; the caller gets the failure through the returned promise.
     noted.catch(() => undefined);
     return noted;
   }
 
-  /** All that take the place of a partition do so together. */
+  /** Replaces a split parent with all of its children in one step, and resolves to the child `number`. */
   #succeed(
     container: ContainerRecord,
     { parent, number }: { readonly parent: PartitionNumber; readonly number: PartitionNumber },
@@ -139,8 +138,8 @@ export class RegionPartitions {
   }
 
   /**
-   * Makes ready what is to take the place of ranges that are being split, as far as they are open here. Gives
-   * the ids of those for which all is ready.
+   * Builds the children of the ranges that are being split, if the parent is open here. Returns the ids of
+   * the parents whose children are ready.
    */
   async prepareSplits(container: ContainerRecord, indexer: Indexer): Promise<string[]> {
     const ready: string[] = [];
@@ -156,7 +155,7 @@ export class RegionPartitions {
     return ready;
   }
 
-  /** Applies to the copy of a moving partition what its log has so far. */
+  /** Applies the entries that its log has so far to the copy of a moving partition. */
   growCopy(
     containerRid: string,
     copy: PartitionRecord,
@@ -178,15 +177,15 @@ export class RegionPartitions {
   }
 
   /**
-   * Opens all partitions of a container, and lets them follow its policy as it is by then; stops quietly when
-   * it is deleted meanwhile.
+   * Opens this shard's partitions of a container, and applies its current policies to them. Returns without
+   * an error if the container is deleted meanwhile.
    */
   async openAll(container: ContainerRecord, policiesNow: () => PartitionPolicies): Promise<void> {
     const now = this.#now(container);
     if (now === undefined) return;
     for (const record of now.partitions) {
       if (shardOf(now, record) !== this.#shard) continue;
-      // It may have been split since.
+      // The partition may have been split during an earlier wait.
       const isWanted = () => this.#now(container)?.partitions.some((one) => one.number === record.number);
       if (isWanted() !== true) continue;
       try {
@@ -203,7 +202,9 @@ export class RegionPartitions {
     }
   }
 
-  /** Those that serve a container here: until a range is split in this region, the whole does. */
+  /**
+   * The open partitions that serve a container here. A parent serves until this region has applied its split.
+   */
   servingOf({ partitions }: ContainerRecord): ReadonlySet<PartitionWriter> {
     const serving = partitions.map((record) => servingPartition(this.#host, record));
     return new Set(serving.filter((partition) => partition !== undefined));
@@ -216,7 +217,9 @@ export class RegionPartitions {
   }
 }
 
-/** The open partition that has what belongs to the range: its own, or one that it came from. */
+/**
+ * The open partition that holds the record's items: the partition itself, or else its nearest open ancestor.
+ */
 export function servingPartition<P>(
   host: { get(number: PartitionNumber): P | undefined },
   { number, ancestors = [] }: PartitionRecord,
@@ -225,7 +228,10 @@ export function servingPartition<P>(
   return open === undefined ? undefined : host.get(open);
 }
 
-/** Of all partitions that a container has, had or is about to have, as far as something of them is kept. */
+/**
+ * The numbers of a container's partitions, of the children of pending splits, and of their recorded
+ * ancestors.
+ */
 export function numbersOf({ partitions, splits = [] }: ContainerRecord): ReadonlySet<PartitionNumber> {
   const all = [...partitions, ...splits.flatMap(({ children }) => children)];
   return new Set(all.flatMap(({ number, ancestors = [] }) => [number, ...ancestors]));
@@ -267,15 +273,17 @@ export function rangeGone(): DatabaseError {
   return new DatabaseError('PartitionKeyRangeGone', 'The partition was split.');
 }
 
-/** Whether an operation came to a partition that was just split: it has not happened, and can be repeated. */
+/**
+ * Whether an operation reached a partition that was just split. It then had no effect, and can be retried.
+ */
 export function isGone(error: unknown): boolean {
   return error instanceof DatabaseError && error.code === 'PartitionKeyRangeGone';
 }
 
-/** More splits do not come in the way of one operation. */
+/** One operation is not expected to meet more splits than this. */
 const ATTEMPTS_MAX = 8;
 
-/** The outcome of an operation that names no range: one that a split got in the way of is begun anew. */
+/** Runs an operation that names no range, and restarts it if a split interrupts it. */
 export async function throughSplits<A>(begin: () => Promise<A>): Promise<A> {
   for (let attempt = 1; ; attempt++) {
     try {

@@ -46,7 +46,7 @@ import { type ProposalOptions, withUniqueKeys } from './unique-key-proposal.ts';
 
 export interface ResourcesOptions extends ProposalOptions {
   readonly runtime: Runtime;
-  /** The one that this face belongs to. */
+  /** The region that this engine serves. */
   readonly region: string;
   readonly directory: Directory;
   readonly containers: Containers;
@@ -78,7 +78,10 @@ class AccountResources implements Resources {
     return this.#directory.state;
   }
 
-  /** Every change of metadata is a write, and only write regions take those, except for the Table API's. */
+  /**
+   * A change of metadata is a write, so it needs a write region. Only the Table API may make one in any
+   * region.
+   */
   async #execute<C extends Command>(command: C, model?: Pick<Model, 'api'>): Promise<CommandResult<C>> {
     const region = model?.api === 'table' ? writeRegionFor(this.#state, this.#region) : this.#region;
     demandWriteRole(this.#state, region);
@@ -179,7 +182,7 @@ class AccountResources implements Resources {
       },
       model,
     );
-    // Whoever is told that the container exists may use it here at once.
+    // Open the partitions first, so that the client can use the container as soon as it has the response.
     await this.#partitions.openAll(record, () => this.#containers.policiesNow(record));
     return containerResource(record);
   }
@@ -208,7 +211,7 @@ class AccountResources implements Resources {
         ifMatch,
         timeMs,
       });
-      // A client that reads the new policy sees its indexes grow from here on.
+      // Start reindexing before the response, so that a client that reads the new policy sees its progress.
       await this.#partitions.openAll(record, () => this.#containers.policiesNow(record));
       return containerResource(record);
     });

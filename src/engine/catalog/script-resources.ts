@@ -1,4 +1,7 @@
-/** Stored procedures, triggers and functions of queries as clients see them, and what changes them. */
+/**
+ * Stored procedures, triggers and user-defined functions as clients see them, and the commands that change
+ * them.
+ */
 import {
   type ContainerRecord,
   type Directory,
@@ -12,7 +15,7 @@ import type { Runtime } from '../../runtime/index.ts';
 import type { ContainerPath } from '../engine.ts';
 import type { Containers } from './containers.ts';
 
-/** One script, or the kind of script that a feed is of. */
+/** Addresses the scripts of one kind in a container. */
 export interface ScriptPath extends ContainerPath {
   readonly kind: ScriptResourceKind;
 }
@@ -22,7 +25,7 @@ export interface ScriptResources {
   list(path: ScriptPath): JsonObject[];
   read(path: ScriptPath, id: string): JsonObject;
   create(path: ScriptPath, body: JsonObject): Promise<JsonObject>;
-  /** `isNew`: there was none by its id, and so nothing for `ifMatch` to match. */
+  /** `isNew`: no script had this id, so `ifMatch` was ignored. */
   upsert(
     path: ScriptPath,
     body: JsonObject,
@@ -73,7 +76,7 @@ export function createScriptResources(options: {
       try {
         if (isNew) return { isNew, script: await create(path, body) };
       } catch (error) {
-        // Somebody else made it first, which this region knows by the time that it is refused.
+        // Another client created the script first. This region's account state has it by now, so replace it.
         if (!(error instanceof DatabaseError) || error.code !== 'Conflict') throw error;
       }
       return { isNew: false, script: await replace(path, id, body, ifMatch) };

@@ -1,4 +1,4 @@
-/** A new unique key is checked against the items, and enforced, before the account gets it. */
+/** A new unique key is checked against the items, and enforced, before the account state stores it. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ContainerRecord, Directory, PartitionRecord, Positions } from '../../account/index.ts';
 import { isInShard } from '../../account/index.ts';
@@ -37,7 +37,7 @@ type Choose = (present: ContainerRecord) => readonly PartitionRecord[];
 
 export interface EnforcedKeys {
   readonly partitionIds: readonly string[];
-  /** Whether all of them had the proposal before the call. */
+  /** Whether all of these partitions already had the proposal before the call. */
   readonly isUnchanged: boolean;
 }
 
@@ -154,7 +154,7 @@ export async function withUniqueKeys<R>(
 ): Promise<R> {
   if (keys.length === 0) return commit();
   const { directory, containers } = options;
-  // With several shards, the router has had each of them ask the other regions.
+  // With several shards, the router has already made each shard agree with the other regions.
   const asksRegions = hasNewKey(container, keys) && directory.state.shard === undefined;
   const forwarder = asksRegions ? options.forwarder : undefined;
   const proposal = new Proposal({ ...options, forwarder }, container, keys, (now) =>

@@ -1,6 +1,6 @@
 /**
- * The change feed: readers come again and again, each time with the place at which their last answer ended,
- * in whichever region they like. What they are promised: decision 110.
+ * Reads the change feed. A reader polls with the etag of its last page, and may send it to any region.
+ * Decision 110 lists the guarantees.
  */
 import { type Directory, isInShard, type PartitionRecord, rangeById } from '../../account/index.ts';
 import { assert, murmur3x86Hash32 } from '../../base/index.ts';
@@ -57,18 +57,18 @@ export interface ChangeFeedOptions extends RemoteChangesOptions {
   readonly gate: LevelGate;
   /** Upper bound of every operation, in milliseconds. */
   readonly operationTimeoutMs: number;
-  /** The region can go on no longer. */
+  /** Reports a failure that the region cannot survive. */
   readonly onFailed: (reason: unknown) => void;
 }
 
 const ITEM_COUNT_DEFAULT = 100;
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
-/** Whoever follows more than that has to name ranges: each has its place in the etag. */
+/** A reader of more ranges must read them one by one, because the etag holds a position for each. */
 const RANGES_MAX = 64;
 
 const NO_KEYS: EpkRange = { min: '', max: '' };
 
-/** One range of a request, and where the reader is in it. */
+/** One range of a request, and the reader's position in it. */
 interface Step {
   readonly handle: ContainerHandle;
   readonly record: PartitionRecord;
@@ -76,15 +76,15 @@ interface Step {
   readonly place: ChangePosition;
 }
 
-/** The same for a range in another shard. It has a head once it was read. */
+/** A `Step` for a range in another shard. `head` is set once the range has been read. */
 interface RemoteStep extends Omit<Step, 'partition'> {
   readonly head?: ResultHead;
 }
 
-/** An answer in the making. */
+/** The page that is being filled. */
 interface Page extends Pace {
   readonly request: ChangeRequest;
-  /** The keys that are asked for. */
+  /** The effective partition keys that the request covers. */
   readonly confine: EpkRange;
   readonly itemCountMax: number;
   readonly bytesMax: number;
@@ -92,11 +92,11 @@ interface Page extends Pace {
   bytes: number;
   /** Added to `_lsn`: a numeric ETag also counts the writes of the range's other partitions. */
   lsnOffset: number;
-  /** Whether the reader has come to the end of what was read. */
+  /** Whether every range read so far was read to its end. */
   isAll: boolean;
-  /** Whether it waited already for a region that is behind. */
+  /** Whether this request has already waited for this region to catch up with the reader. */
   hasWaited: boolean;
-  /** Only then has there been time to hear what the other regions have. */
+  /** Whether that wait failed. Only then has there been time to learn which writes the other regions have. */
   hasWaitedInVain: boolean;
 }
 
@@ -104,7 +104,7 @@ export class ChangeFeed {
   readonly #options: ChangeFeedOptions;
   readonly #etags: EtagForms;
   readonly #turns: CooperativeScheduler;
-  /** Names this process: as long as it lives, an LSN of its log means the same. */
+  /** A random id of this instance. An LSN in an etag is valid only for the instance that issued it. */
   readonly #life: number;
 
   constructor(options: ChangeFeedOptions) {
@@ -114,7 +114,9 @@ export class ChangeFeed {
     this.#life = murmur3x86Hash32(Buffer.from(options.runtime.uuid()));
   }
 
-  /** Whoever names a range has to know when it is gone. */
+  /**
+   * Retries across splits, unless the request names a range: that client must learn that its range is gone.
+   */
   read(request: ChangeRequest): Promise<ChangeResult> {
     const begin = () => this.#read(request);
     return request.rangeId === undefined ? throughSplits(begin) : begin();
@@ -150,7 +152,8 @@ export class ChangeFeed {
       if (page.rows.length >= page.itemCountMax || page.bytes >= page.bytesMax || page.isOverdue()) break;
     }
     const left = steps.slice(read.length);
-    // Who comes again begins where this answer left off: no range waits for another to be read to its end.
+    // The next page starts with the ranges that this one did not reach, so a busy range cannot starve the
+    // others.
     const places = [...left, ...read].map(({ place }) => place);
     const isCaughtUp = left.length === 0 && page.isAll;
     const etag = this.#etags.format(handle, request, [...left, ...read], {
@@ -245,7 +248,7 @@ export class ChangeFeed {
     });
   }
 
-  /** The ranges in the order in which they are to be read. */
+  /** The request's ranges with their start positions, in reading order. */
   async #steps(
     handle: ContainerHandle,
     records: readonly PartitionRecord[],
@@ -283,8 +286,9 @@ export class ChangeFeed {
   }
 
   /**
-   * Another region may have heard of a split sooner, and told the reader of ranges that are not known here.
-   * @throws DatabaseError `PartitionKeyRangeGone` once they are: the ranges are others now.
+   * Waits until this region knows all ranges of the etag: another region may have learned of a split sooner.
+   * @throws DatabaseError `PartitionKeyRangeGone` after a successful wait, because the request's ranges have
+   * changed.
    */
   async #hearOf(path: ContainerPath, places: readonly ChangePosition[]): Promise<void> {
     const { news } = this.#options;
@@ -297,8 +301,9 @@ export class ChangeFeed {
   }
 
   /**
-   * Whether this region has all that the reader was told of, and what its session token names: what it shows
-   * would otherwise be older than what the reader has. The answer of another region, if only that one can.
+   * Whether this region has all writes that the reader has seen and that its session token names. Without
+   * them it would return older versions than the reader has. May wait for them, or return another region's
+   * answer.
    */
   async #reach(step: Step, page: Page): Promise<boolean | ChangeResult> {
     const { items } = this.#options;
@@ -325,8 +330,8 @@ export class ChangeFeed {
   }
 
   /**
-   * Where a reader goes on who was waited for in vain: only regions that were taken offline may have what is
-   * missing. Undefined when others do.
+   * The step to resume from after a failed wait, if only offline regions can have the missing writes.
+   * Undefined if an online region may have them.
    */
   #withoutOffline(step: Step): Step | undefined {
     const { gate } = this.#options;
@@ -336,7 +341,7 @@ export class ChangeFeed {
     return partition.vector.coversAll(back.demand) ? { ...step, place: back } : undefined;
   }
 
-  /** Adds what has changed in a range; where the reader is then. */
+  /** Adds a range's changes to the page, and returns the reader's new position. */
   async #readRange(step: Step, page: Page): Promise<ChangePosition> {
     const { gate, containers } = this.#options;
     const { handle, record, partition, place } = step;
@@ -355,14 +360,14 @@ export class ChangeFeed {
     return advanced(place, { seen, known, since }, partition.vector, fateIn(gate, partition));
   }
 
-  /** `seen` grows by what is told. */
+  /** Reads the changes after `seen`, and advances `seen` in place. */
   async #changesOf({ handle, record, partition, place }: Step, page: Page, seen: VersionVector) {
     const { host } = this.#options;
     const knownLsn = place.known.life === this.#life ? place.known.lsn : 0;
     const request = {
       seen,
       knownLsn: isLogPrefix(seen, partition.vector) ? seen.total() : knownLsn,
-      // What came from a split has the whole log of what it was a part of.
+      // The child of a split has its parent's whole log, so filter by the child's key range.
       range: intersectRanges(record.range, page.confine) ?? NO_KEYS,
       since: place.since,
       withPrevious: page.request.withDetails === true,
@@ -386,13 +391,13 @@ export class ChangeFeed {
     };
   }
 
-  /** The log of a partition that is gone may look damaged. */
+  /** The log of a split or deleted partition may look damaged, so check first that the partition is open. */
   #fail({ handle, record, partition }: Omit<Step, 'place'>, error: unknown): never {
     this.#options.containers.requireOpen(handle, record, partition);
     throw this.#damageIn(error);
   }
 
-  /** A log that cannot be read any more takes its region down, whoever finds it out (decision 072). */
+  /** An unreadable log takes its region down, even if only a reader finds the damage (decision 072). */
   #damageIn(error: unknown): unknown {
     if (!(error instanceof LogDamagedError)) return error;
     this.#options.onFailed(error);
@@ -401,7 +406,10 @@ export class ChangeFeed {
     });
   }
 
-  /** A client has been told of all these ranges, and must not be shown anything older of any. */
+  /**
+   * The session token covers every range that was read, so that later reads show nothing older in any of
+   * them.
+   */
   #headOf(read: readonly (Step | RemoteStep)[], charge: number): ResultHead {
     const { state } = this.#options.directory;
     const heads = read.flatMap((step) =>
@@ -455,12 +463,12 @@ async function beginning(
 ): Promise<ChangePosition> {
   if (start.kind === 'now') return positionAfter(partition.vector.clone(), { rangeId });
   if (start.kind !== 'time') return positionAfter(new VersionVector(), { rangeId });
-  // Any date can be asked for, and an etag must hold it: no write has a time beyond the exact numbers.
+  // A client may ask for any date, and the etag must encode it. No write has a time beyond the safe integers.
   const since = Math.min(hybridTime(start.ms), Number.MAX_SAFE_INTEGER);
   return positionAfter(await writesBefore(partition, since), { rangeId, since });
 }
 
-/** @throws DatabaseError `BadRequest` unless the container still has all versions from there on. */
+/** @throws DatabaseError `BadRequest` unless the start lies within the container's retention period. */
 function checkRetention(
   { record }: ContainerHandle,
   start: ChangeStart,

@@ -1,50 +1,65 @@
+/**
+ * A change feed reader's position in one range, as sets of writes, so that it is valid in every region.
+ *
+ * A page skips versions that later writes have replaced. If such a later write is then lost with its region,
+ * the skipped version is current again, and the reader has never seen it. So a position also records which
+ * unreplicated writes its pages depended on (`footings`), and rewinds if one of them is lost.
+ */
+
 import { type PartitionRecord, type Positions, rangeIdOf } from '../../account/index.ts';
 import { type HybridTime, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Lsn } from '../../log/index.ts';
 
-/** How far a reader of changes has come in one range. Nothing in it is changed in place. */
+/** A reader's position in one range. Immutable. */
 export interface ChangePosition {
   readonly rangeId: string;
-  /** Every write that the reader was told of: a place in every region's log. */
+  /** The writes that the reader has consumed. */
   readonly seen: VersionVector;
   /**
-   * What a region must have, so far as any has it, or it would show the reader older versions: all that the
-   * reader was ever told of. For one who went back that is more than `seen`, until all of it was told again.
+   * The writes that a region must have to serve this reader without showing it older versions: all that it
+   * has ever consumed, except lost ones. After a rewind this exceeds `seen`, until the reader has caught up
+   * again.
    */
   readonly demand: VersionVector;
-  /** The same in the log of the process `life`, which need not look for it. */
+  /**
+   * A hint that spares a search of the log: the position's LSN, valid only in the `ChangeFeed` with id
+   * `life`.
+   */
   readonly known: { readonly life: number; readonly lsn: Lsn };
-  /** Writes from before are passed by until the end of the log was seen once; 0 for none. */
+  /**
+   * Writes before this time are skipped, until the reader has reached the end of the log once; 0 for none.
+   */
   readonly since: HybridTime;
-  /** Oldest first; none when every region has all that the reader's place rests on. */
+  /** The pages' dependencies on writes that not every region has yet, oldest first. */
   readonly footings: readonly ReadDependency[];
 }
 
 /**
- * What a reader was shown may rest on writes that not every region has. One that is lost with its region's
- * disk gives back what it had replaced; the reader may never have seen that, and goes back to `from`.
+ * The pages after `from` depended on the writes `restsOn`. If one of those is lost with its region, the
+ * version that it replaced is current again. The reader may never have seen that version, so it rewinds to
+ * `from`.
  */
 export interface ReadDependency {
   readonly from: VersionVector;
   readonly restsOn: VersionVector;
 }
 
-/** What is known of a set of writes to a partition. */
+/** Tells which of a partition's writes are lost, and which are safe. */
 export interface WriteSurvival {
-  /** Those that a region has that is counted on, or may ever have; the same vector when none is lost. */
+  /** The subset of the writes that is not lost with a region. Returns the same object if none is lost. */
   readonly left: (writes: VersionVector) => VersionVector;
-  /** Every region has them. */
+  /** Whether every region has the writes. */
   readonly isEverywhere: (writes: VersionVector) => boolean;
 }
 
-/** Of no process. */
+/** No LSN hint. */
 const NOWHERE: ChangePosition['known'] = { life: 0, lsn: 0 };
 
-/** More would only bring a reader less far back when a region is lost. */
+/** More dependencies would only shorten the rewind after the loss of a region. */
 const FOOTINGS_MAX = 2;
 
-/** The place of a reader who is to be told of all but `seen`. */
+/** The position of a reader that has consumed exactly `seen`. */
 export function positionAfter(
   seen: VersionVector,
   { rangeId, since = 0 }: Pick<ChangePosition, 'rangeId'> & Partial<Pick<ChangePosition, 'since'>>,
@@ -52,7 +67,9 @@ export function positionAfter(
   return { rangeId, seen, demand: seen, known: NOWHERE, since, footings: [] };
 }
 
-/** Where the reader goes on by now. */
+/**
+ * The position to resume from: rewound if writes were lost, and without dependencies that every region has.
+ */
 export function regained(place: ChangePosition, { left, isEverywhere }: WriteSurvival): ChangePosition {
   const { footings } = place;
   const demand = left(place.demand);
@@ -61,14 +78,17 @@ export function regained(place: ChangePosition, { left, isEverywhere }: WriteSur
   if (base !== undefined)
     return { ...place, seen: base.from, demand, known: NOWHERE, footings: footings.slice(0, lost) };
   const seen = left(place.seen);
-  // Only when all regions lost their disks can what all had be lost.
+  // Writes that every region had are lost only if all regions lost their disks.
   if (seen !== place.seen) return { ...place, seen, demand, known: NOWHERE, footings: [] };
   const secured = footings.findLastIndex(({ restsOn }) => isEverywhere(restsOn));
   if (secured < 0 && demand === place.demand) return place;
   return { ...place, demand, footings: footings.slice(secured + 1) };
 }
 
-/** The place after a reader was told more, from `place` on. `restsOn`: what the region had by then. */
+/**
+ * The position after a page that was read from `place`. `restsOn` is the region's version vector at that
+ * time.
+ */
 export function advanced(
   place: ChangePosition,
   to: Pick<ChangePosition, 'seen' | 'known' | 'since'>,
@@ -87,8 +107,8 @@ export function advanced(
 }
 
 /**
- * Finds where among the places of an etag the one stands that is good for a range: its own, or that of the
- * nearest range that it came from. The function throws DatabaseError `BadRequest` if there is none.
+ * Returns a function that finds a range's index among the positions of an etag: that of its own position, or
+ * else of its nearest ancestor's. The function throws DatabaseError `BadRequest` if there is none.
  */
 export function placeFinder(places: readonly ChangePosition[]): (record: PartitionRecord) => number {
   const turns = new Map(places.map(({ rangeId }, turn) => [rangeId, turn]));
@@ -113,7 +133,7 @@ export function withMergedParts(
   return [...places, ...added.map(({ id }) => positionAfter(new VersionVector(), { rangeId: id }))];
 }
 
-/** Tells whether an ETag has a place for a partition, or for one that it came from. */
+/** Returns a test of whether an ETag has a position for a partition, or for one of its ancestors. */
 export function placeTest(places: readonly ChangePosition[]): (record: PartitionRecord) => boolean {
   const ids = new Set(places.map(({ rangeId }) => rangeId));
   return ({ id, parents }) => ids.has(id) || parents.some((one) => ids.has(one));
@@ -124,7 +144,7 @@ export function seenOf(places: readonly ChangePosition[]): Positions {
   return Object.fromEntries(places.map(({ rangeId, seen }) => [rangeId, [...seen.entries()]]));
 }
 
-/** The writes that either names, in a vector of its own. */
+/** The union of two sets of writes, as a new vector. */
 export function union(one: VersionVector, other: VersionVector): VersionVector {
   const both = one.clone();
   both.join(other);

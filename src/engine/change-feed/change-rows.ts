@@ -6,7 +6,7 @@ import type { ContainerHandle } from '../catalog/container-handle.ts';
 
 const END = '}'.charCodeAt(0);
 
-/** An item with `_lsn` behind its other system properties. `isWrapped`: see `ChangeRequest.isWrapped`. */
+/** A row of mode `latest`: the item with `_lsn` appended. For `isWrapped`, see `ChangeRequest.isWrapped`. */
 export function latestRow(
   { body, time }: { readonly body: Uint8Array; readonly time: HybridTime },
   lsn: number,
@@ -19,7 +19,7 @@ export function latestRow(
   return Buffer.concat([Buffer.from('{"current":'), ...item, Buffer.from(metadata)]);
 }
 
-/** A version as the mode of all versions and deletes tells it: `{"current":…,"metadata":…}`. */
+/** A row of mode `all` (all versions and deletes): `{"current":…,"metadata":…}`. */
 export function versionRow(
   handle: ContainerHandle,
   rangeId: string,
@@ -51,7 +51,7 @@ export function versionRow(
   ]);
 }
 
-/** By the paths of the key, without their first slash. */
+/** The item's partition key, as an object whose names are the key's paths without their leading slash. */
 function keyOf({ keyPaths }: ContainerHandle, body: Uint8Array): JsonObject {
   const item = parseExact(Buffer.from(body).toString());
   const key: JsonObject = {};

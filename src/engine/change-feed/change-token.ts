@@ -1,7 +1,9 @@
 /**
- * Where a reader of changes goes on: an etag for clients, a set of writes for us. It speaks of writes and not
- * of any region's log, so that it is good in every region, and for the children of a range that was split.
+ * The long form of a change feed etag: the reader's positions, signed. A position names writes rather than
+ * LSNs of one region's log, so it is valid in every region, and in the children of a range that was split.
  */
+
+/** See `ChangeRequest.mode`. */
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';
@@ -14,13 +16,13 @@ export type ChangeMode = 'latest' | 'all';
 const FORMAT = 5;
 /** The bytes of `FORMAT`, deflated. */
 const WIDE_FORMAT = 6;
-/** Clients send it back in a header, of which all together may have 16 KiB. */
+/** Clients send the token back in a header, and all headers together may take 16 KiB. */
 const TOKEN_LENGTH_MAX = 12_288;
-/** What is longer says less exactly where the reader was before. */
+/** A longer token is shortened by merging each position's dependencies into one. */
 const TOKEN_LENGTH_DETAILED = 4_096;
 const NOTHING = new VersionVector();
 
-/** What a token is good for. */
+/** The feed for which a token is valid. */
 export interface ChangeIdentity {
   /** Rid of the container. */
   readonly container: string;
@@ -30,13 +32,13 @@ export interface ChangeIdentity {
 export interface ChangeToken {
   /** When it was made, in Unix milliseconds. */
   readonly madeMs: number;
-  /** One for each range, the one to be read next first. */
+  /** One position for each range, in the order in which the next page reads them. */
   readonly places: readonly ChangePosition[];
 }
 
 /**
- * Text for a header, quotes and all.
- * @throws DatabaseError `BadRequest` when the places of so many ranges do not fit one.
+ * The etag as the value of a header, with its quotes.
+ * @throws DatabaseError `BadRequest` if the positions of so many ranges do not fit into a header.
  */
 export function encodeChangeToken(seal: TokenSeal, identity: ChangeIdentity, token: ChangeToken): string {
   const detailed = encode(seal, identity, token);
@@ -91,8 +93,8 @@ function fromDigits(token: string): string {
 }
 
 /**
- * By how much a vector differs from one that is nearly the same: that of most origins is nothing, and those
- * that differ mostly follow on each other, which takes one bit to say.
+ * Encodes `vector` as its differences from `base`. Equal origins are left out. Differing origins are mostly
+ * consecutive, so the lowest bit of each difference says whether an explicit origin follows.
  */
 function encodeNear(base: VersionVector, vector: VersionVector, writer: ByteWriter): void {
   const origins = new Set([...base.entries(), ...vector.entries()].map(([origin]) => origin));
@@ -118,17 +120,17 @@ function decodeNear(base: VersionVector, reader: ByteReader): VersionVector {
   return new VersionVector(entries);
 }
 
-/** A whole number as one that is not negative: small ones stay small. */
+/** Zigzag encoding: maps an integer to a non-negative one, and keeps small magnitudes small. */
 function signed(value: number): number {
   return value >= 0 ? 2 * value : -2 * value - 1;
 }
 
-/** What `signed` was given. */
+/** Reverses `signed`. */
 function unsigned(code: number): number {
   return code % 2 === 0 ? code / 2 : -(code + 1) / 2;
 }
 
-/** Whoever goes back goes back farther. */
+/** Merges a position's dependencies into one. The token gets shorter, and a rewind may go further back. */
 function withOneFooting(place: ChangePosition): ChangePosition {
   const [first, ...others] = place.footings;
   if (first === undefined || others.length === 0) return place;
@@ -136,7 +138,7 @@ function withOneFooting(place: ChangePosition): ChangePosition {
   return { ...place, footings: [{ from: first.from, restsOn }] };
 }
 
-/** @throws DatabaseError `BadRequest` when it was made for something else, or not made here at all. */
+/** @throws DatabaseError `BadRequest` if the token is of another feed, or was not signed by this account. */
 export function decodeChangeToken(
   seal: TokenSeal,
   identity: ChangeIdentity,

@@ -1,11 +1,14 @@
-/** Which writes a count of writes stands for. */
+/** Turns a count of writes, such as the LSN in an etag, into a version vector. */
 import { VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { lsnOf, type PartitionReader, peekEntry, readRetained } from '../../partition/index.ts';
 
 const READ_BYTES = 32 << 10;
 
-/** The first `lsn` writes of this region's log. Where the log is trimmed, those that are certain. */
+/**
+ * The first `lsn` writes of this region's log. If the log is trimmed, only those that are certainly among
+ * them.
+ */
 export async function firstWrites(partition: PartitionReader, lsn: Lsn): Promise<VersionVector> {
   const { base } = partition.history;
   if (lsn <= base.lsn) return without(base.vector, base.lsn - lsn);
@@ -27,13 +30,18 @@ export async function firstWrites(partition: PartitionReader, lsn: Lsn): Promise
   return new VersionVector(counts);
 }
 
-/** The writes that remain for certain if any `count` of them are taken from the ends of their origins. */
+/**
+ * The writes that certainly remain when `count` of the newest are removed, whichever origins those came from.
+ */
 export function without(writes: VersionVector, count: number): VersionVector {
   const lacking = Math.max(0, count);
   return new VersionVector([...writes.entries()].map(([origin, n]) => [origin, Math.max(0, n - lacking)]));
 }
 
-/** Adds the writes that these depend on: every log, and so every reader, has had those before. */
+/**
+ * Adds the causal dependencies of `writes`. They precede them in every log, so every reader has consumed
+ * them.
+ */
 export async function withDependencies(
   partition: PartitionReader,
   writes: VersionVector,

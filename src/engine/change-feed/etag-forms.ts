@@ -116,7 +116,9 @@ export class EtagForms {
     return places;
   }
 
-  /** A number is as old as the first change that follows it. */
+  /**
+   * When a numeric ETag counts as issued, for the retention check: at the time of the first change after it.
+   */
   async #age({ handle, records, mode }: NumericFeed, lsn: number): Promise<number> {
     const { containers, directory, runtime } = this.#options;
     let madeMs = runtime.nowMs();

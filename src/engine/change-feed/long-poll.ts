@@ -16,7 +16,9 @@ export interface LongPollOptions {
 
 /** A poll waits for at most this share of the operation timeout; the last read needs the rest. */
 const WAIT_SHARE = 0.5;
-/** The writes of other shards wake nobody here, so their partitions are read again this often. */
+/**
+ * A write in another shard does not wake a poll here, so remote partitions are read again at this interval.
+ */
 const REMOTE_POLL_MS = 100;
 
 /** Repeats `read` whenever the container's log grows, until there is a change or the wait is over. */

@@ -4,13 +4,13 @@
  */
 
 export interface NumericEtag {
-  /** How many writes the reader has had. */
+  /** The number of writes that the reader has consumed. */
   readonly count: number;
   /** The value is `tag * COUNT_LIMIT + count`. From ±`TAG_MIN` on, it names a remembered position. */
   readonly tag: number;
-  /** The origin whose log is counted, less one. With a remembered position: see `isSum`. */
+  /** The origin whose log is counted, minus one. For a remembered position, see `isSum`. */
   readonly source: number;
-  /** So many of the reader's writes are in every region. The spelling rounds this down. */
+  /** How many of the consumed writes every region has. The encoding rounds this down. */
   readonly secured: number;
   /** Whether the last page reached the end of the log. */
   readonly isCaughtUp: boolean;
@@ -23,7 +23,7 @@ export const TAG_LIMIT = 2 ** 25;
 /** Keeps the ETag well within a header. */
 export const SOURCE_LIMIT = 100;
 
-/** `secured` is spelt as one of so many distances from `count`. */
+/** `secured` is encoded as one of this many distances from `count`. */
 const STEPS = 16;
 const ZEROS_PER_SOURCE = 2 * STEPS;
 
@@ -76,7 +76,7 @@ export function isSum({ tag, source }: NumericEtag): boolean {
   return Math.abs(tag) >= TAG_MIN && source === 1;
 }
 
-/** Rounds to multiples, so that spelling the result again for the next page does not lower it each time. */
+/** Rounds to multiples, so that encoding the result again for the next page does not lower it each time. */
 function securedAt(count: number, step: number): number {
   if (step === 0) return count;
   const unit = 4 ** (step - 1);

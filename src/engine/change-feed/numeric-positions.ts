@@ -60,7 +60,7 @@ export interface ReadPartition {
 
 export interface PageEnd extends Pick<Resumed, 'securedMax'> {
   readonly isCaughtUp: boolean;
-  /** A read from now asks only for a position, which the client subtracts another from. */
+  /** A read from now asks only for a position, from which the client subtracts another. */
   readonly isFromNow: boolean;
 }
 
@@ -148,7 +148,10 @@ export class NumericPositions {
     return places;
   }
 
-  /** The reader has had `secured` of this region's writes, so it lacks at most the rest of any origin's. */
+  /**
+   * An inexact position that misses no change. The reader has consumed `secured` of this region's writes, so
+   * at worst all the others are the newest writes of any one origin.
+   */
   async #atLeast(
     { handle, records, mode }: NumericFeed,
     partitions: readonly OpenPartition[],
@@ -183,7 +186,10 @@ export class NumericPositions {
     return () => sum(partitions.map(({ partition }) => partition.vector.total()));
   }
 
-  /** How many of the reader's writes every region has, up to the first page that rested on others. */
+  /**
+   * How many of the consumed writes every region has, up to the first page that depended on unreplicated
+   * writes.
+   */
   #securedOf({ partition, place }: ReadPartition): number {
     const isEverywhere = (writes: VersionVector) => this.#options.gate.isEverywhere(partition.number, writes);
     const writes = place.footings[0]?.from ?? place.seen;

@@ -3,7 +3,7 @@ import type { Runtime } from '../../runtime/index.ts';
 import type { ChangePosition } from './change-position.ts';
 import { TAG_LIMIT, TAG_MIN } from './numeric-etag.ts';
 
-/** A generation ends at this many places; two generations take a few megabytes. */
+/** A generation ends at this many positions; two generations take a few megabytes. */
 const PLACES_MAX = 4_096;
 
 interface Generation {
@@ -13,7 +13,7 @@ interface Generation {
   placeCount: number;
 }
 
-/** What a position is filed under, besides its tag. */
+/** The key of a remembered position, together with its tag. */
 export interface PositionName {
   /** Names the feed: its container and mode. */
   readonly feed: string;
@@ -21,8 +21,8 @@ export interface PositionName {
 }
 
 /**
- * The recent positions that no count of one log describes. A name and a tag never get a second meaning, so a
- * reader finds its own position or none.
+ * Keeps in memory the recent positions that are no prefix of one log, so that a numeric ETag can refer to
+ * them by a tag. A name and a tag never get a second meaning, so a reader finds its own position or none.
  */
 export class RememberedPositions {
   readonly #runtime: Pick<Runtime, 'uuid'>;

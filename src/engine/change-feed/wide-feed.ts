@@ -17,7 +17,7 @@ const PART_BYTES_MAX = 1 << 20;
 const PAGE_BYTES_MAX = 4 << 20;
 const PAGE_ROWS_MIN = 100;
 const PAGE_ROWS_MAX = 1_000;
-/** Time for this shard to hear of a split that another has made. */
+/** How long to wait for this shard to learn of a split in another shard, before the retry. */
 const NEWS_MS = 20;
 
 export interface WideRead {
@@ -54,7 +54,7 @@ export class WideFeed {
     const unread = token === undefined ? await this.#begin() : this.#resume(token);
     if (request.start.kind === 'now') return this.#resultOf(unread, []);
     const madeMs = token?.madeMs ?? runtime.nowMs();
-    // Every page pays for the positions of all ranges.
+    // Every page carries the positions of all ranges, so a feed of more ranges gets larger pages.
     let rowsLeft = Math.min(Math.max(records.length, PAGE_ROWS_MIN), PAGE_ROWS_MAX);
     let bytesLeft = PAGE_BYTES_MAX;
     const read: Part[] = [];
@@ -119,7 +119,7 @@ export class WideFeed {
   ): Promise<Required<Part>> {
     const { otherShards, runtime, seal } = this.#options;
     const request = { ...this.#read.request, ...room, start, rangeIds, shard };
-    // Another process has another clock.
+    // A monotonic time means nothing in another process.
     const { requestedAtMs: _, ...undated } = request;
     try {
       const result = await (this.#isHere(shard)

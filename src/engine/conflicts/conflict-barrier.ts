@@ -1,16 +1,20 @@
 /**
- * When is a conflict one? The writes of a region arrive piece by piece, and the next piece may replace or
- * delete the loser or its rival, by somebody who knew of no conflict. A decision is final, so the hub first
- * hears those who wrote them: each has to report that it has all of these writes, and the hub has to have
- * what that report names. Whatever such a region writes later, it writes knowing of the conflict.
+ * Decides when the hub may resolve a conflict.
+ *
+ * A region's writes arrive in pieces, and the next piece may replace or delete the loser or its rival, in a
+ * write made without knowledge of the conflict. A resolution is final, so the hub first waits for the regions
+ * that made the conflicting writes. Each must report a version vector that covers all of these writes, and
+ * the hub must have applied that vector. Any later write of such a region causally follows the conflict.
  */
 import { type Dot, type Origin, VersionVector } from '../../causality/index.ts';
 
-/** Another region of the account, as this one knows it in one partition. */
+/** What this region knows of another region, in one partition. */
 export interface Peer {
-  /** What it is known to have applied; undefined before it has told. */
+  /** The writes that the peer is known to have applied; undefined before its first report. */
   readonly reported: VersionVector | undefined;
-  /** Whether this region pulls from it. One that is no neighbour is heard through others only. */
+  /**
+   * Whether this region pulls from the peer directly. Otherwise other regions relay its writes and reports.
+   */
   readonly isConnected: boolean;
 }
 
@@ -23,27 +27,30 @@ export interface Knowledge {
 }
 
 /**
- * A region that is not connected, and of which neither a write nor a report has come for so long, is away.
- * Time for a session to come back, and for reports to be passed on.
+ * The barrier stops waiting for an unconnected region that has sent no write or report for this long. That
+ * leaves time for a replication session to reconnect, and for reports to be relayed.
  */
 const AWAY_MS = 3_000;
 
 interface Party {
-  /** The first report seen that has all the writes. It stays, or steady load would move it for ever. */
+  /**
+   * The region's first report that covers all the writes. It is never updated, or under steady load the hub
+   * would never catch up with it.
+   */
   target: VersionVector | undefined;
-  /** Grows with everything that comes of the region. */
+  /** A count that grows with every write or report from the region. */
   news: number;
   heardAtMs: number;
 }
 
-/** What one conflict waits for. Pure. */
+/** The barrier of one conflict. It reads no clock and does no I/O. */
 export class ConflictBarrier {
   readonly #writes = new VersionVector();
   readonly #parties = new Map<Origin, Party>();
 
   /**
-   * Whether everybody was heard who is not away. `contenders`: the loser and its rivals as they are now. They
-   * count anew only when another region has come among them, so that there is an end.
+   * Whether the hub has caught up with every region involved, except the silent ones. `contenders` are the
+   * loser and its current rivals. The wait restarts only when a new region joins them, so that it ends.
    */
   isOver(contenders: readonly Dot[], { applied, peers, nowMs }: Knowledge): boolean {
     if (contenders.some(({ origin }) => peers.has(origin) && !this.#parties.has(origin))) {

@@ -1,6 +1,7 @@
 /**
- * Concurrent writes that lost, in containers whose conflicts are for somebody to decide: a view of the items'
- * merge state, the same in every region that has the same writes. Deleting an entry is a replicated write.
+ * The conflicts feed: the concurrent writes that lost, in containers that keep them. It is a view of the
+ * items' merge state, so regions with the same writes have the same feed. Deleting an entry is a replicated
+ * write.
  */
 import { type Directory, isInShard } from '../../account/index.ts';
 import { asBuffer, type JsonObject } from '../../base/index.ts';
@@ -31,8 +32,8 @@ import type { ItemOperations } from '../items/item-operations.ts';
 import { conflictDetails } from './conflict-details.ts';
 
 /**
- * Conflicts as complete resources; `id` may be an entry's id or its rid. Under another partition key than its
- * item's an entry is not found.
+ * Conflicts as complete resources; `id` may be an entry's id or its rid. A request that names a partition key
+ * finds only the entries of items with that key.
  */
 export interface Conflicts {
   /** In the order in which the losing writes were made. `withDetails` adds each entry's `details`. */
@@ -47,7 +48,10 @@ interface Entry extends OpenConflict {
   readonly partition: PartitionWriter;
 }
 
-/** Rids of conflicts hold their write's number and origin: below 2^53 for 2^43 writes of a region. */
+/**
+ * A conflict's rid holds `n * ORIGINS + origin` of its dot, which stays below 2^53 for 2^43 writes of a
+ * region.
+ */
 const ORIGINS = 1024;
 /** Each partition numbers its own writes: seven bits of the rid tell most partitions of a container apart. */
 const PARTITIONS = 128;
@@ -59,7 +63,7 @@ export function createConflictFeed(options: {
 }): Conflicts {
   const { containers, items } = options;
 
-  /** `epk`: only those of one partition key value. */
+  /** With `epk`, only the conflicts of that logical partition. */
   const entriesOf = async (handle: ContainerHandle, epk?: EffectivePartitionKey): Promise<Entry[]> => {
     const entries: Entry[] = [];
     if (handle.keepsConflicts !== true) return entries;
@@ -70,7 +74,7 @@ export function createConflictFeed(options: {
       const { conflicts, basedOn } = openConflicts(partition, epk);
       await partition.settled(basedOn);
       for (const conflict of conflicts) {
-        // What the merge procedure has yet to decide is for nobody else.
+        // Hide a conflict from clients until the merge procedure has failed to resolve it.
         const isShown = handle.mergeProcedure === undefined || conflict.loser.isReferred === true;
         if (isShown) entries.push({ ...conflict, partition });
       }
@@ -79,7 +83,7 @@ export function createConflictFeed(options: {
   };
 
   const find = async (handle: ContainerHandle, id: string, named?: PartitionKey): Promise<Entry> => {
-    // Whoever resolves thousands of conflicts names each of them: an id tells where to look.
+    // An id begins with the effective partition key, which spares a scan of all conflicts for each lookup.
     const epk = /^([0-9A-F]+)-\d+-\d+-\d+$/.exec(id)?.[1];
     const entries = await entriesOf(handle, namedEpk(handle, named) ?? epk);
     const found = entries.filter((entry) =>
@@ -101,7 +105,7 @@ export function createConflictFeed(options: {
     const record = partitionFor(handle, epk);
     const { partition } = await items.openForWrite(handle, record, key, {}, true);
     const transaction = partition.begin(epk);
-    // In the step that writes: whoever deletes at the same time may have come first.
+    // Check again in the same step as the write: a concurrent delete may have settled the conflict first.
     if (!conflictsIn(partition, key).some(({ dot }) => sameDot(dot, loser.dot))) {
       await partition.settled(partition.applied.lsn);
       throw notFound();
@@ -110,7 +114,7 @@ export function createConflictFeed(options: {
     await transaction.commit();
   };
 
-  /** With the container as it is when it begins, or begins anew. */
+  /** Resolves the container anew for each attempt, because a split changes its partitions. */
   const run = <A>(path: ContainerPath, work: (handle: ContainerHandle) => Promise<A>): Promise<A> =>
     throughSplits(async () => work(containers.owner(path)));
 
@@ -144,8 +148,8 @@ function namedEpk(
 }
 
 /**
- * The same in every region, and for ever: where the item is, which write, and which item of those that one
- * transaction wrote.
+ * Permanent, and the same in every region: the logical partition, the write's dot, and the item's
+ * incarnation, because one transaction may write several items.
  */
 function idOf({ key, loser }: OpenConflict): string {
   return `${epkOf(key)}-${loser.dot.origin}-${loser.dot.n}-${loser.incarnation}`;
@@ -175,7 +179,7 @@ function resourceOf(handle: ContainerHandle, entry: Entry): JsonObject {
     operationType: operationTypeOf(entry),
     resourceType: 'document',
     resourceId: documentRid(handle.record.rid, incarnation, entry.partition.family),
-    // Made when it is looked at: a page of the feed shows few of the entries that it is chosen from.
+    // Decoded lazily: a page of the feed shows few of the entries from which it is chosen.
     get content() {
       return asBuffer(body).toString('utf8');
     },

@@ -1,12 +1,12 @@
 /**
- * Decides the conflicts of containers that have a merge procedure. In every account one region, the hub, does
- * so; the others wait for what it writes and show the later write meanwhile.
+ * Resolves the conflicts of containers that have a merge procedure. Only one region of an account, the hub,
+ * runs the procedure. Until its writes arrive, the other regions show the later of the conflicting writes.
  *
- * A conflict is a losing write that is neither settled nor referred to people. The procedure's writes and
- * the settling of that one loser are one entry of the log, and the hub looks whether the loser is still open
- * in the step in which it makes the entry: so a run that a crash cut short has left nothing, and one that did
- * not is not repeated. What the procedure cannot decide is referred to the feed, by an entry too.
- * Neither happens before those who wrote the loser and its rivals were heard: see conflict-barrier.ts.
+ * An open conflict is a losing write that is neither settled nor referred to the conflicts feed. The
+ * procedure's writes and the settling of that loser form one log entry, and the hub checks that the loser is
+ * still open in the same step in which it appends the entry. So an interrupted run leaves nothing, and a
+ * finished run is not repeated. A conflict that the procedure cannot resolve is referred to the feed, also by
+ * a log entry. Both wait for the regions that wrote the loser and its rivals: see conflict-barrier.ts.
  */
 import type { ContainerRecord } from '../../account/index.ts';
 import { type Origin, sameDot } from '../../causality/index.ts';
@@ -38,54 +38,62 @@ export interface ConflictHubOptions extends MergeOptions {
     onDurable(listener: (numbers: readonly PartitionNumber[]) => void): () => void;
     backpressure(): Promise<void> | undefined;
   };
-  /** Whether this region is the one that decides conflicts of the partition, as of now. */
+  /** Whether this region is now the one that resolves the partition's conflicts. */
   readonly decidesConflicts: (partition: PartitionWriter) => boolean;
-  /** The other regions of the account, and how far they are in the partition. */
+  /** The other regions of the account, and their progress in the partition. */
   readonly peersOf: (partition: PartitionWriter) => ReadonlyMap<Origin, Peer>;
-  /** The region can go on no longer. */
+  /** Reports a failure that the region cannot survive. */
   readonly onFailed: (reason: unknown) => void;
 }
 
-/** What is kept of an open conflict from one look to the next. */
+/** The state of an open conflict, kept from one pass over its partition to the next. */
 interface Case {
   readonly hearing: ConflictBarrier;
   /** See MergeChains. */
   depth: number;
   runsVoid: number;
   runsCutShort: number;
-  /** Monotonic: it is left alone until then. */
+  /** The monotonic time before which the conflict is not tried again. */
   dueAtMs: number;
 }
 
 interface OpenCase extends PlacedConflict {
   readonly kept: Case;
-  /** As of the look that found it. */
+  /** The peers at the time of the pass that found the conflict. */
   readonly peers: ReadonlyMap<Origin, Peer>;
 }
 
-/** Long enough to find together what arrives together. */
+/** The delay before a pass, so that one pass finds the conflicts that arrive together. */
 const LOOK_MS = 10;
-/** How long a partition that cannot be written now is left alone. */
+/** The pause before the next pass over a partition that cannot be written now. */
 const RETRY_MS = 500;
-/** Between looks at conflicts that wait: longer with each of them, since a look goes through all. */
+/**
+ * The pause between passes while conflicts wait. It grows with their number, because a pass visits them all.
+ */
 const WAIT = { ms: 25, msEach: 0.2, msMax: 1_000 };
-/** Runs over one conflict while other writes get in between; then other conflicts have their turn. */
+/** After this many unsuccessful runs in a row, a conflict pauses and lets the others proceed. */
 const ATTEMPTS = { atOnce: 3, pauseMs: 1_000 };
-/** Such runs in all: enough to outlast a burst. Nothing keeps writers out, so steady load needs an end. */
+/**
+ * A conflict is referred to the feed after concurrent writes have invalidated this many runs. That outlasts a
+ * burst; a limit is needed because nothing locks out a steady stream of writers.
+ */
 const RUNS_VOID_MAX = 30;
-/** Runs whose sandbox broke, or whose time was up, before the procedure is held to be at fault. */
+/** A conflict is referred to the feed after this many runs have crashed their sandbox or timed out. */
 const RUNS_CUT_SHORT_MAX = 3;
-/** Runs in a row of which each caused the next: a procedure that runs into itself is stopped by people. */
+/**
+ * The longest chain of runs that each caused the next conflict. Beyond it, the conflict is referred to the
+ * feed.
+ */
 const DEPTH_MAX = 8;
 
 export class ConflictHub {
   readonly #options: ConflictHubOptions;
-  /** Partitions of containers with merge procedures, and what they are partitions of. */
+  /** The container rid of each partition that has a merge procedure. */
   readonly #watched = new Map<PartitionNumber, string>();
-  /** Partitions that are to be looked at. */
+  /** Partitions that need a pass. */
   readonly #changed = new Set<PartitionNumber>();
   readonly #busy = new Set<PartitionNumber>();
-  /** Partitions that are left alone for a while, and looked at then. */
+  /** Partitions whose next pass waits for a timer. */
   readonly #resting = new Map<PartitionNumber, Cancel>();
   /** By partition, loser and item. */
   readonly #cases = new Map<PartitionNumber, ReadonlyMap<string, Case>>();
@@ -99,7 +107,7 @@ export class ConflictHub {
     this.#removeListener = options.host.onDurable((numbers) => this.#note(numbers));
   }
 
-  /** Conflicts of the container are decided from here on, if it has a merge procedure. */
+  /** Starts resolving the container's conflicts, if it has a merge procedure. */
   watch(record: ContainerRecord): void {
     if (record.definition.conflictResolutionPolicy.conflictResolutionProcedure === '') return;
     const numbers = record.partitions.map(({ number }) => number);
@@ -108,7 +116,7 @@ export class ConflictHub {
     this.lookAgain();
   }
 
-  /** `but`: partitions that stay. */
+  /** Stops watching the container's partitions, except those in `but`. */
   forget(record: ContainerRecord, but: readonly PartitionNumber[] = []): void {
     for (const [number, rid] of this.#watched) {
       if (rid !== record.rid || but.includes(number)) continue;
@@ -117,12 +125,12 @@ export class ConflictHub {
     }
   }
 
-  /** That this region decides conflicts may be new. */
+  /** Schedules a pass over all watched partitions, for example because this region has become the hub. */
   lookAgain(): void {
     this.#note([...this.#watched.keys()]);
   }
 
-  /** Whether nothing is being decided, or about to be looked at. */
+  /** Whether no pass is running or scheduled. */
   get isIdle(): boolean {
     return this.#cancel === undefined && this.#busy.size === 0 && this.#resting.size === 0;
   }
@@ -141,7 +149,7 @@ export class ConflictHub {
     this.#cancel = this.#options.runtime.after(LOOK_MS, () => {
       this.#cancel = undefined;
       for (const number of this.#changed) {
-        // Whoever is busy looks again by itself.
+        // A busy or resting partition schedules its next pass itself.
         if (this.#busy.has(number) || this.#resting.has(number)) continue;
         this.#changed.delete(number);
         void this.#decideAll(number);
@@ -149,7 +157,7 @@ export class ConflictHub {
     });
   }
 
-  /** One partition after the other, and in each one conflict after the other. */
+  /** One pass over a partition: resolves its ready conflicts one after the other. */
   async #decideAll(number: PartitionNumber): Promise<void> {
     this.#busy.add(number);
     let restMs = 0;
@@ -164,7 +172,7 @@ export class ConflictHub {
         if (!(await this.#decide(conflict))) restMs ||= WAIT.ms;
       }
     } catch (error) {
-      // Mostly the region cannot write now, or the container is gone.
+      // A DatabaseError usually means that the region cannot write now, or that the container was deleted.
       if (!(error instanceof DatabaseError) && !this.#isStopped) this.#options.onFailed(error);
       restMs = RETRY_MS;
     } finally {
@@ -175,8 +183,9 @@ export class ConflictHub {
   }
 
   /**
-   * What is written for one loser covers the others of its item, so the later ones wait with one that is not
-   * heard yet. Where a run caused that one, all do: more runs would cause more, and without them none come.
+   * The conflicts that may run now. A write for one loser supersedes the other losers of its item, so while
+   * one conflict waits at its barrier, the item's later conflicts wait too. If a run caused the waiting
+   * conflict, all of the item's conflicts wait: more runs would only cause more conflicts.
    */
   #readyOf(cases: readonly OpenCase[]): OpenCase[] {
     const unheard = new Set(cases.filter((conflict) => !this.#isHeard(conflict)));
@@ -198,10 +207,10 @@ export class ConflictHub {
     this.#resting.set(number, cancel);
   }
 
-  /** What is to be decided, oldest first; what was kept of other conflicts is forgotten. */
+  /** The partition's undecided conflicts, oldest first. Forgets the state of all other conflicts. */
   #casesOf(number: PartitionNumber): OpenCase[] {
     const before = this.#cases.get(number);
-    // Not while the hub only rests: found anew, old losers would seem to be caused by the runs so far.
+    // Keep the state while conflicts remain: if found anew, old losers would seem caused by the runs so far.
     if (!this.#options.host.get(number)?.unsettled.counts.undecided) this.#cases.delete(number);
     const conflicts = this.#undecided(number);
     if (conflicts[0] === undefined) return [];
@@ -232,7 +241,7 @@ export class ConflictHub {
     if (partition.isEnded || !this.#options.decidesConflicts(partition)) return [];
     const handle = this.#options.containers.handle(container);
     const record = container.partitions.find((candidate) => candidate.number === number);
-    // Those in the place of one that was split are watched as soon as they are open.
+    // The partition was split. Its children are watched as soon as they are open.
     if (record === undefined) return [];
     return openConflicts(partition)
       .conflicts.filter(({ loser }) => loser.isReferred !== true)
@@ -240,7 +249,7 @@ export class ConflictHub {
       .map((conflict) => ({ ...conflict, handle, record, partition }));
   }
 
-  /** Whether the conflict needs no more of this region. */
+  /** Runs the procedure on one conflict. Returns false if the conflict needs another pass. */
   async #decide(conflict: OpenCase): Promise<boolean> {
     const { handle, partition, kept } = conflict;
     const procedure = findMergeProcedure(this.#options.directory, handle);
@@ -259,8 +268,8 @@ export class ConflictHub {
         return true;
       }
       if (outcome.kind === 'void') kept.runsVoid += 1;
-      // A sandbox that is gone may just have been in the way of something else, and the time may have passed
-      // while the whole machine stood still.
+      // A crash may have been another script's fault, and a timeout may come from a stall of the whole
+      // machine.
       else if (outcome.reason === 'crash' || outcome.reason === 'time') kept.runsCutShort += 1;
       else return this.#refer(conflict);
     }
@@ -278,7 +287,7 @@ export class ConflictHub {
     return true;
   }
 
-  /** Whether the conflict is still to be decided, and here. */
+  /** Whether the conflict is still undecided, and this region is still the one to decide it. */
   #isOpen({ partition, key, loser: { dot } }: PlacedConflict): boolean {
     if (this.#isStopped || partition.isEnded || !this.#options.decidesConflicts(partition)) return false;
     return conflictsIn(partition, key).some((loser) => sameDot(loser.dot, dot) && loser.isReferred !== true);

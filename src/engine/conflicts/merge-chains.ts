@@ -1,31 +1,33 @@
 /**
- * What a merge procedure writes is concurrent with whatever others write until they have it. So one run may
- * cause the next, for as long as a single client goes on writing: by losing against that client's write, or
- * by beating it. The *depth* of a conflict is its place in such a chain, from 1.
+ * Detects a merge procedure that keeps causing new conflicts.
+ *
+ * A procedure's write is concurrent with every write that other regions make before they receive it. So while
+ * even a single client keeps writing, each run may cause the next conflict, whether its write loses to the
+ * client's or beats it. The *depth* of a conflict is its position in such a chain, counted from 1.
  */
 import { type Dot, type Origin, sameDot } from '../../causality/index.ts';
 import { contendersOf, contestedItems, type ItemKey, type PartitionReader } from '../../partition/index.ts';
 import type { MergeEntry, PlacedConflict } from './merge-procedure.ts';
 
-/** Of so many entries, and of so many items, is known what procedures wrote; older ones count as new. */
+/** How many entries and items that procedures wrote are remembered. Older ones no longer extend a chain. */
 const KEPT = 10_000;
-/** Less says little: a single run is later than all the losers of a backlog. */
+/** A lower depth is no evidence of a chain: a single run is later than all the losers of a backlog. */
 const CHAIN_MIN = 3;
 
 export class MergeChains {
-  /** By name of a procedure's entry: the depth of the conflict that it decided. */
+  /** The depth of the conflict that each run resolved, by the name of the run's log entry. */
   readonly #depths = new Map<string, number>();
-  /** By partition and item: what a procedure wrote last. */
+  /** The last entry in which a procedure wrote each item, by partition and item. */
   readonly #latest = new Map<string, MergeEntry>();
 
-  /** A conflict of this depth was decided. */
+  /** Records a run that resolved a conflict of this depth. */
   note(partition: PartitionReader, entry: MergeEntry, written: readonly ItemKey[], depth: number): void {
     if (written.length === 0) return;
     keep(this.#depths, nameOf(partition, entry.dot), depth);
     for (const key of written) keep(this.#latest, `${partition.number} ${key}`, entry);
   }
 
-  /** The regions whose clients wrote these, by item. */
+  /** For each item, the regions whose clients made the losing writes. */
   writersOf(conflicts: readonly PlacedConflict[]): ReadonlyMap<ItemKey, ReadonlySet<Origin>> {
     const writers = new Map<ItemKey, Set<Origin>>();
     for (const { partition, key, loser } of conflicts) {
@@ -35,13 +37,13 @@ export class MergeChains {
     return writers;
   }
 
-  /** To be asked when the conflict is found. `writers`: of the open conflicts of its item. */
+  /** The depth of a newly found conflict. `writers` is the result of `writersOf` for its item. */
   depthOf(conflict: PlacedConflict, writers: ReadonlySet<Origin> | undefined): number {
     const { partition, loser } = conflict;
     const depthAt = (dot: Dot) => this.#depths.get(nameOf(partition, dot));
     const own = depthAt(loser.dot);
     if (own !== undefined) return own + 1;
-    // Where clients of two regions are at it, there would be conflicts without any procedure.
+    // If clients in two regions write the item, they would conflict without any procedure.
     const isOthers = (dot: Dot) => dot.origin !== loser.dot.origin && depthAt(dot) === undefined;
     const contenders = contendersOf(partition, conflict);
     if ((writers?.size ?? 0) > 1 || contenders.some(isOthers)) return 1;
@@ -49,7 +51,8 @@ export class MergeChains {
     for (const key of contestedItems(partition, conflict)) {
       const entry = this.#latest.get(`${partition.number} ${key}`);
       if (entry === undefined) continue;
-      // A put beats what is earlier, which cannot have known it; a delete beats later writes too.
+      // The procedure's put beats earlier writes, which cannot have seen it. Its delete beats later writes
+      // too.
       const hasBeaten = loser.time <= entry.time || contenders.some((dot) => sameDot(dot, entry.dot));
       if (hasBeaten) depth = Math.max(depth, depthAt(entry.dot) ?? 0);
     }
@@ -57,8 +60,8 @@ export class MergeChains {
   }
 
   /**
-   * The same when its turn has come. One run may cause two, by beating one write and losing against the next:
-   * so once there is a chain, every run that wrote the item counts, or there would be hundreds.
+   * The depth of a conflict that is about to run. One run can cause two conflicts, by beating one write and
+   * losing to the next. So within a chain every run that wrote the item counts, or there would be hundreds.
    */
   depthNow({ partition, key }: PlacedConflict, found: number): number {
     const entry = found < CHAIN_MIN ? undefined : this.#latest.get(`${partition.number} ${key}`);

@@ -1,4 +1,4 @@
-/** One conflict, decided by its container's merge procedure in one transaction of its logical partition. */
+/** Runs a container's merge procedure on one conflict, in one transaction of the item's logical partition. */
 import type { Directory, PartitionRecord, ScriptRecord } from '../../account/index.ts';
 import { asBuffer, type Json, type JsonObject } from '../../base/index.ts';
 import type { Dot, HybridTime } from '../../causality/index.ts';
@@ -26,33 +26,35 @@ export interface MergeOptions extends ScriptTransactionOptions {
   readonly runner: ScriptRunner;
 }
 
-/** A conflict, and where it is. */
+/** A conflict with its container and partition. */
 export interface PlacedConflict extends OpenConflict {
   readonly handle: ContainerHandle;
   readonly record: PartitionRecord;
   readonly partition: PartitionWriter;
 }
 
-/** The entry that a run made. */
+/** The log entry that a run appended. */
 export interface MergeEntry {
   readonly dot: Dot;
-  /** Its own, or a moment before. */
+  /** The entry's time, or slightly earlier. */
   readonly time: HybridTime;
 }
 
-/** What came of one run. `merged`: in the log, together with the end of the conflict. */
+/**
+ * The outcome of one run. `merged`: the procedure's writes and the settling of the conflict are in the log.
+ */
 export type MergeOutcome =
   | { readonly kind: 'merged'; readonly entry: MergeEntry; readonly written: readonly ItemKey[] }
-  /** Others wrote what the procedure had read, so nothing was written: it may be run again. */
+  /** A concurrent write changed what the procedure had read. Nothing was written, and it may run again. */
   | { readonly kind: 'void' }
-  /** The conflict is no longer to be decided here: nothing was written. */
+  /** The conflict was resolved otherwise, or this region is no longer the hub. Nothing was written. */
   | { readonly kind: 'obsolete' }
   | { readonly kind: 'failed'; readonly reason: Extract<ScriptOutcome, { kind: 'failed' }>['reason'] };
 
-/** A run whose functions waited longer for threads did not have its time. */
+/** A run whose user-defined functions waited longer than this for threads is not blamed for a timeout. */
 const WAITED_MS_MAX = SCRIPT_LIMITS.timeMs / 10;
 
-/** The procedure that the container's policy names, by link, id or rid; undefined when there is none now. */
+/** The procedure that the container's policy names by link, id or rid; undefined if it does not exist. */
 export function findMergeProcedure(directory: Directory, handle: ContainerHandle): ScriptRecord | undefined {
   const link = trimSlashes(handle.mergeProcedure ?? '');
   const named = /^dbs\/([^/]+)\/colls\/([^/]+)\/sprocs\/([^/]+)$/.exec(link);
@@ -64,9 +66,9 @@ export function findMergeProcedure(directory: Directory, handle: ContainerHandle
 }
 
 /**
- * Runs `procedure` over one conflict. `mayDecide` is asked in the same step in which everything is written:
- * false when somebody else has dealt with the conflict, or decides conflicts now.
- * @throws DatabaseError when the region cannot write now, or other scripts were in the way.
+ * Runs `procedure` on one conflict. `mayDecide` is called in the same step as the commit, and returns false
+ * if the conflict was resolved meanwhile or another region is now the hub.
+ * @throws DatabaseError if the region cannot write now, or too many scripts are waiting to run.
  */
 export async function runMergeProcedure(
   options: MergeOptions,
@@ -88,7 +90,7 @@ export async function runMergeProcedure(
         selfLink: handle.selfLink,
         altLink: handle.path,
         geospatialType: handle.geospatialType,
-        // No `endMs`: nobody waits for an answer, so its time begins when it has a thread.
+        // No `endMs`: no client is waiting, so the time limit starts when the script gets a thread.
         limits: SCRIPT_LIMITS,
       },
       (requests, endMs) => transaction.answer(requests, endMs),
@@ -97,9 +99,9 @@ export async function runMergeProcedure(
     await transaction.rollBack();
     throw error;
   }
-  // There is nobody who would call it again for the rest: it does all, or its run was in vain.
+  // If an operation was refused for lack of time, discard the run: no client would call it again to finish.
   if (outcome.kind === 'failed' || outcome.hasRefused || !mayDecide()) {
-    // What it was given may be gone by the time it asks for more, and then it rightly throws.
+    // A concurrent write may have removed an item that the procedure was given, so a throw is not its fault.
     const isVoid = transaction.isOutdated;
     await transaction.rollBack();
     const isLate = outcome.hasRefused || (outcome.kind === 'failed' && outcome.reason === 'time');
@@ -119,7 +121,7 @@ export async function runMergeProcedure(
     return { kind: 'merged', entry, written: [...puts.keys()] };
   } catch (error) {
     if (error instanceof DatabaseError && error.code === 'RetryWith') return { kind: 'void' };
-    // It would be too large the next time too.
+    // A retry would be too large as well.
     if (error instanceof DatabaseError && error.code === 'RequestEntityTooLarge')
       return { kind: 'failed', reason: 'memory' };
     throw error;
@@ -127,8 +129,9 @@ export async function runMergeProcedure(
 }
 
 /**
- * `incomingItem, existingItem, isTombstone, conflictingItems`, as the documentation of merge procedures has
- * them: the losing write comes to the items as they are, its own and those that have its unique values.
+ * The arguments `incomingItem, existingItem, isTombstone, conflictingItems` of a merge procedure. The losing
+ * write is the incoming item; the others are the current version of its item and the holders of its unique
+ * keys.
  */
 function argumentsOf(conflict: PlacedConflict, transaction: ScriptTransaction): Json[] {
   const { key, loser, partition } = conflict;
@@ -141,9 +144,9 @@ function argumentsOf(conflict: PlacedConflict, transaction: ScriptTransaction): 
   }
   if (visible === undefined) return [incoming, null, !hasGivenWay(partition, conflict), others];
   const existing = itemOf(visible.body);
-  // What it was a version of is gone; another item has its id by now.
+  // The loser's item was deleted, and a new item has its id.
   if (loser.isTombstone === true) return [incoming, null, true, [existing, ...others]];
-  // Of two creates neither is a version of the other.
+  // Two concurrent creates are different items, not versions of one.
   return loser.isCreate
     ? [incoming, null, false, [existing, ...others]]
     : [incoming, existing, false, others];

@@ -30,25 +30,25 @@ export interface ConsistencyGuardOptions {
   readonly gate: LevelGate;
   /** Resolves when fenced writes have been rolled back; undefined when none has to be. */
   readonly rolledBack?: (() => Promise<void> | undefined) | undefined;
-  /** Undefined for items that answer forwarded requests: those go no further. */
+  /** Undefined in the layer that serves forwarded requests, which are never forwarded again. */
   readonly forwarder: Forwarder | undefined;
   readonly runtime: Runtime;
   /** How long an answer waits for other regions, in milliseconds. */
   readonly commitTimeoutMs: number;
 }
 
-/** A read at these levels asks two replicas where weaker ones ask one. */
+/** A Strong or BoundedStaleness read is charged as a read of two replicas. */
 const QUORUM_READ_FACTOR = 2;
 const LEASE_POLL_MS = 20;
 
-/** Refusals that tell nothing of what is stored; all others wait like answers do. */
+/** Errors that reveal nothing of the stored data. All other errors wait for the commit, as results do. */
 const TELLING_NOTHING: readonly ErrorCode[] = [
   'ReadSessionNotAvailable',
   'RequestTimeout',
   'ServiceUnavailable',
 ];
 
-/** What a timeout says of a read, and of an operation that may write. */
+/** The endings of a timeout's message: for a read, and for an operation that may write. */
 const NO_EFFECT = 'the read changed nothing';
 const UNKNOWN = 'the outcome of the operation is unknown';
 
@@ -76,7 +76,8 @@ export class ConsistencyGuard {
     // Check the lease before reading: it covers only the state at that time. As in Azure, BoundedStaleness
     // on a Strong account promises no bound of its own.
     const needsLease = (gate.kind === 'bounded' || level === 'Strong') && !readsOpenSnapshot(call);
-    // Whoever forwarded the request charges for the answer, and may have done so for its session token only.
+    // The region that forwarded a request multiplies the charge. It may have forwarded only for a session
+    // token.
     const factor = this.#options.forwarder === undefined || !isQuorumRead ? 1 : QUORUM_READ_FACTOR;
     const rollback = this.#options.rolledBack?.();
     if (rollback !== undefined) await rollback;
@@ -96,15 +97,14 @@ export class ConsistencyGuard {
     }
   }
 
-  /** The level that the request is served at; one that asks for too much is refused further in. */
+  /** The level at which the request is served. An inner layer rejects a request for a stronger level. */
   #levelOf({ consistency }: RequestContext): ConsistencyLevel {
     const { level } = this.#options.directory.state.consistency;
     return consistency === undefined || isStronger(consistency, level) ? level : consistency;
   }
 
   /**
-   * Without a lease this region cannot vouch for what it has. Whoever holds one can: the write region, which
-   * stands first, needs none from anybody.
+   * Forwards a read for which this region lacks the lease. The write region comes first, and needs no lease.
    */
   async #askOthers<A extends ItemResult | FeedResult>(call: ForwardedCall): Promise<A> {
     const { runtime, forwarder, directory, region } = this.#options;
@@ -127,7 +127,10 @@ export class ConsistencyGuard {
     );
   }
 
-  /** A transaction that reads. One of several write regions needs a lease for that, and cannot pass it on. */
+  /**
+   * Runs a write that also reads. At BoundedStaleness with several write regions, that needs a read lease,
+   * and without one it fails, because it cannot be forwarded.
+   */
   withLease<A extends ResultHead>(run: () => Promise<A>, context: RequestContext): Promise<A> {
     const { gate, directory, region, runtime } = this.#options;
     const needsLease = this.#levelOf(context) === 'BoundedStaleness' && takesWrites(directory.state, region);
@@ -139,8 +142,8 @@ export class ConsistencyGuard {
   }
 
   /**
-   * The answer once what it rests on is committed. A refusal that tells what is stored waits too: that may
-   * be a write which is not committed yet.
+   * Delays a result until the writes that it depends on are committed. An error that reveals stored data
+   * waits too, because it may reflect an uncommitted write.
    */
   afterCommit<A extends ResultHead>(answering: Promise<A>, context: RequestContext): Promise<A> {
     const { gate } = this.#options;
@@ -148,13 +151,14 @@ export class ConsistencyGuard {
       return answering.then((answer) => this.#committed(answer, UNKNOWN).then(() => answer));
     if (gate.kind !== 'strong') return answering;
     const { generation, isDue } = this.#options.directory.state.fencing;
-    // A write waits for a fence that is due before it looks at any item.
+    // A write waits for a pending fence before it reads any item, so that fence does not affect it.
     return this.#unlessFenced(this.#onceCommitted(answering, context), generation + (isDue ? 1 : 0));
   }
 
   /**
-   * Fails an operation that a forced failover overtakes. Its result may rest on a write that is fenced, and
-   * the commit position passes fenced writes too once all regions have them.
+   * Fails an operation if a forced failover happens while it runs. Its result may depend on a fenced write,
+   * and waiting for the commit point does not detect that: it passes fenced writes too once all regions have
+   * them.
    */
   #unlessFenced<A>(answering: Promise<A>, generation: number, effect = UNKNOWN): Promise<A> {
     const { directory, region } = this.#options;
@@ -190,8 +194,9 @@ export class ConsistencyGuard {
   }
 
   /**
-   * Names nothing that is not committed: it could still be lost, and then no region would ever come as far as
-   * the token says. Undefined for a token to be left as it is: a feed waits for all that it names.
+   * A session token of committed writes only. An uncommitted write could still be lost, and then no region
+   * would ever satisfy the token. Undefined keeps the result's token: a feed waits for all writes that its
+   * token names.
    */
   #committedToken(answer: ResultHead | FeedResult, context: RequestContext): string | undefined {
     if ('rows' in answer) return undefined;
@@ -203,7 +208,7 @@ export class ConsistencyGuard {
     const [record] = parts;
     const vector = record?.id === rangeId ? this.#committedIn(record) : this.#committedOfWhole(answer, parts);
     if (record === undefined || vector === undefined) return undefined;
-    // Others may know sooner what is committed, and a session never goes back.
+    // Another region may have learned of a commit sooner, and a session's token must never go back.
     const demand = sessionDemand(record, context);
     if (demand !== undefined) vector.join(demand);
     return sessionTokenOf(state, container, rangeId, vector);
@@ -215,8 +220,8 @@ export class ConsistencyGuard {
   }
 
   /**
-   * Of a range that was split since it answered. Any part may be the first to know what is committed.
-   * But its token is shown to all of them, and so may name no write that only one has.
+   * The committed writes of a range that was split after it answered. Any child may be the first to learn of
+   * a commit. But the client sends the token to all children, so it must not name a write that only one has.
    */
   #committedOfWhole(answer: ResultHead, parts: readonly PartitionRecord[]): VersionVector | undefined {
     const [known, ...others] = parts.flatMap((part) => this.#committedIn(part) ?? []);
@@ -224,7 +229,7 @@ export class ConsistencyGuard {
     return known && parseSessionTokens(answer.sessionToken, [answer.rangeId])?.meet(known);
   }
 
-  /** Resolves when what the answer rests on is held by every region that is waited for. */
+  /** Resolves when the whole quorum set holds the writes that the result depends on. */
   async #committed(answer: ResultHead | FeedResult | JointResult, effect: string): Promise<void> {
     if ('parts' in answer)
       return void (await Promise.all(answer.parts.map(({ head }) => this.#committed(head, effect))));
@@ -233,7 +238,7 @@ export class ConsistencyGuard {
     const isFeed = 'rows' in answer;
     const waits: Promise<void>[] = [];
     for (const record of container?.partitions ?? []) {
-      // A feed may have read more than one range, and what others have that it did not read is soon there.
+      // A feed may have read several ranges, so wait for all of them. The unread ones add little delay.
       if (!isFeed && !isFrom(record, answer.rangeId)) continue;
       for (const number of lineOf(record)) {
         const wait = gate.committed(number, isFeed ? undefined : answer.basedOn);
@@ -253,7 +258,7 @@ export class ConsistencyGuard {
     cancelTimer();
     if (outcome === undefined) return;
     wait.cancel();
-    // Durable here and perhaps elsewhere: it may well become committed later.
+    // The write is durable here, and may still be committed later.
     throw new DatabaseError(
       'RequestTimeout',
       `Not every region that has to has confirmed in time; ${effect}.`,
@@ -261,17 +266,22 @@ export class ConsistencyGuard {
   }
 }
 
-/** Whether the range is the named one, or came from it: places in its log are places in theirs. */
+/**
+ * Whether the partition is the named range or descends from it. An LSN of a parent is valid in its children.
+ */
 function isFrom({ id, parents }: PartitionRecord, rangeId: string): boolean {
   return id === rangeId || parents.includes(rangeId);
 }
 
-/** A partition and those whose place it takes: the account may know of a split before this region made it. */
+/** A partition and its ancestors: the account state may show a split before this region has applied it. */
 function lineOf({ number, ancestors = [] }: PartitionRecord): readonly PartitionNumber[] {
   return [number, ...ancestors];
 }
 
-/** Why another region cannot answer. Its 404/1002 comes early, and would make the client drop its token. */
+/**
+ * Errors after which the next region is asked. Another region's 404/1002 comes before the deadline, and would
+ * make the client drop its session token.
+ */
 const UNANSWERED: readonly ErrorCode[] = [
   'ServiceUnavailable',
   'OwnerNotFound',

@@ -159,7 +159,7 @@ export async function commitForwarded(
   items: Items,
   { scope, attempt, revision }: ForwardedWrite,
 ): Promise<WriteOutcome> {
-  // The other region may have heard first of a new container, or of a failover.
+  // The sender may have learned sooner of a new container, or of a failover.
   await awaitRevision(runtime, directory, revision);
   for (const { change } of attempt.steps) if (change?.kind === 'put') adopt(change);
   const transact: Items['transact'] = (within, body) =>

@@ -1,6 +1,7 @@
 /**
- * A read that its own region cannot answer yet (the session token is ahead of it) goes to a region that can.
- * So does a forwardable write in a read region. One channel to each region, opened on first use.
+ * Calls between the regions of an account. A read that its own region cannot serve yet, for example because
+ * its session token is ahead, goes to a region that can. So does a forwardable write in a read region. There
+ * is one channel to each region, opened on first use.
  */
 
 import { assert } from '../../base/index.ts';
@@ -26,7 +27,7 @@ export type ForwardedCall = {
   [N in ReadName]: { readonly kind: N; readonly request: Parameters<Items[N]>[0] };
 }[ReadName];
 
-/** One attempt of an optimistic transaction. `revision` is that of the sender's account. */
+/** One attempt of an optimistic transaction. `revision` is that of the sender's account state. */
 export interface ForwardedWrite {
   readonly kind: 'write';
   readonly scope: PartitionScope;
@@ -35,7 +36,7 @@ export interface ForwardedWrite {
 }
 
 export type WriteOutcome = { readonly verdict: Verdict } | { readonly error: WireError };
-/** Answers what is not a read of items. */
+/** Serves the forwarded requests that are not reads: writes, and proposals of unique keys. */
 export type ServeForwarded = (request: ForwardedWrite | KeyRequest) => Promise<WriteOutcome | KeyAnswer>;
 
 type Question = ForwardedCall | ForwardedWrite | KeyRequest;
@@ -86,13 +87,13 @@ export function createForwarder(options: ForwarderOptions): Forwarder {
     if (address === undefined) throw unavailable(region);
     return new Caller(runtime, await network.connect(address), onClosed);
   };
-  // Where nobody answers, systems try to connect for minutes.
+  // The operating system keeps trying for minutes to connect to a host that does not answer.
   const inTime = (connecting: Promise<Caller>, timeoutMs: number): Promise<Caller> =>
     new Promise((resolve, reject) => {
       const cancel = runtime.after(timeoutMs, () => reject(new NoResponseError('no connection in time')));
       connecting.then(resolve, reject).finally(cancel);
     });
-  // Who did not answer in time may be gone for good without the channel telling: connect anew next time.
+  // After a timeout the peer may be gone although the channel looks open, so the next call reconnects.
   const giveUp = (region: string, connecting: Promise<Caller>): void => {
     if (callers.get(region) === connecting) callers.delete(region);
     connecting.then(
@@ -140,7 +141,10 @@ function unknownOutcome(region: string): DatabaseError {
   );
 }
 
-/** Structured cloning turns buffers into plain byte arrays; positions are those of the other region's log. */
+/**
+ * Repairs a forwarded result: structured cloning turns buffers into plain byte arrays, and `basedOn` is an
+ * LSN of the other region's log.
+ */
 function adopted(answer: ItemResult | FeedResult): ItemResult | FeedResult {
   if ('rows' in answer) {
     const rows = answer.rows.map((row) => (typeof row === 'string' ? row : Buffer.from(row)));
@@ -161,8 +165,8 @@ function rebuild(error: Extract<Outcome, { error: unknown }>['error']): Database
 }
 
 /**
- * Answers the calls of other regions from `items`, which must not forward again. Closing the listener ends
- * its channels too: whoever asked is to find the region's next life, not to go on asking this one.
+ * Answers the calls of other regions from `items`, which must not forward again. Closing the listener also
+ * closes its channels, so that callers reconnect to the restarted region.
  */
 export async function serveForwarding(
   network: Network,

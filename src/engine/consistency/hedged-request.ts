@@ -1,14 +1,14 @@
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 
-/** After which the next region is asked too. Most round trips on Earth are shorter. */
+/** How long to wait for a region before the next one is asked too. Most round trips on Earth are shorter. */
 const SILENCE_MS = 250;
 
 /**
- * The first answer of several regions, asked in order: the next one when one cannot answer, or is silent for
- * a while. To wait for each to be given up would use up the time that the operation has. Undefined when all
- * failed with one of `unanswered`.
- * @throws what another failure says: it is an answer too.
+ * Asks several regions in order, and returns the first answer. The next region is asked when one fails or is
+ * slow, because waiting for each timeout would use up the operation's time. Undefined if all fail with a code
+ * in `unanswered`.
+ * @throws any other error, which counts as an answer.
  */
 export function hedgedRequest<A>(
   runtime: Pick<Runtime, 'after'>,

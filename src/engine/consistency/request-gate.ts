@@ -1,6 +1,4 @@
-/**
- * What stands between a request and its partition: the consistency demand, the session token, the write role.
- */
+/** Checks a request's consistency level and container, and reads and writes its session token. */
 import {
   type AccountState,
   type ConsistencyLevel,
@@ -52,7 +50,7 @@ export function checkIntendedContainer(
   }
 }
 
-/** A read as it is to be served: below Session its token demands nothing, and so is left out. */
+/** The read without its session token, if its level is below Session. */
 export function atItsLevel<R extends RequestContext>(state: AccountState, read: R): R {
   if (read.sessionToken === undefined) return read;
   const level = read.consistency ?? state.consistency.level;
@@ -66,8 +64,8 @@ export function sessionDemand(record: PartitionRecord, context: RequestContext):
 }
 
 /**
- * Regions worth asking for what `vector` lacks of `demand`: the homes of the missing writes first, then the
- * write region.
+ * The regions to ask for the writes of `demand` that `vector` lacks: the origins of those writes first, then
+ * the others by failover priority.
  */
 export function regionsThatLead(
   state: AccountState,
@@ -82,10 +80,10 @@ export function regionsThatLead(
   return [...homes, ...others].map((region) => region.name).filter((name) => name !== self);
 }
 
-/** States are immutable, and every answer needs the origins of the present one. */
+/** A cache: states are immutable, and every response needs the origins of the current one. */
 const knownOrigins = new WeakMap<AccountState, readonly Origin[]>();
 
-/** Every origin that ever was, in rising order: a session token lists them all. */
+/** All current and retired origins, in ascending order: a session token lists them all. */
 export function originsOf(state: AccountState): readonly Origin[] {
   let origins = knownOrigins.get(state);
   if (origins === undefined) {
@@ -96,7 +94,7 @@ export function originsOf(state: AccountState): readonly Origin[] {
   return origins;
 }
 
-/** Tells a container from earlier ones of its name: partition numbers only rise. */
+/** Distinguishes a container from earlier ones of the same name, because partition numbers only rise. */
 export function generationOf({ partitions: [first] }: ContainerRecord): number {
   assert(first !== undefined, 'a container has a partition');
   return familyOf(first) + 1;
@@ -112,7 +110,7 @@ export function sessionTokenOf(
   return formatSessionToken(rangeId, { version, vector }, originsOf(state));
 }
 
-/** The writes of a group are answered with one token, and so are all reads until the next group. */
+/** A cache: the session token changes only with each group commit, so all responses in between share it. */
 const lastTokens = new WeakMap<PartitionReader, { epoch: number; lsn: number; token: string }>();
 
 function presentToken(

@@ -33,7 +33,7 @@ function demandSerialRegion({ directory: { state }, region, gate }: SerialOption
       `Lightweight transactions are moving to '${serial}', which waits for the writes of '${predecessor}'. ` +
         'If that region is lost, take it offline.',
     );
-  // A failed condition writes nothing, so only the lease tells that no successor has written since.
+  // A failed condition writes nothing, so only the lease proves that no successor has written since.
   if (serial !== region || !takesWrites(state, region) || (gate.kind === 'strong' && !gate.holdsLease()))
     throw new DatabaseError('RetryWith', `The region '${region}' does not run lightweight transactions now.`);
 }
@@ -52,7 +52,8 @@ export function withSerialCheck(inner: Items, options: SerialOptions): Items {
       isSerialRead(options, request) ? checked(() => inner.readMany(request)) : inner.readMany(request),
     transact(scope, body) {
       if (scope.isSerial !== true) return inner.transact(scope, body);
-      // In the step that decides the write, so that none follows the report by which a successor catches up.
+      // Check in the same step as the write, so that no write follows the report that a successor catches up
+      // to.
       return inner.transact(scope, (transaction) => {
         demandSerialRegion(options);
         body(transaction);

@@ -14,7 +14,7 @@ export interface SessionWaitOptions {
   readonly runtime: Runtime;
   readonly region: string;
   readonly directory: Directory;
-  /** Undefined for an engine that answers forwarded requests: those go no further. */
+  /** Undefined in the layer that serves forwarded requests, which are never forwarded again. */
   readonly forwarder: Forwarder | undefined;
   readonly gate: LevelGate;
   /** How long a read waits for replication before each attempt to forward it, in milliseconds. */
@@ -27,7 +27,7 @@ export interface SessionWait {
   readonly partition: PartitionReader;
   readonly demand: VersionVector;
   readonly request: RequestContext;
-  /** The request as other regions are asked it. Writes and transactions have none. */
+  /** The call that forwards the request to another region. Writes and transactions have none. */
   readonly call?: ForwardedCall;
   /** The caller can answer without the writes, so the wait ends after one short attempt to forward. */
   readonly isOptional?: boolean;
@@ -36,7 +36,9 @@ export interface SessionWait {
 /** Whether the partition has the demanded writes now, or the answer of another region that has them. */
 export type SessionOutcome = boolean | ItemResult | FeedResult;
 
-/** Why another region cannot tell; `OwnerNotFound`: it has not heard of the container yet. */
+/**
+ * Errors after which the next region is asked. `OwnerNotFound`: the region does not know the container yet.
+ */
 const NO_ANSWER: readonly ErrorCode[] = ['ServiceUnavailable', 'ReadSessionNotAvailable', 'OwnerNotFound'];
 
 /**

@@ -7,7 +7,9 @@ import {
 } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 
-/** The query of `spec`, with parameters that were found to be values. */
+/**
+ * Compiles the query of `spec` and validates its parameters, yielding to the event loop if that takes long.
+ */
 export async function compiledFor(
   { query, parameters }: QuerySpec,
   { computed }: ContainerHandle,
@@ -15,7 +17,7 @@ export async function compiledFor(
 ): Promise<CompiledQuery> {
   const preparing = (computed?.prepare ?? prepareQuery)(query, turn, parameters);
   if (preparing !== undefined) await preparing;
-  // At once: a long text is not kept for long.
+  // Compile right after preparing: the cache does not keep a long query for long.
   const compiled = (computed?.compile ?? compileQuery)(query, parameters);
   const looking = prepareParameters(parameters, turn);
   if (looking !== undefined) await looking;

@@ -1,3 +1,7 @@
+/**
+ * Works out which partitions and keys a list or query covers, even if its range was split or merged since.
+ */
+
 import { familyOf, formerRangesOf, type PartitionRecord, rangeById, rangeIdOf } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -16,20 +20,21 @@ export function servesFormerRanges({ followsSplits, keepsFormerRange }: Followin
 
 /** The partitions a request touches, and the part of the key space it is confined to. */
 export interface RequestScope {
-  /** By its partition key; undefined without one. */
+  /** The keys of the request's partition key; undefined without one. */
   readonly confine: EpkRange | undefined;
-  /** By its bounds, which clients change from page to page as ranges change. */
+  /** The request's bounds, which clients change from page to page as ranges split and merge. */
   readonly asked: EpkRange;
   readonly records: readonly PartitionRecord[];
-  /** The same if the request named no range, and no bounds. */
+  /** The partitions that the request would touch if it named no range and no bounds. */
   readonly all: readonly PartitionRecord[];
-  /** Whether they are to be read as one. */
+  /** Whether `records` are read as one source. */
   readonly isWhole: boolean;
 }
 
 /**
- * What a request is about. `confine`: by its partition key, unless a query without one has rows of one only.
- * @throws DatabaseError `PartitionKeyRangeGone` when it names a range that there is not.
+ * The scope of a request. `confine` defaults to its partition key; pass it for a query whose filter fixes one
+ * key.
+ * @throws DatabaseError `PartitionKeyRangeGone` if the request names a range that does not exist.
  */
 export function scopeOf(
   handle: ContainerHandle,
@@ -41,7 +46,7 @@ export function scopeOf(
   const named = rangeId === undefined ? handle.record.partitions : partitionsOf(handle, rangeId, scope);
   const keys = intersectRanges(confine ?? EVERYTHING, asked);
   const touched = keys === undefined ? [] : named.filter(({ range }) => intersectRanges(range, keys));
-  // An empty slice of the key space still belongs to somebody, who answers with nothing.
+  // An empty key range still needs one partition, which returns an empty page.
   const records = touched.length > 0 ? touched : named.slice(0, 1);
   return { confine, asked, records, all, isWhole: rangeId !== undefined && records.length > 1 };
 }
@@ -84,7 +89,10 @@ function keyRangeOf(handle: ContainerHandle, scope: FeedScope): EpkRange | undef
   return partitionKeyRange(handle.record.definition.partitionKey, scope.partitionKey);
 }
 
-/** @throws DatabaseError `PartitionKeyRangeGone` */
+/**
+ * The partitions of a range, or those that succeeded it.
+ * @throws DatabaseError `PartitionKeyRangeGone`
+ */
 function partitionsOf(
   { record }: ContainerHandle,
   rangeId: string,
@@ -97,10 +105,12 @@ function partitionsOf(
 }
 
 /**
- * The JavaScript client names the ranges that it began with, without bounds and each with its own token. It
- * does otherwise only when it goes on from a token of `enableQueryControl` that was made for other ranges,
- * and then it loses or repeats rows whatever it is answered (decision 091). Only after a split, and without
- * an order, does it ask every heir as it should.
+ * Rejects a resumption in which the JavaScript client would lose or repeat rows (decision 091).
+ *
+ * That client normally names the ranges that it began with, without bounds and each with its own token. It
+ * deviates only when it resumes from an `enableQueryControl` token that was made for other ranges, and then
+ * no answer can be right. The exception is an unordered query after a split, where it asks every child
+ * correctly.
  * @throws DatabaseError `BadRequest`
  */
 export function checkResumption(
@@ -124,7 +134,7 @@ export function checkResumption(
   );
 }
 
-/** Of neighbours, by rising range. */
+/** The key range that adjacent parts cover. They must be in key order. */
 function spanOf(parts: readonly { readonly range: EpkRange }[]): EpkRange {
   return { min: parts[0]?.range.min ?? '', max: parts.at(-1)?.range.max ?? '' };
 }

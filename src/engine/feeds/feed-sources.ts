@@ -1,3 +1,5 @@
+/** Opens the snapshots that a page reads, in this shard and in others, and combines them into one source. */
+
 import { type AccountState, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
@@ -17,9 +19,9 @@ export interface Part {
 export interface PartsScope {
   readonly handle: ContainerHandle;
   readonly request: FeedScope;
-  /** By rising range. */
+  /** In key order. */
   readonly records: readonly PartitionRecord[];
-  /** Those that this shard holds. */
+  /** The partitions among `records` that this shard holds. */
   readonly parts: readonly Part[];
   readonly withUnindexed: boolean;
   /** The open transaction whose snapshot the page reads. */
@@ -47,8 +49,8 @@ export function ownRecords(
 }
 
 /**
- * One source over all partitions. Those that came of one by splits are read as that
- * one: their items have different numbers, and pages from before go on in them.
+ * Opens one source over all partitions. The descendants of one partition are joined into one sequence of item
+ * numbers: their numbers do not collide, and a continuation from before the split stays valid in them.
  */
 export async function openParts(
   scope: PartsScope,
@@ -126,7 +128,7 @@ function joinedSource(sources: readonly QuerySource[], isConcurrent: boolean): Q
   return only !== undefined && sources.length === 1 ? only : new JoinedSource(sources, isConcurrent);
 }
 
-/** All sources; when one cannot be opened, the others are closed. Rejects as the first that failed. */
+/** Awaits all sources. If one fails to open, closes the others and rejects with the first failure. */
 async function allOrNone(opening: readonly Promise<QuerySource>[]): Promise<QuerySource[]> {
   try {
     return await Promise.all(opening);

@@ -1,25 +1,27 @@
 /**
- * Where a feed goes on. A token speaks of the key space and not of partitions, so it stays good when one of
- * them is split or merged meanwhile, and in another region: item numbers are the same everywhere.
+ * The continuation token of lists and queries. It names key ranges rather than partitions, so it survives
+ * splits and merges. It is also valid in other regions, because item numbers are the same everywhere.
  */
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { EpkRange, PartitionKey } from '../../resource/index.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 
-/** A part of the key space that is left. */
+/** A key range that is still to be read. */
 export interface FeedSegment {
   readonly range: EpkRange;
-  /** The query's own continuation in it; undefined when it was not begun. */
+  /** The query's own continuation within the range; undefined if reading has not begun there. */
   readonly inner: string | undefined;
 }
 
 export interface FeedToken {
-  /** When the first page was begun, in Unix milliseconds: what is constant for a query stays so. */
+  /**
+   * When the first page began, in Unix milliseconds, so that a query's constant time holds across its pages.
+   */
   readonly startedMs: number;
-  /** By rising range, one or more; all keys above the last one are left too, not yet begun. */
+  /** One or more, in key order. All keys above the last segment are unread too. */
   readonly segments: readonly FeedSegment[];
-  /** Names what a server may have kept of a long query. */
+  /** Names the state of a long query that a server may have kept in memory. */
   readonly runName?: string | undefined;
 }
 
@@ -27,12 +29,14 @@ const FORMAT = 3;
 /** Clients keep tokens in headers. */
 const TOKEN_LENGTH_MAX = 1_024;
 
-/** What a token is good for. */
+/** The request for which a token is valid. */
 export interface FeedIdentity {
-  /** Rid: places of one container mean nothing in another, and would pass rows over. */
+  /** The container's rid. In another container, the token's positions would skip rows. */
   readonly container: string;
   readonly queryText: string;
-  /** To which the request is confined: the place that a wider one has reached may be behind rows of it. */
+  /**
+   * The key to which the request is confined. A wider request's position may be past some of this key's rows.
+   */
   readonly partitionKey: PartitionKey | undefined;
   /** The effective keys of `partitionKey`, or without one the request's bounds. */
   readonly keys?: EpkRange | undefined;
@@ -58,8 +62,8 @@ export function encodeFeedToken(
 }
 
 /**
- * A request may name one key by its value or by its bounds, and takes the tokens of either form.
- * @throws DatabaseError `BadRequest` when the token was made for something else, or not made here at all.
+ * A request may name one key by its value or by its bounds, and accepts the tokens of either form.
+ * @throws DatabaseError `BadRequest` if the token is of another request, or was not signed by this account.
  */
 export function decodeFeedToken(seal: TokenSeal, identity: FeedIdentity, token: string): FeedToken {
   const open = (scope: string | undefined) => openToken(seal, purposeOf(identity, scope), token);
@@ -121,7 +125,7 @@ function purposeOf({ container, queryText }: FeedIdentity, scope: string | undef
   return `feed ${container} ${scope} ${queryText}`;
 }
 
-/** What two ranges have in common; undefined when that is nothing. Keys are compared as plain text. */
+/** The intersection of two ranges; undefined if it is empty. Keys are compared as plain text. */
 export function intersectRanges(a: EpkRange, b: EpkRange): EpkRange | undefined {
   const min = a.min < b.min ? b.min : a.min;
   const max = a.max < b.max ? a.max : b.max;
@@ -131,8 +135,9 @@ export function intersectRanges(a: EpkRange, b: EpkRange): EpkRange | undefined 
 /** A part of what a feed still has to read. */
 export interface FeedStep<T> extends FeedSegment {
   /**
-   * The partitions that hold it, by rising range: one, unless they were merged or it was split since it was
-   * begun. Such partitions are read as one: which rows were given already can depend on all items.
+   * The partitions that hold the step's keys, in key order. There are several after a merge, or a split since
+   * the step began. They are read as one, because which rows were already returned can depend on all their
+   * items.
    */
   readonly records: readonly [T, ...T[]];
 }
@@ -143,7 +148,7 @@ interface Ranged {
   readonly range: EpkRange;
 }
 
-/** All of these partitions as one, as far as their keys are `asked` for. */
+/** One step that reads all of these partitions as one, within the bounds `asked`. */
 export function stepOver<T extends Ranged>(records: readonly T[], asked: EpkRange): FeedStep<T>[] {
   const [first, ...others] = records;
   if (first === undefined) return [];
@@ -153,10 +158,12 @@ export function stepOver<T extends Ranged>(records: readonly T[], asked: EpkRang
 }
 
 /**
- * What is left to read of `records`, by rising range, when `token` is where the page before ended. `all`: the
- * partitions that hold any part of what the query is about, whichever of them and whichever keys are `asked`
- * for. What was begun as a whole is read to its end for the request that has its lowest key, and nothing of
- * it for the others: after splits and merges clients name some of its heirs with bounds, and some without.
+ * The steps that remain in `records` after the page that ended with `token`, in key order. `all` holds every
+ * partition of the query, whichever range and bounds this request names.
+ *
+ * A segment that was begun is never divided. The request that covers its lowest key reads all of it, and
+ * other requests read none of it, because after splits and merges clients name some successors with bounds
+ * and some without.
  */
 export function stepsAfter<T extends Ranged>(
   records: readonly T[],
@@ -171,7 +178,7 @@ export function stepsAfter<T extends Ranged>(
   );
   const [first] = records;
   if (steps.length > 0 || first === undefined) return steps;
-  // A token that reaches in here is read on for another request; any other is of a foreign range: no step.
+  // If the token overlaps this partition, another request reads the rest. Otherwise it is of a foreign range.
   const isElsewhere = segments.some(({ range }) => intersectRanges(range, first.range) !== undefined);
   return isElsewhere || token === undefined ? [nothingOf(first)] : [];
 }
@@ -190,12 +197,12 @@ function stepIn<T extends Ranged>(
   return [{ records: [first, ...others], range: others.length === 0 ? common : range, inner }];
 }
 
-/** An empty slice of the key space still belongs to somebody, who answers with nothing. */
+/** An empty key range still needs one partition, which returns an empty page. */
 function nothingOf<T extends Ranged>(record: T): FeedStep<T> {
   return { records: [record], range: { min: record.range.min, max: record.range.min }, inner: undefined };
 }
 
-/** The segments to name when these steps are left: those behind the last one begun go without saying. */
+/** The segments that a token needs for these remaining steps. Those after the last begun step are implied. */
 export function segmentsOf<T>(steps: readonly FeedStep<T>[]): FeedSegment[] {
   let count = 1;
   steps.forEach((step, index) => {

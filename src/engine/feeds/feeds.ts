@@ -1,4 +1,4 @@
-/** Lists and queries: pages over one range after the other, each read from one snapshot of its partition. */
+/** Serves lists and queries page by page. A page reads ranges in key order, each from one snapshot. */
 import { clusterVersionOf, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert, type Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -60,15 +60,15 @@ export interface FeedsOptions extends RangeReaderOptions {
 }
 
 const ITEM_COUNT_DEFAULT = 100;
-/** An answer's body has at most so many bytes, unless a single row has more. */
+/** The largest body of a response, unless a single row is larger. */
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
-/** The same for the rows with a comma behind each: what the body has besides takes less than the rest. */
+/** The limit for the rows and their commas. The margin is for the rest of the body. */
 const PAGE_BYTES_MAX = ANSWER_BYTES_MAX - 256;
-/** Ranges that a page reads at most: each adds its session token to the answer's header. */
+/** The most ranges that one page reads: each adds its session token to the response's header. */
 const RANGES_MAX = 64;
 const LIST: QuerySpec = { query: 'SELECT * FROM c', parameters: [] };
 
-/** A page in the making. */
+/** The page that is being filled. */
 interface Page {
   rows: (Buffer | string)[];
   /** Session tokens of the ranges that were read. */
@@ -79,11 +79,11 @@ interface Page {
   retrievedCount: number;
   retrievedBytes: number;
   hits: number;
-  /** Waited for user-defined functions, for indexes and for items. */
+  /** The time spent in user-defined functions, in index lookups and in loading items. */
   functionMs: number;
   indexLookupMs: number;
   documentLoadMs: number;
-  /** Of each range, when somebody asked. */
+  /** One for each range, if the request asked for an explanation. */
   readonly explanations: Explanation[];
 }
 
@@ -112,7 +112,7 @@ export class Feeds {
     return this.#begin(asked, { kind: 'query', request: asked });
   }
 
-  /** Whoever names a range has to know when it is gone. */
+  /** Retries across splits, unless the client names a range and must learn that the range is gone. */
   #begin(request: QueryRequest, call: ForwardedCall): Promise<FeedResult> {
     const begin = () => this.#run(request, call);
     return request.rangeId === undefined || servesFormerRanges(request) ? throughSplits(begin) : begin();
@@ -126,7 +126,7 @@ export class Feeds {
     const pace = beginPace(this.#options, this.#turns.begin());
     const compiled = await compiledFor(request.spec, handle, pace.turn);
     const compiledMs = runtime.monotonicMs();
-    // Code that never ran before is slow: all of a first query in one turn is long, however small it is.
+    // Yield after compiling: cold code is slow, so even a small first query would block the event loop.
     await pace.turn();
     const { identity, token, steps, confine } = await this.#stepsOf(handle, request, compiled, pace);
     const page = emptyPage();
@@ -141,7 +141,8 @@ export class Feeds {
       for (const record of ownRecords(directory.state, handle, step.records)) {
         const partition = await containers.partition(handle, record);
         if (!isReached(record, partition, request)) {
-          // The next page waits for this range, or goes where it can be read; this one has something to show.
+          // Return the rows so far. The next page waits for this range, or is forwarded to a region that has
+          // it.
           if (answer !== undefined && page.rows.length > 0) return answer;
           const elsewhere = await this.#reach(handle, record, partition, request, call);
           if (elsewhere !== undefined) return elsewhere;
@@ -178,7 +179,7 @@ export class Feeds {
       const rest = { startedMs: environment.startedMs, segments: segmentsOf(left), runName: run.name };
       answer = {
         ...(heads[0] as ResultHead),
-        // A client has seen all of these ranges, and must not be shown anything older of any.
+        // The token covers every range that was read, so that later reads show nothing older in any of them.
         sessionToken: page.tokens.join(','),
         chargedElsewhere: page.chargedElsewhere,
         rows: page.rows,
@@ -194,7 +195,10 @@ export class Feeds {
     return emptyPartOf === undefined ? answer : { ...answer, emptyPartOf };
   }
 
-  /** What the request has left to read. @throws DatabaseError if a client's plan has to divide that. */
+  /**
+   * The steps that the request has left to read.
+   * @throws DatabaseError if the client must follow a query plan.
+   */
   async #stepsOf(handle: ContainerHandle, request: QueryRequest, compiled: CompiledQuery, pace: Pace) {
     const { directory, seal } = this.#options;
     const scope = scopeOf(handle, request);
@@ -212,7 +216,7 @@ export class Feeds {
       keys: partitionKey === undefined ? request.epkRange : confine,
       isBoundToKeys: clusterVersionOf(directory.state) >= 2,
     };
-    // Clients send tokens of their own along: those that merge ranges then go by the plan, not by the fault.
+    // A token that starts with `{` is the client's own. Such a client needs the plan, not "invalid token".
     const isClients = request.continuation?.startsWith('{') === true && (records.length > 1 || isStrict);
     if (isClients && !isServableAcrossPartitions(compiled))
       throw await this.#notServable(handle, request.spec, pace);
@@ -231,7 +235,7 @@ export class Feeds {
     const isPlanned = compiled.tree.isRanked ? !isRankedHere(request) : isUnconfined && compiled.readsItems;
     if ((steps.length > 1 || (isPlanned && !isWhole)) && !isServableAcrossPartitions(compiled))
       throw await this.#notServable(handle, request.spec, pace);
-    // A token of another key range, which the client took for this one.
+    // The client sent the token of another key range.
     if (steps.length === 0) throw new DatabaseError('BadRequest', 'Invalid Continuation Token');
     return { identity, token, steps, confine };
   }
@@ -243,9 +247,10 @@ export class Feeds {
   }
 
   /**
-   * The scope of a query over several ranges. One that has rows of a single partition key is read there,
-   * like a query that comes with the key. @throws DatabaseError `BadRequest` when it was to be such a query,
-   * and is none.
+   * Narrows the scope of a query over several ranges, if its filter admits only one partition key. The query
+   * is then served as if the request had named that key.
+   * @throws DatabaseError `BadRequest` if the request has `staysInOneKey`, and the filter fixes no single
+   * key.
    */
   async #narrowed(
     handle: ContainerHandle,
@@ -266,7 +271,8 @@ export class Feeds {
           'or revise your query to avoid this exception.',
       );
     }
-    // Ranks rest on all rows; and a client with a token of its own has begun to put ranges together.
+    // Do not narrow if ranks depend on all rows, or if the client's own token shows that it is merging
+    // ranges.
     const isApart = compiled.tree.isRanked || request.continuation?.startsWith('{') === true;
     const isNarrower = request.partitionKey !== undefined || request.epkRange !== undefined;
     return isApart || isNarrower ? scope : scopeOf(handle, request, key);
@@ -350,12 +356,12 @@ function emptyPage(): Page {
   return { rows: [], tokens: [], explanations: [], ...counts, ...times };
 }
 
-/** Room for further rows, and the commas between them. */
+/** The bytes left for further rows and the commas between them. */
 function bytesLeft({ rows, bytes }: Page): number {
   return PAGE_BYTES_MAX - bytes - rows.length;
 }
 
-/** Whether the range has come as far as the request's session token demands. */
+/** Whether the partition has all writes of the request's session token. */
 function isReached(record: PartitionRecord, partition: PartitionReader, request: QueryRequest): boolean {
   const demand = sessionDemand(record, request);
   return demand === undefined || partition.vector.coversAll(demand);

@@ -1,3 +1,7 @@
+/**
+ * Computes a query's partial groups in each partition, so that other shards send groups rather than items.
+ */
+
 import type { EpkRange } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
@@ -20,7 +24,7 @@ interface GroupingContext {
   readonly pace: Pace;
 }
 
-/** The partial groups of all partitions together. */
+/** The limit for the partial groups of all partitions together. */
 const PARTIAL_BYTES_MAX = 32 << 20;
 
 /** Undefined if the groups exceed the task's limit. */

@@ -136,7 +136,7 @@ export class RangeReader {
         bytesMax: room.bytesMax,
         isBegun: room.isBegun,
         looksAhead: true,
-        // A long scan lets other requests have their turns.
+        // A long scan yields to other requests.
         pause: pace.turn,
         isOverdue: pace.isOverdue,
         isLate: pace.isLate,
@@ -179,7 +179,7 @@ export class RangeReader {
     return () => cancel();
   }
 
-  /** Each call ends with the request that waits for it. */
+  /** A call of user-defined functions gets the deadline of the request that is now waiting for it. */
   #functionCaller({ record }: ContainerHandle, pace: Pace, waited: { ms: number }): FunctionCaller {
     const { runtime } = this.#options;
     return async (calls) => {

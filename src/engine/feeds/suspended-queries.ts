@@ -9,13 +9,13 @@ interface Suspended<W> {
 
 /** Long enough for a client that asks some thirty ranges in turn, each for most of the default timeout. */
 const IDLE_MS_MAX = 120_000;
-/** Each holds a snapshot and cursors. */
+/** Each suspended query holds a snapshot and cursors. */
 const COUNT_MAX = 256;
 /** When there is no room, a query that has waited so long counts as abandoned. */
 const EVICTABLE_MS = 15_000;
 const RETRY_AFTER_MS = 1_000;
 
-/** Queries that wait for their client's next request. One that is lost starts again at its token's place. */
+/** Long queries that wait for their client's next request. A lost one restarts from its token's position. */
 export class SuspendedQueries<W extends { abandon(): Promise<void> }> {
   readonly #runtime: Pick<Runtime, 'after' | 'monotonicMs'>;
   /** The oldest first. */
@@ -50,7 +50,7 @@ export class SuspendedQueries<W extends { abandon(): Promise<void> }> {
     return found?.work;
   }
 
-  /** A store closes only after its snapshots. */
+  /** Abandons all queries, because the store cannot close while their snapshots are open. */
   stop(): void {
     this.#isStopped = true;
     for (const key of [...this.#waiting.keys()]) this.#abandon(key);

@@ -3,8 +3,8 @@ import { ENTRY_BYTES_MAX } from '../../log/index.ts';
 import { appendEdit, type PathEdit } from '../../resource/index.ts';
 
 /**
- * Counts the edits that the patches of one batch add up to. Each `move` may leave a copy of most of its item
- * in them: hundreds of megabytes, if that they fit no entry of the log were found only at the commit.
+ * Bounds the edits that the patches of one batch accumulate. Each `move` may copy most of its item into them,
+ * so a check at the commit alone would let them grow to hundreds of megabytes first.
  */
 export class BatchEdits {
   readonly #byId = new Map<string, PathEdit[]>();
@@ -12,8 +12,8 @@ export class BatchEdits {
   #length = 0;
 
   /**
-   * `edits`: undefined for a write of the whole item, which leaves none of those before it.
-   * @throws DatabaseError `RequestEntityTooLarge` when all are more than an entry holds.
+   * `edits` is undefined for a write of the whole item, which discards the item's earlier edits.
+   * @throws DatabaseError `RequestEntityTooLarge` if the batch's edits exceed one log entry.
    */
   add(id: string, edits: readonly PathEdit[] | undefined): void {
     const kept = this.#byId.get(id) ?? [];
@@ -30,7 +30,7 @@ export class BatchEdits {
     throw new DatabaseError('RequestEntityTooLarge', 'Request size is too large');
   }
 
-  /** In characters of their values, which are no more than the bytes in the entry. */
+  /** The characters in the edits' values: a lower bound of their bytes in the entry. */
   #lengthOf(edits: readonly PathEdit[]): number {
     return edits.reduce((sum, edit) => sum + (this.#lengths.get(edit) ?? 0), 0);
   }

@@ -1,6 +1,6 @@
 /**
- * Transactional batches: up to a hundred operations on items of one logical partition as one transaction.
- * Every operation sees what those before it did; the first that fails undoes all.
+ * Transactional batches: up to a hundred operations on items of one logical partition, as one transaction.
+ * Each operation sees the effects of the earlier ones, and the first failure undoes them all.
  */
 import type { Directory } from '../../account/index.ts';
 import { asBuffer, assert } from '../../base/index.ts';
@@ -65,7 +65,7 @@ interface Write {
   readonly decide: Decide;
 }
 
-/** An operation that was looked at as far as that goes without the partition. */
+/** An operation that was parsed and validated, as far as that is possible without the partition. */
 type Prepared =
   | { readonly kind: 'read'; readonly id: string; readonly ifNoneMatch: string | undefined }
   | Write
@@ -84,34 +84,38 @@ interface Scope {
   readonly items: ItemOperations;
 }
 
-/** What belongs to one time that a batch is decided. */
+/** The state of one attempt to run a batch. */
 interface Attempt {
   readonly transaction: Transaction;
   readonly room: ResponseBudget;
   readonly allEdits: BatchEdits;
-  /** Of the items that patches have parsed and written anew so far. */
+  /** The total size of the items that patches have parsed and rewritten so far. */
   patchedBytes: number;
 }
 
 interface BatchContext {
   readonly head: (charge: number) => ResultHead;
-  /** Lets others have their turn. @throws DatabaseError when the batch cannot go on after that. */
+  /**
+   * Yields to other requests.
+   * @throws DatabaseError if the deadline has passed or the partition has closed.
+   */
   readonly pause: () => Promise<void>;
 }
 
 type Success = Extract<BatchOperationResult, { status: unknown }>;
 
 /**
- * From here on others have their turn between operations, and may make the batch void. As much as an entry
- * holds: only a batch that patches large items again and again gets there, and it would take many seconds.
+ * After patching this many bytes, a batch yields between operations, and a concurrent write may invalidate
+ * it. Only a batch that patches large items repeatedly gets this far, and it would block for many seconds.
  */
 const PATCHED_AT_ONCE_BYTES = ENTRY_BYTES_MAX;
-/** How often such a batch is decided while other writes keep getting in between. */
+/** The most attempts of a yielding batch that concurrent writes keep invalidating. */
 const ATTEMPTS_MAX = 10;
 
 /**
- * @throws DatabaseError for what is wrong with the request as a whole: a missing partition key, a
- * region that takes no writes, a session token that cannot be reached.
+ * Runs a batch. A failed operation is reported in the result.
+ * @throws DatabaseError for a fault of the whole request: a missing partition key, a region that takes no
+ * writes, or a session token that cannot be satisfied.
  */
 export function runBatch(options: BatchOptions, request: BatchRequest): Promise<BatchResult> {
   return throughSplits(() => runOnce(options, request));
@@ -160,8 +164,9 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
 }
 
 /**
- * In one synchronous step up to the commit, so that nobody comes in between, unless it has very much to do.
- * @throws DatabaseError `RetryWith` when somebody did come, and wrote what the batch had looked at.
+ * Runs and commits the operations in one synchronous step, so that no other write intervenes. Only a very
+ * large batch yields.
+ * @throws DatabaseError `RetryWith` if the batch yielded and another write changed what it had read.
  */
 async function decideBatch(
   transaction: Transaction,
@@ -181,7 +186,7 @@ async function decideBatch(
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
       const isOutdated = hasWaited && transaction.isOutdated;
-      // What the failure tells must not be taken back by a crash.
+      // Wait until the writes that the failure reveals are durable, so that a crash cannot undo them.
       await transaction.rollBack();
       if (isOutdated)
         throw new DatabaseError('RetryWith', 'Another write changed what this batch is based on.');
@@ -199,13 +204,15 @@ async function decideBatch(
   }
 }
 
-/** Where other writes took their place in the log first, what the batch wrote has another etag and time. */
+/**
+ * Corrects the results' etags and times, which change if other writes were logged while the batch yielded.
+ */
 function asCommitted(
   done: readonly Success[],
   prepared: readonly Prepared[],
   { puts }: TransactionOutcome,
 ): readonly Success[] {
-  // All of one entry have the same.
+  // All puts of one entry share their etag and time.
   const put = [...puts.values()].find((one) => one !== undefined);
   if (put === undefined) return done;
   const { etag, body } = textOf(put);
@@ -304,7 +311,7 @@ function decideOne(
   try {
     return decide(visible);
   } catch (error) {
-    // What the batch makes of an item is another version each time that the batch is decided.
+    // Deferring cannot work for an item that the batch wrote: each attempt gives it a new etag.
     if (!writes(before, id) || !(error instanceof ConditionPostponed)) throw error;
     const message = 'The condition of a patch takes too long for an item that the same batch has written.';
     throw new DatabaseError('BadRequest', message);

@@ -1,7 +1,9 @@
 /**
- * What to do with an item, given the one that is visible: the same for a single request, an operation of a
- * transactional batch and whoever else writes items. Pure; every function gives a decision to be taken
- * atomically against the newest state, and what is wrong with it is thrown as a DatabaseError.
+ * The rules of create, upsert, replace, patch and delete, shared by single requests, batches and scripts.
+ *
+ * Each `decide…` function returns a *decision*: a pure function from the item's visible version to a write.
+ * The partition runs it atomically against its newest state. A decision refuses a write by throwing a
+ * DatabaseError.
  */
 import { isUtf8 } from 'node:buffer';
 import {
@@ -42,7 +44,7 @@ export interface ItemDecision {
   readonly intent: Intent;
 }
 
-/** Takes a decision on the visible item. */
+/** Decides the write, given the item's visible version; undefined if the item does not exist. */
 export type Decide = (visible: StoredPut | undefined) => ItemDecision;
 
 export function decideCreate(handle: ContainerHandle, item: ReadItem, choice: IndexingChoice): Decide {
@@ -95,7 +97,7 @@ export function decideReplace(
   };
 }
 
-/** `condition`: the patch's own, if any. */
+/** `condition` is the filter in the patch's body, if it has one. */
 export function decidePatch(
   handle: ContainerHandle,
   patch: Patch,
@@ -111,7 +113,7 @@ export function decidePatch(
     const update = handle.mayReplay ? { program: programOfPatch(item, patch.operations) } : undefined;
     const { item: changed, edits } = applyPatch(item, patch.operations);
     const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted, handle.idBytesMax);
-    // Increments of several regions may have added up to what is no time to live: not this patch's fault.
+    // Concurrent increments may have added up to an invalid `ttl`. Check it only if this patch edits it.
     const ttlOf = edits.some(({ path }) => path[0] === 'ttl') ? itemTtl : ownTtl;
     const whole = putIntent(handle, read, conditions, inheritedRid(current.body), ttlOf);
     return { status: 200, intent: { ...whole, edits, update } };
@@ -172,7 +174,8 @@ export function putIntent(
     priority: priorityOf(handle, item),
     keeps: handle.keepsConflicts,
     contestsDeletes: handle.contestsDeletes,
-    // Without the rule it is a property like any other; but the container may get the rule later.
+    // Without a `defaultTtl`, any `ttl` is accepted. Record a valid one: the container may get a default
+    // later.
     ttl: handle.checksTtl ? ttlOf(members) : ownTtl(members),
     isUnindexed: isLeftOut(handle, choice) ? true : undefined,
     render: (stamp: Stamp) => {
@@ -189,7 +192,7 @@ function isLeftOut({ indexing: mode }: ContainerHandle, { indexing }: IndexingCh
   return mode === 'chosen' && indexing !== 'Include';
 }
 
-/** @throws DatabaseError `PreconditionFailed` when the caller wants another version replaced. */
+/** @throws DatabaseError `PreconditionFailed` if `ifMatch` names another version. */
 function checkMatch(visible: StoredPut, { ifMatch }: Preconditions): void {
   if (ifMatch === undefined || ifMatch === '*' || ifMatch === etagOf(visible)) return;
   throw new DatabaseError('PreconditionFailed', 'One of the specified pre-condition is not met.');
@@ -201,7 +204,7 @@ export function writeCharge(status: ItemResult['status'], oldBytes: number, newB
   return status === 204 ? createCharge(oldBytes) : replaceCharge(Math.max(oldBytes, newBytes));
 }
 
-/** `readItem` lets no item through without one. */
+/** The id of an item that `readItem` has validated. */
 export function idOf(item: JsonObject): string {
   assert(typeof item.id === 'string', 'an item that was read has an id');
   return item.id;

@@ -1,6 +1,6 @@
 /**
- * Point operations on items. Each resolves its container and partition, passes the gate, and hands the
- * partition a decision to take atomically against the newest state.
+ * Point operations on items. Each resolves its container and partition, and waits for its session token. A
+ * write then gives the partition a decision, which the partition runs atomically against its newest state.
  */
 
 import { demandWriteRole, findRegion, type PartitionRecord } from '../../account/index.ts';
@@ -103,7 +103,8 @@ export class ItemOperations {
   // --- reads -------------------------------------------------------------------------------------------
 
   /**
-   * Synchronous when the item is at hand and nothing has to be waited for: no promise on the hottest path.
+   * Synchronous if the item is in memory and there is nothing to wait for, so the hottest path makes no
+   * promise.
    */
   read(target: ItemTarget): ItemResult | Promise<ItemResult> {
     const { handle, record, key } = this.#locate(target);
@@ -251,12 +252,12 @@ export class ItemOperations {
   async deleteByKey(handle: ContainerHandle, record: PartitionRecord, key: string): Promise<void> {
     const place = await this.openForWrite(handle, record, key, {});
     await this.#commit(place, decideDelete({})).catch((error: unknown) => {
-      // Somebody else deleted it first, which is just as well.
+      // Another request deleted the item first.
       if (!(error instanceof DatabaseError && error.code === 'NotFound')) throw error;
     });
   }
 
-  /** Not an async function: mostly nothing has to be waited for, and an await costs turns and memory. */
+  /** Not an async function: usually there is nothing to wait for, and an await costs time and memory. */
   #writeBody(
     write: ItemWrite,
     decide: (handle: ContainerHandle, item: ReadItem) => DecideIn,
@@ -294,7 +295,7 @@ export class ItemOperations {
       const head = headOf(this.#options.directory.state, handle, record, partition, charge);
       return { ...head, status, etag: put && etagOf(put), body: put && asBuffer(put.body) };
     } catch (error) {
-      // It was split, and nothing was written.
+      // The partition was split, and nothing was written.
       if (isGone(error)) return this.#commit(await this.#follow(place), decide);
       throw ResultError.withHead(
         error,
@@ -303,7 +304,7 @@ export class ItemOperations {
     }
   }
 
-  /** Where the item is now that its partition was split. */
+  /** The item's new location after its partition was split. */
   async #follow({ handle, key }: Omit<ItemLocation, 'partition' | 'record'>): Promise<ItemLocation> {
     const { containers } = this.#options;
     return throughSplits(async () => {
@@ -313,9 +314,9 @@ export class ItemOperations {
     });
   }
 
-  // --- the way there -----------------------------------------------------------------------------------
+  // --- locating items ----------------------------------------------------------------------------------
 
-  /** The container of a request that may see it; see `checkConsistency` and `checkIntendedContainer`. */
+  /** Resolves a request's container, after `checkConsistency` and `checkIntendedContainer`. */
   owner(path: ItemTarget['path'], context: RequestContext): ContainerHandle {
     const handle = this.#options.containers.owner(path);
     checkConsistency(this.#options.directory.state, context.consistency);
@@ -341,8 +342,8 @@ export class ItemOperations {
   }
 
   /**
-   * The place of the item whose rid stands in `place` for an id. To be asked after the wait for the session
-   * token: before, the partition may not know the rid.
+   * The location of the item whose rid `place` holds instead of an id. Call it after the wait for the session
+   * token: until then the partition may not know the rid.
    * @throws DatabaseError `NotFound`
    */
   async findByRid(place: ItemLocation): Promise<ItemLocation> {
@@ -356,13 +357,17 @@ export class ItemOperations {
     }
     const key = keyByRid({ handle, partition, epk: epkOf(place.key) }, idIn(place.key));
     if (key !== undefined) return { ...place, key };
-    // Any write may have been the item's end, and one that is in flight could still vanish.
+    // Any in-flight write may have deleted the item, and a crash could still undo it. So wait for all of
+    // them.
     await partition.settled(partition.applied.lsn);
     const head = headOf(directory.state, handle, record, partition, LOOKUP_CHARGE);
     throw new ResultError('NotFound', NOT_THERE, head);
   }
 
-  /** Synchronous when nothing has to be waited for. */
+  /**
+   * Checks the write role, and waits for the partition, the session token and backpressure. Synchronous if
+   * there is nothing to wait for.
+   */
   openForWrite(
     handle: ContainerHandle,
     record: PartitionRecord,
@@ -382,8 +387,9 @@ export class ItemOperations {
   }
 
   /**
-   * The same for a batch or script on a logical partition. Those read as well, so the session token counts
-   * also where writes are never behind: what it knew may have been lost with the write region's disk.
+   * Like `openForWrite`, for a batch or script on a logical partition. These also read, so they check the
+   * session token even with a single write region: the token's writes may have been lost with that region's
+   * disk.
    */
   openForTransaction(
     handle: ContainerHandle,
@@ -433,7 +439,7 @@ function storedLsn({ partition }: ItemLocation, dot: Dot): number {
   return partition.positions.stretchOf(dot, { lsn: partition.durableLsn, vector: partition.vector }).last;
 }
 
-/** What came from the store was there when the store was fed last. */
+/** The LSN that a read depends on. An item from the store has no LSN, but is no newer than the last flush. */
 function restsOn({ partition }: ItemLocation, item: HeldItem | undefined): number {
   return item === undefined || item.lsn === 0 ? partition.flushed.lsn : item.lsn;
 }

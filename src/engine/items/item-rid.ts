@@ -1,4 +1,4 @@
-/** Items that are named by their rid, as in `_self`: which one that is depends on what the partition has. */
+/** Finds an item that a request names by its rid, as in `_self`, rather than by its id. */
 import { epkOf, type ItemKey, itemKey, type PartitionReader } from '../../partition/index.ts';
 import { documentRid, type EffectivePartitionKey, parseRid } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
@@ -22,7 +22,7 @@ export function keyByRid({ handle, partition, epk }: LogicalPartition, name: str
   const rid = parseRid(name);
   if (rid?.kind === 'document' && documentRid(handle.record.rid, rid.number, partition.family) === name) {
     const known = partition.keyOf(rid.number);
-    // In another logical partition it is out of reach, and so not there.
+    // A request cannot reach an item in another logical partition.
     if (known !== undefined && epkOf(known) === epk) return known;
   }
   const key = itemKey(epk, name);

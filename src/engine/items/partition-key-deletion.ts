@@ -28,14 +28,15 @@ type TimeLeft = () => number;
 
 /** Items deleted at a time, so that their log entries share a group. */
 const CHUNK = 100;
-/** How often a delete is tried for which the staleness bound has no room. */
+/** The interval between retries of a delete that the staleness bound has refused. */
 const ROOM_RETRY_MS = 20;
 /** The share of its time that a deletion which may be suspended leaves for its last chunk and its answer. */
 const RESERVE_SHARE = 0.3;
 
 /**
- * Deletes every item of one logical partition that this region has, once it has reached the token. It ends
- * with the operation's time; what it deleted stays so, and asking again deletes more.
+ * Deletes every item of one logical partition that this region has, after waiting for the session token. It
+ * stops at the operation's deadline. Items deleted until then stay deleted, and a repeated request deletes
+ * more.
  */
 export function deletePartitionKey(options: DeletionOptions, scope: KeyDeletion): Promise<KeyDeletionResult> {
   const { runtime, operationTimeoutMs } = options;
@@ -68,7 +69,7 @@ async function deleteAll(
     scope.maySuspend === true && charge > 0 && leftMs() < RESERVE_SHARE * options.operationTimeoutMs;
   for (let isAll = false; !isAll; ) {
     if (leftMs() <= 0) throw tooLate(options.operationTimeoutMs);
-    // Were all of the time spent on finding items, a very large key would never get smaller.
+    // Keep most of the time for deleting, or a very large logical partition would never shrink.
     const reserveMs = leftMs() * 0.8;
     const found = await keysOf(options, { handle, partition, key }, () => leftMs() < reserveMs);
     requireUnsplit(partition);
@@ -83,7 +84,10 @@ async function deleteAll(
   return head();
 }
 
-/** Waits for room under the staleness bound. At last the 429 stands, which clients retry, unlike a 408. */
+/**
+ * Retries while the staleness bound refuses the step. At the deadline it throws that 429, which clients
+ * retry, rather than a 408.
+ */
 async function withinBound(
   { runtime, operationTimeoutMs }: DeletionOptions,
   leftMs: TimeLeft,
@@ -101,12 +105,14 @@ async function withinBound(
   throw tooLate(operationTimeoutMs);
 }
 
-/** What a partition shows after its end may be a part only, and it takes no more entries. */
+/** A partition that has ended by a split may show only some of its items, and accepts no more entries. */
 function requireUnsplit(partition: PartitionWriter): void {
   if (partition.isEnded) throw rangeGone();
 }
 
-/** Deletes do not find what has expired, and a longer default of the container would show it again. */
+/**
+ * Removes the expired items. A delete does not find them, and a longer `defaultTtl` would bring them back.
+ */
 async function takeAwayExpired(
   directory: Directory,
   partition: PartitionWriter,
@@ -119,7 +125,7 @@ async function takeAwayExpired(
   });
   if (expired.length === 0) return;
   if (isSealed(directory.state, partition.number)) throw rangeGone();
-  // Of items with large conflicts fewer fit one entry.
+  // Items with large conflicts may not fit into one entry together, so fall back to one entry each.
   await (partition.expire(expired) ?? Promise.all(expired.map((key) => partition.expire([key]))));
 }
 

@@ -6,8 +6,8 @@ import type { ContainerHandle } from '../catalog/container-handle.ts';
 import { tooLate } from '../requests/deadlines.ts';
 
 /**
- * Ends the step that decides a write, because a condition in it takes long. Nothing was written. When
- * `settle` has resolved, the step can be taken again.
+ * Aborts the synchronous step that decides a write, because a patch's condition is slow to evaluate. Nothing
+ * was written. Await `settle`, which evaluates the condition, and then repeat the step.
  */
 export class ConditionPostponed extends Error {
   readonly settle: (turn: () => Promise<void>) => Promise<void>;
@@ -19,9 +19,9 @@ export class ConditionPostponed extends Error {
 }
 
 /**
- * The condition of one patch. It has to hold of the very version that is patched, so it is evaluated in the
- * step that decides the write. One that takes long is put off: others have their turn while it is evaluated,
- * and the step that is taken again finds the outcome, unless the item has changed meanwhile.
+ * The condition of one patch. It must hold for the exact version that is patched, so it is evaluated in the
+ * step that decides the write. A slow condition is deferred and evaluated with yields to the event loop. The
+ * repeated step then uses the cached outcome, unless the item has changed meanwhile.
  */
 export class PatchCondition {
   readonly #text: string;
@@ -36,8 +36,8 @@ export class PatchCondition {
   }
 
   /**
-   * @throws DatabaseError `PreconditionFailed` when the version does not satisfy it, `BadRequest` when it is
-   * none; ConditionPostponed
+   * @throws DatabaseError `PreconditionFailed` if the version does not satisfy the condition, `BadRequest` if
+   * the condition is invalid; ConditionPostponed if it is slow.
    */
   require(item: JsonObject, etag: string): void {
     if (this.#known?.etag !== etag) {
@@ -57,13 +57,13 @@ export class PatchCondition {
   }
 }
 
-/** Takes steps that decide writes. */
+/** Lets a slow write yield to the event loop, within the operation's deadline. */
 export class YieldingWrites {
   readonly #runtime: Runtime;
   readonly #timeoutMs: number;
   readonly #turns: CooperativeScheduler;
 
-  /** `timeoutMs`: when nobody waits for an answer any more. */
+  /** `timeoutMs` is the operation timeout. */
   constructor(runtime: Runtime, timeoutMs: number) {
     this.#runtime = runtime;
     this.#timeoutMs = timeoutMs;
@@ -71,8 +71,8 @@ export class YieldingWrites {
   }
 
   /**
-   * For a write that was asked for then: what it asks resolves when others have had their turn.
-   * @throws DatabaseError `RequestTimeout` from then on when nobody waits for its answer.
+   * Returns a function that yields to other requests, for a write that arrived at `requestedAtMs`.
+   * @throws DatabaseError `RequestTimeout` from that function, once the deadline has passed.
    */
   begin(requestedAtMs = this.#runtime.monotonicMs()): () => Promise<void> {
     const endMs = requestedAtMs + this.#timeoutMs;
@@ -84,8 +84,8 @@ export class YieldingWrites {
   }
 
   /**
-   * Takes a step, and takes it again after each condition that was put off in it.
-   * @throws DatabaseError `RequestTimeout` when that takes too long, as what `step` throws
+   * Runs `step`, and repeats it after evaluating each condition that it deferred.
+   * @throws DatabaseError `RequestTimeout` at the deadline, and whatever `step` throws.
    */
   async decide<T>(step: () => Promise<T>): Promise<T> {
     const endMs = this.#runtime.monotonicMs() + this.#timeoutMs;

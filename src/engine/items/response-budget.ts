@@ -1,13 +1,13 @@
 import { DatabaseError } from '../../errors/index.ts';
 import type { ItemResult } from '../engine.ts';
 
-/** More than any item has, so that the first always fits. */
+/** Larger than any item, so that the first one always fits. */
 const ITEMS_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Counts the items in the answer to one batch or bulk request. Reads and patches are short to ask for and may
- * be long to answer; what other writes give back was in the request. The two are counted apart, since a
- * client may not want patched items back, and then they must not keep it from reading.
+ * Bounds the items in the response to one batch or bulk request. A small read or patch can return a large
+ * item, while other writes return only what the request held. Reads and patches have separate budgets: a
+ * client may not want the patched items back, and then they must not make its reads fail.
  */
 export class ResponseBudget {
   #readBytes = 0;
@@ -21,7 +21,7 @@ export class ResponseBudget {
     return answer;
   }
 
-  /** Without the item when there is no room for it: told as refused, the patch would be sent once more. */
+  /** Omits the item if there is no room for it. An error would make the client send the patch again. */
   forPatch<T extends Pick<ItemResult, 'body'>>(answer: T): T {
     const bytes = this.#patchedBytes + (answer.body?.length ?? 0);
     if (bytes > ITEMS_BYTES_MAX) return { ...answer, body: undefined };

@@ -5,7 +5,7 @@
 import type { RetryKey } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 
-/** A claim that is forgotten or lost lets nobody write, so its attempt claims again. */
+/** Forgetting a claim is safe: no attempt can write without one, so the attempt claims again. */
 const RETENTION_MS = 60_000;
 
 interface Claim {

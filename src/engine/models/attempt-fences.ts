@@ -45,7 +45,9 @@ export class AttemptFences {
     this.#fences.set(session, { sequence: Math.max(known, sequence), setMs });
   }
 
-  /** The command has come back to this region. Earlier ones stay stopped. */
+  /**
+   * Admits the command again, because its retry has come back to this region. Earlier commands stay stopped.
+   */
   lift({ session, sequence }: RetryKey): void {
     const fence = this.#fences.get(session);
     if (fence?.sequence === sequence) this.#fences.set(session, { ...fence, sequence: sequence - 1 });

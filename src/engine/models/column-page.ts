@@ -26,12 +26,12 @@ const LOAD_BATCH_SIZE = 32;
 /** A batch of `mapScanPage` ends after so many rows, or so many conversions. */
 const BATCH_ROWS = 1_024;
 const BATCH_CONVERSIONS = 128;
-/** Few enough that results which are never reused die young. */
+/** Small enough that results which are never reused are collected in the young generation. */
 const MEMO_SLOTS = 2_048;
 
 /**
- * Gives the page a table of all candidates, unless items are cheaper. `whole` finds the items to load anyway.
- * Returns the candidates, if it has gathered them.
+ * Gives the page a table of all candidates, unless loading the items is cheaper. `whole` finds the items that
+ * must be loaded in any case. Returns the candidates, if it has gathered them.
  */
 export async function scanColumns(
   required: CandidateScope,

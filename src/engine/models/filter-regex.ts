@@ -2,7 +2,9 @@ import { DatabaseError } from '../../errors/index.ts';
 import { type CompiledPattern, compilePattern } from '../../regex/index.ts';
 import type { RegexCompiler } from '../../scan/index.ts';
 
-/** Compiles on first use. Once the pattern is refused, all strings match: the API then reports the error. */
+/**
+ * Compiles on first use. If the pattern is rejected, every string matches, so that the API reports the error.
+ */
 export const compileRegex: RegexCompiler = (source, flags) => {
   let pattern: CompiledPattern | undefined;
   let isRefused = false;

@@ -203,7 +203,7 @@ export class ModelReads {
     const { rows, count, examinedCount, meter } = page;
     const next = window.positionAt(reached);
     const head = this.#headOf(handle, parts, page.charge);
-    // Properties that follow a spread are added one by one, which took 5 % of a small query.
+    // Not a spread: V8 adds the properties that follow a spread one by one, which took 5 % of a small query.
     return Object.assign(head, {
       sessionToken: [head.sessionToken, ...remoteTokens].join(','),
       chargedElsewhere: page.chargedElsewhere,

@@ -1,4 +1,6 @@
-/** A partition's transaction in the terms of the model operations. */
+/**
+ * Adapts a partition's transaction to the `ItemTransaction` of the model operations, and adds up its charge.
+ */
 
 import { asBuffer } from '../../base/index.ts';
 import { LARGE_ENTRY_BYTES_MAX } from '../../log/index.ts';
@@ -73,8 +75,8 @@ export class ModelTransaction implements ItemTransaction {
   }
 
   /**
-   * Commits what `body` writes, unless that is reserved. An error is reported only once the state that caused
-   * it is durable.
+   * Runs `body` and commits its writes, unless another writer has reserved their keys. An error is reported
+   * only once the state that caused it is durable.
    */
   run(body: (transaction: ItemTransaction) => void, reservations: Reservations): Promise<unknown> {
     try {

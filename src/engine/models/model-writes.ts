@@ -81,7 +81,9 @@ export function transact(
   });
 }
 
-/** @throws DatabaseError if a retry of the write has gone elsewhere. */
+/**
+ * @throws DatabaseError if a later attempt has superseded this attempt of a retryable write (decision 132).
+ */
 export function requireUnfenced(
   runtime: Runtime,
   attempts: AttemptFences,

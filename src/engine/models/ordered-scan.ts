@@ -27,7 +27,7 @@ import type { OrderIndex } from './order-index.ts';
 import type { ScanPage } from './scan-page.ts';
 import { isInScope } from './unordered-scan.ts';
 
-/** An item's place in the order. Each value is wrapped, so that a missing one survives JSON. */
+/** An item's position in the order. Each value is wrapped, so that a missing one survives JSON. */
 export interface OrderPosition {
   readonly keys: readonly { readonly value?: Json | undefined }[];
   readonly number: ItemNumber;
@@ -106,7 +106,8 @@ export class OrderedScan {
         yield* flush();
         group = [];
       }
-      // Entries that are passed over give a page no position, and there may be millions of them.
+      // Skipped entries give a page no position to resume from, and there may be millions. So sort the
+      // candidates instead.
       if (passed > budget && (members.numbers.length <= SORTED_MAX || this.#page.meter.isLate))
         return yield* this.#sorted([...members.numbers], this.#taken && this.#positionOf(this.#taken));
     }
@@ -157,7 +158,7 @@ export class OrderedScan {
     }
   }
 
-  /** The items behind `after`, in order. */
+  /** Loads and sorts the items, and yields those after `after` and after the page's start. */
   async *#sorted(numbers: readonly ItemNumber[], after?: OrderPosition): AsyncGenerator<SourceItem[]> {
     const positions: OrderPosition[] = [];
     const passed = [this.#start, after].filter((one) => one !== undefined);

@@ -1,4 +1,4 @@
-/** What the regular expressions of a branch tell about the entries of a sorted index. */
+/** Uses a branch's regular expressions to reject or skip entries of a sorted index without loading items. */
 import {
   anchoredText,
   decodeSortKey,
@@ -11,7 +11,9 @@ import {
 import { compileRegex } from './filter-regex.ts';
 import type { SortedBranch } from './sorted-request.ts';
 
-/** Rejects entries with a whole string that a pattern does not match. Equal neighbours are tested once. */
+/**
+ * Returns a test that rejects entries whose untruncated string fails a pattern. It caches the last verdict.
+ */
 export function patternTest(
   index: SortedIndex,
   { patterns }: SortedBranch,
@@ -31,7 +33,10 @@ export function patternTest(
   return tests && ((entry) => tests.every((test) => test(index.split(entry))));
 }
 
-/** Seeks from one spelling of a prefix that ignores case to the next. Bounds cover the other prefixes. */
+/**
+ * For a case-insensitive prefix, returns a function that gives the entry at which its next case variant
+ * begins. A case-sensitive prefix needs none: the branch's bounds cover it.
+ */
 export function spellingSkips(
   index: SortedIndex,
   { patterns = [], reverse = false }: SortedBranch,

@@ -6,7 +6,7 @@ import type { Transaction } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { overloaded } from '../requests/overload.ts';
 
-/** A reservation that is neither used nor ended lasts this long. */
+/** A reservation that is neither used nor released expires after this time. */
 export const RESERVATION_MS = 20_000;
 const WAIT_MS_MAX = 500;
 const POLL_MS = 2;
@@ -42,7 +42,7 @@ export class Reservations {
     return this.#held.size === 0;
   }
 
-  /** Whether anyone but `owner` has reserved what the writes take. */
+  /** Whether anyone but `owner` has reserved a key or unique value of the writes. */
   blocks(claimants: readonly Claimant[], owner?: string): boolean {
     if (this.isEmpty) return false;
     const nowMs = this.#sweep();
@@ -56,7 +56,10 @@ export class Reservations {
     });
   }
 
-  /** Waits briefly while the writes are blocked. Rejects with an overload, which the caller repeats. */
+  /**
+   * Waits briefly while the writes are blocked. Always rejects with an overload error, and the caller
+   * retries.
+   */
   async refuse(claimants: readonly Claimant[], owner?: string): Promise<never> {
     const endMs = this.#runtime.monotonicMs() + WAIT_MS_MAX;
     while (this.blocks(claimants, owner) && this.#runtime.monotonicMs() < endMs)
@@ -65,8 +68,9 @@ export class Reservations {
   }
 
   /**
-   * Replaces what the owner has reserved in these logical partitions. It never waits for another owner, who
-   * may be waiting for this one in another shard. @throws DatabaseError, an overload
+   * Replaces the owner's reservations in these logical partitions. It never waits for another owner, which
+   * could deadlock across shards.
+   * @throws DatabaseError, an overload, if another owner blocks the writes.
    */
   make(claimants: readonly Claimant[], owner: string): void {
     if (this.blocks(claimants, owner)) throw overloaded('contention', POLL_MS);
@@ -104,7 +108,7 @@ export class Reservations {
     if (held?.delete(owner) && held.size === 0) this.#held.delete(name);
   }
 
-  /** Now and then forgets those that have expired. Returns the time. */
+  /** Removes expired reservations, at most once in `RESERVATION_MS`. Returns the current time. */
   #sweep(): number {
     const nowMs = this.#runtime.monotonicMs();
     if (nowMs - this.#sweptMs < RESERVATION_MS) return nowMs;

@@ -28,9 +28,9 @@ export class ScanPage {
   chargedElsewhere = 0;
   #bytes = 0;
   readonly #countMax: number;
-  /** Made for the first item that no index has shown to match. */
+  /** The compiled filter, built for the first item that no index has proved to match. */
   #test: { readonly fields: FieldExtractor; readonly matches: (item: Json) => boolean } | undefined;
-  /** The entries that `fill` is passing, until the first of them is tested. */
+  /** The current batch of `fill`, until the filter tests its first entry. */
   #batch: readonly unknown[] | undefined;
 
   constructor(

@@ -1,6 +1,6 @@
 /**
- * A page of a scan ends at the edge of its shard, so that each shard filters its own items. Positions name
- * keys and never shards, so they stay valid when a partition moves.
+ * A page of a scan ends at the edge of its shard, so that each shard filters its own items. A *window* is the
+ * partitions that one page reads. Positions name keys and never shards, so they survive a partition's move.
  */
 
 import { type ContainerRecord, type PartitionRecord, shardOf } from '../../account/index.ts';
@@ -14,7 +14,7 @@ interface WindowPosition {
   readonly begun?: { readonly max: string; readonly after: number };
 }
 
-/** Where a page ended: an item number, a place in an index order, an item key, or a place in a window. */
+/** Where a page ended: an item number, a position in an index, an item key, or a position in a window. */
 export type ScanPosition = number | OrderPosition | SortedPosition | string | WindowPosition;
 
 /** The partitions that one page reads. */

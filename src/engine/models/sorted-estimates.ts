@@ -1,4 +1,4 @@
-/** How many entries each of several candidate plans would read. */
+/** Estimates how many index entries each of several candidate plans would read. */
 import {
   type Estimate,
   type IndexScope,
@@ -7,9 +7,11 @@ import {
   scopeOfRange,
 } from '../../scan/index.ts';
 
-/** Of more ranges, an even sample stands for all. */
+/** For a plan with more ranges, an evenly spaced sample of this many stands for all. */
 const SAMPLED_RANGES = 16;
-/** Statistics tell whole blocks apart. The smallest plans are counted, up to this many entries. */
+/**
+ * Statistics are only accurate to whole blocks, so the smallest plans are counted, up to this many entries.
+ */
 const COUNTED_MAX = 4_096;
 
 interface Sample {

@@ -31,14 +31,17 @@ export interface SortedRequest {
   /** The traits that the plan allows for, by the name of each index that it reads. */
   readonly assumed: Readonly<Record<string, IndexTraits>>;
   /**
-   * In place of items. `keys`: items with only the properties of `keyParts`, where an entry tells them.
-   * `none`: only `count`. Neither is confined to the scan's partition key.
+   * What to return in place of items. `keys`: items with only the properties of `keyParts`, if the index
+   * entry holds their values. `none`: only `count`. Neither is confined to the scan's partition key.
    */
   readonly rows?: 'keys' | 'none' | undefined;
   readonly keyParts?: readonly number[] | undefined;
   /** Returns one item for each distinct value of this many leading parts. */
   readonly distinctParts?: number | undefined;
-  /** Set if the branches may meet an item twice. A page then has each once, and none of these. */
+  /**
+   * Set if the branches may find an item twice. A page then returns each item once, and omits these item
+   * numbers.
+   */
   readonly skipped?: readonly number[] | undefined;
   /** Asks only how many entries each group of branches has. */
   readonly groups?: readonly (readonly SortedBranch[])[];

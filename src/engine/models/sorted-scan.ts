@@ -28,7 +28,7 @@ import type { ScanPage } from './scan-page.ts';
 import { estimateGroups } from './sorted-estimates.ts';
 import type { IndexTraits, SortedBranch, SortedOutcome, SortedRequest } from './sorted-request.ts';
 
-/** Where each branch stands; `false` before its start. */
+/** The position of each branch; `false` before its start. */
 export type SortedPosition = readonly (WalkPosition | false)[];
 
 export interface SortedScope {
@@ -42,7 +42,7 @@ interface Lane {
   readonly branch: SortedBranch;
   readonly index: SortedIndex | undefined;
   readonly walk: KeyWalk;
-  /** The head's place among the heads of merged branches. */
+  /** The sort key of the walk's next entry, by which branches are merged. */
   order?: string | undefined;
 }
 
@@ -133,7 +133,10 @@ export class SortedScan {
     return { ...all, ranges: intersectionOf(all.ranges, [[section + within[0], section + within[1]]]) };
   }
 
-  /** Counts whole blocks unread, if each entry in the ranges is another match. */
+  /**
+   * Counts the ranges without reading whole blocks, if each entry is a distinct match. Returns whether it
+   * did.
+   */
   async #countRanges(): Promise<boolean> {
     const { source, page } = this.#scope;
     const { branches, rows, skipped } = this.#request;
@@ -212,7 +215,7 @@ export class SortedScan {
     walk.advance(shared && last !== KEY_TAGS.null ? key[0] + shared.join('') : undefined);
   }
 
-  /** An item with only the indexed properties; undefined unless the entry tells all their values. */
+  /** An item with only the indexed properties; undefined unless the entry holds all their exact values. */
   #itemOfEntry(index: SortedIndex, parts: readonly string[]): Buffer | undefined {
     const item: JsonObject = {};
     for (const part of this.#request.keyParts ?? []) {
@@ -242,7 +245,7 @@ export class SortedScan {
     let next = 0;
     for (const [place, { number, text }] of found.entries()) {
       if (page.room === 0) {
-        // The page is full of bytes, and the next one starts with this item.
+        // The page has reached its size limit. Rewind the walks, so that the next page starts with this item.
         for (const { walk, before } of found.slice(place).reverse()) walk.position = before;
         page.examinedCount += items.length - next;
         return;

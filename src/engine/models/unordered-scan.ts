@@ -15,7 +15,9 @@ import { scanColumns } from './column-page.ts';
 import type { ScanPage } from './scan-page.ts';
 
 const COUNT_BATCH_SIZE = 4096;
-/** A page of up to `items` is filled from up to `postings` matches of all keys, if there are no more. */
+/**
+ * A page of at most `items` rows ignores its key range in the index, if there are at most `postings` matches.
+ */
 const SMALL_PAGE = { items: 8, postings: 128 };
 
 /** Fills the page. Returns the number after which the next page starts; undefined at the end. */
@@ -62,7 +64,10 @@ export async function scanUnordered(
   }
 }
 
-/** Listing all items of a range of keys would cost more than the few loads that it spares a small page. */
+/**
+ * The filter's matches among all keys, if they are few. For a small page, loading those is cheaper than
+ * listing all items of the key range.
+ */
 async function fewMatches(scope: CandidateScope): Promise<Gathered | undefined> {
   const terms = scope.access.kind === 'and' ? scope.access.terms : [scope.access];
   if (!terms.every((term) => term.kind === 'scan' && term.isPoint)) return undefined;
@@ -73,7 +78,7 @@ async function fewMatches(scope: CandidateScope): Promise<Gathered | undefined> 
 /** Whether the item lies in the key range that the scan is confined to. */
 export function isInScope(item: SourceItem, { epkRange }: CandidateScope): boolean {
   if (epkRange === undefined) return true;
-  // A stored item decodes its key for this.
+  // Read `epk` only when needed: a stored item decodes its key to get it.
   const { epk } = item;
   return epk >= epkRange.min && epk < epkRange.max;
 }

@@ -32,7 +32,7 @@ export class RemoteSource implements QuerySource {
   readonly sessionToken: string;
   /** A local partition of the same container. Estimates are synchronous, so they scale its statistics. */
   sample: QuerySource | undefined;
-  /** What the partition's shard pays when the source closes, in request units. */
+  /** The request units that the partition's shard is charged when the source closes. */
   due = 0;
   #loadCharge = 0;
   readonly #request: OpenRequest;
@@ -145,7 +145,7 @@ export class RemoteSource implements QuerySource {
     };
   }
 
-  /** A short list is the last, which saves a round trip. */
+  /** A cursor that treats a short batch as the last one, which saves a round trip. */
   #listCursor<T>(scan: CursorScan) {
     const cursor = this.#cursor<T[]>(scan);
     let isAtEnd = false;
@@ -158,7 +158,7 @@ export class RemoteSource implements QuerySource {
   }
 }
 
-/** Callers pass whole access paths, which hold functions. */
+/** Copies only the fields that can be serialized: callers pass whole access paths, which hold functions. */
 function plainScan({
   pathId,
   range: { from, to },

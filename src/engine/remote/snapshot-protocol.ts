@@ -81,7 +81,7 @@ export interface OpenedSnapshot {
   readonly itemCount: number;
 }
 
-/** It has no rows, but forwarding and the consistency levels treat it as a page. */
+/** Has no rows, but extends `FeedResult` so that forwarding and the consistency layer treat it as a page. */
 export interface SnapshotResult extends FeedResult {
   readonly value: unknown;
 }

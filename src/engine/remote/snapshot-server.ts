@@ -160,7 +160,7 @@ export class SnapshotServer {
     held.grouping = undefined;
     const outcome = await work.run(pace);
     if (outcome !== SUSPENDED) return outcome;
-    // A call that the network repeated has begun the task a second time.
+    // If the network duplicated the call, the task was started twice. Keep only one run.
     const other = (held as HeldSnapshot).grouping;
     held.grouping = work;
     await other?.abandon();

@@ -46,15 +46,15 @@ export function createCharge(sizeBytes: number): number {
   return interpolate(sizeBytes, 2);
 }
 
-/** A replace takes the old index entries away too. */
+/** A replace also removes the old index entries. */
 export function replaceCharge(sizeBytes: number): number {
   return roundCharge(2 * interpolate(sizeBytes, 2));
 }
 
-/** For answers that read no item: preconditions that failed, items that are not there, metadata. */
+/** The charge of a response that reads no item: a failed precondition, a missing item, or metadata. */
 export const LOOKUP_CHARGE = 1;
 
-/** Of a page of changes: like that of a list, but that to ask in vain costs a lookup. */
+/** The charge of a change feed page. An empty page costs one lookup. */
 export function changesCharge(itemCount: number, sizeBytes: number): number {
   return roundCharge(LOOKUP_CHARGE + 0.02 * itemCount + (0.02 * sizeBytes) / 1024);
 }
@@ -69,7 +69,7 @@ export function loadCharge(itemCount: number, sizeBytes: number): number {
   return 0.02 * itemCount + (0.02 * sizeBytes) / 1024;
 }
 
-/** Of a page of a scan, by the items that it loaded and the index entries that it read. */
+/** The charge of a scan's page, from the items that it loaded and the index entries that it read. */
 export function scanCharge(itemCount: number, sizeBytes: number, postings: number): number {
   return roundCharge(changesCharge(itemCount, sizeBytes) + 0.001 * postings);
 }

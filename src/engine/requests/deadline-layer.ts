@@ -22,7 +22,7 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
     snapshot: parts.snapshot,
     changes: (request) => (request.roomBytes === undefined ? timed : parts).changes(request),
     logMarks: inner.logMarks,
-    // It is part of a write, which is admitted and counted.
+    // Part of a retryable write, which is itself admitted and counted.
     readRetry: inner.readRetry,
     // The commit is admitted and counted for the whole transaction.
     beginTransaction: inner.beginTransaction,
@@ -41,7 +41,9 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
   };
 }
 
-/** The reads of another shard, which translates and counts its client's request. This shard pays its part. */
+/**
+ * Reads on behalf of another shard, which counts the client's request. This shard only charges its budgets.
+ */
 function chargedParts(inner: Items, runner: OperationRunner): OtherShards {
   return {
     async snapshot(request) {
@@ -55,7 +57,7 @@ function chargedParts(inner: Items, runner: OperationRunner): OtherShards {
       return inner.snapshot(request);
     },
     async changes(request) {
-      // Without room, the request only asks for a position.
+      // With a `roomBytes` of 0, the request only asks for a position.
       if (request.roomBytes !== 0) runner.parts?.admitPart(request);
       const result = await inner.changes(request);
       runner.parts?.payPart(request, rowsCharge(result));

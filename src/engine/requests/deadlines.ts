@@ -1,9 +1,9 @@
 import { DatabaseError } from '../../errors/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 
-/** Something under way that has to end in time. */
+/** The deadline of one running operation. */
 export interface Deadline {
-  /** It ended: false when it was too late for that. */
+  /** Cancels the deadline when the operation ends. Returns false if it has already expired. */
   end(): boolean;
 }
 
@@ -29,9 +29,9 @@ class Pending implements Deadline {
 }
 
 /**
- * Deadlines of one length: as they end in the order in which they began, one timer watches over all of
- * them, and beginning and ending one costs a few assignments. One may also be begun as of an earlier
- * moment; then its place among the others is looked for.
+ * Many deadlines of the same length, on one timer. They expire in the order in which they began, so a linked
+ * list keeps them sorted, and adding or removing one costs a few assignments. Only a deadline that starts in
+ * the past needs a search for its position.
  */
 export class Deadlines {
   readonly #runtime: Pick<Runtime, 'after' | 'monotonicMs'>;
@@ -39,7 +39,7 @@ export class Deadlines {
   #first: Pending | undefined;
   #last: Pending | undefined;
   #cancelTimer: Cancel | undefined;
-  /** When the timer rings; of no meaning without one. */
+  /** When the timer fires; meaningless while there is no timer. */
   #timerAtMs = 0;
 
   constructor(runtime: Pick<Runtime, 'after' | 'monotonicMs'>, lengthMs: number) {
@@ -51,10 +51,7 @@ export class Deadlines {
     return this.#lengthMs;
   }
 
-  /**
-   * Calls `onLate` unless the deadline's `end` was called in time, which counts from `startMs` on the
-   * monotonic clock.
-   */
+  /** Calls `onLate` unless `end` is called within `lengthMs` of `startMs`, on the monotonic clock. */
   begin(startMs: number, onLate: () => void): Deadline {
     const pending = new Pending(this, startMs + this.#lengthMs, onLate);
     let before = this.#last;
@@ -85,8 +82,8 @@ export class Deadlines {
     else before.after = after;
     if (after === undefined) this.#last = before;
     else after.before = before;
-    // One that is over and has grown old would otherwise keep all that came after it from being collected
-    // young: each holds the next.
+    // Unlink it. A dead node in the old generation would keep all its successors alive through minor
+    // collections.
     pending.before = undefined;
     pending.after = undefined;
   }
@@ -101,7 +98,7 @@ export class Deadlines {
     if (this.#first !== undefined) this.#ringAt(this.#first.atMs);
   }
 
-  /** Nobody is told anything more. */
+  /** Drops all deadlines without calling their `onLate`. */
   stop(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
@@ -110,7 +107,7 @@ export class Deadlines {
   }
 }
 
-/** What an operation is answered that would have begun when the time of its request was over. */
+/** The error of an operation whose request had timed out before it began. */
 export function tooLateToBegin(ms: number): DatabaseError {
   return new DatabaseError(
     'RequestTimeout',
@@ -118,12 +115,12 @@ export function tooLateToBegin(ms: number): DatabaseError {
   );
 }
 
-/** The error of a read whose time is over. */
+/** The error of a read that has timed out. */
 export function readTooLate(ms: number): DatabaseError {
   return new DatabaseError('RequestTimeout', `The read did not end within ${ms} ms; it changed nothing.`);
 }
 
-/** The error of any other operation whose time is over. */
+/** The error of any other operation that has timed out. */
 export function tooLate(ms: number): DatabaseError {
   return new DatabaseError(
     'RequestTimeout',

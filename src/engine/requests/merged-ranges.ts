@@ -29,21 +29,22 @@ export interface MergedRangesOptions {
   readonly gate: Pick<LevelGate, 'kind' | 'committedHere'>;
 }
 
-/** What an answer is translated with. */
+/** The inputs and the cache for translating one result's session token. */
 interface TokenTranslation {
   readonly container: ContainerRecord;
   readonly answered: Tokens;
   readonly known: Tokens;
-  /** By id of partition, what the new token says of it. */
+  /** The position that the new token gives each partition, by partition id. */
   readonly positions: Map<string, VersionVector>;
 }
 
-/** The tokens of a header by their ids: each of many partitions would else look through all of them. */
+/** The tokens of a header by range id, so that each of many partitions need not search all of them. */
 type Tokens = ReadonlyMap<string, string>;
 
 /**
- * Inside the engine, session tokens and the heads of answers speak of partitions; clients know ranges, which
- * may be several (decision 091). Here the one becomes the other, on the way in and on the way out.
+ * Translates session tokens between ranges and partitions. The engine works with partitions, but clients see
+ * ranges, and a merged range consists of several partitions (decision 091). `inward` translates a request,
+ * and `outward` its result.
  */
 export class MergedRanges {
   readonly #options: MergedRangesOptions;
@@ -52,7 +53,10 @@ export class MergedRanges {
     this.#options = options;
   }
 
-  /** The request with a session token that speaks of partitions, and not of a dropped container's. */
+  /**
+   * The request with a session token that names partitions, and without the tokens of earlier containers of
+   * its name.
+   */
   inward<R extends RequestContext & { readonly path: ContainerPath }>(request: R): R {
     if (request.sessionToken === undefined) return request;
     const container = this.#options.directory.findContainer(request.path.database, request.path.container);
@@ -63,9 +67,9 @@ export class MergedRanges {
   }
 
   /**
-   * A client folds the tokens of merged ranges into one, with the highest number of each origin. Every region
-   * has such a write in one of the partitions, unless it was lost. Then all partitions of the range are asked
-   * for it, and so refuse the token.
+   * Makes a token fail if it names a lost write. A client folds the tokens of merged ranges into one, with
+   * the highest counter of each origin. Some partition of the range has each such write, unless it was lost.
+   * If none has it, the write is demanded of all of them, so each refuses the token.
    */
   #withLostWrites(container: ContainerRecord, header: string): string {
     const merged = container.partitions.filter(({ listing }) => listing !== undefined);
@@ -89,8 +93,8 @@ export class MergedRanges {
   }
 
   /**
-   * The answer to what `inward` gave, by the account as it is now and not as it was then: a region that has
-   * said that it has heard of a merge gives no more tokens from before.
+   * Translates the result of a request that went through `inward`. It uses the current account state: once a
+   * region has acknowledged a merge, it must issue no more tokens in the earlier form.
    */
   outward<A extends ResultHead>(head: A, request: RequestContext): A {
     const container = this.#options.directory.state.containers[head.containerRid];
@@ -106,18 +110,18 @@ export class MergedRanges {
     return { ...translated, rangeId: id, lsn };
   }
 
-  /** The same for a failure. */
+  /** Like `outward`, for an error. */
   outwardFailure(error: unknown, request: RequestContext): unknown {
     if (!(error instanceof ResultError)) return error;
     const head = this.outward(error.head, request);
     return head === error.head ? error : ResultError.at(error, head);
   }
 
-  /** What stands for the token of one partition, which may have been split since. */
+  /** The client's tokens for the token of one partition, which may have been split since. */
   #tokensFor(partitionId: string, token: string, answering: TokenTranslation): string[] {
     const { container } = answering;
     const heirs = heirsOf(container, partitionId);
-    // Another region has answered, and heard of a split sooner.
+    // Another region served the request, and knows of a split that this one does not.
     if (heirs.length === 0) return [token];
     return heirs.map((heir) => {
       const range = rangeById(container, rangeIdOf(heir));
@@ -147,22 +151,22 @@ export class MergedRanges {
   }
 
   /**
-   * Of a partition that the answer says nothing about, a token has to name all that the session can know: a
-   * client that has one for a range sends those of its parents no more.
+   * The position of a partition that the result does not mention. It must cover all that the session may have
+   * seen, because a client with a token for a merged range stops sending those of its parents.
    */
   #mostKnown(record: PartitionRecord, known: Tokens): VersionVector {
     const { host, gate } = this.#options;
     const position = demandOn(record, known) ?? new VersionVector();
     const partition = servingPartition(host, record);
     if (partition === undefined) return position;
-    // Writes come without a token where one region has them all.
+    // With a single write region, clients send no token with writes, so include all that this region has.
     const here = gate.kind === 'strong' ? gate.committedHere(partition.number) : partition.vector;
     if (here !== undefined) position.join(here);
     return position;
   }
 }
 
-/** The partition with this id, or those that have taken its place. */
+/** The partition with this id, or its descendants. */
 function heirsOf({ partitions }: ContainerRecord, partitionId: string): PartitionRecord[] {
   return partitions.filter(({ id, parents }) => id === partitionId || parents.includes(partitionId));
 }
@@ -183,7 +187,7 @@ function tokensIn(header: string): Tokens {
   return tokens;
 }
 
-/** Undefined also for tokens that are not valid: the operation is done by now, and did not depend on them. */
+/** Undefined also for an invalid token: the operation has finished by now, and did not depend on it. */
 function demandOn(record: PartitionRecord, tokens: Tokens): VersionVector | undefined {
   const sessionToken = [record.id, ...record.parents].flatMap((id) => tokens.get(id) ?? []).join(',');
   try {

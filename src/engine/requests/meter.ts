@@ -7,9 +7,11 @@ export const LATENCY_BOUNDS_MS = [
 ] as const;
 
 /**
- * How an operation ended: `refused` is the caller's doing, a script that runs too long included,
- * `throttled` a 429, `timedOut` a missed deadline, `failed` everything that was our fault. The last two
- * count against availability, and `throttled` does not count at all: see docs/management-routes.md.
+ * How an operation ended.
+ * - `refused`: the caller's fault, including a script that runs too long.
+ * - `throttled`: a 429. It is left out of availability; see docs/management-routes.md.
+ * - `timedOut`: a missed deadline. It counts against availability.
+ * - `failed`: the server's fault. It counts against availability.
  */
 export type OutcomeClass = 'ok' | 'refused' | 'throttled' | 'timedOut' | 'failed';
 
@@ -18,11 +20,11 @@ export interface OperationCounts {
   readonly outcomes: Readonly<Record<OutcomeClass, number>>;
   /** Request units. */
   readonly charge: number;
-  /** Of all outcomes. */
+  /** The latency of all operations, whatever their outcome. */
   readonly latencyMs: HistogramSnapshot;
 }
 
-/** What one kind of operation came to, since the region was opened. */
+/** The counts of one kind of operation, since the region was opened. */
 class OperationMeter {
   readonly outcomes: Record<OutcomeClass, number> = {
     ok: 0,
@@ -55,11 +57,11 @@ function classOf(error: unknown): OutcomeClass {
   return status >= 500 ? 'failed' : 'refused';
 }
 
-/** Counts what operations come to; see OperationCounts. */
+/** Counts the outcomes, charges and latencies of operations; see OperationCounts. */
 export class Meter {
   readonly #operations = new Map<string, OperationMeter>();
 
-  /** The meter of one kind of operation: ask once and keep it. */
+  /** The meter of one kind of operation. Callers may keep it. */
   of(operation: string): OperationMeter {
     let meter = this.#operations.get(operation);
     if (meter === undefined) {

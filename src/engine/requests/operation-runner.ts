@@ -26,7 +26,7 @@ export interface OperationRunnerOptions {
 /** Node.js timers can fire a little early by the monotonic clock. */
 const TIMER_SLACK_MS = 2;
 
-/** An operation in progress, and where its end is counted. */
+/** An operation in progress, and the meter that counts its outcome. */
 interface Running {
   readonly meter: OperationMeter;
   readonly startMs: number;
@@ -34,12 +34,13 @@ interface Running {
   ticket: Ticket | undefined;
 }
 
-/** What every operation on items is asked with. */
+/** The fields that the request of every item operation has. */
 type Request = Parameters<RangeBarrier['awaited']>[0] & ChargedRequest;
 
 /**
- * Ends every operation by its deadline, if only with `RequestTimeout`, which leaves a write's outcome
- * unknown, and counts how it ended. It also translates between clients' ranges and partitions.
+ * Admits an operation against its budget, enforces its deadline, and counts its outcome. At the deadline the
+ * caller gets `RequestTimeout`, which leaves a write's outcome unknown. The runner also translates session
+ * tokens between clients' ranges and partitions.
  */
 export class OperationRunner {
   readonly #options: OperationRunnerOptions;
@@ -94,7 +95,10 @@ export class OperationRunner {
     return this.#options.governor;
   }
 
-  /** With the moment from which its deadline counts: what may take long must not write after it. */
+  /**
+   * Fixes the start of the request's deadline, so that a long operation does not write after it has timed
+   * out.
+   */
   dated<R extends RequestContext>(request: R): R {
     return { ...request, requestedAtMs: request.requestedAtMs ?? this.#options.runtime.monotonicMs() };
   }
@@ -108,7 +112,7 @@ export class OperationRunner {
   ): Promise<A> {
     const { runtime, directory, deadlines, meter, news, ranges, governor } = this.#options;
     const request = ranges.inward(asked);
-    // The answer's token is made with the request's in any case: see MergedRanges.
+    // Only `served` loses its token: MergedRanges needs the request's token for the result's at every level.
     const served = isRead ? atItsLevel(directory.state, request) : request;
     const startMs = request.requestedAtMs ?? runtime.monotonicMs();
     const running: Running = { meter: meter.of(operation), startMs, isRead, ticket: undefined };
@@ -123,7 +127,7 @@ export class OperationRunner {
     return this.#inTime(running, answering, request);
   }
 
-  /** The same for what has neither a session nor a charge that anybody counts. */
+  /** Like `run`, for an operation without a session token or a charge. */
   async runUncharged<A>(operation: string, begin: () => Promise<A>): Promise<A> {
     const { runtime, meter } = this.#options;
     const isRead = isReadOperation(operation);
@@ -132,7 +136,7 @@ export class OperationRunner {
     return (await this.#inTime(running, ending(), {})).answer;
   }
 
-  /** Whether the request of which this is an operation has had its time. */
+  /** Whether the enclosing request has already timed out. */
   #isOver({ requestedAtMs }: RequestContext): boolean {
     if (requestedAtMs === undefined) return false;
     const { runtime, deadlines } = this.#options;

@@ -1,7 +1,12 @@
-/** Refusals of a write that had no effect, and that only a busy region or a contended item has caused. */
+/**
+ * Errors for a write that was refused, without effect, only because the region is busy or an item is
+ * contended.
+ */
 import { DatabaseError } from '../../errors/index.ts';
 
-/** An error keeps only its code and message on the way between processes. */
+/**
+ * `isOverload` compares messages, because the class of an error does not survive the trip between processes.
+ */
 const MESSAGES = {
   backpressure: 'The region is catching up with earlier writes.',
   contention: 'The transaction could not be validated in time, and had no effect.',

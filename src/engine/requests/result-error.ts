@@ -2,7 +2,8 @@ import { DatabaseError, type ErrorCode, type ErrorDetails } from '../../errors/i
 import type { ResultHead } from '../engine.ts';
 
 /**
- * A failed data request that got as far as a partition: clients keep the session token of such errors too.
+ * An error of a request that reached a partition. It has a head, because clients keep such errors' session
+ * tokens.
  */
 export class ResultError extends DatabaseError {
   readonly head: ResultHead;
@@ -12,7 +13,7 @@ export class ResultError extends DatabaseError {
     this.head = head;
   }
 
-  /** The same failure with its position; other errors pass through as they are. */
+  /** Adds a head to a DatabaseError that has none. Other errors are returned unchanged. */
   static withHead(error: unknown, head: ResultHead): unknown {
     if (!(error instanceof DatabaseError) || error instanceof ResultError) return error;
     return ResultError.at(error, head);
@@ -29,7 +30,7 @@ export class ResultError extends DatabaseError {
     return ResultError.at(error, { ...error.head, sessionToken });
   }
 
-  /** The same failure with this head, whichever it had. */
+  /** A copy of the error with this head, replacing any earlier one. */
   static at(error: DatabaseError, head: ResultHead): ResultError {
     const { retryAfterMs, additionalInfo, substatus } = error;
     return new ResultError(error.code, error.message, head, {

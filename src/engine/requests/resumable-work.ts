@@ -12,8 +12,8 @@ interface Suspension {
 export const SUSPENDED = Symbol('suspended');
 
 /**
- * Work that may outlast a request. It runs only while a request waits for it: when that request's share of
- * time is used, the work's next turn blocks until another request resumes it.
+ * Work that may outlast a request. It runs only while a request waits for it. When that request has used its
+ * share of time, the work blocks at its next yield, until another request resumes it.
  */
 export class ResumableWork<T> {
   readonly #begin: (pace: Pace) => Promise<T>;
@@ -45,13 +45,16 @@ export class ResumableWork<T> {
     });
   }
 
-  /** Makes the turns of suspended work reject. Resolves when the work has released what it holds. */
+  /** Makes suspended work fail at its yield. Resolves when the work has released its resources. */
   async abandon(): Promise<void> {
     this.#suspension?.abandon(new DatabaseError('RequestTimeout', 'No request resumed the read.'));
     await this.#result?.catch(() => undefined);
   }
 
-  /** Follows the request that waits at present. Optional lookups get only the first request's time. */
+  /**
+   * A pace that delegates to whichever request is now waiting. Optional lookups get only the first request's
+   * time.
+   */
   #paceOfWork({ isLate }: Pace): Pace {
     return {
       startMs: () => this.#pace.startMs(),
@@ -65,7 +68,7 @@ export class ResumableWork<T> {
 
   #turn(): Promise<void> {
     if (this.#suspension === undefined) {
-      // A request that has timed out returns nothing by which a client could resume the work.
+      // Do not suspend after a timeout: the client gets no token with which it could resume the work.
       if (!this.#pace.hasUsed(this.#share) || this.#pace.hasUsed(1)) return this.#pace.turn();
       this.#suspension = beginSuspension();
       this.#onSuspended(SUSPENDED);

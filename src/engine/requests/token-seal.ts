@@ -1,11 +1,11 @@
 import { createHmac, createSecretKey, type KeyObject, timingSafeEqual } from 'node:crypto';
 
-/** Whoever guesses a mark has to ask a server, 2^63 times on average, and has then won one token. */
+/** The length of the truncated HMAC. Forging one token takes 2^63 requests to a server on average. */
 const MARK_BYTES = 8;
 
 /**
- * Keeps what clients hold for us from being made or changed by anybody else. All regions of an account have
- * its secret, so each opens what another one sealed.
+ * Signs the tokens that clients hold, such as continuations, so that they cannot be forged or altered. All
+ * regions of an account share the secret, so each accepts the tokens of the others.
  */
 export class TokenSeal {
   readonly #key: KeyObject;
@@ -14,22 +14,25 @@ export class TokenSeal {
     this.#key = createSecretKey(Buffer.from(secret));
   }
 
-  /** Text for a header. `purpose`: its kind and a space, then all that it is good for. */
+  /**
+   * The signed token, as text for a header. `purpose` is its kind, a space, and everything that it is bound
+   * to.
+   */
   seal(purpose: string, body: Uint8Array): string {
     return Buffer.concat([body, this.#mark(purpose, body)]).toString('base64url');
   }
 
-  /** The body; undefined when the token was not made by this account, or for another purpose. */
+  /** The token's body; undefined if this account did not sign it for this purpose. */
   open(purpose: string, token: string): Buffer | undefined {
     const bytes = Buffer.from(token, 'base64url');
-    // Decoding is lenient; there must be one spelling only.
+    // Base64 decoding is lenient, so accept only the canonical encoding.
     if (bytes.length < MARK_BYTES || bytes.toString('base64url') !== token) return undefined;
     const body = bytes.subarray(0, -MARK_BYTES);
     return timingSafeEqual(this.#mark(purpose, body), bytes.subarray(-MARK_BYTES)) ? body : undefined;
   }
 
   #mark(purpose: string, body: Uint8Array): Buffer {
-    // The length tells where the purpose ends: what follows cannot be taken for a part of it.
+    // The length prefix keeps the boundary between the purpose and the body unambiguous.
     const hmac = createHmac('sha256', this.#key).update(`${purpose.length} ${purpose}`).update(body);
     return hmac.digest().subarray(0, MARK_BYTES);
   }

@@ -6,7 +6,9 @@ import type { OptimisticTransaction, StepOutcome } from './optimistic-transactio
 /** Resolves with undefined if it has to run again. */
 type Attempt = () => Promise<ResultHead | undefined>;
 
-/** The same for an item in every transaction. The ids of a joint one begin with their part. */
+/**
+ * The queue name of an item, the same in every transaction. In a joint one, ids begin with the part's index.
+ */
 function nameOf(scope: PartitionScope | JointScope, id: string): string {
   const name = ({ path, partitionKey }: LogicalPartition, own: string) =>
     JSON.stringify([path.database, path.container, partitionKey, own]);
@@ -15,11 +17,14 @@ function nameOf(scope: PartitionScope | JointScope, id: string): string {
 }
 
 /**
- * Optimistic transactions on contended items take turns: at once, all but one would fail in every round.
- * A transaction joins the queues of all its items in one step, so no two wait for each other.
+ * Queues the optimistic transactions on contended items. If they ran concurrently, all but one would fail in
+ * every round. A transaction joins the queues of all its items in one step, so there is no deadlock.
  */
 export class ContendedItems {
-  /** For each contended item, the end of the last turn in its queue, and what that turn left if known. */
+  /**
+   * For each contended item, resolves when its last queued transaction ends, with the item's new state if
+   * known.
+   */
   readonly #queues = new Map<string, Promise<StepOutcome | undefined>>();
 
   /** Repeats an attempt of `transaction` until it commits or throws. */

@@ -24,7 +24,7 @@ export function growingEngine(own: Engine, routed: Engine): Engine {
     const [direct, byRoute] = [operationOf(own.items, name), operationOf(routed.items, name)];
     if (!OPERATIONS[name].isLongRunning)
       return (request, argument) => (isWhole() ? direct : byRoute)(request, argument);
-    // A long poll, for one, may last until its partition has moved.
+    // A long operation, such as a long poll, may still be running when its partition moves to a new shard.
     return (request, argument) =>
       isWhole()
         ? direct(request, argument).catch((error: unknown) =>
@@ -45,7 +45,7 @@ export function growingEngine(own: Engine, routed: Engine): Engine {
   };
 }
 
-/** Of a plain object, or of an instance of a class. */
+/** The method names of a plain object, or of an instance of a class. */
 function methodsOf(holder: object): string[] {
   const names = [...Object.keys(holder), ...Object.getOwnPropertyNames(Object.getPrototypeOf(holder))];
   return names.filter(

@@ -1,4 +1,6 @@
-/** Between a router and a shard, `transactMany` travels as a `transact` whose ids begin with their part. */
+/**
+ * Routes a `transactMany` to its shard as one `transact`, in which each id is prefixed with its part's index.
+ */
 import { DatabaseError } from '../../errors/index.ts';
 import type { ItemTransaction } from '../model-operations.ts';
 import type { JointResult, JointScope, LogicalPartition } from '../transaction-operations.ts';

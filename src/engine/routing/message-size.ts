@@ -1,7 +1,10 @@
 import { DatabaseError } from '../../errors/index.ts';
 import { ITEM_BYTES_MAX, LARGE_ITEM_BYTES_MAX } from '../../resource/index.ts';
 
-/** Half of the longest frame that every release takes. A longer one would end the channel and its calls. */
+/**
+ * Half of the longest frame that every release accepts. A longer frame would close the channel and fail its
+ * calls.
+ */
 const BYTES_MAX = 32 << 20;
 /** V8 writes objects of 2,000 levels, but overflows the receiver's stack when it reads them. */
 const DEPTH_MAX = 1_000;
@@ -9,7 +12,7 @@ const DEPTH_MAX = 1_000;
 /** @throws DatabaseError `RequestEntityTooLarge` unless the bodies fit one message to or from a shard. */
 export function demandFit(bodies: readonly (Buffer | string | undefined)[]): void {
   const sizes = bodies.map((body = '') => Buffer.byteLength(body));
-  // Only an account whose nodes all take longer frames has large items. A write counts two versions.
+  // Large items exist only in accounts whose nodes all accept longer frames. A write carries two versions.
   const bytesMax = sizes.some((size) => size > 2 * ITEM_BYTES_MAX) ? 2 * LARGE_ITEM_BYTES_MAX : BYTES_MAX;
   if (sizes.reduce((sum, size) => sum + size, 0) <= bytesMax) return;
   throw new DatabaseError(
@@ -18,7 +21,10 @@ export function demandFit(bodies: readonly (Buffer | string | undefined)[]): voi
   );
 }
 
-/** For a client's values that only the shard validates. @throws DatabaseError `BadRequest` */
+/**
+ * Bounds the nesting of a client's value before it is sent to the shard that validates it.
+ * @throws DatabaseError `BadRequest`
+ */
 export function demandShallow(value: unknown, depth = 0): void {
   if (typeof value !== 'object' || value === null) return;
   if (depth === DEPTH_MAX)

@@ -19,7 +19,9 @@ interface Step {
   readonly assumed: string;
 }
 
-/** One run of a callback. If it threw, the shard only checks that it had reason to. */
+/**
+ * One run of a callback. If the callback threw, the shard only checks its assumptions and commits nothing.
+ */
 export interface Attempt {
   readonly steps: readonly Step[];
   readonly isAborted: boolean;
@@ -46,7 +48,7 @@ function fingerprint({ item, error }: StepOutcome): string {
   return item === undefined ? '' : createHash('sha256').update(item.etag).update(item.body).digest('base64');
 }
 
-/** The shard's side. */
+/** The shard's side: replays an attempt, and commits it if all its assumptions hold. */
 export async function replay(
   items: Pick<Items, 'transact'>,
   scope: PartitionScope,

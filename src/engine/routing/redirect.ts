@@ -1,10 +1,10 @@
-/** How a shard sends the router to the shard that holds a partition. */
+/** The error by which a shard redirects the router to the shard that holds a partition. */
 import { DatabaseError } from '../../errors/index.ts';
 import type { WireError } from './wire-error.ts';
 
 const MESSAGE = 'The partition belongs to another shard.';
 
-/** Its target survives forwarding between regions, which keeps `additionalInfo`. */
+/** The target is in `additionalInfo`, which survives forwarding between regions. */
 export function redirectTo(shard: number): DatabaseError {
   return new DatabaseError('BadRequest', MESSAGE, { additionalInfo: String(shard) });
 }

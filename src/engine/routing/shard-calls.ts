@@ -82,13 +82,16 @@ export type OperationName = keyof ShardOperations;
 
 export interface ShardCall {
   readonly shard: number;
-  /** No client asks for `copy`, by which a move's target reads from its source, or for `shares`. */
+  /**
+   * Only shards call `copy`, by which a move's target reads from its source, and `shares`, which divides
+   * budgets.
+   */
   readonly name: OperationName | 'copy' | 'shares';
   readonly request: Addressed;
   readonly rest: readonly unknown[];
   /** How much of its timeout the request has used: monotonic clocks differ between processes. */
   readonly elapsedMs: number;
-  /** The revision of the account by which the call was routed. */
+  /** The revision of the account state by which the call was routed. */
   readonly revision: number;
 }
 

@@ -51,7 +51,7 @@ type Body = (transaction: ItemTransaction) => void;
 /** A request waits for a leader, or repeats a transaction, during this share of its timeout. */
 const RETRY_SHARE = 0.8;
 const RETRY_MS = 50;
-/** The shard's own timeout comes first, if the shard is alive. */
+/** The router waits this much longer than the timeout, so that a live shard reports the timeout itself. */
 const GRACE_MS = 1_000;
 const METADATA: readonly OperationName[] = [
   'usage',
@@ -81,7 +81,7 @@ export class ShardRouter {
     for (;;) {
       const outcome = await this.#send({ name, request, rest }, startMs);
       if (outcome !== undefined) {
-        // These answer for whatever the shard holds, so the caller must learn of a move that has ended.
+        // These results cover whatever the shard holds, so the caller must first learn of any finished move.
         const isOfShard = name === 'usage' || name === 'listConflicts';
         if (name === 'replaceContainer' || (isOfShard && movesOf(directory.state).length > 0))
           await awaitRevision(runtime, directory, outcome.revision);

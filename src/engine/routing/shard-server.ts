@@ -35,7 +35,7 @@ export async function awaitRevision(runtime: Runtime, directory: Directory, revi
 export class ShardServer {
   readonly #options: ShardServerOptions;
   readonly #operations: ShardOperations & Pick<ShardServerOptions, 'copy' | 'shares'>;
-  /** A shard that is cut from the directory waits only once for each revision. */
+  /** A shard that cannot reach the directory waits only once for each revision. */
   #awaitedRevision = 0;
   #running = 0;
   #isDraining = false;

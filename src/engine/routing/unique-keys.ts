@@ -1,6 +1,7 @@
 /**
- * A unique key holds within each logical partition, so writes need no other shard. Only a new key does: every
- * shard checks its items, and enforces the key until the account has it.
+ * Adds a unique key to a container with several shards. A unique key holds within each logical partition, so
+ * a write needs no other shard. But for a new key, every shard must check its items, and enforce the key
+ * until the account state has it.
  */
 import { demandWriteRole, shardsOf } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -35,7 +36,7 @@ export async function withKeysInAllShards<R>(
   };
   let cancelRenewal = runtime.after(RENEWAL_MS, renew);
   try {
-    // A takeover, a split or a move during one round loses the proposal, so the last round must be idle.
+    // A takeover, a split or a move loses the proposal, so repeat until a round finds it in every partition.
     for (let round = 0; round < ROUNDS_MAX; round++) {
       if (round > 1) await sleep(runtime, ROUND_PAUSE_MS);
       const asking = shardsOf(router.containerOf(path)).map((shard) => {

@@ -1,4 +1,4 @@
-/** User-defined functions of queries: each is called for many rows in one run of the sandbox. */
+/** Calls the user-defined functions of a query. One run of the sandbox calls a function for many rows. */
 import type { ContainerRecord, Directory } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
@@ -12,12 +12,12 @@ export interface FunctionCallerOptions {
   readonly runner: ScriptRunner;
 }
 
-/** What the query that calls functions says of their time. */
+/** The deadline of the calling query, and its count of the time spent waiting for threads. */
 type Terms = Pick<ScriptRun, 'endMs' | 'waits'>;
 
 type Value = FunctionCall['operands'][number];
 
-/** @throws DatabaseError `BadRequest` for a function that the container has not, or that throws. */
+/** @throws DatabaseError `BadRequest` if a function does not exist in the container, or throws. */
 export function functionCaller(
   options: FunctionCallerOptions,
   container: ContainerRecord,
@@ -40,7 +40,7 @@ export function functionCaller(
   };
 }
 
-/** The same for a query that is an operation by itself, begun at `startMs` on the monotonic clock. */
+/** `functionCaller` for a query outside a script, which began at `startMs` on the monotonic clock. */
 export function timedFunctionCaller(
   options: FunctionCallerOptions & { readonly runtime: Runtime; readonly operationTimeoutMs: number },
   container: ContainerRecord,

@@ -1,7 +1,7 @@
 import { DatabaseError } from '../../errors/index.ts';
 import { outOfTime, type ScriptOutcome } from '../../script/index.ts';
 
-/** What a caller is told of a script that did not end well: nothing of it was written. */
+/** The client's error for a failed script. None of the script's writes were committed. */
 export function scriptFailure({
   reason,
   message,

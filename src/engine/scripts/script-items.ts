@@ -1,4 +1,4 @@
-/** Items on their way out of the sandbox, which has only doubles. */
+/** Converts the items that scripts write, and restores the digits that the sandbox's doubles have lost. */
 import {
   asBuffer,
   convertNumbers,
@@ -32,7 +32,8 @@ function parseItem(text: string): Json | undefined {
     return undefined;
   }
   if (isTooDeep([parsed])) throw new DatabaseError('BadRequest', 'The item is nested too deeply.');
-  // A number spelled as a double prints may come from JSON.stringify, so `withDigits` must still see it.
+  // A number in the form in which a double prints may come from JSON.stringify. Keep it as a double, so that
+  // `withDigits` can restore it.
   return convertNumbers(parsed, text, (literal) =>
     String(Number(literal)) === literal ? Number(literal) : parseExact(literal),
   );
@@ -51,8 +52,8 @@ export function hasLongNumber(value: Json): boolean {
 }
 
 /**
- * Gives a zero in the partition key of `body` the sign that it has in `key`. All that enters or leaves the
- * sandbox is JSON as JavaScript writes it, with 0 for -0, and as partition key values the two differ.
+ * Gives a zero in the partition key of `body` the sign that it has in `key`. Values cross the sandbox as
+ * JavaScript's JSON, which writes -0 as 0, but the two are different partition key values.
  */
 export function signZeros(body: JsonObject, paths: ContainerHandle['keyPaths'], key: PartitionKey): void {
   for (const [place, path] of paths.entries()) {

@@ -1,6 +1,6 @@
 /**
- * Stored procedures and triggers: each run is one transaction on one logical partition. Nothing is locked
- * while it lasts; when another write got in between, it is run again.
+ * Runs stored procedures and triggers. Each run is one optimistic transaction on one logical partition: it
+ * takes no locks, and is repeated if a concurrent write invalidates it.
  */
 import type { Directory, ScriptRecord } from '../../account/index.ts';
 import { asBuffer, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
@@ -68,13 +68,13 @@ export interface ScriptOperationsOptions extends ScriptTransactionOptions {
   readonly operationTimeoutMs: number;
 }
 
-/** How often a run is tried while other writes keep getting in between. */
+/** The most attempts of a run that concurrent writes keep invalidating. */
 const ATTEMPTS_MAX = 10;
 
-/** What one run of a transaction gives: an answer, made when it is known what the log has. */
+/** Builds the result of a run after its commit, when the final etags are known. */
 type Finish<T> = (outcome: TransactionOutcome, transaction: ScriptTransaction) => T;
 
-/** One run, but for what the script itself brings. `endMs` is the same for all runs of a request. */
+/** A run without its script's source and limits. `endMs` is the same for all runs of a request. */
 type ScriptCall = Omit<ScriptRun, 'source' | 'limits'> & { readonly endMs: number };
 
 /** A write with triggers around it. */
@@ -90,7 +90,7 @@ export class ScriptOperations {
     this.#options = options;
   }
 
-  /** What writes without triggers. */
+  /** The item operations, for writes without triggers. */
   get items(): ItemOperations {
     return this.#options.items;
   }
@@ -119,7 +119,10 @@ export class ScriptOperations {
     });
   }
 
-  /** @throws DatabaseError as the write itself does, and `BadRequest` for what triggers do wrong. */
+  /**
+   * Runs a write with its triggers.
+   * @throws DatabaseError as the write does, and `BadRequest` if a trigger fails.
+   */
   write(triggered: TriggeredWrite, names: TriggerNames): Promise<ItemResult> {
     return throughSplits(() => this.#write(triggered, names));
   }
@@ -164,7 +167,7 @@ export class ScriptOperations {
     });
   }
 
-  /** The same write, for the id of the item that it names. */
+  /** The write with its target's rid resolved to an id. */
   async #byId<W extends { readonly target: ItemTarget }>(scope: ScriptScope, write: W): Promise<W> {
     const { target } = write;
     if (!isByRid(scope.handle, target)) return write;
@@ -179,12 +182,12 @@ export class ScriptOperations {
     transaction: ScriptTransaction,
   ): ItemResult {
     const head = headOf(this.#options.directory.state, handle, record, partition, chargeOf(transaction));
-    // A post-trigger may have taken away what was just written.
+    // A post-trigger may have deleted the item that was just written.
     const body = put && asBuffer(put.body);
     return { ...head, status, etag: put && etagOf(put), body };
   }
 
-  /** Runs `work` in a transaction and commits it; again, when other writes made it void. */
+  /** Runs `work` in a transaction and commits it. Retries if concurrent writes have invalidated it. */
   async #transact<T>(
     scope: ScriptScope,
     { requestedAtMs }: RequestContext,
@@ -203,7 +206,8 @@ export class ScriptOperations {
         let finish: Finish<T>;
         try {
           finish = await work(transaction, endMs);
-          // The client may have been told that time is up, and have written since what this would overwrite.
+          // Do not commit late: the client may have seen a timeout, and made a newer write that this would
+          // overwrite.
           if (runtime.monotonicMs() >= endMs) throw outOfTime();
         } catch (error) {
           isOutdated = transaction.isOutdated;
@@ -283,7 +287,7 @@ export class ScriptOperations {
   }
 }
 
-/** The operations that a trigger may be registered for to run at each kind of write. */
+/** For each kind of write, the trigger operations that fire on it. */
 const FIRES_ON: Readonly<Record<TriggeredWrite['op'], readonly string[]>> = {
   create: ['All', 'Create'],
   upsert: ['All', 'Create', 'Update', 'Replace', 'Upsert'],
@@ -295,7 +299,7 @@ function operationName(op: TriggeredWrite['op']): string {
   return op.charAt(0).toUpperCase() + op.slice(1);
 }
 
-/** The partition key that the write is for, and the item as it came. */
+/** The write's partition key, and the item as the client sent it. */
 function contentOf(
   handle: ContainerHandle,
   triggered: TriggeredWrite,
@@ -309,7 +313,7 @@ function contentOf(
   return { key: named ?? extractPartitionKey(handle.record.definition.partitionKey, object), body: object };
 }
 
-/** Without system properties. */
+/** The parsed item, without system properties. */
 function objectOf(body: Buffer): JsonObject {
   return JSON.parse(readItem(body).text.toString()) as JsonObject;
 }
@@ -352,7 +356,7 @@ function perform(
   // Without the client's etag, the digits that the client sent prevail over those of the stored item.
   { _etag, ...body }: JsonObject,
 ): Performed {
-  // A trigger may have left any value, even one that has no text: the write refuses it.
+  // A trigger may have set the id to any value, even one that cannot become a string. The write rejects that.
   const key = itemKey(epk, typeof body.id === 'string' ? body.id : '');
   if ('write' in triggered) {
     const { op, write } = triggered;
@@ -369,7 +373,7 @@ function perform(
   return { status: 204, key: oldKey, resource: undefined };
 }
 
-/** What the request says of its write, as a script would. */
+/** The request's preconditions and indexing directive, as the options of a script's write. */
 function writeOptions({ ifMatch, indexing }: Preconditions & IndexingChoice): JsonObject {
   return {
     ...(ifMatch === undefined || ifMatch === '*' ? {} : { etag: ifMatch }),
@@ -382,9 +386,9 @@ function chargeOf(transaction: ScriptTransaction): number {
 }
 
 /**
- * A script's response. When other writes took their place in the log before it, the items it wrote have
- * other etags and times now than it saw. Etags are unlike anything else, so they can be exchanged in the
- * text, and with an etag the time that stands beside it.
+ * A script's response, with the final etags. If other writes were logged while the script ran, the items that
+ * it wrote have other etags and times than it saw. An etag is distinctive enough to be replaced in the text,
+ * together with the `_ts` that follows it.
  */
 function bodyText(json: string, renamed: readonly [StoredPut, StoredPut][]): Buffer {
   const etagIn = (one: StoredPut) => JSON.stringify(etagOf(one)).slice(1, -1);

@@ -1,10 +1,13 @@
-/** How much of an operation's time its scripts get, and whose fault it is when that is not enough. */
+/** How much of an operation's time its scripts get, and which error a script's timeout becomes. */
 import { DatabaseError } from '../../errors/index.ts';
 import { SCRIPT_LIMITS } from '../../script/index.ts';
 
-/** What is kept back, so that the client hears that nothing was written, and not that nobody knows. */
+/**
+ * Scripts end this long before the deadline, so that the client gets "nothing was written", not an unknown
+ * outcome.
+ */
 const RESERVE = { ms: 200, shareMax: 0.1 };
-/** A script that had so much of the most it could have had is held to have used up its time by itself. */
+/** A script that had at least this share of its full time is itself to blame for a timeout. */
 const OWN_SHARE = 0.9;
 
 /** How long after the beginning of an operation its scripts are ended. */
@@ -13,8 +16,8 @@ export function scriptsEndAfterMs(operationTimeoutMs: number): number {
 }
 
 /**
- * `ScriptTimeout` tells the client to mend the script, and counts as an answer. It becomes `RequestTimeout`
- * when waiting left the script too little, `hadMs`. Other errors stay as they are.
+ * Turns `ScriptTimeout` into `RequestTimeout` if waiting left the script too little time (`hadMs`).
+ * `ScriptTimeout` blames the script, and does not count against availability. Other errors are unchanged.
  */
 export function fairlyBlamed(
   error: unknown,

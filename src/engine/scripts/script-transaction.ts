@@ -1,6 +1,7 @@
 /**
  * The database as one script sees it: a transaction on one logical partition, behind the calls of the
- * collection. Whatever the script asks for wrongly is an answer to it, never an error here.
+ * script's collection object. An invalid call is reported to the script as an error result, and is not thrown
+ * here.
  */
 
 import type { PartitionRecord } from '../../account/index.ts';
@@ -75,9 +76,14 @@ const WRITTEN_BYTES_MAX = 4 << 20;
 const PAGE_SIZE = 100;
 const PAGE_SIZE_MAX = 1000;
 const PAGE_BYTES_MAX = 2 << 20;
-/** After so much the script gets what was answered: its limits of memory and time hold only while it runs. */
+/**
+ * `answer` returns to the script after this much: the script's memory and time limits apply only while it
+ * runs.
+ */
 const TURN = { bytes: 4 << 20, ms: 100 };
-/** The end of its time, and what the database itself cannot do: those are for whoever runs the script. */
+/**
+ * Errors that abort the run instead of being passed to the script: its timeout, and failures of the database.
+ */
 const NOT_FOR_SCRIPTS: readonly ErrorCode[] = [
   'OwnerNotFound',
   'PartitionKeyRangeGone',
@@ -88,9 +94,9 @@ const NOT_FOR_SCRIPTS: readonly ErrorCode[] = [
 const NO_PLACE = Buffer.alloc(0);
 
 export class ScriptTransaction {
-  /** How long the functions of its queries have waited for threads, and whoever else is noted here. */
+  /** The time that the script, and the user-defined functions of its queries, have waited for threads. */
   readonly waits: ThreadWaits;
-  /** The item that the script is called about: the request of a trigger, or the loser of a conflict. */
+  /** The item that the script was called for: the request body of a trigger, or the loser of a conflict. */
   incoming: Uint8Array | undefined;
   /** Whether a replace is logged as a patch, so that it merges with the patches of other regions. */
   logsDifferences = false;
@@ -99,13 +105,13 @@ export class ScriptTransaction {
   readonly #transaction: Transaction;
   /** Items that only this transaction knows, by their rid. */
   readonly #created = new Map<string, ItemKey>();
-  /** What the script was shown of its own writes. */
+  /** The script's own writes, with the etags that it saw. */
   readonly #seen = new Map<ItemKey, StoredPut>();
   #writtenBytes = 0;
   #readBytes = 0;
   #charge = 0;
   #isRolledBack = false;
-  /** Why a write was left half done, which ends the script. */
+  /** The error that left a write half done. It aborts the script. */
   #failure: unknown;
 
   constructor(options: ScriptTransactionOptions, scope: ScriptScope) {
@@ -125,7 +131,7 @@ export class ScriptTransaction {
     return this.#transaction.get(key);
   }
 
-  /** Carries out what a script asked for, in order; see ScriptHost. */
+  /** Executes a script's requests in order, and may answer only the first of them; see ScriptHost. */
   async answer(requests: readonly HostRequest[], endMs: number): Promise<HostResult[]> {
     const { runtime } = this.#options;
     const end = { bytes: this.#readBytes + TURN.bytes, ms: runtime.monotonicMs() + TURN.ms };
@@ -149,12 +155,12 @@ export class ScriptTransaction {
     return answers;
   }
 
-  /** The run may have been ended, and this rolled back, while a query was under way. */
+  /** The run may have been aborted, and the transaction rolled back, while a query was in progress. */
   #isOver(endMs: number): boolean {
     return this.#isRolledBack || this.#options.runtime.monotonicMs() >= endMs;
   }
 
-  /** Ends conflicts of an item together with what the transaction writes. */
+  /** Settles conflicts of an item in the same log entry as the transaction's writes. */
   settle(key: ItemKey, conflicts: readonly Dot[]): void {
     this.#transaction.settle(key, conflicts);
   }
@@ -173,7 +179,10 @@ export class ScriptTransaction {
     return this.#transaction.rollBack();
   }
 
-  /** What the script was shown as its own writes, where the log has it under other etags now. */
+  /**
+   * Pairs of the version that the script saw and the committed version, for its writes whose etag has
+   * changed.
+   */
   renamed({ puts }: TransactionOutcome): [StoredPut, StoredPut][] {
     const pairs: [StoredPut, StoredPut][] = [];
     for (const [key, seen] of this.#seen) {
@@ -233,13 +242,18 @@ export class ScriptTransaction {
     }
   }
 
-  /** Lets other requests run during long work, and ends that work with the script. */
+  /**
+   * Returns a function that yields to other requests during long work, and rejects once the script is over.
+   */
   #pauses(endMs: number): () => Promise<void> {
     const turn = new CooperativeScheduler(this.#options.runtime).begin();
     return () => (this.#isOver(endMs) ? Promise.reject(outOfTime()) : turn());
   }
 
-  /** Creates an item, or puts it in the place of one that is there. @throws DatabaseError as writes do. */
+  /**
+   * Creates or upserts an item.
+   * @throws DatabaseError as writes do.
+   */
   write(op: 'create' | 'upsert', body: Json | undefined, options: JsonObject): Json | undefined {
     const { handle } = this.#scope;
     const given = itemIn(body);
@@ -374,7 +388,10 @@ export class ScriptTransaction {
     throw foreign(link);
   }
 
-  /** @throws DatabaseError `BadRequest` when the link is none of an item of this container. */
+  /**
+   * The key of the item that a link names.
+   * @throws DatabaseError `BadRequest` if it names no item of this container.
+   */
   #keyOf(link: Json | undefined): ItemKey {
     const below = typeof link === 'string' ? this.#below(link) : undefined;
     const name = below?.startsWith('docs/') ? below.slice(5) : '';
@@ -394,7 +411,7 @@ export class ScriptTransaction {
   }
 }
 
-/** In linear time: without the look behind, each slash of a long run would begin another search. */
+/** The lookbehind keeps this linear: without it, each slash of a long run would start another search. */
 export function trimSlashes(link: string): string {
   return link.replace(/^\/+|(?<!\/)\/+$/g, '');
 }
@@ -432,7 +449,7 @@ function specOf(query: Json | undefined): { text: string; parameters: { name: st
     parameters: list.flatMap((parameter) => {
       const { name, value } = isJsonObject(parameter) ? parameter : {};
       if (typeof name !== 'string') throw new DatabaseError('BadRequest', 'A query parameter has a name.');
-      // JSON has no undefined: one without a value was not given.
+      // JSON has no undefined, so a parameter without a value counts as not given.
       return value === undefined ? [] : [{ name, value }];
     }),
   };

@@ -20,7 +20,10 @@ interface Order {
   readonly grant: ShareGrant;
 }
 
-/** Divides `pool` so that small needs are met, large ones get the same, and all share what is left over. */
+/**
+ * Divides `pool` max-min fairly: small needs are met, large ones get equal shares, and any surplus is split
+ * equally.
+ */
 export function fairShares(pool: number, needs: readonly number[]): number[] {
   const wanted = needs.map((need) => Math.max(HEADROOM * need, (FLOOR * pool) / needs.length));
   let left = pool;
@@ -33,8 +36,9 @@ export function fairShares(pool: number, needs: readonly number[]): number[] {
 }
 
 /**
- * Divides the budgets of the databases of which this shard is the lowest holder. A round reads all shares,
- * lowers some and only then raises others. It needs no earlier round, so a new leader simply carries on.
+ * Divides the budgets of the databases for which this shard is the lowest-numbered holder. A round reads all
+ * shares, lowers some and only then raises others. It depends on no earlier round, so a new leader can take
+ * over.
  */
 export class ShareDivider {
   readonly #runtime: Pick<Runtime, 'monotonicMs' | 'after'>;

@@ -32,7 +32,8 @@ export interface ShareLinks {
 }
 
 /**
- * In a long silence all shards return to equal shares, in an order that keeps the sum within the rate:
- * a holder gives up its excess, the divider hands that out, and last a holder with less takes its share.
+ * When the divider and a holder lose contact, all shards return to equal shares, in an order that keeps their
+ * sum within the rate. First a holder gives up its excess, then the divider hands that out, and last a holder
+ * with less takes its equal share.
  */
 export const SILENCE_MS = { giveUp: 30_000, handOut: 35_000, take: 40_000 } as const;

@@ -27,7 +27,10 @@ export interface RequestCounts {
   charge: number;
 }
 
-/** By cause, the acknowledged writes that have lost since the range was opened. Older nodes omit them. */
+/**
+ * By cause, the acknowledged writes that have lost a conflict since the range was opened. Older nodes omit
+ * them.
+ */
 export type DiscardCounts = Readonly<Partial<Record<DiscardCause, number>>>;
 
 /** With shared throughput, `provisioned`, `peak` and `throttled` describe the database's budget. */

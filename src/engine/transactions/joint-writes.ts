@@ -60,7 +60,7 @@ export function transactMany(
       if (reserver !== undefined) reservations.end(claimants, reserver);
       return resultOf(roundCharge(parts.reduce((sum, { charge }) => sum + charge, 0)));
     } catch (error) {
-      // A refusal may tell of stored data, so it waits until that is durable.
+      // An error may reveal stored data, so it waits until that data is durable.
       await joint.settled();
       throw ResultError.withHead(error, resultOf(LOOKUP_CHARGE));
     }

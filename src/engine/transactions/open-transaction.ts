@@ -1,3 +1,8 @@
+/**
+ * One open transaction: a snapshot of its shard, and the writes that are staged until its commit (decision
+ * 133).
+ */
+
 import { DatabaseError, uniqueViolationOf } from '../../errors/index.ts';
 import {
   type ItemKey,
@@ -14,7 +19,7 @@ import type { Change, ItemTransaction, ModifyTarget } from '../model-operations.
 import { ModelTransaction } from '../models/model-transaction.ts';
 import type { LogicalPartition } from '../transaction-operations.ts';
 
-/** A logical partition as it is served now. */
+/** A logical partition, with the physical partition that now serves it. */
 export interface Place {
   readonly handle: ContainerHandle;
   readonly partition: PartitionWriter;
@@ -55,7 +60,7 @@ export class OpenTransaction {
   readonly #drafts = new Map<string, Draft>();
   /** By `Partition.family`, which a split does not change. */
   readonly #staged = new Map<number, Map<ItemKey, StagedItem>>();
-  /** In their order, which matters when items hand over unique values. */
+  /** In the order of staging, which matters when one item frees a unique value that another takes. */
   readonly #writes: { readonly draft: Draft; readonly id: string; readonly change: Change }[] = [];
 
   constructor(snapshot: ShardSnapshot) {
@@ -113,7 +118,8 @@ export class OpenTransaction {
     try {
       model.write(id, change);
     } catch (error) {
-      // The snapshot may not show the holder of the value, and the next one will.
+      // If the value's holder is newer than the snapshot, report a write conflict, so that the client
+      // retries.
       const holderId = uniqueViolationOf(error)?.holderId;
       if (holderId !== undefined) this.demandUnchanged(partition, itemKey(epk, holderId));
       throw error;
@@ -154,7 +160,10 @@ export class OpenTransaction {
     }
   }
 
-  /** Without a key: that no item of the snapshot has changed. */
+  /**
+   * Throws a write conflict if the item has changed since the snapshot. Without a key, checks all of its
+   * items.
+   */
   demandUnchanged(partition: PartitionReader, key?: ItemKey): void {
     this.#demandSnapshot(partition);
     const isChanged =

@@ -53,7 +53,10 @@ export class OpenTransactions {
     this.#committing.add(transaction);
   }
 
-  /** Demands that an item, or without a key each, is as `reader` saw it and has no announced write. */
+  /**
+   * Throws a write conflict if the item has changed since `reader`'s snapshot, or another committing
+   * transaction has staged a write to it. Without a key, checks every item.
+   */
   demandStable(reader: OpenTransaction, partition: PartitionReader, key?: ItemKey): void {
     reader.demandUnchanged(partition, key);
     for (const other of this.#committing)

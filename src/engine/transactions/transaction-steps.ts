@@ -51,7 +51,7 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
         const place = await open(handle, effectiveKeyOf(handle, target.partitionKey));
         try {
           transactions.get(target.transaction).stage(place, target, change);
-          // A staged write tells nothing of stored items, so it waits for no commit.
+          // A staged write reveals nothing of stored items, so it waits for no commit.
           return { ...place.head(), basedOn: 0 };
         } catch (error) {
           if (isGone(error)) throw error;
@@ -75,7 +75,7 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
         transaction.replay(parts, (rid, key) =>
           serving(options, partitionFor(handleOf(options, rid), epkOf(key))),
         );
-        // Before its own writes, so that no version is kept for this snapshot.
+        // End the snapshot before the writes are applied, so that no old versions are kept for it.
         transactions.end(id);
       });
     },

@@ -12,8 +12,9 @@ export type WholePartsOptions = Pick<
 >;
 
 /**
- * Resolves when the partition, or without one the shard, has all parts of the transactions that other
- * partitions show; undefined if it has. Rejects with `ServiceUnavailable` if that takes long.
+ * Waits until the partition has its part of every cross-partition transaction that another partition already
+ * shows. Without a partition, waits for the whole shard. Undefined if there is nothing to wait for. Rejects
+ * with `ServiceUnavailable` after half of the operation timeout.
  */
 export function awaitWholeParts(options: WholePartsOptions, partition?: number): Promise<void> | undefined {
   const { runtime, region, lacksParts, operationTimeoutMs } = options;
