@@ -1,4 +1,4 @@
-/** What the account's state means for one region. */
+/** Derives from the account state what one region needs: its peers, its origin and its duties. */
 import {
   type AccountState,
   sealingMove,
@@ -12,10 +12,10 @@ import type { Peer } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { LevelDemand, Replication } from '../replication/index.ts';
 
-/** Long enough for a round trip round the globe. */
+/** The retry delay after `StalenessBoundReached`: long enough for a round trip around the globe. */
 const BOUND_RETRY_MS = 250;
 
-/** Those that this region replicates with directly. */
+/** The regions that this region replicates with directly. */
 export function neighboursOf(state: AccountState, region: string): ReadonlySet<string> {
   const names = new Set<string>();
   for (const [one, other] of topologyEdges(state)) {
@@ -25,15 +25,15 @@ export function neighboursOf(state: AccountState, region: string): ReadonlySet<s
   return names;
 }
 
-/** What the account demands of each region for its consistency level. */
+/** The account's consistency level and membership, in the form that replication enforces. */
 export function levelDemand(state: AccountState): LevelDemand {
   const { level, stalenessOperations, stalenessSeconds } = state.consistency;
   const members = servingRegions(state).map(({ origin }) => origin);
-  // A region counts from the beginning of its promotion to the end of its demotion.
+  // A region counts as a writer from the beginning of its promotion to the end of its demotion.
   const mayWrite = state.regions.filter(
     ({ role, nextRole = 'read' }) => role !== 'read' || nextRole !== 'read',
   );
-  // An interrupted region may have writes that nobody else has: until it is gone, reads need its lease.
+  // An interrupted region may have writes that no other region has, so reads need its lease until it is gone.
   const writers = mayWrite.filter(({ phase, isInterrupted }) => phase === undefined || isInterrupted);
   return {
     kind: level === 'Strong' ? 'strong' : level === 'BoundedStaleness' ? 'bounded' : 'none',
@@ -44,7 +44,8 @@ export function levelDemand(state: AccountState): LevelDemand {
     offline: state.regions.filter(({ phase }) => phase === 'offline').map(({ origin }) => origin),
     retired: state.retiredOrigins,
     writers: state.multipleWriteRegions ? writers.map(({ origin }) => origin) : members.slice(0, 1),
-    // An offline region that is cut off may not know it, and a joining one will write without further notice.
+    // An unreachable offline region may not know that it is offline, and a joining one will start writing
+    // unannounced.
     sharers: state.multipleWriteRegions ? mayWrite.map(({ origin }) => origin) : [],
     quorum: state.quorum,
     isFenceDue: state.fencing.isDue,
@@ -52,8 +53,8 @@ export function levelDemand(state: AccountState): LevelDemand {
 }
 
 /**
- * Whether it is on the region to take away items whose time is up, or whose unique values are lost, when
- * `origin` wrote them last: on their home, and where that cannot or must not write, on the first region.
+ * Whether `region` must delete the items last written by `origin` that have expired or lost a unique key.
+ * That is the job of the origin's region, or of the first region if the origin's cannot or may not write.
  */
 export function endsItemsOf(state: AccountState, region: string, origin: Origin): boolean {
   if (!takesWrites(state, region) || sealingMove(state) !== undefined) return false;
@@ -62,7 +63,7 @@ export function endsItemsOf(state: AccountState, region: string, origin: Origin)
   return region === (isHomeFit ? home : state.regions[0]?.name);
 }
 
-/** Under which the region writes now. */
+/** The origin that the region now stamps on its writes. */
 export function originOf(state: AccountState, region: string): Origin {
   const record = state.regions.find((candidate) => candidate.name === region);
   assert(record !== undefined, 'a region is opened only while it is a member');

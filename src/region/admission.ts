@@ -1,3 +1,5 @@
+/** Keeps a new or wiped region from serving clients until it has caught up with the other regions. */
+
 import {
   type AccountState,
   type Directory,
@@ -12,17 +14,20 @@ import type { Disk, Runtime } from '../runtime/index.ts';
 import { catchUp, needsCatchingUp } from './catching-up.ts';
 import { caughtUpOrigin, markCaughtUp } from './region-files.ts';
 
-/** What it takes to judge whether a region may answer clients. */
+/** The inputs for deciding whether a region may serve clients. */
 export interface AdmissionOptions {
   readonly runtime: Runtime;
   readonly directory: Directory;
   readonly marks: CaughtUpMarks;
-  /** The last that is known of a running region, without waiting. */
+  /** The last known status of a running region. Does not wait. */
   readonly latest: (region: string) => RegionStatus | undefined;
   readonly ask: (region: string) => Promise<RegionStatus | undefined>;
 }
 
-/** Which storage life of a region has learnt what the others knew when it began. Lost with the disk. */
+/**
+ * Records the origin under which a region has caught up with its peers. The mark is lost with the region's
+ * disk.
+ */
 export interface CaughtUpMarks {
   get(region: string): Promise<Origin | undefined>;
   set(region: string, origin: Origin): Promise<void>;
@@ -37,10 +42,10 @@ export function marksOn(disk: Disk, rootOf: (region: string) => string): CaughtU
 }
 
 /**
- * Resolves when a running region may answer clients: at once, unless it began a new storage life, or is to
- * join the others, and has not learnt yet what they know. Then the account lists it, if it did not.
- * `isWanted`: false once the region was stopped meanwhile.
- * @throws DatabaseError `ServiceUnavailable` as `catchUp`, and what the directory refuses.
+ * Resolves when a running region may serve clients. A region that is joining, or that has a new origin after
+ * a wipe, must first catch up with its peers; any other is admitted at once. A joining region is then added
+ * to the account's serving regions. `isWanted` returns false once the region has been stopped.
+ * @throws DatabaseError `ServiceUnavailable` as `catchUp`, and the directory's errors.
  */
 export async function awaitAdmission(
   options: AdmissionOptions,
@@ -65,8 +70,9 @@ export async function awaitAdmission(
 }
 
 /**
- * What the region has to catch up with; undefined while somebody is silent who has to be heard. That is a
- * witness, which has everything, or else all that have anything: any may be the last to have a write.
+ * The statuses that the region must catch up with; undefined while a required region does not answer.
+ * Required is either one witness, which has every acknowledged write, or else every region that has data,
+ * because any of them may hold the last copy of a write.
  */
 async function hearOthers(
   options: AdmissionOptions,
@@ -99,26 +105,30 @@ async function hearOthers(
 }
 
 /**
- * Whether the level rests on this region alone: no lease keeps it from showing what is stale, and a write of
- * its last life that turned up later would be concurrent with its new ones. It has to hear all that serve.
+ * Whether the region is the only write region at Strong or BoundedStaleness. It must then catch up with every
+ * serving region: no lease stops it from serving stale data, and a write of its former origin that arrived
+ * later would be concurrent with its new writes.
  */
 function vouchesAlone({ consistency, multipleWriteRegions, regions }: AccountState, region: string): boolean {
   const needsLeases = consistency.level === 'Strong' || consistency.level === 'BoundedStaleness';
   return needsLeases && !multipleWriteRegions && regions[0]?.name === region;
 }
 
-/** Whether the region joins the write regions that share K. Every reader must know that first. */
+/**
+ * Whether the region joins the write regions that share the staleness bound K. Every reader must know that
+ * first.
+ */
 function takesNewShare(state: AccountState, region: string): boolean {
   const isJoining = findRegion(state, region)?.phase === 'joining';
   return isJoining && state.consistency.level === 'BoundedStaleness' && isWriteRegion(state, region);
 }
 
-/** Whether another region can catch up with this one alone. */
+/** Whether the region is a witness: catching up with it alone is enough. */
 function isKnowing(state: AccountState, region: RegionRecord): boolean {
   return region.phase === undefined && hasAllAnswered(state, region);
 }
 
-/** Whether the region's storage life is new, and has not caught up with the others yet. */
+/** Whether the region has a new origin, and has not yet caught up with its peers under it. */
 async function isIgnorant({ marks, directory }: AdmissionOptions, region: string): Promise<boolean> {
   if (!needsCatchingUp(directory.state, region)) return false;
   return findRegion(directory.state, region)?.origin !== (await marks.get(region));

@@ -8,12 +8,12 @@ const POLL_MS = 20;
 const SILENCE_POLL_MS = 50;
 const ASK_AGAIN_MS = 5_000;
 
-/** How far a region has come. */
+/** The version vectors of a region's partitions. */
 export type Progress = Pick<RegionStatus, 'partitions'>;
 
 /**
- * Whether the region's storage life began after the account's: it has to learn what the others know before
- * it may write.
+ * Whether the region's origin is newer than the account, because it joined later or was wiped. Such a region
+ * must catch up with its peers before it may write.
  */
 export function needsCatchingUp(state: AccountState, region: string): boolean {
   const record = findRegion(state, region);
@@ -22,28 +22,29 @@ export function needsCatchingUp(state: AccountState, region: string): boolean {
 
 export interface CatchingUp {
   readonly runtime: Runtime;
-  /** How far the region itself has come; undefined: not known now. */
+  /** The region's own progress; undefined if it is unknown now. */
   readonly own: () => Progress | undefined;
-  /** Undefined while somebody is silent who has to be heard. */
+  /** The progress of the peers; undefined while a required one does not answer. */
   readonly others: () => Promise<readonly (Progress | undefined)[] | undefined>;
   /** The account's membership epoch. */
   readonly epoch: () => number;
-  /** False once the region was stopped meanwhile. */
+  /** False once the region has been stopped. */
   readonly isWanted?: () => boolean;
 }
 
 /**
- * Waits until a region has everything that the others had when it asked: until then its writes could not
- * say what they have seen, and collection elsewhere relies on that they do. It asks again when the membership
- * changes meanwhile: one of those others may have lost its disk, and with it writes that nobody has any more.
- * So it does when a range is split. And now and then it asks what would do instead, since the only one to
- * have a write may have fallen silent.
- * @throws DatabaseError `ServiceUnavailable` when it was stopped.
+ * Waits until a region has all writes that its peers had when it asked them. Garbage collection in other
+ * regions assumes that the causal context of its writes covers those.
+ *
+ * The goal is discarded when the membership changes, because a peer may have lost its disk and the only copy
+ * of a write, and also when a range is split. An alternative goal is fetched periodically, because the only
+ * region that has some write may have stopped answering.
+ * @throws DatabaseError `ServiceUnavailable` if the region was stopped.
  */
 export async function catchUp(options: CatchingUp): Promise<void> {
   const { runtime, own, others, epoch, isWanted = () => true } = options;
   let [askedIn, askedAtMs] = [epoch(), 0];
-  // The first and the latest: either will do.
+  // The first goal and the latest one: reaching either is enough.
   let goals: Map<string, VersionVector>[] = [];
   for (;;) {
     const status = own();
@@ -61,7 +62,7 @@ export async function catchUp(options: CatchingUp): Promise<void> {
   }
 }
 
-/** Whether `other` told of ranges that `one` does not have: they were split since, or deleted. */
+/** Whether `other` reported ranges that `one` does not have, because they were split or deleted since. */
 export function lacksRangesOf(one: Progress, other: Progress): boolean {
   return hasOtherRanges(one, goalsOf([other]));
 }
@@ -84,7 +85,7 @@ function goalsOf(answers: readonly (Progress | undefined)[]): Map<string, Versio
   return goals;
 }
 
-/** Ranges that others told of may have been split since. */
+/** Whether a goal names a range that the region does not have, for example after a split. */
 function hasOtherRanges({ partitions }: Progress, goals: ReadonlyMap<string, VersionVector>): boolean {
   const present = new Set(partitions.map(({ container, pkRangeId }) => `${container} ${pkRangeId}`));
   return [...goals.keys()].some((key) => !present.has(key));

@@ -1,4 +1,25 @@
-/** One shard of one region: opens it, wires its modules, and runs its storage and background jobs. */
+/**
+ * One shard of one region: opens it, wires its modules, and runs its storage and background jobs.
+ *
+ * The modules below this one each solve one problem. A running region must also start from whatever a crash
+ * left on its disk, catch up before it serves clients, keep its log from growing without bound, and survive a
+ * failed store or a full disk.
+ *
+ * Two layers do that:
+ * - `region.ts` wires partitions, engine and replication over a log and a store that it is given. All I/O is
+ *   injected, so the simulator runs exactly this code.
+ * - `local-region.ts` adds real files and the client APIs, and reopens the region after a failure.
+ *
+ * The folders hold the background work:
+ * - `storage` writes checkpoints, trims the log, seeds other regions, serves backups and watches the disk.
+ * - `jobs` splits and merges ranges, expires items and scrubs the log.
+ * - `moves` copies partitions between shards, and balances the shards.
+ *
+ * `access` checks keys, tokens and IP rules. `admission.ts` holds a new or wiped region back until it has
+ * caught up, and `takeover.ts` fences writes after a forced failover.
+ *
+ * Read `region-interface.ts` first, then `region.ts`.
+ */
 
 export { AccountAccess } from './access/account-access.ts';
 export { type AdmissionOptions, awaitAdmission, marksOn } from './admission.ts';

@@ -1,3 +1,5 @@
+/** Finds the partitions that hold the parts of a cross-partition transaction (decision 133). */
+
 import {
   type AccountState,
   type ContainerRecord,
@@ -28,7 +30,7 @@ export function partitionsOfPart(
   part: Keys,
 ): PartitionNumber[] | undefined {
   const { family } = part;
-  // The region that wrote the part may have heard sooner of a new container, or of the end of a move.
+  // The region that wrote the part may have learned sooner of a new container, or of the end of a move.
   const { next, shard } = state;
   const move = moveOf(state);
   const isOne = (record: PartitionRecord) => holdsPart(record, part);

@@ -1,6 +1,6 @@
 /**
- * One region inside this process, with its durable state: opened, killed, wiped and opened again while its
- * listener's port stays the same.
+ * One region in this process, with its files. It can be opened, killed, wiped and reopened while the port of
+ * its listener stays the same. It also reopens itself after a failure of its store.
  */
 
 import type { Directory, RegionEndpoint } from '../account/index.ts';
@@ -44,18 +44,18 @@ export interface LocalRegionOptions
   readonly media?: RegionMedia;
   /** The counter that the shards and listeners of a process share; by default the region has its own. */
   readonly unserved?: UnservedRequests | undefined;
-  /** Shared in the same way. */
+  /** Shared like `unserved`. */
   readonly slowLog?: SlowLog | undefined;
   /** The engine for the APIs, where the region's own has only one of several shards. */
   readonly route?: (region: Region, onFault: (error: unknown) => void) => Region['engine'];
   readonly runtime: Runtime;
-  /** Of regions that share a process. */
+  /** Shared by the regions of a process; see PartitionHostOptions. */
   readonly spareTime?: SpareTime;
   readonly disk: Disk;
   readonly network: Network;
   readonly directory: Directory;
   readonly region: string;
-  /** What runs the scripts of users; others may use it too. */
+  /** Runs users' scripts. It may be shared with other regions. */
   readonly runner: ScriptRunner;
   readonly paths: {
     readonly root: string;
@@ -74,8 +74,8 @@ export interface LocalRegionOptions
   readonly operationTimeoutMs: number;
   readonly logger: Logger;
   /**
-   * After a failed fsync or a broken invariant nothing this process says of its data can be trusted: it
-   * must end. So it must where a region that is alone in it finds its disk damaged.
+   * Must end the process: after a failed fsync or a broken invariant, its data cannot be trusted. Also called
+   * if the only region of the process finds its disk damaged.
    */
   readonly onFatal: (reason: unknown) => void;
 }
@@ -145,15 +145,14 @@ export class LocalRegion {
     return this.#life;
   }
 
-  /** What was found on the disk of a region that is down because of it. */
+  /** The damage that was found on the disk, if the region is down because of it. */
   get damage(): string | undefined {
     return this.#damage;
   }
 
   /**
-   * Takes part in replication from here on; clients are answered after `admit`.
-   * @throws RegionDamagedError, and what the person who runs the server must know. DatabaseError `Conflict`
-   * when it is open already.
+   * Opens the region, which then replicates. It serves clients only after `admit`.
+   * @throws RegionDamagedError, and errors for the operator. DatabaseError `Conflict` if it is already open.
    */
   open(): Promise<void> {
     return this.#turns.take(async () => {
@@ -186,18 +185,18 @@ export class LocalRegion {
       this.#open = await this.#recovery.open(remedy, (store) => this.#beginOver(files, store));
       this.#gate.open(this.#open.api);
     } catch (error) {
-      // Left open, its lock would be in the way of the next attempt.
+      // Close the log, or its lock would block the next attempt.
       files.storage.space.stop();
       await files.log.close();
       throw error;
     }
   }
 
-  /** Closes `store` when it fails. */
+  /** Opens the region on its log and store. Closes `store` if that fails. */
   async #beginOver({ log, storage }: RegionDisk, store: Store): Promise<Open> {
     let open: Open | undefined;
     let failure: unknown;
-    // What still fails in the objects of a region that was killed concerns nobody.
+    // Late failures of an instance that was killed or closed are ignored.
     const isOver = () => open !== undefined && this.#open !== open;
     const fail = (reason: unknown) => {
       if (open === undefined) failure ??= reason;
@@ -211,7 +210,7 @@ export class LocalRegion {
         storage: { ...storage, tally: this.#tally, shares: this.#options.cacheShares },
         listenAddresses: this.#addresses ?? this.#options.listenAddresses,
         memory: regionMemory(this.#options),
-        // One that was admitted before and opens anew by itself has forgotten nothing.
+        // An admitted region that reopens itself has lost no writes, so it stays admitted.
         awaitsAdmission: !this.#gate.isAdmitted,
         warn: (line) => this.#options.logger.warn(line, { region: this.name }),
         onFailed: fail,
@@ -235,7 +234,7 @@ export class LocalRegion {
     }
   }
 
-  /** What nobody has asked for yet is no reason to refuse what is asked for. */
+  /** Damage that only the scrub has found is no reason to stop serving. */
   #warnOfRot({ message }: LogDamagedError): void {
     this.#options.logger.warn(
       `region ${this.name}: ${message}. It serves, but cannot replicate that part of its log. ` +
@@ -278,7 +277,7 @@ export class LocalRegion {
     return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement, provider, warn }) };
   }
 
-  /** Closes and opens the region: a failed store recovers so, a failed log cannot. */
+  /** Handles a failure of the open region. Reopening recovers a failed store, but not a failed log. */
   #failed(open: Open, reason: unknown): void {
     const damage = this.#damageAmongOthers(reason);
     if (damage !== undefined) {
@@ -309,7 +308,7 @@ export class LocalRegion {
   #reopen(open: Open, remedy: StoreRemedy): void {
     if (this.#open === open) this.#gate.noteStoreFailure();
     this.#recover(async () => {
-      // A failure is often told more than once.
+      // The same failure is often reported more than once.
       if (this.#open !== open) return;
       await this.#abandon(open);
       await this.#beginAgain(remedy);
@@ -330,7 +329,7 @@ export class LocalRegion {
       return;
     }
     this.#stopRetrying();
-    // The word may have come while there was no region to hear it.
+    // `admit` may have been called while the region was closed.
     if (this.#gate.isAdmitted) this.region?.admit();
   }
 
@@ -347,15 +346,15 @@ export class LocalRegion {
     });
   }
 
-  /** Damage that takes this region down while others in the process go on. */
+  /** The damage, if it takes only this region down while others in the process keep running. */
   #damageAmongOthers(reason: unknown): RegionDamagedError | undefined {
     return this.#options.regionsInProcess() > 1 ? regionDamage(this.name, reason) : undefined;
   }
 
   #goDown(open: Open, damage: RegionDamagedError): void {
-    // A failure is often told more than once.
+    // The same failure is often reported more than once.
     if (this.#damage !== undefined) return;
-    // At once: not one more answer comes from a disk that is not what it was.
+    // Stop serving at once, so that no further response comes from the damaged disk.
     this.#noteDamage(damage);
     const downfall = this.#turns.take(async () => {
       if (this.#open === open) await this.#abandon(open);
@@ -409,7 +408,10 @@ export class LocalRegion {
     this.#open?.region.resume();
   }
 
-  /** Drops the region's objects without flush or goodbye; what its log had made durable is what is left. */
+  /**
+   * Stops the region like a crash, without a flush or a notice to peers. Only what is durable in its log
+   * remains.
+   */
   kill(): Promise<void> {
     return this.#turns.take(async () => {
       const open = this.#open;
@@ -451,7 +453,7 @@ export class LocalRegion {
     });
   }
 
-  /** Deletes the region's durable state; only while it is down. `renew`: gives the region a new origin. */
+  /** Deletes the durable state of a region that is down. `renew` must give the region a new origin. */
   wipe(renew: () => Promise<unknown>): Promise<void> {
     return this.#turns.take(async () => {
       if (this.#open !== undefined) {

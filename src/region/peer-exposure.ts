@@ -2,7 +2,10 @@ import type { Exposure } from '../api/management/index.ts';
 import type { Replication } from '../replication/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 
-/** What this region lacked of each peer's writes at their last contact. Replication forgets a lost peer. */
+/**
+ * What this region lacked of each peer's writes at their last contact. Kept here because replication forgets
+ * a lost peer.
+ */
 export class PeerExposure {
   readonly #runtime: Runtime;
   readonly #last = new Map<string, { readonly writes: number; readonly completeAtMs: number }>();

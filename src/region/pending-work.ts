@@ -5,8 +5,8 @@ import { servingPartition } from '../engine/index.ts';
 import type { PartitionHost } from '../partition/index.ts';
 
 /**
- * Whether conflicts wait for this region's merge procedures. Right after it has become the hub it may not
- * decide them yet; it will before long, unless that takes a region that is offline.
+ * Whether this region is the hub and has conflicts to resolve. A new hub may not be allowed to resolve them
+ * yet. It soon will be, unless it has to wait for an offline region.
  */
 export function owesDecisions(state: AccountState, region: string, host: PartitionHost): boolean {
   if (hubOf(state).region !== region || state.regions.some(({ phase }) => phase === 'offline')) return false;
@@ -21,7 +21,7 @@ export function owesDecisions(state: AccountState, region: string, host: Partiti
   );
 }
 
-/** Whether something that this region decided is on its way into the log yet. */
+/** Whether one of this region's own writes is applied but not yet durable. */
 export function isWriting(host: PartitionHost, origin: Origin): boolean {
   return [...host.numbers()].some((number) => {
     const partition = host.get(number);

@@ -23,7 +23,7 @@ import type { Cancel, Connection, ConnectionHandler, HttpRequest, HttpResponse }
 import { GatedConnection } from './gated-connection.ts';
 import { API_LOADERS } from './protocols.ts';
 
-/** Where an API listens in a region. Without `host`, clients use the host by which they came. */
+/** Where an API listens in a region. Without `host`, clients keep using the host that they connected to. */
 export type ApiAddressOf = (
   api: ApiName,
   region: string,
@@ -49,7 +49,7 @@ export interface RegionApisOptions
 /** The Table API's response when no region can take the request. */
 export const UNAVAILABLE = odataError(503, 'ServerBusy', 'The region is not serving requests.');
 
-/** Its response to a write that the region had begun when it stopped. */
+/** The Table API's response to a write that was in progress when the region stopped. */
 const INTERRUPTED = odataError(
   500,
   'OperationTimedOut',

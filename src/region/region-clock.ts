@@ -1,13 +1,13 @@
 import { type OnClockAhead, PeerClocks } from '../causality/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 
-/** Long enough to connect and ask round the globe; a region that is cut off writes all the same. */
+/** Long enough to connect and ask around the globe. After that, a region that is cut off writes anyway. */
 const CHECK_MS_MAX = 1_000;
 
-/** A region's wall clock as the others' correct it: see decision 071. */
+/** A region's wall clock, corrected by the clocks of the other regions: see decision 071. */
 export class RegionClock {
   readonly peers: PeerClocks;
-  /** The machine's, with the corrected wall clock. */
+  /** The machine's runtime, with the corrected wall clock. */
   readonly runtime: Runtime;
   #checking: Promise<void> | undefined;
   #endCheck: (() => void) | undefined;
@@ -25,7 +25,10 @@ export class RegionClock {
     };
   }
 
-  /** The region starts to ask the others. A write's date stays for ever, so writes wait for an answer. */
+  /**
+   * Starts the comparison with the other regions' clocks. Writes wait for it, because a timestamp is
+   * permanent.
+   */
   beginCheck(): void {
     this.#checking = new Promise((resolve) => {
       const cancel = this.runtime.after(CHECK_MS_MAX, () => this.endCheck());
@@ -42,12 +45,14 @@ export class RegionClock {
     this.#checking = undefined;
   }
 
-  /** Resolves when writes may be dated; undefined when they may. */
+  /** Resolves when the check is over and writes may get timestamps; undefined if no check is running. */
   get checking(): Promise<void> | undefined {
     return this.#checking;
   }
 
-  /** For the log: once when the clock goes wrong, and once when it is right again. */
+  /**
+   * A line for the server's log when the clock goes wrong, and when it is right again; otherwise undefined.
+   */
   news(): string | undefined {
     const standing = this.peers.change();
     if (standing === undefined) return undefined;

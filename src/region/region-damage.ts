@@ -2,7 +2,7 @@ import { DatabaseError } from '../errors/index.ts';
 import { LogDamagedError } from '../log/index.ts';
 import { DiskOutdatedError } from '../replication/index.ts';
 
-/** What lies on one region's disk cannot be used. Nothing else is wrong: the others can go on without it. */
+/** One region's files are unusable. The other regions can keep running without it. */
 export class RegionDamagedError extends DatabaseError {
   override name = 'RegionDamagedError';
   /** What was found, without the region's name. */
@@ -14,14 +14,14 @@ export class RegionDamagedError extends DatabaseError {
   }
 }
 
-/** Undefined for what concerns more than this region's disk, or may do so. */
+/** Classifies a failure as damage to one region's disk; undefined if it may affect more than that. */
 export function regionDamage(region: string, reason: unknown): RegionDamagedError | undefined {
   if (reason instanceof RegionDamagedError) return reason;
   const isDamage = reason instanceof LogDamagedError || reason instanceof DiskOutdatedError;
   return isDamage ? new RegionDamagedError(region, reason.message, reason) : undefined;
 }
 
-/** For the person who runs the server. */
+/** The log line that tells the operator how to recover. */
 export function damageReport(region: string, finding: string): string {
   return (
     `region ${region} stays down: ${finding}. The other regions serve. Do not restore its files. ` +
@@ -30,8 +30,8 @@ export function damageReport(region: string, finding: string): string {
 }
 
 /**
- * Opens regions; gives those that are damaged, and stay down.
- * @throws RegionDamagedError when all are, and whatever else keeps one from opening.
+ * Opens the regions, and returns those that stay down because they are damaged.
+ * @throws RegionDamagedError if all are damaged, and any other error that keeps a region from opening.
  */
 export async function openUndamaged(
   regions: readonly string[],

@@ -16,7 +16,7 @@ const CHECKPOINT_BYTES = 16 << 20;
 const BUSY_LOG_BYTES = 64 << 20;
 /** Trimming frees whole segments, and two are allocated ahead. */
 const SEGMENT_BYTES_MAX = 64 << 20;
-/** With a larger write buffer a store rewrites its first level less often; below the least it stalls. */
+/** With a larger write buffer, a store rewrites its first level less often. Below the minimum, it stalls. */
 const WRITE_BUFFER_BYTES = 48 << 20;
 const WRITE_BUFFER_BYTES_MIN = 16 << 20;
 
@@ -25,7 +25,7 @@ export interface RegionMedia {
   readonly log: FileLog;
   readonly blobs: BlobStore | undefined;
   openStore(): Promise<Store>;
-  /** Gets the region's watch of the disk at each opening, for a log that lies on that disk. */
+  /** Receives the region's DiskSpace at each opening, for a log that lies on that disk. */
   readonly watchSpace?: ((space: DiskSpace) => void) | undefined;
 }
 
@@ -83,7 +83,7 @@ interface RegionLogOptions {
   readonly directory: string;
   readonly settings?: Settings | undefined;
   readonly known?: LogIdentity | undefined;
-  /** Writes wait for room while there is a watch of the disk, and fail otherwise. */
+  /** While this returns a DiskSpace, writes to a full disk wait for room. Otherwise they fail. */
   readonly space: () => DiskSpace | undefined;
 }
 

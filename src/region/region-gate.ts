@@ -30,7 +30,7 @@ interface Target {
 
 /** Decides whether a client's request reaches the region, waits or is refused. It outlives restarts. */
 export class RegionGate {
-  /** False until the region has caught up with what the others knew when its storage life began. */
+  /** False until a new or wiped region has caught up with its peers; see admission.ts. */
   isAdmitted = false;
   readonly #options: RegionGateOptions;
   readonly #turnAway: HttpHandler;
@@ -107,7 +107,8 @@ export class RegionGate {
 
   #retryable(request: HttpRequest, target: Target, response: HttpResponse): HttpResponse {
     if (response.status !== 500 || !target.hasStoreFailed) return response;
-    // One write reads the store before it is logged. In a bulk request, others may have been logged by then.
+    // A single write reads the store before it is logged, so it had no effect. Part of a bulk request may
+    // have.
     return this.#fail(request, isBatch(request) ? this.#interrupted : this.#down);
   }
 

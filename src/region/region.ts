@@ -1,6 +1,6 @@
 /**
- * One region's node: its partitions over one log and one store, its engine, its replication. Everything that
- * touches the world is handed in, so the simulator opens exactly this.
+ * One shard of one region: its partitions on one log and one store, its engine and its replication. All I/O
+ * is injected, so the simulator opens exactly this.
  */
 
 import {
@@ -66,13 +66,15 @@ const SESSION_TIMEOUT_MS = 1000;
 /** Share of the operation timeout after which a session wait ends, so that 404/1002 comes before 408. */
 const SESSION_DEADLINE_SHARE = 0.98;
 const FORWARD_TIMEOUT_MS = 2000;
-/** Before the operation's own timeout, after which a client cannot know that its write had no effect. */
+/**
+ * Backpressure gives up before the timeout, after which a client cannot know that its write had no effect.
+ */
 const BACKPRESSURE_SHARE = 0.8;
 const OPERATION_TIMEOUT_MS = 5000;
 
 /** Resolves when its partitions are open and replication has begun, not when it has caught up. */
 export async function openRegion(options: RegionOptions): Promise<Region> {
-  // Before the node reads the account: it must miss no change between then and `open`.
+  // Await this before the node reads the account: it must miss no change between that and `open`.
   const storage = options.storage && (await new RegionStorage(options, options.storage).load());
   const node = new RegionNode(options, storage);
   await node.open();
@@ -103,7 +105,7 @@ class RegionNode implements Region {
   #replication: Replication | undefined;
   #forwardListener: NetworkListener | undefined;
   #cancelCollection: () => void = () => undefined;
-  /** The round of collection under way. */
+  /** The round of garbage collection in progress. */
   #collecting: Promise<void> | undefined;
   #isAdmitted: boolean;
   #isPaused = false;
@@ -254,9 +256,9 @@ class RegionNode implements Region {
       const committedIn = (number: number) => this.#levels.commits.committedVector(number);
       const stableIn = this.#stableIn;
       this.storage?.open({ runtime, origin, host: this.#host, stableIn, committedIn, replication });
-      // First, so that no container is missed that comes or goes while the others are opened.
+      // Subscribe first, so as not to miss a container that is created or deleted while the others open.
       this.#removals.push(directory.onChange((...args) => this.#accountChanged(...args)));
-      // Until then others report their positions in it.
+      // Not earlier: until a partition is dropped, peers keep reporting their positions in it.
       this.#removals.push(this.#host.onDropped((number) => this.#book.forget(number)));
       const cleared = dropForgotten(this.#host, directory.state);
       this.storage?.joinMoves(this.#parts, cleared);
@@ -264,7 +266,7 @@ class RegionNode implements Region {
       for (const record of Object.values(directory.state.containers)) await this.#parts.open(record);
       if (directory.state.regions.length > 1) this.#clock.beginCheck();
       this.#replication = await this.#startReplication();
-      // Last: who asks is answered by what the account's level promises, which replication keeps count of.
+      // Listen last: forwarded reads need the leases and commit points that replication maintains.
       this.#forwardListener = await serveForwarding(
         network,
         listenAddresses.forwarding,
@@ -344,8 +346,8 @@ class RegionNode implements Region {
   }
 
   /**
-   * In the step in which a write is decided: once the account says so, no region writes any more that is not
-   * to. @throws DatabaseError `StalenessBoundReached`, and as `demandWriteRole`.
+   * Runs in the step that decides a write, so a change of the account stops writes at once.
+   * @throws DatabaseError `StalenessBoundReached`, and as `demandWriteRole`.
    */
   #admitWrite(partition: number, head: number): void {
     demandWriteRole(this.#options.directory.state, this.name);
@@ -359,17 +361,17 @@ class RegionNode implements Region {
   }
 
   /**
-   * Whether this region is the hub, and has all that any member has of hubs before it: one that decided anew
-   * what such a one had decided would do twice what is to be done once.
+   * Whether this region is the hub, and has every write of earlier hubs that any member has. Otherwise it
+   * might run a merge procedure again on a conflict that an earlier hub has resolved.
    */
   #decidesConflicts(partition: PartitionReader): boolean {
-    // While the region opens nobody counts yet what the others lack of its writes.
+    // While the region opens, replication does not yet track which of its writes the peers lack.
     if (this.#replication === undefined || this.#clock.checking !== undefined) return false;
     const { state } = this.#options.directory;
     if (hubOf(state).region !== this.name || !this.#isAdmitted || !takesWrites(state, this.name))
       return false;
     if (originOf(state, this.name) !== this.origin || !this.#takeover.allowsWrites) return false;
-    // Since the account was made there has been no other hub, and no other life of this one.
+    // In the first epoch there has been no other hub, and this one has had no other origin.
     if (state.epoch === 1) return true;
     return this.#book.hasHeardAll(partition.number, partition.vector);
   }
@@ -379,13 +381,13 @@ class RegionNode implements Region {
       this.#exposure.sample(this.#replication);
       const news = this.#clock.news();
       if (news !== undefined) this.#options.warn?.(`region ${this.name}: ${news}`);
-      // That this region decides conflicts from now on may rest on what others reported.
+      // The peers' latest reports may have allowed this region to resolve conflicts.
       this.#parts.decideConflicts();
       void this.#attempt(this.#splits.tick());
       void this.#attempt(this.#merges.look());
       void this.#attempt(this.#formerNames.tick());
       if (this.#isAdmitted && !this.#isPaused) void this.#attempt(this.#parts.probe());
-      // A round may take a while when a region comes back: nothing else waits for its end.
+      // A round can be long after a region returns, so nothing else waits for it.
       this.#collecting ??= this.#attempt(this.collect()).finally(() => {
         this.#collecting = undefined;
       });
@@ -402,7 +404,7 @@ class RegionNode implements Region {
   collect(): Promise<void> {
     const isOurs = (origin: Origin) =>
       this.#takeover.allowsWrites && endsItemsOf(this.#options.directory.state, this.name, origin);
-    // The directory may already name a newcomer, who has reported nothing yet.
+    // The directory may already list a new region that has reported nothing yet.
     return this.#host.collect(this.#stableIn, isOurs, () => this.#book.members);
   }
 

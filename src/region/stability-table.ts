@@ -2,7 +2,7 @@ import type { AccountState } from '../account/index.ts';
 import { type Membership, type Origin, StabilityTracker, type VersionVector } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 
-/** What this region knows of the others' progress, for each partition it was ever told about. */
+/** Tracks, for each partition, which writes the other regions have reported, and so which are stable. */
 export class StabilityTable {
   readonly #self: Origin;
   readonly #trackers = new Map<PartitionNumber, StabilityTracker>();
@@ -13,7 +13,7 @@ export class StabilityTable {
     this.#membership = membershipOf(state);
   }
 
-  /** Those whose progress `stable` rests on. */
+  /** The origins whose progress `stable` depends on. */
   get members(): readonly Origin[] {
     return this.#membership.origins;
   }
@@ -25,7 +25,7 @@ export class StabilityTable {
     for (const tracker of this.#trackers.values()) tracker.changeMembership(membership);
   }
 
-  /** Takes note that `origin`, in membership epoch `epoch`, has durably applied `applied`. */
+  /** Records that `origin`, in membership epoch `epoch`, has durably applied `applied`. */
   observe(partition: PartitionNumber, origin: Origin, epoch: number, applied: VersionVector): void {
     this.#tracker(partition).observe({ origin, epoch, applied });
   }

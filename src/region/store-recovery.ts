@@ -64,8 +64,8 @@ export class StoreRecovery {
   }
 
   /**
-   * Repeats an opening that runs out of space. Stores that open together compete for the reserve, and each
-   * that succeeds gives back what it took.
+   * Retries an opening that runs out of space. Stores that open together compete for the disk reserve, and
+   * each that succeeds frees the space that it took.
    */
   async whileShort(open: () => Promise<void>): Promise<void> {
     const { runtime } = this.#options;

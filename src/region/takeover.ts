@@ -42,7 +42,10 @@ export class Takeover {
     return !this.isRollingBack && !mustTakeOver(this.#options.directory.state, this.#options.origin);
   }
 
-  /** Starts what is due, and resolves when that is done; undefined when nothing is due. Never rejects. */
+  /**
+   * Starts any pending rollback or takeover, and resolves when it is done; undefined if there is none. Never
+   * rejects.
+   */
   advance(): Promise<void> | undefined {
     if (this.#running === undefined && this.#isDue) {
       this.#running = this.#step()

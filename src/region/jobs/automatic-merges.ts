@@ -37,7 +37,9 @@ export interface AutomaticMergesOptions {
 /** A container that has more ranges than it needs. */
 interface Surplus {
   readonly sinceMs: number;
-  /** The last move that was to bring two ranges together, and when it may be tried again. */
+  /**
+   * The last move that was meant to bring two ranges into one shard, and the pause before it is tried again.
+   */
   move?: { readonly rangeId: string; readonly atMs: number; readonly pauseMs: number };
 }
 
@@ -59,8 +61,8 @@ const DELAY_MS = 3_600_000;
 const MOVE_PAUSE_MS = 10_000;
 
 /**
- * Under rate limiting, the first region merges ranges that neither throughput nor size calls for. Shard 0
- * decides for all shards, and first moves one of two neighbours that lie apart.
+ * Under rate limiting, the first region merges ranges that neither throughput nor size requires. Shard 0
+ * decides for all shards. If two neighbours are in different shards, it first moves one of them.
  */
 export class AutomaticMerges {
   readonly #options: AutomaticMergesOptions;

@@ -2,7 +2,9 @@ import { type Directory, sealingMove, servingRegions, takesWrites } from '../../
 import type { PartitionHost } from '../../partition/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 
-/** So much longer than its time an item may live. Each round asks the store once for each partition. */
+/**
+ * The pause between rounds, by which an item may outlive its TTL. A round reads the store once per partition.
+ */
 const PAUSE_MS = 200;
 
 export interface ExpiryRoundsOptions {
@@ -10,17 +12,19 @@ export interface ExpiryRoundsOptions {
   readonly directory: Directory;
   readonly region: string;
   readonly host: Pick<PartitionHost, 'endDue'>;
-  /** Whether the region has all that was answered. */
+  /** Whether the region has every acknowledged write. */
   readonly isAdmitted: () => boolean;
   /** See PeerClocks. */
   readonly isClockConfirmed: () => boolean;
   readonly onFailed: (reason: unknown) => void;
 }
 
-/** At Strong items end by entries alone (decision 053). The write region makes them, as their times come. */
+/**
+ * At Strong, an item expires only by a log entry (decision 053). The write region appends those periodically.
+ */
 export class ExpiryRounds {
   readonly #options: ExpiryRoundsOptions;
-  /** Of the round that is next or under way; undefined at other levels. */
+  /** Set while a round is scheduled or running; undefined at other consistency levels. */
   #cancel: Cancel | undefined;
   #isStopped = false;
 
@@ -28,7 +32,10 @@ export class ExpiryRounds {
     this.#options = options;
   }
 
-  /** To be called when the region is open, and when the level has changed. */
+  /**
+   * Schedules a round if one is needed. Call it when the region opens, and when the consistency level
+   * changes.
+   */
   look(): void {
     if (this.#cancel !== undefined || !this.#isWanted) return;
     const { runtime, onFailed } = this.#options;
@@ -53,7 +60,7 @@ export class ExpiryRounds {
     const { directory, region, isAdmitted, isClockConfirmed } = this.#options;
     if (!this.#isWanted || !isAdmitted() || !takesWrites(directory.state, region)) return false;
     if (sealingMove(directory.state) !== undefined) return false;
-    // One that is left alone has no other clock to wait for, and its items would live for ever.
+    // The only serving region has no peer to confirm its clock, so its items would otherwise never expire.
     return isClockConfirmed() || servingRegions(directory.state).length === 1;
   }
 

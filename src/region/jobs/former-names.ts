@@ -16,7 +16,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 
-/** Each region lets those before it in the account purge first, for this long. */
+/** Each region waits this long for every region before it in the account, so that usually only one purges. */
 const TURN_MS = 3_000;
 
 export interface FormerNamesOptions {
@@ -30,7 +30,7 @@ export interface FormerNamesOptions {
 
 export class FormerNames {
   readonly #options: FormerNamesOptions;
-  /** By `untilMs`: the reports that the account has not taken yet. */
+  /** By `untilMs`: the reports that the directory has not accepted yet. */
   readonly #reports = new Map<number, { writes: Positions; isSending: boolean }>();
   #isPurging = false;
 
@@ -38,7 +38,10 @@ export class FormerNames {
     this.#options = options;
   }
 
-  /** Call it in the step in which the records change: the next write may be one under the new name. */
+  /**
+   * Reports this region's last writes under former names. Call it in the same step in which the records
+   * change: the next write may be one under the new name.
+   */
   async look(records: readonly ContainerRecord[]): Promise<void> {
     const reports: Promise<void>[] = [];
     for (const record of records)
@@ -100,7 +103,7 @@ export class FormerNames {
     try {
       await directory.execute({ kind: 'purgeDropped', timeMs, isUrgent });
     } catch (error) {
-      // Another region was quicker, or the next tick tries again.
+      // Another region purged first, or the next tick tries again.
       if (!(error instanceof DatabaseError)) throw error;
     } finally {
       this.#isPurging = false;

@@ -1,17 +1,17 @@
 import type { FileLog, LogDamagedError } from '../../log/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 
-/** From the end of one round to the beginning of the next. */
+/** The pause between the end of one round and the beginning of the next. */
 const EVERY_MS = 24 * 60 * 60 * 1000;
 
 export interface LogScrubOptions {
   readonly runtime: Pick<Runtime, 'after'>;
   readonly log: Pick<FileLog, 'scrub'>;
-  /** Told anew in each round. */
+  /** Called for each damaged segment, in every round. */
   readonly onDamage: (damage: LogDamagedError) => void;
 }
 
-/** Reads the log through again and again, until it is stopped or the log is closed. */
+/** Verifies the whole log once a day, until it is stopped or the log is closed. */
 export class LogScrub {
   readonly #options: LogScrubOptions;
   #damagedSegments = 0;

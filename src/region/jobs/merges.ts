@@ -12,14 +12,17 @@ import type { PartitionNumber } from '../../log/index.ts';
 export interface MergesOptions {
   readonly directory: Pick<Directory, 'state' | 'execute'>;
   readonly origin: Origin;
-  /** What a partition has durably here; undefined when it is not open, or its parent serves yet. */
+  /** A partition's durable writes here; undefined if it is not open, or its parent is still serving. */
   readonly vectorOf: (partition: PartitionNumber) => VersionVector | undefined;
 }
 
-/** A region's part in the merges of the account: its word in each round, when that is due. */
+/**
+ * A region's part in merges of ranges: sends its report in each round of a merge; see
+ * account/commands/merges.ts.
+ */
 export class Merges {
   readonly #options: MergesOptions;
-  /** Merges of which a word is on its way. */
+  /** The merges for which a report is in flight. */
   readonly #reporting = new Set<string>();
   #isStopped = false;
 
@@ -31,7 +34,9 @@ export class Merges {
     this.#isStopped = true;
   }
 
-  /** To be called when the account has changed, and at a steady pace: writes arrive unannounced. */
+  /**
+   * Sends the reports that are due. Call it when the account changes, and periodically to notice new writes.
+   */
   async look(): Promise<void> {
     const reports: Promise<void>[] = [];
     for (const { rid, merges } of Object.values(this.#options.directory.state.containers)) {
@@ -40,7 +45,7 @@ export class Merges {
     await Promise.all(reports);
   }
 
-  /** Until nothing is due: a region's own word may be the one that begins the next round. */
+  /** Reports until nothing is due: this region's own report may begin the next round. */
   async #report(containerRid: string, mergeId: string): Promise<void> {
     const { directory, origin } = this.#options;
     const name = `${containerRid} ${mergeId}`;
@@ -57,7 +62,7 @@ export class Merges {
         await directory.execute({ kind: 'reportMerge', containerRid, ...report });
       }
     } catch (error) {
-      // The account has moved on, or nobody knows the outcome: the next look tells.
+      // The account has changed, or the outcome is unknown. The next call checks again.
       if (!(error instanceof DatabaseError)) throw error;
     } finally {
       this.#reporting.delete(name);

@@ -30,63 +30,71 @@ export interface SplitsOptions extends Pick<AutomaticMergesOptions, 'moves'> {
   readonly directory: Pick<Directory, 'state' | 'execute' | 'offerFor'>;
   readonly region: string;
   readonly origin: Origin;
-  /** Makes ready what takes the place of the container's ranges that are being split; gives their ids. */
+  /**
+   * Builds the children of the container's ranges that are being split. Returns the ids of the ready ranges.
+   */
   readonly prepare: (container: ContainerRecord) => Promise<string[]>;
   /** Bytes of the items that a partition has here; undefined when it is not open. */
   readonly bytesOf: (partition: PartitionNumber) => number | undefined;
   /** Whether a partition has items here in a part of its range. */
   readonly hasItems: (partition: PartitionNumber, range: EpkRange) => Promise<boolean>;
-  /** For how long nothing was heard of a region, in milliseconds; undefined when nothing ever was. */
+  /** The milliseconds since the last message from a region; undefined if there never was one. */
   readonly silenceMs: (region: string) => number | undefined;
   /** A range that stores more is split. */
   readonly rangeBytesMax: number;
-  /** The region can go on no longer. */
+  /** Reports a failure that the region cannot survive. */
   readonly onFailed: (reason: unknown) => void;
 }
 
-/** What a range may store, as published. */
+/** The size limit of a range, as Azure publishes it. */
 export const RANGE_BYTES_MAX = 50 * 1024 ** 3;
-/** A region that says nothing for so long is not waited for to begin splits. */
+/** If a region is silent for this long, the next region takes over the job of beginning splits. */
 const SILENCE_MS_MAX = 10_000;
 /**
- * After so many ticks in which nothing was heard of a split it does not wait for the regions that are not
- * ready: they do their part when they are told of it, and let their clients wait meanwhile. Ticks and not
- * milliseconds: a process that was itself held up has not listened.
+ * After this many ticks without a report or heartbeat, a split is finished without the regions that are not
+ * ready. They split when they learn of it, and their clients wait meanwhile. It counts ticks rather than
+ * milliseconds, because a process that was itself stalled could not have seen the reports.
  */
 const QUIET_TICKS_MAX = 10;
-/** So often somebody who is not ready says that it is at it, if nobody else has said anything. */
+/**
+ * A region that is still preparing a split sends a heartbeat (`holdSplit`) if its record is unchanged for
+ * this long.
+ */
 const HOLD_EVERY_MS = 3_000;
 
 const NONE: readonly never[] = [];
 
-/** What this region last heard of a split, and when. */
+/** A split's record when it last changed, and the time of that change. */
 interface News {
   readonly split: SplitRecord;
   readonly atMs: number;
-  /** Since then. */
+  /** The ticks since that change. */
   readonly ticks: number;
 }
 
 interface Overloaded extends ListedRange {
-  /** Throughput does not call for it. */
+  /** The range is split because of its size, not because of throughput. */
   readonly isForSize: boolean;
 }
 
-/** For so long a large range is left alone in which no place to cut was found: the store may lag. */
+/**
+ * How long to wait before looking again at a large range without a split point. The store may have been
+ * lagging.
+ */
 const LOOK_AGAIN_MS = 30_000;
 
 /**
- * A region's part in the splits of the account: it makes ready what takes the place of ranges that are being
- * split, and says so. The first region that can be heard also begins those that throughput or size call for.
- * Whatever two regions do at the same time, the directory takes once.
+ * A region's part in splits: it builds the children of the ranges that are being split, and reports when they
+ * are ready. The first reachable region also begins the splits that throughput or size require. If two
+ * regions send the same command, the directory applies it once.
  */
 export class Splits {
   readonly #options: SplitsOptions;
-  /** Containers whose splits are being made ready. */
+  /** The containers whose split children are being built. */
   readonly #preparing = new Set<string>();
-  /** Of each split that is under way. */
+  /** For each split in progress. */
   readonly #news = new Map<string, News>();
-  /** Until when partitions are left alone whose items all have one key. */
+  /** For partitions whose items all have one key: when to look for a split point again. */
   readonly #wholeUntilMs = new Map<PartitionNumber, number>();
   readonly #automaticMerges: AutomaticMerges;
   #isStopped = false;
@@ -101,8 +109,8 @@ export class Splits {
   }
 
   /**
-   * To be called when the account has changed, and at a steady pace: what is ready has to keep up with what
-   * is written while other regions are still at it.
+   * Builds the children of pending splits. Call it when the account changes, and periodically: finished
+   * children must keep up with new writes while other regions are still preparing.
    */
   async look(): Promise<void> {
     const containers = Object.values(this.#options.directory.state.containers);
@@ -126,7 +134,7 @@ export class Splits {
     }
   }
 
-  /** To be called every second, or a little less often. */
+  /** Call it about once a second, and not more often. */
   async tick(): Promise<void> {
     const { directory, region } = this.#options;
     await Promise.all([this.look(), this.#holdOrFinish()]);
@@ -142,14 +150,14 @@ export class Splits {
   async #begin(container: ContainerRecord, overloaded: Overloaded): Promise<void> {
     const { id: rangeId, partitions, range, isForSize } = overloaded;
     const command = { kind: 'beginSplit', containerRid: container.rid, rangeId } as const;
-    // One that was merged comes apart where it was put together.
+    // A merged range is split between its partitions, so it needs no split point.
     if (partitions.length > 1) return this.#execute(command);
     const [{ number }] = partitions;
     const nowMs = this.#options.runtime.monotonicMs();
     if (isForSize && nowMs < (this.#wholeUntilMs.get(number) ?? 0)) return;
     const hasItems = (part: EpkRange) => this.#options.hasItems(number, part);
     const at = await keyBetweenItems(container.definition.partitionKey, range, hasItems);
-    // What has one partition key is not cut in two, however large it is.
+    // A single logical partition is never split, however large it is.
     if (at === undefined && isForSize) this.#wholeUntilMs.set(number, nowMs + LOOK_AGAIN_MS);
     else await this.#execute({ ...command, at });
   }
@@ -159,8 +167,8 @@ export class Splits {
   }
 
   /**
-   * A region cannot tell whether those that it does not hear are gone or it is cut off itself: all of them
-   * speak through the account.
+   * Sends heartbeats for the splits that this region is preparing, and finishes stalled ones. Both go through
+   * the directory, because a region cannot tell whether its peers are down or it is cut off itself.
    */
   async #holdOrFinish(): Promise<void> {
     const { directory, runtime, origin } = this.#options;
@@ -183,7 +191,7 @@ export class Splits {
     for (const name of this.#news.keys()) if (!underWay.has(name)) this.#news.delete(name);
   }
 
-  /** To be called with each tick. */
+  /** Counts the ticks for which a split's record has not changed. Call it once in each tick. */
   #listen(name: string, split: SplitRecord): News {
     const last = this.#news.get(name);
     const isOld = last?.split.holds === split.holds && last?.split.ready.length === split.ready.length;
@@ -196,7 +204,7 @@ export class Splits {
   }
 
   /**
-   * Ranges that are to be split now: as many as throughput calls for, the largest first, and the too large.
+   * The ranges to split now: as many as throughput requires, the largest first, and all that are too large.
    */
   #overloaded(container: ContainerRecord): readonly Overloaded[] {
     const { directory, bytesOf, rangeBytesMax } = this.#options;
@@ -208,10 +216,10 @@ export class Splits {
     const lacking = needed - ranges.length - splits.length;
     const bytesIn = ({ partitions }: ListedRange) =>
       partitions.reduce((sum, { number }) => sum + (bytesOf(number) ?? 0), 0);
-    // Nearly always there is nothing to do, and there may be thousands of containers.
+    // A fast exit: there is almost never anything to do, and there may be thousands of containers.
     const isTooLarge = (range: ListedRange) => bytesIn(range) > rangeBytesMax;
     if (lacking <= 0 && !ranges.some(isTooLarge)) return NONE;
-    // Shards know only their own sizes, and have to agree on which ranges throughput calls for.
+    // Each shard knows only its own sizes, and all must choose the same ranges, so with several, ignore size.
     const weightOf = shardsOf(container).length > 1 ? () => 0 : bytesIn;
     const whole = ranges
       .filter((range) => changeOf(container, range) === undefined)
@@ -222,7 +230,10 @@ export class Splits {
       .filter((one) => !one.isForSize || isTooLarge(one));
   }
 
-  /** Others may have come first, and what nobody knows the outcome of is looked at again. */
+  /**
+   * Ignores refusals and unknown outcomes: another region may have been first, and the next tick checks
+   * again.
+   */
   async #execute(command: Command): Promise<void> {
     if (this.#isStopped) return;
     try {
@@ -234,8 +245,9 @@ export class Splits {
 }
 
 /**
- * A key with items on both sides, as near to the middle of the range as halving comes to one; undefined when
- * all items have one key, or there are none. Hashes lie evenly, but what has a common first key does not.
+ * Finds a split point by bisection: a key with items on both sides, near the middle of the range. Undefined
+ * if there are no items, or all have one key. Hashes spread evenly, but hierarchical keys with a common first
+ * component do not.
  */
 async function keyBetweenItems(
   definition: PartitionKeyDefinition,

@@ -50,7 +50,7 @@ export class Balancer {
     this.#containers = containers;
     this.#moveCount = moveCount;
     this.#judgeEndedMoves(nowMs);
-    // Transactions wait while the collections of a database lie apart, so these moves need no quiet.
+    // Transactions wait while a database's collections are in different shards, so gather them without delay.
     if (nowMs >= this.#gathersFromMs && (await this.#begin(() => gatheringMove(this.#account)))) return;
     if (nowMs - this.#quietSinceMs < this.#quietMs) return;
     this.#quietSinceMs = nowMs;

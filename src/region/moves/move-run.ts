@@ -138,7 +138,7 @@ export class MoveRun {
     if (!isReported) await this.#report(move, sealedAt);
   }
 
-  /** Trouble with the copy costs the move, and not the target shard. */
+  /** An error while copying aborts the move; it does not take the target shard down. */
   async #pull(move: MoveRecord): Promise<void> {
     try {
       await (move.step === 'draining' ? this.#drain(move) : this.#follow(move));
@@ -180,7 +180,8 @@ export class MoveRun {
       const goal = new VersionVector(partsOf(move)[place]?.goal);
       const partition = await growCopy(move.containerRid, part.copy);
       const isComplete = partition.vector.coversAll(goal);
-      // True by the time the copy serves. BoundedStaleness would otherwise count all earlier writes as lag.
+      // All regions will have these writes when the copy serves. Unless that is recorded, BoundedStaleness
+      // would count them all as lag.
       if (isComplete) partition.horizon.hear({ vector: goal, origins });
       else await copy.copyEntries();
       return isComplete;

@@ -88,7 +88,7 @@ export class PartitionCopy {
       const [base] = checkpoints;
       if (base === undefined) throw new CopyFailedError('the source has lost its checkpoints');
       await this.#copyCheckpoint(base);
-      // A reopened shard may be using the same log by now.
+      // If this instance was stopped, a reopened shard may be using the same log by now.
       if (!isStopped()) await log.startAt(this.#number, base.lsn);
     }
     await this.copyEntries();

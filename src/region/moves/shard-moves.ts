@@ -13,7 +13,7 @@ import type { Cancel } from '../../runtime/index.ts';
 import { Balancer } from './balancer.ts';
 import { type MoveContext, MoveRun } from './move-run.ts';
 
-/** How a shard reaches beyond itself for moves. */
+/** What a shard needs from the account and from other shards, for moves. */
 export interface MoveLinks extends Pick<MoveContext, 'askSource'> {
   /** The whole account. */
   readonly account: Directory;

@@ -1,14 +1,14 @@
 import type { BlobStore, Lsn, PartitionNumber } from '../../log/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 
-/** A backup that is silent for this long no longer holds the log. */
+/** A backup that is silent for this long no longer keeps the log from being trimmed. */
 const LEASE_MS = 15 * 60_000;
-/** The same once the log has passed its limit. A running backup reports far more often. */
+/** The allowed silence once the log has passed its limit. A running backup reports far more often. */
 const SILENCE_MS = 5_000;
 const SUFFIX = '.hold';
 
 interface Stored {
-  /** Of the account. */
+  /** The revision of the account that the backup has stored. */
   readonly revision: number;
   /** By partition: the last entry that the backup has stored. */
   readonly tails: Readonly<Record<PartitionNumber, Lsn>>;
@@ -51,7 +51,7 @@ export class BackupHold {
       .map(([id]) => id);
   }
 
-  /** Ends the leases of the silent backups that lack entries up to `lsn`; whether there were any. */
+  /** Ends the leases of the silent backups that lack entries up to `lsn`. Returns whether there were any. */
   async releaseSilent(partition: PartitionNumber, lsn: Lsn): Promise<boolean> {
     const untilMsMin = this.#runtime.monotonicMs() - SILENCE_MS + LEASE_MS;
     const silent = this.lacking(partition, lsn).filter(
@@ -77,7 +77,7 @@ export class BackupHold {
     if (this.#leases.delete(id)) await this.#blobs.remove(id + SUFFIX);
   }
 
-  /** Ends the leases that have run out; whether there were any. */
+  /** Ends the expired leases. Returns whether there were any. */
   async expire(): Promise<boolean> {
     const expired = [...this.#leases].filter(([, { untilMs }]) => untilMs < this.#runtime.monotonicMs());
     for (const [id] of expired) await this.release(id);

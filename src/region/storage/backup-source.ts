@@ -71,7 +71,7 @@ function listingOf({ directory, log, host, catalog }: StorageContext, { deleted 
   const numbers = [...new Set([...listed, ...deleted.keys(), ...log.partitions()])];
   const describe = ({ name, sizeBytes }: Checkpoint) => ({ name, sizeBytes });
   const histories = numbers.flatMap((number) => host.get(number)?.history ?? []);
-  // The shard may not have heard yet that a move has ended, or may still be opening the partition.
+  // The shard may not know yet that a move has ended, or may still be opening the partition.
   const { containers } = directory.state;
   const records = Object.values(containers).flatMap(({ partitions }) => partitions);
   const moving = movesOf(directory.state).flatMap(partsOf);

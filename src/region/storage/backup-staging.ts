@@ -24,7 +24,7 @@ export async function stageCheckpoint(
       at += BLOCK_HEADER_BYTES + payload.length;
     } catch (error) {
       if (!(error instanceof BlobDamagedError)) throw error;
-      // The caller's offset may be what is wrong.
+      // The checkpoint may be intact, and the caller's offset wrong.
       if (at > offset) await catalog.discard(checkpoint, error);
       else if (await catalog.verify(checkpoint)) throw notABlock(offset);
       return undefined;

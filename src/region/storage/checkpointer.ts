@@ -18,14 +18,16 @@ export class Checkpointer {
   readonly #queue = new SerialQueue();
   readonly #scheduler: CooperativeScheduler;
   readonly #counted = new WeakMap<FlushablePartition, number>();
-  /** For each partition that has lost many items: the LSN from which checkpoints are without them. */
+  /** For each partition that has lost many items: the LSN from which checkpoints no longer contain them. */
   readonly #shrunkAt = new WeakMap<FlushablePartition, number>();
-  /** The partitions whose last checkpoint did not fit, which has been logged. */
+  /**
+   * The partitions whose last checkpoint did not fit on the disk, so that the warning is logged only once.
+   */
   readonly #postponed = new WeakSet<FlushablePartition>();
-  /** Bytes of log that no round has paid for yet. */
+  /** The log growth, in bytes, that no round has consumed yet. A round starts when this reaches its cost. */
   #growth: number;
   #quietTicks = QUIET_TICKS;
-  /** What the last round waited for beyond its cost. In a pause, it pays for the next round. */
+  /** The extra growth that the last round waited for. When writes pause, it counts toward the next round. */
   #deferredBytes = 0;
 
   constructor(context: StorageContext) {
@@ -39,7 +41,7 @@ export class Checkpointer {
     this.#growth = Number.POSITIVE_INFINITY;
   }
 
-  /** Has the checkpoints and the log of a partition replaced, because `bytes` of its items were deleted. */
+  /** Schedules new checkpoints of a partition, so that the space of `bytes` of deleted items is freed. */
   noteShrunk(partition: FlushablePartition, bytes: number): void {
     const { checkpointBytes, catalog } = this.#context;
     if (bytes >= checkpointBytes || catalog.of(partition.number).length > 0)
@@ -96,11 +98,14 @@ export class Checkpointer {
         warn(`the disk has no room for a checkpoint of partition ${partition.number}, so its log grows`);
       }
     }
-    // What remains of a long log pays for the second round, which it takes to trim that log.
+    // Carry growth over, so that a long log also triggers the second round that is needed to trim it.
     this.#growth = changed.length === 0 ? 0 : Math.min(this.#growth - cost, this.#cost(changed));
   }
 
-  /** What a round waits for beyond its cost, so that steady writes pay for fewer rounds. */
+  /**
+   * The extra log growth that a round waits for while writes continue, so that steady writes cause fewer
+   * rounds.
+   */
   #busyBytes(): number {
     const { busyLogBytes = 0, shares, space } = this.#context;
     if (this.#quietTicks >= QUIET_TICKS || space?.hasRoomFor(ROOM_FACTOR * busyLogBytes) === false) return 0;
@@ -112,7 +117,10 @@ export class Checkpointer {
     return (this.#context.catalog.of(number).at(-2)?.position.lsn ?? 0) < durableLsn;
   }
 
-  /** New items do not count: a log that only inserts would otherwise never pay for a round. */
+  /**
+   * The bytes that a round rewrites. New items do not count, or a log of only inserts would never trigger
+   * one.
+   */
   #cost(partitions: readonly FlushablePartition[]): number {
     const { catalog, checkpointBytes } = this.#context;
     let bytes = 0;

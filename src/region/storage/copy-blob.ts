@@ -8,10 +8,10 @@ export interface BlobCopy {
   readonly blobs: BlobStore;
   readonly name: string;
   readonly sizeBytes: number;
-  /** A piece of the original. */
+  /** Reads a piece of the original. */
   readonly read: (offset: number) => Promise<Buffer>;
   readonly onProgress: (copiedBytes: number) => void;
-  /** How many pieces may be on their way. */
+  /** How many reads may be in flight. */
   readonly piecesMax?: () => number;
 }
 
@@ -23,7 +23,7 @@ export async function copyBlob(copy: BlobCopy): Promise<boolean> {
   for (let offset = writer.size; writer.size < sizeBytes; ) {
     for (; offset < sizeBytes && pieces.length < piecesMax(); offset += PIECE_BYTES) {
       const piece = read(offset);
-      // After one failure the other pieces are never awaited.
+      // Avoids an unhandled rejection: after one failure, the other pieces are never awaited.
       piece.catch(() => undefined);
       pieces.push(piece);
     }

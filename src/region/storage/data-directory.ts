@@ -79,8 +79,8 @@ export class DataDirectory {
   }
 
   /**
-   * Opens the log of the account, and with it keeps other processes from the whole directory.
-   * @throws DataDirectoryError when one uses it, and as `openFileLog`.
+   * Opens the account's log, whose lock keeps other processes out of the whole directory.
+   * @throws DataDirectoryError if another process uses it, and as `openFileLog`.
    */
   async openAccount(runtime: Runtime, disk: Disk = this.#disk): Promise<FileLog> {
     try {
@@ -110,7 +110,7 @@ export class DataDirectory {
     return { root, log: `${root}/log`, store: `${root}/store`, data: this.path };
   }
 
-  /** Deletes the directory, once all in it is closed: for state that was ephemeral from the start. */
+  /** Deletes an ephemeral data directory. Everything in it must be closed. */
   async destroy(): Promise<void> {
     await this.#disk.removeTree(this.path);
   }
@@ -168,7 +168,10 @@ async function checkFormat(disk: Disk, path: string): Promise<number> {
   return format;
 }
 
-/** A new account would delete the regions' logs, which belong to none of its containers. */
+/**
+ * Refuses a directory with regions but no account. A new account would delete their logs as belonging to no
+ * container.
+ */
 async function demandAccountLog(disk: Disk, path: string): Promise<void> {
   // Read first: a server that is just starting makes the account's log before any region's.
   const regions = await disk.list(`${path}/regions`);
@@ -193,7 +196,7 @@ async function ignoreInGit(disk: Disk, path: string): Promise<void> {
   await file.close();
 }
 
-/** What file systems allow a name. */
+/** The longest file name that file systems allow. */
 export const NAME_BYTES_MAX = 255;
 
 /** A file name for a region name: readable, and different for different names. */
@@ -201,7 +204,8 @@ export function slug(name: string): string {
   assert(name !== '', 'regions have names');
   const whole = encodeURIComponent(name).replaceAll('-', '%2D').replaceAll('%20', '-');
   if (whole.length <= NAME_BYTES_MAX) return whole;
-  // A letter takes up to twelve bytes here. No whole name has a plus, which is escaped.
+  // An escaped character takes up to twelve bytes. The plus is escaped in full names, so there is no
+  // collision.
   const mark = `+${createHash('sha256').update(name).digest('hex')}`;
   return whole.slice(0, NAME_BYTES_MAX - mark.length) + mark;
 }

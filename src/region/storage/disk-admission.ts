@@ -3,7 +3,10 @@ import type { PartitionNumber } from '../../log/index.ts';
 import { type Change, decodeEntry, idIn, type PartitionHostOptions } from '../../partition/index.ts';
 import type { DiskSpace } from './disk-space.ts';
 
-/** Writes of other regions that were under way when the disk filled up must not hold up later deletions. */
+/**
+ * On a full disk, this many bytes of other regions' writes are still accepted, so that the writes in flight
+ * do not block the deletions behind them.
+ */
 const IN_FLIGHT_BYTES = 8 << 20;
 
 /** On a full disk, lets only deletions into a region's logs: its own, and those of other regions. */

@@ -3,7 +3,10 @@ import type { Cancel, Disk, DiskFile, Runtime } from '../../runtime/index.ts';
 import { storeBytes } from '../../store/index.ts';
 
 const MIB = 1 << 20;
-/** With less room a disk is full. It is for what was accepted before: log segments, flushes, compactions. */
+/**
+ * With less room, a disk counts as full. The rest is for work already accepted: log segments, flushes,
+ * compactions.
+ */
 export const HEADROOM_BYTES = 64 * MIB;
 /** For the small files that every start writes. */
 const START_BYTES = MIB;
@@ -18,8 +21,9 @@ const AMPLE_KEEP_MS = 10_000;
 type Part = 'start' | 'work';
 
 /**
- * Two files that hold space for the time when something else has filled the disk. A start can spend both, a
- * deletion only `work`. Any process of the server can spend a file, by truncating it; one process keeps them.
+ * Two files that reserve space for when something else has filled the disk. To *spend* a file is to truncate
+ * it. A start can spend both, a deletion only `work`. Any process of the server can spend them; one process
+ * creates them.
  */
 export class DiskReserve {
   readonly #disk: Disk;
@@ -53,7 +57,10 @@ export class DiskReserve {
     }
   }
 
-  /** Makes the reserve in the background, and remakes it when there is room. Returns how to stop. */
+  /**
+   * Creates the reserve in the background, and recreates it when there is room. Returns a function that stops
+   * that.
+   */
   keep(runtime: Pick<Runtime, 'after'>): () => Promise<void> {
     let cancel: Cancel | undefined;
     let running: Promise<void>;
@@ -66,7 +73,7 @@ export class DiskReserve {
           cancel = runtime.after(pauseMs, () => run(() => this.adjust()));
         });
     };
-    // A server that runs for a moment does not pay for the larger part.
+    // Begin with the small file only, so that a short-lived server never writes the large one.
     run(async () => this.#keepStart(await this.#freeBytes()));
     return () => running.then(() => cancel?.());
   }

@@ -3,7 +3,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Cancel, Disk, Runtime } from '../../runtime/index.ts';
 import { AMPLE_BYTES, type DiskReserve, HEADROOM_BYTES } from './disk-reserve.ts';
 
-/** What work that frees space leaves on a full disk, for the log entries of deletions. */
+/** The space that work which frees space must leave on a full disk, for the log entries of deletions. */
 const MARGIN_BYTES = 1 << 20;
 const POLL_MS = 250;
 const AMPLE_POLL_MS = 2_000;

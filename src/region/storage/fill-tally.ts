@@ -2,7 +2,10 @@ import type { ShardFill } from '../../api/management/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
 
-/** The bytes of items that each partition has. It outlives the reopening that loads the seeds. */
+/**
+ * The progress of filling a region: the item bytes copied and loaded for each partition. It outlives the
+ * reopening that installs the seeds.
+ */
 export class FillTally {
   readonly #copied = new Map<PartitionNumber, number>();
   readonly #loaded = new Map<PartitionNumber, number>();

@@ -1,16 +1,19 @@
-/** A region that began a new log under its old origin would serve nothing, and reuse sequence numbers. */
+/**
+ * Records which logs a region has created, so that a missing log is detected. A region that began a new log
+ * under its old origin would serve no data, and reuse the counters of its dots.
+ */
 import type { Origin } from '../../causality/index.ts';
 import { hasFileLog, LogDamagedError } from '../../log/index.ts';
 import { type Disk, isDiskFull } from '../../runtime/index.ts';
 
-/** The log of one shard in one storage life of a region. */
+/** The log of one shard under one origin of a region. */
 export interface LogIdentity {
   readonly paths: { readonly root: string; readonly log: string; readonly data?: string };
   readonly origin: Origin;
   readonly shard: number;
 }
 
-/** Outside the region's folder, which may be lost whole. */
+/** The records lie outside the region's folder, which may be lost as a whole. */
 const folderIn = (data: string) => `${data}/account/known-logs`;
 const nameOf = ({ origin, shard }: LogIdentity) => `${origin}-${shard}`;
 
@@ -23,13 +26,13 @@ async function isKnown(disk: Disk, log: LogIdentity): Promise<boolean> {
 export async function demandKnownLog(disk: Disk, log: LogIdentity): Promise<void> {
   const { paths } = log;
   if (await hasFileLog(disk, paths.log)) return;
-  // Earlier releases noted no log. They too made a region's log before its other folders.
+  // Earlier releases kept no such record. They too created a region's log before its other folders.
   const hasViews = (await disk.list(paths.root)).some((name) => name === 'store' || name === 'checkpoints');
   if (hasViews || (await isKnown(disk, log)))
     throw new LogDamagedError(`the log in ${paths.log} is missing; put it back unchanged if it was moved`);
 }
 
-/** Call once the log exists. On a full disk, a later start takes the note. */
+/** Records the log; call it once the log exists. On a full disk, a later start records it. */
 export async function noteKnownLog(disk: Disk, log: LogIdentity): Promise<void> {
   if (log.paths.data === undefined || (await isKnown(disk, log))) return;
   const folder = folderIn(log.paths.data);

@@ -11,7 +11,10 @@ import { holdsPart, partitionsOfPart } from '../joint-parts.ts';
 export class LackingParts {
   readonly #directory: { readonly state: AccountState };
   readonly #host: Pick<PartitionHost, 'get' | 'numbers'>;
-  /** False once the region is known to be whole. It stays so until it skips a part: seeds need a restart. */
+  /**
+   * False once no part is missing. Only a skipped part sets it again, because installing a seed restarts the
+   * region.
+   */
   #mayLack = true;
   /** The batches that are about to be applied without some parts. */
   #skipping = 0;
@@ -21,7 +24,7 @@ export class LackingParts {
     this.#host = host;
   }
 
-  /** `receiving` applies a part of a transaction without another. */
+  /** Notes a batch, `receiving`, that applies one part of a transaction without another. */
   expectSkip(receiving: Promise<unknown>): void {
     this.#mayLack = true;
     this.#skipping++;
@@ -29,7 +32,9 @@ export class LackingParts {
     receiving.then(end, end);
   }
 
-  /** Whether the partition, or without one any, lacks a part. Call it only once all partitions are open. */
+  /**
+   * Whether the partition lacks a part; without an argument, whether any does. All partitions must be open.
+   */
   lacks(number?: PartitionNumber): boolean {
     if (!this.#mayLack) return false;
     const lacking = this.#lacking();
@@ -58,7 +63,7 @@ export class LackingParts {
     return lacking;
   }
 
-  /** Undefined while that is not known. */
+  /** The partitions here that lack the part; undefined while that is not known. */
   #lackers(part: OtherPart): PartitionNumber[] | undefined {
     return partitionsOfPart(this.#directory.state, this.#host, part)?.filter(
       (number) => this.#host.get(number)?.applied.vector.covers(part) !== true,

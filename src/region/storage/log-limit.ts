@@ -9,7 +9,9 @@ const KEEP_BYTES = 1 << 30;
 const ROOM_FACTOR = 4;
 /** A range that may not trim refuses writes at this many times the limit. */
 const FULL_FACTOR = 2;
-/** A connected region that only lags is kept from trimming for less than this. */
+/**
+ * A log must be stuck for this long before it refuses writes. A connected region that only lags takes less.
+ */
 const STUCK_MS = 5_000;
 
 /** A log that is over the limit, and that the directory does not let this region trim. */
@@ -41,12 +43,14 @@ export class LogLimit {
     this.unstick(partition);
   }
 
-  /** The directory is not what keeps the partition's log any more. */
+  /** Notes that the directory no longer prevents trimming this partition's log. */
   unstick({ number }: PartitionReader): void {
     this.#stuck.delete(number);
   }
 
-  /** The partition is over the limit, and could not be trimmed. `range` names it for people. */
+  /**
+   * Notes that the partition is over the limit, and could not be trimmed. `range` is its name in messages.
+   */
   noteStuck(partition: PartitionReader, range: string): void {
     const { runtime, warn } = this.#context;
     const known = this.#stuck.get(partition.number);
@@ -102,7 +106,9 @@ export class LogLimit {
   }
 }
 
-/** Reads only a log from before a restart or a split: reading at every trim falls behind the writes. */
+/**
+ * Measures a log. Reads it only if it predates a restart or a split: reading at every trim would fall behind.
+ */
 async function measure(partition: PartitionReader): Promise<Measurement> {
   const { log } = partition.history;
   const head = log.head();

@@ -65,7 +65,7 @@ export class RegionStorage {
   readonly #catalog: CheckpointCatalog;
   readonly #hold: BackupHold;
   readonly #pacer: TrimPacer;
-  /** The log of earlier processes, until a pass has worked through it. */
+  /** The bytes of log that earlier processes left; 0 after the first pass. */
   #inheritedBytes: number;
   #isSeeding = false;
   #openJobs: Jobs | undefined;
@@ -94,7 +94,7 @@ export class RegionStorage {
     const onDue = () => {
       if (this.#running === undefined) this.#schedule(0);
     };
-    // On a full disk a pass may wait for room, which deletions make.
+    // On a full disk a pass may be waiting for the room that deletions make, so writes must not wait for it.
     const isExempt = () => this.#isStopped || this.#isSeeding || storage.space?.isFull === true;
     this.#pacer = new TrimPacer(
       { runtime: options.runtime, onDue, isExempt, itemBytes: () => this.#itemBytes() },
@@ -131,7 +131,7 @@ export class RegionStorage {
     return itemBytes;
   }
 
-  /** Reads what earlier processes left. */
+  /** Loads the checkpoints, backup holds and clock skews that earlier processes left. */
   async load(): Promise<this> {
     await this.#catalog.load();
     await this.#hold.load();
@@ -258,7 +258,7 @@ export class RegionStorage {
       if (await seeder.run()) this.#reopen(new SeedsReadyError('checkpoints of other regions are copied'));
     } finally {
       this.#isSeeding = false;
-      // A source sends nothing more of a partition that it could not serve, until the next session.
+      // A source stops sending a partition that it could not serve, so start a new replication session.
       if (!this.#isStopped) context.replication()?.restart('a log could not be followed');
     }
   }
@@ -269,7 +269,10 @@ export class RegionStorage {
     this.#options.onFailed(reason);
   }
 
-  /** Trouble with checkpoint files costs only disk space, and the next tick tries again. */
+  /**
+   * An error with checkpoint files only delays trimming, and the next tick tries again. Other errors are
+   * fatal.
+   */
   #jobFailed(error: unknown): void {
     if (this.#isStopped) return;
     const isFatal = [StoreFailedError, LogDamagedError, AssertionError].some((kind) => error instanceof kind);
@@ -282,7 +285,7 @@ export class RegionStorage {
     this.#lastWarning = line;
   }
 
-  /** The log of the region at `address` begins after this region's position. */
+  /** Requests a seed, because the region at `address` has trimmed entries that this region lacks. */
   readonly onUnavailable = (partition: PartitionNumber, address: string): void => {
     const { seeder } = this.#jobs;
     const isRetry = this.#ticksSinceSeeding === 1;
@@ -290,12 +293,16 @@ export class RegionStorage {
     seeder.want(partition, address);
   };
 
-  /** Whether the partition, or without one any, lacks a part of a transaction that another one has. */
+  /**
+   * Whether the partition lacks its part of a transaction that another one has. Without an argument: whether
+   * any does.
+   */
   readonly lacksParts = (partition?: PartitionNumber): boolean => this.#jobs.parts.lacks(partition);
 
   /**
-   * A source offers a seed only once it has the receiver's writes. Two regions that need seeds from each
-   * other would therefore wait for ever, so one that has trimmed past a peer holds no part back.
+   * Whether replication may apply one part of a transaction without the others. A source offers a seed only
+   * once it has the receiver's writes, so two regions that need seeds from each other would deadlock.
+   * Therefore a region that has trimmed past a peer holds no part back.
    */
   readonly skipsParts = (): boolean => {
     const { directory, region } = this.#jobs.context;
@@ -374,7 +381,7 @@ export class RegionStorage {
     };
   }
 
-  /** Starts nothing more. Work under way ends when the partitions do. */
+  /** Starts no more work. Work in progress ends when the partitions close. */
   stop(): void {
     this.#isStopped = true;
     this.#pacer.endPass();

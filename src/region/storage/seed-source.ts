@@ -9,14 +9,14 @@ import type { StorageContext } from './storage-options.ts';
 import { isFenced, listed, type TrimAnnouncer } from './trim-announcer.ts';
 import type { Trimmer } from './trimmer.ts';
 
-/** A region asks for a checkpoint that has every write that it has itself. */
+/** A region's request for a checkpoint that includes all the writes that it already has. */
 export interface OfferRequest {
   readonly kind: 'offer';
   readonly partition: PartitionNumber;
   readonly origin: Origin;
   readonly epoch: number;
   readonly vector: readonly (readonly [Origin, number])[];
-  /** The id of a checkpoint of which the region has a part already. */
+  /** The id of a checkpoint that the region has partly copied. */
   readonly resumes: string | undefined;
 }
 
@@ -29,20 +29,20 @@ export type Offer =
       readonly kind: 'checkpoint';
       readonly name: string;
       readonly sizeBytes: number;
-      /** Of the partition's items in the checkpoint. */
+      /** The size of the partition's items in the checkpoint. */
       readonly itemBytes: number;
       /** Another region may lack its writes, so the receiver announces the seed like a trim. */
       readonly mustAnnounce?: boolean;
     }
   /** A checkpoint is being prepared: ask again. */
   | { readonly kind: 'wait' }
-  /** The log will do, or this region cannot help now. */
+  /** The log suffices, or this region cannot provide a seed now. */
   | { readonly kind: 'none' };
 
 /** Replaying an entry costs about as much as copying this many items. */
 const REPLAY_COST = 8;
 const POLL_MS = 50;
-/** How often to look whether replication has caught up. */
+/** The most polls while waiting for replication to catch up. */
 const POLLS_MAX = 40;
 
 /** Offers and serves checkpoints to regions for which the log no longer reaches back far enough. */
@@ -95,7 +95,7 @@ export class SeedSource {
     const partition = host.get(request.partition);
     if (partition === undefined || request.epoch !== directory.state.epoch) return undefined;
     const has = new VersionVector(request.vector);
-    // A region that lacks writes of its own runs on an outdated disk, which replication will tell it.
+    // A region that lacks its own writes runs on an outdated disk. Replication will report that to it.
     const isOutdated = partition.vector.get(request.origin) > has.get(request.origin);
     if (isOutdated || has.coversAll(partition.history.base.vector)) return undefined;
     // A returning region first hands over its own writes, which this one pulls as usual.
@@ -124,7 +124,10 @@ export class SeedSource {
     return isTrusted || (await catalog.verify(chosen)) ? offer : undefined;
   }
 
-  /** The receiver verifies its copy, and asks again if that is damaged. The source verifies only then. */
+  /**
+   * Whether the checkpoint was offered to this receiver before. A receiver asks again if its copy is damaged,
+   * and only then does the source verify the original.
+   */
   #isRepeated(checkpoint: Checkpoint, { origin, partition }: OfferRequest): boolean {
     const receivers = this.#offered.get(checkpoint) ?? new Set<string>();
     const isRepeated = receivers.has(`${origin} ${partition}`);
@@ -167,7 +170,8 @@ export class SeedSource {
     const record = listed(this.#context, partition)?.record;
     if (record === undefined || this.#announcer.blockers(record, receiver, vector).length > 0) return false;
     if (lsn === partition.history.base.lsn || this.#announcer.isFinal(partition, checkpoint)) return true;
-    // Nothing commits until a new write region has caught up, and its fences will spare what it has by then.
+    // A new write region may use it: nothing commits until it has caught up, and its fences spare what it has
+    // then.
     const { fencing, regions } = this.#context.directory.state;
     return fencing.isDue && regions[0]?.origin === receiver && !isFenced(partition, checkpoint);
   }

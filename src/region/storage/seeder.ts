@@ -9,12 +9,12 @@ import type { Offer, SeedRequest } from './seed-source.ts';
 import type { StorageContext } from './storage-options.ts';
 import { listed, type TrimAnnouncer } from './trim-announcer.ts';
 
-/** Not a failure: the region has copied checkpoints, and installs them when it is opened again. */
+/** Not a failure: the region has copied checkpoints, and must reopen to install them. */
 export class SeedsReadyError extends Error {
   override name = 'SeedsReadyError';
 }
 
-/** The shards of a process share these. Each gets at least one partition and one piece. */
+/** The limits on parallel copies, divided among the shards of a process. Each gets at least one of both. */
 const PARALLEL = { partitions: 8, pieces: 64 };
 const POLL_MS = 50;
 /** Shorter than the silence after which a TransferClient gives up. */
@@ -74,7 +74,7 @@ export class Seeder {
     }));
   }
 
-  /** Tries every wanted partition once; whether any seed is ready to be installed. */
+  /** Tries every wanted partition once. Returns whether any seed is ready to be installed. */
   async run(): Promise<boolean> {
     // The workers share one iterator, which also reaches the partitions that are wanted meanwhile.
     const queue = this.#wanted.entries();
@@ -185,7 +185,7 @@ export class Seeder {
     this.#seeded.add(partition);
   }
 
-  /** A source may wait long for its object store. Its empty answers show that it is alive meanwhile. */
+  /** Keeps the connection from timing out with empty reads, while the source waits for its object store. */
   #ping(client: TransferClient<SeedRequest>): Cancel {
     const { runtime } = this.#context;
     const endMs = runtime.monotonicMs() + PIECE_WAIT_MS;

@@ -2,10 +2,12 @@ import { type ClockSkew, joinSkews, type OnClockAhead } from '../../causality/in
 import { BlobDamagedError, type BlobStore, BlobWriter, readBlock } from '../../log/index.ts';
 
 const NAME = 'clock-skews';
-/** A span ends this much after its last reading, so that a lasting skew is seldom written. */
+/** A span ends this long after its last reading, so that a lasting skew rarely needs a write. */
 const SLACK_MS = 5000;
 
-/** When a region saw clocks differ. Backups copy it, so that a restore to such a time can warn. */
+/**
+ * The time spans in which this region saw clock skew. Backups copy them, so that a restore into one can warn.
+ */
 export class SkewHistory {
   readonly #blobs: BlobStore;
   #all: readonly ClockSkew[] = [];

@@ -46,7 +46,7 @@ export interface StorageContext extends StorageOptions {
   readonly committedIn: (partition: PartitionNumber) => VersionVector | undefined;
   /** What the other regions have reported to hold. */
   readonly reports: (partition: PartitionNumber) => ReadonlyMap<Origin, VersionVector> | undefined;
-  /** Another region is about to get these writes by another way than replication. */
+  /** Notes that another region is about to receive these writes outside replication, in a seed. */
   readonly onSent: (partition: PartitionNumber, writes: VersionVector) => void;
   readonly warn: (line: string) => void;
   readonly isStopped: () => boolean;

@@ -29,7 +29,9 @@ export function listed(
   return undefined;
 }
 
-/** A checkpoint that shows writes which a later failover cancelled is no base for rolling them back. */
+/**
+ * Whether the checkpoint includes writes that a later failover fenced. They cannot be rolled back from it.
+ */
 export function isFenced({ rollback }: PartitionReader, { position }: Checkpoint): boolean {
   return crossedFences(position, rollback.fences).length > 0;
 }
@@ -43,7 +45,9 @@ export function mayRollBack(
   return directory.state.fencing.isDue || partition.rollback.isDue || isFenced(partition, checkpoint);
 }
 
-/** Keeps the account directory informed where this region's logs begin after writes that others lack. */
+/**
+ * Records in the account directory where this region has trimmed a log past writes that other regions lack.
+ */
 export class TrimAnnouncer {
   readonly #context: StorageContext;
 
@@ -66,7 +70,7 @@ export class TrimAnnouncer {
     return this.#context.committedIn(partition.number)?.coversAll(checkpoint.position.vector) ?? true;
   }
 
-  /** Whether the log may begin after `base`. */
+  /** Announces a trim to `base`. Returns whether the directory has accepted it. */
   announce(of: ListedPartition, base: VersionVector): Promise<boolean> {
     const holds = of.partition.vector.clone();
     holds.join(base);

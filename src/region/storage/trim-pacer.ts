@@ -1,6 +1,6 @@
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 
-/** After a pass has kept writers waiting for this long, they have had half of the quota's second half. */
+/** After pacing for this long, writers have been admitted half of the quota's second half. */
 const PACE_MS = 10_000;
 /** Waiting writers notice an exemption within this time. */
 const RECHECK_MS = 250;
@@ -9,17 +9,22 @@ export interface TrimPacerOptions {
   readonly runtime: Pick<Runtime, 'after' | 'monotonicMs'>;
   /** Called once the log has grown by a quarter of the quota since the last pass began. */
   readonly onDue: () => void;
-  /** True while a pass may be waiting for something that writes bring about, or that takes its own time. */
+  /**
+   * True while writers must not be paced: a pass may depend on their writes, or on slow work such as seeding.
+   */
   readonly isExempt: () => boolean;
   /** The size of the shard's items. */
   readonly itemBytes: () => number;
 }
 
 /**
- * Limits how much the log grows from the end of one pass of checkpoints, trims and compaction to the end of
- * the next. Half of the quota is free. The rest is admitted ever more slowly, so that a long pass slows
- * writers without stopping them. A pass renews the quota even if it freed nothing, so writers never wait for
- * a holder of the log. What the items grow by is live data, and does not count. See decision 142.
+ * Slows writers when they outrun checkpoints (decision 142).
+ *
+ * A *pass* is one cycle of checkpoints, trims and compaction, and the log may grow by a quota from the end of
+ * one pass to the end of the next. The first half of the quota is admitted without delay. The second half is
+ * admitted at a falling rate, so that a long pass slows writers without stopping them. Every pass renews the
+ * quota, even if it freed nothing, so writers never wait for a region or backup that holds the log. Growth of
+ * the items themselves is live data, and does not count.
  */
 export class TrimPacer {
   readonly #options: TrimPacerOptions;

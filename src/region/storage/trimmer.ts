@@ -21,7 +21,10 @@ export class Trimmer {
   readonly #context: StorageContext;
   readonly #backups: BackupHold;
   readonly #announcer: TrimAnnouncer;
-  /** Not always the base yet: a sibling may still need the log of an ancestor. */
+  /**
+   * The checkpoints to which a trim was issued. One may not be the base yet, if a sibling needs an ancestor's
+   * log.
+   */
   readonly #trimmedTo = new WeakSet<Checkpoint>();
   readonly #pinnedUntilMs = new WeakMap<Checkpoint, number>();
   /** Checkpoints that may become the base although a region lacks their writes. */
@@ -96,7 +99,10 @@ export class Trimmer {
     return splits?.length ? 'split' : undefined;
   }
 
-  /** Whether the container is at rest, with the partitions and the retention of this record. */
+  /**
+   * Whether the container has no split or move in progress, and still has this record's partitions and
+   * retention.
+   */
   #isUnchanged(container: ContainerRecord): boolean {
     const { directory, isStopped } = this.#context;
     const present = directory.state.containers[container.rid];
@@ -131,8 +137,8 @@ export class Trimmer {
   }
 
   /**
-   * The checkpoints that only a region or a backup can keep from being the base. Never the newest: if one is
-   * damaged, the other and the log must still lead to the present.
+   * The checkpoints that could become the base, unless a region or a backup holds the log. The newest is
+   * excluded: if one checkpoint is damaged, the other and the log must still rebuild the present state.
    */
   #candidates(container: ContainerRecord, partition: PartitionReader): Checkpoint[] {
     const { catalog, store } = this.#context;
