@@ -66,9 +66,7 @@ const SESSION_TIMEOUT_MS = 1000;
 /** Share of the operation timeout after which a session wait ends, so that 404/1002 comes before 408. */
 const SESSION_DEADLINE_SHARE = 0.98;
 const FORWARD_TIMEOUT_MS = 2000;
-/**
- * Backpressure gives up before the timeout, after which a client cannot know that its write had no effect.
- */
+/** Backpressure gives up before the timeout, which would leave the write's outcome unknown. */
 const BACKPRESSURE_SHARE = 0.8;
 const OPERATION_TIMEOUT_MS = 5000;
 
