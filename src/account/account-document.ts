@@ -3,16 +3,16 @@ import type { AccountState, RegionRecord } from './state.ts';
 import { isDraining, readRegions, writeRegions } from './topology/region-roles.ts';
 
 export interface RegionEndpoint {
-  /** Of the region. */
+  /** The region's name. */
   readonly name: string;
-  /** URL at which the client that asks can reach it. */
+  /** The URL at which the requesting client can reach the region. */
   readonly endpoint: string;
 }
 
 /**
- * Limits that clients may read before they send a query; they expect them as a text inside the document.
- * Length, joins, calls of functions and points of geometries are what is checked here; the other figures are
- * the published ones, and at least so much is taken.
+ * Query limits that clients may read. They expect them as JSON text inside the account document. Orrery
+ * enforces the limits on length, joins, function calls and geometry points. The other figures are Azure's
+ * published ones, and Orrery accepts at least that much.
  */
 const QUERY_ENGINE_CONFIGURATION = JSON.stringify({
   maxSqlQueryInputLength: 524_288,
@@ -37,12 +37,12 @@ const QUERY_ENGINE_CONFIGURATION = JSON.stringify({
   enableSpatialIndexing: true,
 });
 
-/** Inside a region there is one copy; how durable it is, is the log's affair. */
+/** A region reports one replica: durability within a region is up to its log. */
 const ONE_REPLICA = { asyncReplication: false, minReplicaSetSize: 1, maxReplicasetSize: 1 };
 
 /**
- * What clients choose their endpoints by. Regions without an endpoint are left out: they cannot be reached;
- * so are those that do not do their part.
+ * The account document, from which clients choose their endpoints. It leaves out the regions that have no
+ * endpoint, and those that are not serving.
  */
 export function accountDocument(state: AccountState, endpoints: readonly RegionEndpoint[]): JsonObject {
   const locationsOf = (regions: readonly RegionRecord[]) =>

@@ -2,7 +2,7 @@ import type { ScriptResourceKind } from '../resource/index.ts';
 import type { AccountChange } from './directory/account-change.ts';
 import type { AccountState, ContainerRecord, DatabaseRecord, OfferRecord, ScriptRecord } from './state.ts';
 
-/** Finding records of one state. A reference is a name or, where no such name exists, a rid. */
+/** Looks up the records of one state. A reference is a name or, if no such name exists, a rid. */
 export interface AccountLookups {
   findDatabase(reference: string): DatabaseRecord | undefined;
   findContainer(databaseReference: string, containerReference: string): ContainerRecord | undefined;
@@ -18,8 +18,8 @@ export interface AccountLookups {
 export type ChangeListener = (state: AccountState, previous: AccountState, change: AccountChange) => void;
 
 /**
- * A state with its indexes by name, kept up change by change: each look-up takes one or two hash probes.
- * Listeners hear of a change once it was made.
+ * An account state with indexes by name, which each change updates incrementally. A lookup takes one or two
+ * hash probes. Listeners are called after a change has been applied.
  */
 export class AccountView implements AccountLookups {
   readonly #databases = new Map<string, DatabaseRecord>();
@@ -76,15 +76,15 @@ export class AccountView implements AccountLookups {
     return all.filter(({ definition }) => definition.kind === kind);
   }
 
-  /** Returns the listener's removal. */
+  /** Returns a function that unsubscribes. */
   onChange(listener: ChangeListener): () => void {
-    // Wrapped, so that one function given twice is two listeners with a removal each.
+    // Wrap the listener, so that a function that subscribes twice can also be unsubscribed twice.
     const entry: ChangeListener = (state, previous, change) => listener(state, previous, change);
     this.#listeners.add(entry);
     return () => this.#listeners.delete(entry);
   }
 
-  /** Moves on to `state`, which `change` leads to from the present one, and tells the listeners. */
+  /** Advances to `state`, the result of applying `change` to the current state, and calls the listeners. */
   moveTo(state: AccountState, change: AccountChange): void {
     const before = this.#state;
     for (const rid of change.containers?.removed ?? []) {
@@ -156,7 +156,7 @@ function nameOf({ definition }: ScriptRecord): string {
   return scriptName(definition.kind, definition.id);
 }
 
-/** The record, if there is one: references come from clients, who may well ask for `constructor`. */
+/** Looks up an own property only: references come from clients, which may ask for `constructor`. */
 export function own<T>(records: Readonly<Record<string, T>>, rid: string): T | undefined {
   return Object.hasOwn(records, rid) ? records[rid] : undefined;
 }

@@ -10,7 +10,7 @@ export const CONSISTENCY_LEVELS: readonly ConsistencyLevel[] = [
   'Strong',
 ];
 
-/** Published limits of BoundedStaleness: what one region can keep is far less than what several need. */
+/** Azure's published minimum bounds of BoundedStaleness, for an account with one region and with several. */
 export const STALENESS_MIN = {
   one: { operations: 10, seconds: 5 },
   several: { operations: 100_000, seconds: 300 },
@@ -23,8 +23,9 @@ export function isStronger(asked: ConsistencyLevel, level: ConsistencyLevel): bo
 }
 
 /**
- * The policy, if an account of `regionCount` regions can keep it. `isUnsafe` permits bounds below the
- * published minimum. @throws DatabaseError `BadRequest` saying what is wrong.
+ * Validates and returns a policy for an account of `regionCount` regions. `isUnsafe` permits bounds below the
+ * published minimum.
+ * @throws DatabaseError `BadRequest` with the reason.
  */
 export function checkConsistencyPolicy(
   policy: AccountState['consistency'],

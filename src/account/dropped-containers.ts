@@ -11,7 +11,7 @@ import type { FormerName, PartitionRecord } from './state.ts';
 export const DROPPED_DATABASE = { id: '#dropped', rid: databaseRid(RID_NUMBER_MAX - 1) } as const;
 /** How long a dropped container is kept after the last report, or the last request of a stream. */
 export const DROPPED_KEEP_MS = 60_000;
-/** The most that it is kept after its drop, and that a stream waits for a region's writes. */
+/** The longest that a container is kept after its drop, and that a stream waits for a region's writes. */
 export const DROPPED_KEEP_MS_MAX = 5 * 60_000;
 
 /** Whether the ids name the partition, or one that it was split from. */

@@ -1,4 +1,23 @@
-/** Account metadata: its state, the commands that change it, and the directory that serializes them. */
+/**
+ * The account directory: the metadata that all regions must agree on.
+ *
+ * Items converge without coordination, but metadata cannot: two regions must not both be the single write
+ * region, or give two containers the same rid. So databases, containers, regions, shards and access rules
+ * form one `AccountState`, which changes only by commands in a total order. Data operations read a local copy
+ * of it, and so rarely wait for the directory.
+ *
+ * A command passes through two folders:
+ * - `commands` decides it with a pure function from the state to an `AccountChange`, or refuses it.
+ * - `directory` logs the change, applies it, and sends it to the copies in other processes.
+ *
+ * Work that needs every region, such as a split, a merge, a move or a failover, is a series of commands. The
+ * state records its current step, and each region reports when it has done its part.
+ *
+ * `topology` answers which region writes and which regions replicate directly. `shards` derives the view of
+ * the account that each shard runs on. `security` holds keys, roles and geo-fences.
+ *
+ * Read `state.ts` first, then `commands/command.ts` and `directory/directory.ts`.
+ */
 
 export { accountDocument, type RegionEndpoint } from './account-document.ts';
 export {

@@ -9,9 +9,9 @@ import { wholeQuorum } from './topology/quorum.ts';
 import { checkTopology } from './topology/topology.ts';
 
 export interface AccountPlan {
-  /** Not `localhost`: the official client ignores the region lists of an account called so. */
+  /** Must not be `localhost`: the official client ignores the region lists of an account with that id. */
   readonly id: string;
-  /** Random text that nobody can guess. */
+  /** A random, unguessable secret. */
   readonly tokenSecret: string;
   /** Names in failover-priority order, all different. */
   readonly regions: readonly string[];
@@ -23,12 +23,12 @@ export interface AccountPlan {
   readonly automaticFailover?: boolean;
 }
 
-/** Number 1 is the directory's own log; kept free so that both kinds of log could share one node's stream. */
+/** Number 1 is reserved for the directory's own log, so that it could share a stream with data partitions. */
 const FIRST_PARTITION = 2;
 
 /**
- * The state of an account that was never used.
- * @throws DatabaseError `BadRequest` when the plan breaks a rule.
+ * The state of a new account.
+ * @throws DatabaseError `BadRequest` if the plan is invalid.
  */
 export function initialAccountState(plan: AccountPlan): AccountState {
   assert(CONSISTENCY_LEVELS.includes(plan.consistency.level), 'consistency levels are known words');
@@ -47,7 +47,7 @@ export function initialAccountState(plan: AccountPlan): AccountState {
     features: namesOfVersion(CLUSTER_VERSION),
     epoch: 1,
     multipleWriteRegions: plan.multipleWriteRegions,
-    // Bounds below the published minimum were permitted by whoever made the plan.
+    // Bounds below the published minimum are the responsibility of the plan's author.
     consistency: checkConsistencyPolicy(plan.consistency, {
       regionCount: regions.length,
       multipleWriteRegions: plan.multipleWriteRegions,

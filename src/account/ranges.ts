@@ -7,9 +7,9 @@ import type { ContainerRecord, MergeRecord, PartitionRecord } from './state.ts';
 export interface ListedRange {
   readonly id: string;
   readonly range: EpkRange;
-  /** Ranges that it came from by splits and merges, oldest first; they are gone. */
+  /** The ids of the retired ranges that it came from by splits and merges, oldest first. */
   readonly parents: readonly string[];
-  /** By rising range. */
+  /** In key order. */
   readonly partitions: readonly [PartitionRecord, ...PartitionRecord[]];
 }
 
@@ -23,7 +23,7 @@ export function formerRangesOf({ parents, listing }: PartitionRecord): readonly 
   return listing?.parents ?? parents;
 }
 
-/** The partition as a part of the range `id`, which takes the place of the one that it was in. */
+/** The partition's `listing` after the range `id` has replaced the one that it was in. */
 export function listedAs(partition: PartitionRecord, id: string): Required<PartitionRecord>['listing'] {
   return { id, parents: [...formerRangesOf(partition), rangeIdOf(partition)] };
 }
@@ -39,10 +39,10 @@ export function familyOf({ formerLineages, ancestors, number }: PartitionRecord)
   return formerLineages?.[0]?.[0] ?? ancestors?.[0] ?? number;
 }
 
-/** Records are immutable, and every request that names a range asks. */
+/** A cache: records are immutable, and every request that names a range needs this. */
 const listed = new WeakMap<ContainerRecord, readonly ListedRange[]>();
 
-/** Complete, by rising range. */
+/** All ranges of the container, in key order. */
 export function rangesOf(container: ContainerRecord): readonly ListedRange[] {
   let ranges = listed.get(container);
   if (ranges === undefined) {
@@ -65,7 +65,7 @@ function rangeOver(partitions: ListedRange['partitions']): ListedRange {
   return { id: rangeIdOf(first), range, parents, partitions };
 }
 
-/** @throws DatabaseError `PartitionKeyRangeGone` when there is none such (any more). */
+/** @throws DatabaseError `PartitionKeyRangeGone` if the range does not exist, or no longer does. */
 export function rangeById(container: ContainerRecord, rangeId: string): ListedRange {
   const range = rangesOf(container).find(({ id }) => id === rangeId);
   if (range !== undefined) return range;
@@ -77,7 +77,7 @@ export function mergeOf({ merges = [] }: ContainerRecord, rangeId: string): Merg
   return merges.find(({ parents }) => parents.includes(rangeId));
 }
 
-/** What is under way for the range; undefined when it is at rest. */
+/** Whether the range is being split or merged; undefined if neither. */
 export function changeOf(container: ContainerRecord, range: ListedRange): 'split' | 'merged' | undefined {
   if (container.splits?.some(({ parent }) => parent === range.partitions[0].id) === true) return 'split';
   return mergeOf(container, range.id) === undefined ? undefined : 'merged';
@@ -90,10 +90,10 @@ export function demandAtRest(container: ContainerRecord, range: ListedRange): vo
   throw new DatabaseError('Conflict', `The partition key range '${range.id}' is already being ${change}.`);
 }
 
-/** Ids of partitions and ranges come from one sequence and never repeat: this one is free, like all above. */
+/** The lowest id above all used ones. Partitions and ranges share one sequence of ids, which never repeat. */
 export function nextRangeId({ partitions, splits = [], merges = [] }: ContainerRecord): number {
   const known = [...partitions, ...splits.flatMap(({ children }) => children)];
-  // Whatever is gone had a lower id than what took its place.
+  // Retired ids need not be checked: each is lower than the id that replaced it.
   const ids = [...known.map(rangeIdOf), ...merges.map(({ id }) => id)];
   return Math.max(...ids.map(Number)) + 1;
 }

@@ -48,7 +48,7 @@ export interface RegionRecord {
   readonly nextRole?: RegionRole;
 }
 
-/** What clients are sent to a region for. */
+/** Which of their requests clients send to a region. */
 export type RegionRole = 'read' | 'write' | 'read-write';
 
 /** Why a region is not serving. In every phase it still holds the account's data and replicates. */
@@ -66,7 +66,7 @@ export interface Handover {
   readonly to: string;
 }
 
-/** Who orders serial operations in an account with several write regions; see topology/serial-region.ts. */
+/** The region that orders serial operations when several regions write; see topology/serial-region.ts. */
 export interface SerialTerm {
   readonly region: string;
   /** The revision of the account at which the term began. */
@@ -186,7 +186,7 @@ export interface ContainerRecord {
   readonly shards?: readonly number[];
   /** Where partitions have moved to, by their ids. Undefined until the first move begins. */
   readonly placements?: Readonly<Record<string, { readonly shard: number; readonly isPinned: boolean }>>;
-  /** Of a MongoDB collection: the names that renames and its drop have ended lately, oldest first. */
+  /** For a MongoDB collection: the names that it had before recent renames or its drop, oldest first. */
   readonly formerNames?: readonly FormerName[];
   /** Set while the container is dropped, and kept for its change streams. See dropped-containers.ts. */
   readonly dropped?: { readonly database: string; readonly keptUntilMs: number };
@@ -292,7 +292,9 @@ export interface AccountState {
   readonly geoFences?: readonly GeoFence[];
   /** Undefined for an account with one shard. */
   readonly shards?: readonly ShardRecord[];
-  /** By node address: the shards that it led when the account last grew. Placement prefers it for those. */
+  /**
+   * By node address: the shards that the node led when the account last grew. Placement prefers it for those.
+   */
   readonly keepers?: Readonly<Record<string, readonly number[]>>;
   /** Only in a shard's view of the account, which has no `shards`: that shard's number. */
   readonly shard?: number;

@@ -50,11 +50,11 @@ import { checkThroughputLimit } from './throughput-limit.ts';
 import { decideTrim } from './trims.ts';
 
 /**
- * The rules of the account: which command is allowed in which state, and what it does. Pure: no clock, no
- * chance, nothing awaited, so every process that applies the same commands holds the same account.
+ * The rules of the account: which command is allowed in which state, and what it changes. They use no clock,
+ * randomness or I/O, so every process that applies the same commands holds the same state.
  */
 
-/** Containers without throughput of their own that one database's shared throughput carries. */
+/** The most containers that may share the throughput of one database. */
 const SHARED_CONTAINERS_MAX = 25;
 
 /** @throws DatabaseError when the command is not allowed in the view's state. */
@@ -174,12 +174,12 @@ function decideUpkeep(
 }
 
 /**
- * The view of the latest state that `applyCommand` came to, so that a run of commands needs no new indexes.
+ * The view of the latest state that `applyCommand` returned, so that a series of commands reuses its indexes.
  */
 const views = new WeakMap<AccountState, AccountView>();
 
 /**
- * The state after the command, and its answer; `state` itself does not change.
+ * The state after the command, and the command's result. `state` itself does not change.
  * @throws DatabaseError when the command is not allowed in this state.
  */
 export function applyCommand<C extends Command>(
@@ -345,7 +345,7 @@ function replaceOffer(view: AccountView, command: Of<'replaceOffer'>): Decision<
   return { change: { ...step(state), offers: { put: [result] } }, result };
 }
 
-/** The least throughput that the offer may be replaced by, in request units per second. */
+/** The lowest throughput to which the offer may be set, in request units per second. */
 export function offerMinimum(
   view: Pick<AccountLookups, 'containersOf' | 'offerFor'>,
   offer: OfferRecord,
@@ -407,7 +407,8 @@ function changeConsistency(state: AccountState, command: Of<'changeConsistency'>
     multipleWriteRegions,
     isUnsafe: command.isUnsafe ?? false,
   });
-  // Nobody has kept the set while nothing rested on it: the others come in as they keep step.
+  // Below Strong the quorum set is not maintained. Restart it with the write region; others join as they
+  // catch up.
   const quorum = { epoch: state.quorum.epoch + 1, origins: regions.slice(0, 1).map(({ origin }) => origin) };
   const isTurnedOn = consistency.level === 'Strong' && state.consistency.level !== 'Strong';
   // Below Strong a successor may lack acknowledged writes, so it must not fence them.

@@ -353,7 +353,7 @@ export interface CommandResults {
 
 export type CommandResult<C extends Command> = CommandResults[C['kind']];
 
-/** What a region has durably of one partition. */
+/** A region's durable writes in one partition. */
 export interface RangePosition {
   /** The number of the partition's oldest ancestor, or its own. */
   readonly family: PartitionNumber;

@@ -6,18 +6,21 @@ import type { AccountChange } from '../directory/account-change.ts';
 import type { AccountState } from '../state.ts';
 import type { Command, CommandResults } from './command.ts';
 
-/** A command's effect and its answer. */
+/** The change that a command makes, and its result. */
 export interface Decision<R = CommandResults[Command['kind']]> {
   readonly change: AccountChange;
   readonly result: R;
 }
 
-/** What every change has. */
+/** The field that every change has: the next revision. */
 export function step(state: AccountState): { readonly revision: number } {
   return { revision: state.revision + 1 };
 }
 
-/** The next of numbers that never repeat, if there is one. @throws DatabaseError `Forbidden` */
+/**
+ * Returns the next identifier of a sequence, if it is within `max`.
+ * @throws DatabaseError `Forbidden`
+ */
 export function allot(number: number, max: number): number {
   if (number <= max) return number;
   throw new DatabaseError(
@@ -26,7 +29,10 @@ export function allot(number: number, max: number): number {
   );
 }
 
-/** Revisions never repeat, so neither do etags; 0 is no region's origin. */
+/**
+ * The etag and timestamp of a changed record. Revisions never repeat, so neither do etags. No region has
+ * origin 0.
+ */
 export function stamp(state: AccountState, { timeMs }: { readonly timeMs: number }) {
   const etag = formatEtag({ origin: 0, n: state.revision + 1, time: hybridTime(timeMs) });
   return { etag, ts: Math.floor(timeMs / 1000) };

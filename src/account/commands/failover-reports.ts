@@ -12,7 +12,7 @@ export interface FailoverReport {
   readonly successor: string;
   /** Absent if the whole region failed over. */
   readonly shard?: number | undefined;
-  /** While `replicated` is present, only those that were known at the last contact. */
+  /** The number of writes at risk. While `replicated` is present, only those known at the last contact. */
   readonly writes: number;
   /** The time before `atMs` in which those writes were made; null if the successor cannot tell. */
   readonly windowMs: number | null;

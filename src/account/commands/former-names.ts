@@ -30,7 +30,7 @@ export type FormerNameCommand = { readonly timeMs: number } & (
       readonly origin: Origin;
       readonly writes: Positions;
     }
-  /** A change stream has yet to read the container. */
+  /** Defers the deletion, because a change stream has yet to read the container. */
   | { readonly kind: 'keepDropped'; readonly containerRid: string }
   /** Deletes the dropped containers whose time is up, or with `isUrgent` all. */
   | { readonly kind: 'purgeDropped'; readonly isUrgent: boolean }
@@ -135,7 +135,10 @@ export function decideFormerName(view: AccountView, command: FormerNameCommand):
   return { change: { ...step(state), containers: { put: [record] } }, result: undefined };
 }
 
-/** A region may already have writes that another made under the next name, so each speaks only for itself. */
+/**
+ * Adds a report to a former name. Only the reporter's own writes count, and those of origins that do not
+ * report: it may already have writes that another region made under the next name.
+ */
 function reported(
   { partitions }: ContainerRecord,
   name: FormerName,

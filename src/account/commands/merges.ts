@@ -1,14 +1,13 @@
 /**
- * Merges of ranges, as far as they are decided for all regions (decision 091). Nothing is copied and nobody
- * waits: the partitions go on as they are, under one id.
+ * The directory's part in merging two ranges (decision 091). No data is copied and no request waits: the
+ * partitions stay as they are, and clients see them under one range id.
  *
- * What takes time is the session tokens. Some clients fold those of both ranges into one, after which nobody
- * can tell which position was whose. So the ranges become one only when every region has all that any such
- * token can name, which takes three rounds of all regions:
- *
- *   heard     it knows of the merge, and gives tokens from here on that lose nothing by being folded
- *   told      what it has, which is at least what any token from before names that it gave or passed on
- *   reached   it has all that was told
+ * The difficulty is session tokens. Some clients fold the tokens of both ranges into one, which loses which
+ * position belonged to which range. So the merge completes only when every region has all writes that such a
+ * token can name. That takes three rounds, in each of which every region reports:
+ * - `heard`: it knows of the merge, and from now on issues tokens that folding does not damage.
+ * - `told`: its positions, which cover every earlier token that it issued or passed on.
+ * - `reached`: it has all writes that any region reported in the previous round.
  */
 
 import { type Origin, VersionVector } from '../../causality/index.ts';
@@ -17,24 +16,23 @@ import { demandAtRest, listedAs, nextRangeId, rangeById, rangeIdOf, rangesOf } f
 import { shardOf } from '../shards/shard-state.ts';
 import type { AccountState, ContainerRecord, MergeRecord, Positions } from '../state.ts';
 
-/** Each has its positions in every session token of the range. */
+/** The most partitions in a merged range: every session token of the range holds a position for each. */
 export const MERGED_PARTITIONS_MAX = 16;
 
 const NEXT_ROUND = { heard: 'told', told: 'reached', reached: undefined } as const;
 
-/** A region's word in one round of a merge. */
+/** A region's report in one round of a merge. */
 export interface MergeReport extends Pick<MergeRecord, 'epoch' | 'round'> {
   readonly mergeId: string;
   readonly origin: Origin;
-  /** What it has durably of the partitions of both ranges. */
+  /** The region's durable writes in the partitions of both ranges. */
   readonly positions: Positions;
 }
 
 /**
- * The container with the merge begun of a range and the one above it. `rangesMin`: how many ranges its
- * throughput calls for.
- * @throws DatabaseError `PartitionKeyRangeGone` when there is no such range, `Conflict` when one of the two
- * is being split or merged, `BadRequest` when they cannot be one.
+ * Begins to merge a range with the next higher one. `rangesMin` is how many ranges the throughput requires.
+ * @throws DatabaseError `PartitionKeyRangeGone` if the range does not exist, `Conflict` if one of the two is
+ * being split or merged, `BadRequest` if they cannot be merged.
  */
 export function beginMerge(
   container: ContainerRecord,
@@ -71,14 +69,14 @@ function refusal(rangeId: string, reason: string): DatabaseError {
 }
 
 /**
- * How far the merge has come for the present members. With others it begins anew: what was told may have been
- * lost with a disk, and what a newcomer has was never told.
+ * The merge's progress in the current epoch. A change of membership restarts it: reported writes may have
+ * been lost with a disk, and a new region has never reported.
  */
 function standingOf(merge: MergeRecord, epoch: number): MergeRecord {
   return merge.epoch === epoch ? merge : { ...merge, epoch, round: 'heard', ready: [], goal: {} };
 }
 
-/** What a region that has `positions` is to say of the merge; undefined for nothing, or nothing yet. */
+/** The report that a region with `positions` must send now; undefined if none is due. */
 export function dueReport(
   merge: MergeRecord,
   { epoch, origin, positions }: Pick<MergeReport, 'epoch' | 'origin' | 'positions'>,
@@ -89,9 +87,8 @@ export function dueReport(
 }
 
 /**
- * The container once a region has had its word; merged with the last word of the last round.
- * @throws DatabaseError `NotFound` when there is no such merge (any more), `Conflict` for a word that is not
- * the one that is due.
+ * Applies a region's report. The last report of the last round completes the merge.
+ * @throws DatabaseError `NotFound` if the merge is not in progress, `Conflict` for a report that is not due.
  */
 export function reportMerge(
   container: ContainerRecord,

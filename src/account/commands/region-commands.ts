@@ -1,5 +1,5 @@
 /**
- * The rules for an account's regions: which there are, which of them does its part, and which one writes.
+ * The rules for an account's regions: which exist, which of them serve, and which one writes.
  *
  *              addRegion        admitRegion            beginRemoval           completeRemoval
  *   (nothing) ──────────► joining ────────► (serving) ────────────► leaving ────────────────► (nothing)
@@ -10,11 +10,11 @@
  * A region that is joining because its removal failed can be taken offline too. So can one that is leaving
  * and did not serve until then: that is the way back for one that was offline.
  *
- * The write region of a single-write account moves in steps, and nobody takes writes until the last:
- * `beginHandover` and `passHandover` when it is well, or `takeOffline` when it is given up; then
- * `completeHandover`.
+ * A single-write account changes its write region in steps, and no region accepts writes until the last.
+ * The steps are `beginHandover` and `passHandover` if the old write region is healthy, or `takeOffline` if
+ * it is lost; then `completeHandover`.
  *
- * A member of a Strong account's quorum set has all that was ever answered, with one exception: a write
+ * A member of a Strong account's quorum set has every acknowledged write, with one exception: a write
  * region that has lost its disk and not caught up yet. So the successor must be in the set, or must
  * catch up with a member between a forced `beginHandover` and `takeOffline`.
  */
@@ -82,7 +82,7 @@ export function decideRegions(state: AccountState, command: RegionCommand): Deci
   }
 }
 
-// --- which regions there are ---------------------------------------------------------------------------
+// --- membership ----------------------------------------------------------------------------------------
 
 function addRegion(
   state: AccountState,
@@ -116,7 +116,7 @@ function addRegion(
   return decision(state, fields, result);
 }
 
-/** What the record of a new region says of its role. */
+/** The `role` field of a new region's record. */
 function markOf(state: AccountState, role: RegionRecord['nextRole']): Pick<RegionRecord, 'role'> {
   if (role === undefined || role === (state.multipleWriteRegions ? 'read-write' : 'read')) return {};
   if (role === 'read-write' || !state.multipleWriteRegions)
@@ -125,7 +125,7 @@ function markOf(state: AccountState, role: RegionRecord['nextRole']): Pick<Regio
   return { role };
 }
 
-/** Bounds that one region can keep are less than what several need; whoever chose even smaller ones knows. */
+/** Refuses a further region if the staleness bounds are too small for it, unless they were already unsafe. */
 function checkBounds({ consistency, multipleWriteRegions, regions }: AccountState): void {
   const check = (regionCount: number) =>
     checkConsistencyPolicy(consistency, { regionCount, multipleWriteRegions, isUnsafe: false });
@@ -154,9 +154,9 @@ function admitRegion(state: AccountState, { region, origin }: Of<'admitRegion'>)
   if (record.origin !== origin) {
     throw new DatabaseError('Conflict', `The region '${region}' has been wiped or restored since.`);
   }
-  // Catching up goes on beside other changes: it may have been admitted, given up or told to go meanwhile.
+  // While the region caught up, another command may have admitted it, taken it offline or begun its removal.
   if (record.phase !== 'joining') return { change: step(state), result: record };
-  // In a Strong account it comes into the quorum set when it keeps step: the write region sees to that.
+  // At Strong, the write region adds it to the quorum set later, once it keeps up.
   return moved(state, record, undefined);
 }
 
@@ -193,7 +193,7 @@ function completeRemoval(state: AccountState, { region }: Of<'completeRemoval'>)
   return decision(state, fields, undefined);
 }
 
-// --- which one writes ----------------------------------------------------------------------------------
+// --- failover ------------------------------------------------------------------------------------------
 
 function changePriorities(state: AccountState, { regions }: Of<'changePriorities'>): Decision<undefined> {
   demandNoHandover(state);
@@ -217,7 +217,7 @@ function changePriorities(state: AccountState, { regions }: Of<'changePriorities
     );
   }
   const others = state.regions.filter(({ phase }) => phase !== undefined);
-  // Between two hubs the epoch rises.
+  // The epoch rises when the hub changes.
   const epoch = state.epoch + (isMoved ? 1 : 0);
   return decision(state, { regions: [...ordered, ...others], epoch }, undefined);
 }
@@ -253,7 +253,7 @@ function passHandover(state: AccountState, { drained = [] }: Of<'passHandover'>)
   demandKnowing(state, successor);
   const others = state.regions.filter((one) => one !== successor);
   const writerTerms = withWriter(state, successor.origin, drained);
-  // What the old write region may still have under way is refused by whoever knows the new epoch.
+  // The new epoch fences the old write region: regions that know it refuse what that one still has in flight.
   return decision(
     state,
     { regions: [withRole(successor, 'read-write'), ...others], writerTerms, epoch: state.epoch + 1 },
@@ -271,14 +271,14 @@ function cancelHandover(state: AccountState): Decision<undefined> {
   return decision(state, { handover: null }, undefined);
 }
 
-/** The handover under way, if the write region is that one of the two. */
+/** The handover in progress, provided that the write region is currently its `from` or `to`, as given. */
 function demandHandover({ handover, regions }: AccountState, writer: 'from' | 'to'): Handover {
   if (handover !== null && regions[0]?.name === handover[writer]) return handover;
   throw new DatabaseError('Conflict', 'No failover is in progress.');
 }
 
 function takeOffline(state: AccountState, command: Of<'takeOffline'>): Decision<RegionRecord> {
-  // Others wait for one whose removal failed as for one that serves.
+  // Other regions wait for a region whose removal failed as if it were serving, so it may be taken offline.
   const isWaitedFor = findRegion(state, command.region)?.isInterrupted === true;
   const record = demandPhase(state, command.region, isWaitedFor ? ['joining'] : [undefined, 'leaving']);
   demandOthers(state, record, 'taken offline');
@@ -326,7 +326,7 @@ function bringOnline(state: AccountState, { region }: Of<'bringOnline'>): Decisi
   return moved(state, demandPhase(state, region, ['offline', 'leaving']), 'joining');
 }
 
-/** Only a region that has all that was ever answered may take over. */
+/** Only a region that has every acknowledged write may take over. */
 function demandKnowing(state: AccountState, region: RegionRecord): void {
   if (hasAllAnswered(state, region)) return;
   const { name } = region;
@@ -336,9 +336,9 @@ function demandKnowing(state: AccountState, region: RegionRecord): void {
   );
 }
 
-// --- a storage life that begins, and the quorum set ----------------------------------------------------
+// --- new origins, and the quorum set -------------------------------------------------------------------
 
-/** The region lost its disk. */
+/** Gives a region that lost its disk a new origin, and retires the old one. */
 export function renewOrigin(state: AccountState, name: string): Decision<RegionRecord> {
   const region = demandRegion(state, name);
   const result = { ...region, origin: allot(state.next.origin, ORIGIN_MAX) };
@@ -362,17 +362,18 @@ export function markWiped(
 }
 
 /**
- * Storage lives that may have begun after the copy was made, which knows nothing of them. Clients can name
- * their writes, so they count as ended. Each makes session tokens a little longer for ever.
+ * How many origins a restore skips. They may have been assigned after the backup was made, and clients'
+ * tokens can name their writes, so they count as retired. Each makes session tokens permanently a little
+ * longer.
  */
 const UNKNOWN_LIVES = 8;
 /**
- * The same for changes of the membership and merges of ranges, which raise the versions of session tokens:
- * clients take the one with the higher version for the newer.
+ * How many epochs a restore skips. Membership changes and merges after the backup may have raised the version
+ * of session tokens, and clients keep the token with the higher version.
  */
 const UNKNOWN_EPOCHS = 1_000_000_000;
 
-/** All regions were put back to one moment. */
+/** Gives every region a new origin, after all were restored to one point in time. */
 export function renewAllOrigins(state: AccountState): Decision<undefined> {
   const { regions, quorum, next } = state;
   const first = next.origin + UNKNOWN_LIVES;
@@ -384,7 +385,7 @@ export function renewAllOrigins(state: AccountState): Decision<undefined> {
     epoch: state.epoch + UNKNOWN_EPOCHS,
     regions: regions.map((region) => ({ ...region, origin: renewed(region.origin) })),
     retiredOrigins: [...state.retiredOrigins, ...fresh.keys(), ...unknown],
-    // Each of them still has on its disk all that was answered by then.
+    // Each member still has every write that was acknowledged by then.
     quorum: { epoch: quorum.epoch + 1, origins: quorum.origins.map(renewed) },
     next: { ...next, origin: first + regions.length },
   };
@@ -392,8 +393,8 @@ export function renewAllOrigins(state: AccountState): Decision<undefined> {
 }
 
 /**
- * The write region is always of the set: nothing more is answered before it has caught up. Any other one has
- * to keep step again first.
+ * The write region stays in the quorum set, because nothing is acknowledged until it has caught up. Any other
+ * region leaves the set until it keeps up again.
  */
 function renewedQuorum({ regions, quorum }: AccountState, old: Origin, fresh: Origin) {
   const isWriter = regions[0]?.origin === old;
@@ -407,7 +408,7 @@ function decision<R>(state: AccountState, fields: AccountChange['fields'], resul
   return { change: { ...step(state), ...(fields === undefined ? {} : { fields }) }, result };
 }
 
-/** The region in another phase, in its place among the others. */
+/** Moves a region to another phase, and updates the order of regions, the epoch and the quorum set. */
 function moved(
   state: AccountState,
   record: RegionRecord,
@@ -425,7 +426,7 @@ function moved(
   const origins = quorum.origins.filter((origin) => origin !== record.origin);
   const fields = {
     regions,
-    // Between two hubs, and two write regions, the epoch rises.
+    // The epoch rises when the hub or the write region changes.
     epoch: state.epoch + (regions[0]?.origin === state.regions[0]?.origin ? 0 : 1),
     ...(isLeaving ? { quorum: { epoch: quorum.epoch + 1, origins } } : {}),
   };

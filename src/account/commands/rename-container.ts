@@ -19,7 +19,7 @@ export function renameContainer(
     throw new DatabaseError('BadRequest', 'A rename cannot delete the renamed container.');
   const holder = view.containersOf(old.databaseRid).find(({ definition }) => definition.id === id);
   if (holder !== undefined && !deleted.includes(holder.rid)) throw nameTaken();
-  // `ts` stays: a MongoDB collection that was never altered takes it for its creation time.
+  // Keep `ts`: a MongoDB collection that was never altered uses it as its creation time.
   const record = { ...old, etag: stamp(state, command).etag };
   const change = { ...step(state), ...endNames(view, deleted, command.timeMs, { record, id }) };
   return { change, result: change.containers?.put?.at(-1) as ContainerRecord };

@@ -1,6 +1,6 @@
 /**
- * The rules for changing what a region is for. A change has two steps, between which the coordinator waits:
- * for other regions to replicate the writes of a region that stops writing, or to hear of one that begins.
+ * The rules for changing a region's role. A change has two steps, and the coordinator waits between them: for
+ * the other regions to replicate the writes of a region that stops writing, or to learn of one that begins.
  */
 import { DatabaseError } from '../../errors/index.ts';
 import { clusterVersionOf } from '../cluster-version.ts';
@@ -25,7 +25,7 @@ export function decideRole(state: AccountState, command: RoleCommand): Decision<
     state.regions.map((one) => (one === record ? changed : one)),
     state,
   );
-  // Between two hubs the epoch rises.
+  // The epoch rises when the hub changes.
   const epoch = state.epoch + (regions[0]?.name === state.regions[0]?.name ? 0 : 1);
   return { change: { ...step(state), fields: { regions, epoch } }, result: undefined };
 }

@@ -6,24 +6,24 @@ import { demandAtRest, type ListedRange, listedAs, nextRangeId, rangeById, range
 import type { ContainerRecord, PartitionRecord, RegionRecord, SplitRecord } from '../state.ts';
 
 /**
- * Splits of ranges, as far as they are decided for all regions: which two take the place of which one, and
- * when. Until then the range serves as before.
+ * The directory's part in splitting a range (decision 090): which two children replace it, and when. The
+ * parent keeps serving until the split completes.
  */
 
-/** Halves of rising range. A partition's numbers of new items are shared out among them: every second one. */
+/** The lower and the upper child. They take alternate item numbers of the parent's share. */
 const HALVES = [0, 1] as const;
 
 interface BegunSplit {
   readonly container: ContainerRecord;
-  /** Ids of the two ranges that take its place. */
+  /** The ids of the two ranges that replace the parent. */
   readonly into: readonly string[];
 }
 
 /**
- * The container with the split of a range begun, in its middle or `at` a key. One that was merged is split
- * at once, between two of its partitions. `next`: a partition number that was never used, like the one above.
- * @throws DatabaseError `PartitionKeyRangeGone` when there is no such range, `Conflict` when it is being
- * split or merged, `BadRequest` when it cannot be cut (there).
+ * Begins to split a range, in its middle or `at` a key. A merged range is split at once, between two of its
+ * partitions. `next` and `next + 1` must be unused partition numbers.
+ * @throws DatabaseError `PartitionKeyRangeGone` if the range does not exist, `Conflict` if it is being split
+ * or merged, `BadRequest` if it cannot be split at that key.
  */
 export function beginSplit(
   container: ContainerRecord,
@@ -52,7 +52,8 @@ export function beginSplit(
       ancestors: [...ancestors, parent.number],
       share: share + half * 2 ** parent.parents.length,
       ...(parent.formerLineages && { formerLineages: parent.formerLineages }),
-      // What clients have folded of tokens from before a merge must never be taken for a partition's own.
+      // After a merge, range ids stay distinct from partition ids, so that a folded token is never taken for
+      // a partition's own.
       ...(parent.listing && { listing: listedAs(parent, String(firstId + HALVES.length + half)) }),
     }),
   );
@@ -89,8 +90,8 @@ function uncuttable(rangeId: string, at: string | undefined): DatabaseError {
 }
 
 /**
- * The container once the region that writes under `origin` is ready; split when all are.
- * @throws DatabaseError `NotFound` when the range is not being split (any more).
+ * Records that the region with `origin` is ready. The last region's report completes the split.
+ * @throws DatabaseError `NotFound` if the range is not being split.
  */
 export function reportSplit(
   container: ContainerRecord,
@@ -103,7 +104,10 @@ export function reportSplit(
   return withSplit(container, { ...split, ready });
 }
 
-/** The container once a region has asked to be waited for. @throws DatabaseError as `reportSplit`. */
+/**
+ * Records the heartbeat of a region that is still preparing.
+ * @throws DatabaseError as `reportSplit`.
+ */
 export function holdSplit(container: ContainerRecord, rangeId: string): ContainerRecord {
   const split = splitOf(container, rangeId);
   return withSplit(container, { ...split, holds: (split.holds ?? 0) + 1 });
@@ -114,7 +118,10 @@ function withSplit(container: ContainerRecord, split: SplitRecord): ContainerRec
   return { ...container, splits: splits.map((one) => (one.parent === split.parent ? split : one)) };
 }
 
-/** The container with the children in the range's place. @throws DatabaseError as `reportSplit`. */
+/**
+ * Replaces the parent with its children.
+ * @throws DatabaseError as `reportSplit`.
+ */
 export function finishSplit(container: ContainerRecord, rangeId: string): ContainerRecord {
   const split = splitOf(container, rangeId);
   const { splits = [], ...others } = container;

@@ -1,7 +1,8 @@
 /**
  * Trims that leave a region behind (decision 142). Two checkpoints cannot be merged, so two regions must
  * never each trim writes that the other lacks. A region announces such a trim here first, and must hold all
- * that the others have announced. The last region to announce can so pull from every log, and seed the rest.
+ * writes that the others have announced. So the last region to announce can pull from every log, and seed the
+ * rest.
  */
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';

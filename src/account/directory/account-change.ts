@@ -9,19 +9,18 @@ import type {
   ScriptRecord,
 } from '../state.ts';
 
-/** Records of one kind that a change wrote and the rids of those that it removed. */
+/** The records of one kind that a change wrote, and the rids of those that it removed. */
 export interface Edits<T extends { readonly rid: string }> {
   readonly put?: readonly T[];
   readonly removed?: readonly string[];
 }
 
 /**
- * What one command changed: the step from one revision to the next. It is what the directory logs and sends
- * on, rather than the command itself, so that a later version with other rules still reads the history as it
- * happened.
+ * What one command changed: the step from one revision to the next. The directory logs and replicates this
+ * rather than the command, so that a later release with other rules still replays the same history.
  */
 export interface AccountChange {
-  /** Of the state that it leads to. */
+  /** The revision of the resulting state. */
   readonly revision: number;
   /** When it was logged, in Unix milliseconds; earlier releases did not record that. */
   readonly atMs?: number | undefined;
@@ -68,9 +67,8 @@ export interface AccountChange {
 }
 
 /**
- * The state after `changes`, which must follow each other from `state` on. `state` itself stays as it is, and
- * what no change touches is shared; each kind of record is copied at most once however many changes there
- * are.
+ * The state after `changes`, which must continue `state` without gaps. `state` itself does not change, and
+ * untouched parts are shared. Each table of records is copied at most once, however many changes there are.
  */
 export function withChanges(state: AccountState, changes: readonly AccountChange[]): AccountState {
   let next = { ...state };
@@ -104,9 +102,8 @@ export function withChanges(state: AccountState, changes: readonly AccountChange
 }
 
 /**
- * Same as a spread, at less than half its time: with thousands of containers this loop is what a command
- * costs
- * (about 0.1 ms for 2,000 records). All keys are rids, so none is special.
+ * Equivalent to a spread, in less than half the time. With thousands of containers this loop dominates a
+ * command (about 0.1 ms for 2,000 records). All keys are rids, so none is special.
  */
 function copyOf<T>(records: Readonly<Record<string, T>>): Record<string, T> {
   const copy: Record<string, T> = {};

@@ -6,7 +6,7 @@ import { wholeQuorum } from '../topology/quorum.ts';
 import { type AccountChange, withChanges } from './account-change.ts';
 
 /**
- * How the directory stands in its log: a snapshot of the whole state in one or more parts, appended as one
+ * The format of the directory's log: a snapshot of the whole state in one or more parts, appended as one
  * group, and after it an entry for each change. All bodies are JSON.
  *
  * Layout: format, kind, then by kind
@@ -68,7 +68,7 @@ export function stateAfter(start: AccountState, changes: readonly AccountChange[
 export interface RecoveredState {
   readonly history?: AccountHistory;
   readonly state: AccountState;
-  /** Of all changes since the snapshot that the state was made from. */
+  /** The size of all changes since the last snapshot. */
   readonly changeBytes: number;
   readonly snapshotBytes: number;
 }
@@ -104,7 +104,7 @@ function withDefaults(snapshot: AccountState): AccountState {
   };
 }
 
-/** Earlier versions could not change which regions there are, so all are where they were from the start. */
+/** Earlier releases could not add or remove regions, so each region's `place` is its index. */
 function withPlaces(state: AccountState): AccountState {
   const isLacking = (region: Partial<RegionRecord>) => region.place === undefined;
   if (!state.regions.some(isLacking)) return state;
@@ -161,7 +161,7 @@ class Recovery {
   }
 }
 
-/** Accounts of the first version knew no scripts. */
+/** Adds the `scripts` that snapshots of the first release lack. */
 function completed(state: AccountState): AccountState {
   const older: Partial<AccountState> = state;
   if (older.scripts !== undefined) return state;

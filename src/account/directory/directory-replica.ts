@@ -26,8 +26,8 @@ export async function logAccount(log: Log, state: AccountState): Promise<void> {
 export type ChangeFilter = (change: AccountChange, before: AccountState, after: AccountState) => boolean;
 
 /**
- * A durable copy of a directory that outlives its connections to the original. It logs each change that
- * concerns its owner before showing it, so the owner restarts with all that it has acted on.
+ * A durable copy of a directory, which outlives its connections to the original. It logs each change that
+ * concerns its owner before showing it, so the owner never restarts with less than it has acted on.
  */
 export class DirectoryReplica extends AccountView implements Directory {
   readonly closed: Promise<unknown>;
@@ -98,8 +98,8 @@ export class DirectoryReplica extends AccountView implements Directory {
   }
 
   /**
-   * Undefined if a snapshot is due. A log has an entry for every revision, so those that were left out get
-   * empty ones, and the last of them gets their sum. One append makes them durable together.
+   * The entries to append for `change`; undefined if a snapshot is due. The log needs an entry for every
+   * revision, so skipped revisions get empty entries, and the last of them gets their combined change.
    */
   #entriesUpTo(change: AccountChange): Buffer[] | undefined {
     const first = this.#logged.revision + 1;

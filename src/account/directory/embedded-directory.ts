@@ -17,19 +17,16 @@ import {
 
 export interface EmbeddedDirectoryOptions {
   readonly runtime: Pick<Runtime, 'soon'> & Partial<Pick<Runtime, 'nowMs'>>;
-  /**
-   * Its partition 1 belongs to the directory, which is the only one to append to it. Not closed by the
-   * directory.
-   */
+  /** The directory is the only writer of partition 1 of this log. It does not close the log. */
   readonly log: Log;
   /**
-   * What a new account starts with. One that the log already holds stays as it is, but for the secret if an
-   * earlier version made it without one.
+   * The state of a new account. An account in the log is kept, and only gets the `tokenSecret` if it has
+   * none.
    */
   readonly initial: AccountState;
   /**
-   * Changes are logged for at least this many bytes between two snapshots of the state, and for as many as
-   * the state itself has: so snapshots never cost more than the changes did. Smaller ones are for tests.
+   * The least bytes of changes between two snapshots. The changes must also be as large as the state, so that
+   * snapshots never cost more than the changes. Tests use smaller values.
    */
   readonly snapshotBytesMin?: number;
   /** Throws to refuse a command before it is decided. */
@@ -41,8 +38,8 @@ export interface EmbeddedDirectoryOptions {
 const SNAPSHOT_BYTES_MIN = 1024 * 1024;
 
 /**
- * The directory of an account whose regions all live on one machine: one process decides, one log keeps.
- * Rejects with LogDamagedError when the log cannot be read.
+ * Opens the directory in the process that owns its log and decides all commands. Rejects with LogDamagedError
+ * if the log cannot be read.
  */
 export async function openEmbeddedDirectory(options: EmbeddedDirectoryOptions): Promise<Directory> {
   const { log, initial } = options;
@@ -62,8 +59,8 @@ function sizeOf(entries: readonly Uint8Array[]): number {
 }
 
 /**
- * A command is decided at once, on top of all commands before it, also those that are not durable yet: many
- * can share one fsync. Nothing of it is shown, not even a refusal, before all that it rests on is durable.
+ * Decides each command at once, on top of all earlier ones even if they are not durable yet, so that many can
+ * share one fsync. No result, not even a refusal, is shown before the changes that it depends on are durable.
  */
 class EmbeddedDirectory extends AccountView implements Directory {
   readonly closed: Promise<unknown>;
@@ -72,7 +69,7 @@ class EmbeddedDirectory extends AccountView implements Directory {
   readonly #admit: EmbeddedDirectoryOptions['admit'];
   readonly #amend: EmbeddedDirectoryOptions['amend'];
   readonly #snapshotBytesMin: number;
-  /** With every command that was accepted; the directory itself follows as they become durable. */
+  /** The state with every accepted command. The visible `state` follows as they become durable. */
   readonly #head: AccountView;
   readonly #resolveClosed: (reason: unknown) => void;
   #tail: Lsn;
@@ -80,7 +77,10 @@ class EmbeddedDirectory extends AccountView implements Directory {
   #snapshotBytes: number;
   #isSnapshotDue = false;
   #isClosed = false;
-  /** Settles when all that was appended so far is durable and shown, or rejects for ever. */
+  /**
+   * Resolves when all entries appended so far are durable and visible. After a failed append it always
+   * rejects.
+   */
   #durable: Promise<void> = Promise.resolve();
 
   constructor(options: EmbeddedDirectoryOptions, recovered: RecoveredState) {
@@ -121,7 +121,8 @@ class EmbeddedDirectory extends AccountView implements Directory {
     }
     const { change, result } = decision;
     const entry = encodeChange({ ...change, atMs: this.#runtime.nowMs?.() });
-    // An append that fails ends the directory, and a body can grow severalfold when it is written anew.
+    // Refuse it here, because a failed append closes the directory. A body can grow severalfold when encoded
+    // again.
     if (entry.length > ENTRY_BYTES_MAX)
       return { refusal: new DatabaseError('RequestEntityTooLarge', 'Request size is too large') };
     const state = withChanges(this.#head.state, [change]);
@@ -150,7 +151,7 @@ class EmbeddedDirectory extends AccountView implements Directory {
     then();
   }
 
-  /** The command that makes one due need not wait until the whole state is encoded. */
+  /** Schedules a snapshot if one is due. It is deferred, so that the current command does not wait for it. */
   #planSnapshot(): void {
     if (this.#isSnapshotDue || this.#changeBytes < Math.max(this.#snapshotBytesMin, this.#snapshotBytes))
       return;
@@ -179,7 +180,7 @@ class EmbeddedDirectory extends AccountView implements Directory {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    // What failed was told to those who waited for it.
+    // The callers of the failed commands have already got the error.
     await this.#durable.catch(() => undefined);
     this.#end('the directory was closed');
   }

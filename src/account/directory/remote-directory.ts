@@ -8,16 +8,16 @@ import { type AccountChange, withChanges } from './account-change.ts';
 import type { Directory } from './directory.ts';
 
 /**
- * A directory for processes that do not hold it: the whole state once, each change after it, commands the
- * other way. Changes are sent before the answers of the commands that made them, so a process always reads
- * its own writes.
+ * Gives another process access to the directory over a channel. The server sends the whole state once and
+ * then each change; the client sends commands. A change is sent before the reply to the command that made it,
+ * so a process always reads its own writes.
  *
- * One channel, one life: when it closes, the directory on this side is finished. Commands under way end with
- * `RequestTimeout` (their outcome is unknown), later ones with `ServiceUnavailable`, and the state stays what
- * it was last. Whoever wants to go on connects again and gets the present state.
+ * The client lasts as long as its channel. When that closes, commands in flight fail with `RequestTimeout`
+ * (their outcome is unknown), later ones with `ServiceUnavailable`, and the state stays frozen. To continue,
+ * connect again.
  *
- * Layout of a frame: kind, sequence, JSON to the end. Each side counts its frames from 1: links with faults
- * may repeat a frame (skipped) or lose one (the channel is closed rather than a change missed).
+ * A frame is: kind, sequence number, JSON. Each side numbers its frames from 1, because a faulty link may
+ * repeat a frame, which is skipped, or lose one, which closes the channel.
  */
 const KIND_STATE_PART = 1;
 const KIND_CHANGE = 2;
@@ -49,7 +49,7 @@ interface Question {
   readonly command: Command;
 }
 
-/** Numbers what is sent and checks the numbers of what comes. */
+/** Numbers outgoing frames, and checks the numbers of incoming ones. */
 class NumberedFrames {
   readonly #channel: Channel;
   #sent = 0;
@@ -59,7 +59,7 @@ class NumberedFrames {
     this.#channel = channel;
   }
 
-  /** `onGap`: frames were lost or damaged; nothing that comes later is passed on. */
+  /** Calls `onGap` when a frame was lost or damaged, and delivers no further frames. */
   receive(onFrame: (kind: number, body: unknown) => void, onGap: () => void): void {
     let isBroken = false;
     this.#channel.onFrame((frame) => {
@@ -83,7 +83,7 @@ class NumberedFrames {
   }
 }
 
-/** Undefined for what is no frame: any program on this machine can write to the port. */
+/** Undefined for a malformed frame: any program on this machine can write to the port. */
 function readFrame(frame: Buffer): { kind: number; sequence: number; body: unknown } | undefined {
   try {
     const reader = new ByteReader(frame);
@@ -94,8 +94,8 @@ function readFrame(frame: Buffer): { kind: number; sequence: number; body: unkno
 }
 
 /**
- * Lets the process at the other end use `directory`. Returns how to stop; the directory stays open.
- * `beforeReply` gets the state before a successful command, and may delay the reply.
+ * Serves `directory` to the process at the other end. Returns a function that stops serving, and leaves the
+ * directory open. `beforeReply` gets the state before a successful command, and may delay the reply.
  */
 export function serveDirectory(
   directory: Directory,
@@ -147,13 +147,13 @@ function describe(error: unknown): NonNullable<Reply['error']> {
 export interface ConnectOptions {
   readonly runtime: Pick<Runtime, 'after'>;
   readonly channel: Channel;
-  /** How long the state, and the answer of a command, may take. */
+  /** The timeout for the initial state, and for the reply to each command. */
   readonly timeoutMs?: number;
 }
 
 /**
- * The directory that `serveDirectory` serves at the other end, once its state is here.
- * Rejects with DatabaseError `ServiceUnavailable` when the channel closes or the time is up before.
+ * Connects to `serveDirectory` at the other end, and resolves once the state has arrived. Rejects with
+ * DatabaseError `ServiceUnavailable` if the channel closes or the timeout passes first.
  */
 export function connectDirectory(options: ConnectOptions): Promise<Directory> {
   const { runtime, channel, timeoutMs = TIMEOUT_MS } = options;
@@ -161,12 +161,12 @@ export function connectDirectory(options: ConnectOptions): Promise<Directory> {
     const frames = new NumberedFrames(channel);
     const parts: string[] = [];
     let directory: RemoteDirectory | undefined;
-    // Channels tell only the other side of a `close`, so every way to the end comes through here.
+    // A channel reports `close` only to the other side, so every local close must also go through here.
     const end = (reason: string) => {
       cancel();
       channel.close();
       directory?.end(reason);
-      // Does nothing when the state had come.
+      // Does nothing if the state has already arrived.
       reject(unreachableDirectory());
     };
     const cancel = runtime.after(timeoutMs, () =>
@@ -214,7 +214,7 @@ class RemoteDirectory extends AccountView implements Directory {
     this.#resolveClosed = resolveClosed;
   }
 
-  /** What comes once the state has come. */
+  /** Handles a frame that follows the initial state. */
   receive(kind: number, body: unknown): void {
     if (kind === KIND_CHANGE) {
       const change = body as AccountChange;
@@ -225,7 +225,7 @@ class RemoteDirectory extends AccountView implements Directory {
     this.#pending.get((body as Reply).id)?.(body as Reply);
   }
 
-  /** Nothing will come any more. */
+  /** Fails the pending commands, because the channel has closed. */
   end(reason: string): void {
     this.#isClosed = true;
     for (const [id, settle] of [...this.#pending]) settle({ id, error: unknownOutcome() });

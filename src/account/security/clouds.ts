@@ -9,7 +9,7 @@ export const SOVEREIGN_CLOUDS = {
   USGov: /^US Gov/,
 };
 
-/** Begins the name of a cloud's fence. A policy assignment's name has no colon. */
+/** The prefix of the name of a cloud's fence. It cannot collide: a policy assignment's name has no colon. */
 export const CLOUD_FENCE = 'sovereign-cloud:';
 
 /** A name that Azure does not have counts as `Public`. */

@@ -23,7 +23,8 @@ export function balancingMove(
   const groups = collectionsByDatabase(state);
   const candidates = containers.flatMap((container) => {
     if (staysWithKeyspace(account, container)) return [];
-    // The whole group will follow, so it has to be together and free to move, and must fit into the gap.
+    // The database's other unsharded collections follow, so they must be together, unpinned, and fit into the
+    // gap.
     const group = (isUnshardedCollection(container) && groups.get(container.databaseRid)) || undefined;
     const size = group?.flatMap(rangesOf).length ?? 1;
     if (group && size > 1 && (container !== group[0] || !isFreeToMove(group))) return [];

@@ -28,7 +28,7 @@ export function collectionsByDatabase({ containers }: AccountState): Map<string,
   return groups;
 }
 
-/** Where a database's unsharded collections belong; undefined if it has none. */
+/** The shard in which a database's unsharded collections belong; undefined if it has none. */
 export function homeShard(state: AccountState, group: readonly ContainerRecord[]): number | undefined {
   const [oldest] = group;
   if (oldest === undefined) return undefined;
@@ -40,7 +40,7 @@ export function homeShard(state: AccountState, group: readonly ContainerRecord[]
   return [...counts].sort(([, a], [, b]) => b - a)[0]?.[0];
 }
 
-/** Whether collections of the database that are away from home move there without an operator. */
+/** Whether the database's collections move to its home shard automatically. */
 export function isGathering(state: AccountState, databaseRid: string): boolean {
   return state.databases[databaseRid]?.shard !== undefined || state.balancing !== false;
 }

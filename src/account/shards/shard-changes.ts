@@ -4,12 +4,14 @@ import type { AccountState } from '../state.ts';
 import { moveOf } from './moves.ts';
 import { shardsOf } from './shard-state.ts';
 
-/** The fields of which `concernsShard` compares the shard's own part, or that only the directory reads. */
+/**
+ * The fields that only the directory reads, or of which `concernsShard` compares only the shard's own part.
+ */
 const DIVISIBLE_FIELDS = ['next', 'shards', 'move', 'moves'];
 
 /**
  * False if a change from `before` to `after` only affects other shards, so that this one may restart without
- * it. The shard then uses the change for routing alone. Whatever is not known to be foreign concerns it.
+ * it. The shard then uses the change only for routing. When in doubt, it returns true.
  */
 export function concernsShard(
   shard: number,

@@ -52,7 +52,7 @@ export function addShards(
   return { change: { ...step(state), fields: { shards, ...(keepers && { keepers }) } }, result: undefined };
 }
 
-/** The same decision, with only those records of shards that it changes. */
+/** Shrinks a decision to the shard records that it changes. */
 export function withShardEdits(state: AccountState, decision: Decision): Decision {
   const { change } = decision;
   if (change.fields?.shards === undefined) return decision;
@@ -100,7 +100,7 @@ function demandWriters(state: AccountState): void {
   );
 }
 
-/** Applies a command to the account, and to every shard if it changes what shards have of their own. */
+/** Applies a command to the account, and also to every shard if it changes what a `ShardRecord` holds. */
 export function decideInAllShards(view: AccountView, command: Command, decide: Decide): Decision {
   const { state } = view;
   // A region sent this while the account had one shard.

@@ -9,7 +9,7 @@ import { inOrder } from '../topology/region-roles.ts';
 
 export const SHARDS_MAX = 4_096;
 
-/** What each shard has of its own. */
+/** The part of the account state that each shard has separately. */
 export interface ShardRecord extends Pick<AccountState, 'quorum' | 'fencing' | 'handover'> {
   /** The PostgreSQL group of the shard's log in every region, unless it is the default. Never changes. */
   readonly logGroup?: string;
@@ -72,7 +72,10 @@ export function shardState(state: AccountState, shard: number): AccountState {
 
 /** The key, in `containersByShard`, of the containers that every shard sees. */
 const EVERY_SHARD = -1;
-/** Each container with its place in the order of creation. The coordinator needs the views of all shards. */
+/**
+ * A cache of each shard's containers, with their order of creation. The coordinator needs the views of all
+ * shards.
+ */
 const containersByShard = new WeakMap<object, Map<number, [number, ContainerRecord][]>>();
 
 function containersIn(containers: AccountState['containers'], shard: number): AccountState['containers'] {

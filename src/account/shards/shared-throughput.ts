@@ -1,4 +1,4 @@
-/** Where the containers lie that share their database's throughput; see decision 181. */
+/** Which shards hold the containers that share their database's throughput; see decision 181. */
 import type { AccountView } from '../account-view.ts';
 import { userContainers } from '../probe-container.ts';
 import type { AccountState, ContainerRecord, OfferRecord } from '../state.ts';

@@ -1,11 +1,11 @@
 import type { AccountState } from '../state.ts';
 
-/** Who decides what needs one order over all regions: conflicts with a merge procedure. */
+/** The region that runs merge procedures, which need one order over all regions. */
 export interface Hub {
   readonly region: string;
   /**
-   * Fencing number, the account's membership epoch. Between two regions, or two storage lives of one, that
-   * are the hub it rises, and the later may decide only when it has all that any member has of the earlier.
+   * The account's membership epoch, as a fencing token. It rises when the hub changes or gets a new origin.
+   * The new hub may resolve conflicts only once it has every write of the old one that any member has.
    */
   readonly epoch: number;
 }

@@ -3,19 +3,16 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { AccountState } from '../state.ts';
 import { servingRegions } from './region-roles.ts';
 
-/**
- * How many of `regionCount` regions must hold a Strong write at the least: 2 of 2, 2 of 3, 3 of 4 and 5,
- * …
- */
+/** A majority: the fewest of `regionCount` regions that must hold a Strong write. */
 function quorumMin(regionCount: number): number {
   return Math.floor(regionCount / 2) + 1;
 }
 
 /**
- * The quorum set after it was replaced by `origins`.
- * @throws DatabaseError `Conflict` when it is no longer the one of `expectedEpoch`, `BadRequest` when the new
- * one lacks the write region or a majority of all regions: two such sets always share a region, so what one
- * made durable the next one knows.
+ * The quorum set with the members `origins`. It must be a majority of the serving regions, so that any two
+ * sets share a region and a new set knows what the old one made durable.
+ * @throws DatabaseError `Conflict` unless the current set has `expectedEpoch`, `BadRequest` if the new one
+ * lacks the write region or a majority.
  */
 export function replaceQuorum(
   state: AccountState,
@@ -43,7 +40,7 @@ export function replaceQuorum(
   return { epoch: expectedEpoch + 1, origins: kept };
 }
 
-/** The quorum set of all regions that do their part. */
+/** The quorum set of all serving regions. */
 export function wholeQuorum(regions: AccountState['regions'], epoch: number): AccountState['quorum'] {
   return { epoch, origins: servingRegions({ regions }).map((region) => region.origin) };
 }

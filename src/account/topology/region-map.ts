@@ -74,21 +74,23 @@ const COORDINATES: Readonly<Record<string, readonly [latitude: number, longitude
   'West US 3': [33.45, -112.07],
 };
 
-/** Names of the regions whose place on the globe is known. */
+/** The names of the regions whose coordinates are known. */
 export const REGION_NAMES: readonly string[] = Object.keys(COORDINATES);
 
 const EARTH_RADIUS_KM = 6_371;
 /** Light in glass covers 200 km in a millisecond. */
 const KM_PER_MS = 200;
-/** Cables do not follow great circles; published round trips between regions are longer by about this. */
+/**
+ * Cables do not follow great circles: published round trips between regions are longer by about this factor.
+ */
 const DETOUR = 1.5;
-/** Switching at both ends. */
+/** The switching delay at both ends. */
 const ENDS_MS = 0.5;
 
 /**
- * An estimate of the one-way network latency between two Azure regions, in milliseconds; 0 for one and
- * the same. Case and spaces of the names do not matter. @throws DatabaseError `BadRequest` for a region
- * that is not known.
+ * An estimate of the one-way network latency between two Azure regions, in milliseconds; 0 within one region.
+ * Case and spaces in the names do not matter.
+ * @throws DatabaseError `BadRequest` for a region that is not known.
  */
 export function greatCircleLatency(regionA: string, regionB: string): number {
   const [latitudeA, longitudeA] = coordinatesOf(regionA);
@@ -121,7 +123,7 @@ export function coordinatesOf(region: string): readonly [number, number] {
   );
 }
 
-/** Whether the region's place on the globe is known. */
+/** Whether the region's coordinates are known. */
 export function isKnownRegion(name: string): boolean {
   return BY_PLAIN_NAME.has(plain(name));
 }

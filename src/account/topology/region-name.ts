@@ -14,7 +14,7 @@ export function displayedRegionName(name: string): string {
   return DISPLAY_NAMES.get(foldedRegionName(name)) ?? name.trim();
 }
 
-/** What is wrong with a region's name; undefined for nothing. */
+/** Why a region's name is invalid; undefined if it is valid. */
 export function regionNameProblem(name: string): string | undefined {
   if (name.length <= CHARACTERS_MAX && /^[\p{L}\p{N}][\p{L}\p{N} ._-]*$/u.test(name)) return undefined;
   return (

@@ -1,9 +1,9 @@
 import { DatabaseError } from '../../errors/index.ts';
 import type { AccountState, RegionRecord, RegionRole } from '../state.ts';
 
-/** Who does what among an account's regions. Pure, and cheap enough for each write. */
+/** Which regions of an account read and write. Pure, and cheap enough to call for each write. */
 
-/** Those that do their part, in failover-priority order. */
+/** The regions that are not joining, leaving or offline, in failover-priority order. */
 export function servingRegions({ regions }: Pick<AccountState, 'regions'>): RegionRecord[] {
   return regions.filter(({ phase }) => phase === undefined);
 }
@@ -88,28 +88,28 @@ export function demandWriteRole(state: AccountState, name: string): void {
   throw new DatabaseError('WriteForbidden', `Writes are not allowed in the region '${name}'.`);
 }
 
-/** What clients of a region that the account does not have, or not now, are told: they turn to others. */
+/** The error that makes the clients of a removed or offline region switch to another region. */
 export function regionGone(name: string): DatabaseError {
   return new DatabaseError('RegionGone', `The account is not available in the region '${name}'.`);
 }
 
-/** Whether clients of the region are to turn to others, for good or for as long as it is offline. */
+/** Whether the region is removed, leaving or offline, so that its clients must switch to another. */
 export function isGone(state: AccountState, name: string): boolean {
   const region = findRegion(state, name);
   return region === undefined || region.phase === 'leaving' || region.phase === 'offline';
 }
 
 /**
- * Whether the region has all that was ever answered, as far as the account's level promises that of anybody:
- * at Strong those of the quorum set have.
+ * Whether the region has every acknowledged write that the consistency level guarantees. At Strong, only the
+ * members of the quorum set do. Weaker levels guarantee none, so there it is always true.
  */
 export function hasAllAnswered({ consistency, quorum }: AccountState, { origin }: RegionRecord): boolean {
   return consistency.level !== 'Strong' || quorum.origins.includes(origin);
 }
 
 /**
- * Serving regions first, and in a multi-write account by `REGION_ROLES`; otherwise the order stays. So the
- * global endpoints, which lead to the first region that runs, lead to one that can do the most.
+ * Sorts serving regions first, and in a multi-write account by `REGION_ROLES`; otherwise the order stays. The
+ * global endpoints lead to the first running region, which so has the widest role.
  */
 export function inOrder(
   regions: readonly RegionRecord[],

@@ -27,7 +27,7 @@ export function hasSerialOperations({ definition }: ContainerRecord): boolean {
   return definition.model?.api === 'cassandra';
 }
 
-/** Adds to any decision that the serial region follows the first write region. */
+/** Extends any decision so that the serial region follows the first write region. */
 export function movingSerialRegion(state: AccountState, decision: Decision): Decision {
   const { change } = decision;
   if (change.fields === undefined) return decision;

@@ -2,13 +2,13 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { AccountState, RegionRecord, Topology } from '../state.ts';
 import { greatCircleLatency, isKnownRegion } from './region-map.ts';
 
-/** Up to so many regions a mesh costs less than relaying would cost in delay. */
+/** Up to this many regions, `auto` uses a mesh: its connections cost less than the delay of relaying. */
 const MESH_MAX = 5;
 
 /** A direct connection between two regions, by name. */
 export type Edge = readonly [string, string];
 
-/** @throws DatabaseError `BadRequest` when it names a hub that is no region of the account. */
+/** @throws DatabaseError `BadRequest` for an unknown kind, or a hub that is not a region of the account. */
 export function checkTopology(topology: Topology, regions: readonly Pick<RegionRecord, 'name'>[]): Topology {
   const kinds: readonly string[] = ['auto', 'mesh', 'star', 'chain', 'tree'];
   if (!kinds.includes(topology.kind)) {
@@ -21,9 +21,9 @@ export function checkTopology(topology: Topology, regions: readonly Pick<RegionR
 }
 
 /**
- * The connections that the account's regions keep while all is well; any connected graph of them would do.
- * Leases and acknowledgements do not bear relaying, so the levels that rest on them get direct connections to
- * whoever gives the leases, whatever the topology.
+ * The direct connections between the regions when there are no faults. Any connected graph would replicate
+ * all writes. But leases and acknowledgements cannot be relayed, so Strong and BoundedStaleness add a
+ * connection from every region to each region that grants leases.
  */
 export function topologyEdges(
   state: Pick<AccountState, 'topology' | 'regions' | 'consistency' | 'multipleWriteRegions'>,
@@ -61,10 +61,7 @@ function star(hub: string, names: readonly string[]): Edge[] {
   return names.filter((name) => name !== hub).map((name): Edge => [hub, name]);
 }
 
-/**
- * Prim's algorithm from the first region on; without places, a region's parent is the one at half its
- * place.
- */
+/** A minimum spanning tree by Prim's algorithm. Without coordinates, a binary tree in priority order. */
 function tree(names: readonly string[]): Edge[] {
   if (!names.every(isKnownRegion)) {
     return names.slice(1).map((name, place): Edge => [names[place >> 1] ?? '', name]);

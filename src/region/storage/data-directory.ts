@@ -5,10 +5,10 @@ import type { Disk, Runtime } from '../../runtime/index.ts';
 import { DiskReserve } from './disk-reserve.ts';
 
 /**
- * Where durable state lies:
+ * The layout of a server's data directory:
  *
  *   format              version of this layout
- *   account/            log of the embedded directory; who has it open uses the whole data directory
+ *   account/            log of the embedded directory; its lock guards the whole data directory
  *   account/known-logs  an empty file for each log that a region has begun
  *   *.reserve           space for a start and for deletions on a full disk
  *   service/            the resource provider's state and the audit log
@@ -16,7 +16,7 @@ import { DiskReserve } from './disk-reserve.ts';
  *   tls/                the development certificate authority, its key and the server's certificate
  *   regions/<name>/log    the region's partition logs
  *   regions/<name>/checkpoints  what was trimmed from the logs
- *   regions/<name>/store  the region's views; may be deleted at any time
+ *   regions/<name>/store  items and indexes, rebuilt from the log; may be deleted at any time
  */
 export class DataDirectory {
   readonly path: string;
