@@ -1,12 +1,17 @@
-/** The open connections of one endpoint, each bound to what served the endpoint when it was opened. */
+/**
+ * Tracks the open connections of one endpoint. Each is bound to the region that served the endpoint when it
+ * opened.
+ */
 
 import type { ApiName } from '../api/protocol/index.ts';
 import type { RegionApis } from '../region/index.ts';
 import type { Connection, ConnectionHandler } from '../runtime/index.ts';
 
-/** What serves the clients of an endpoint. */
+/** The APIs of the region that serves an endpoint. */
 export interface ApiTarget extends Pick<RegionApis, 'accept' | 'handle'> {
-  /** Whether the connections to an earlier target of the endpoint may stay. By default they end. */
+  /**
+   * Whether the connections to an earlier target of the endpoint may stay open. By default they are closed.
+   */
   keeps?(earlier: ApiTarget): boolean;
 }
 
@@ -53,7 +58,7 @@ export class ApiConnections {
         void Promise.resolve(handler?.onShutdown?.()).then(() => connection.close());
   }
 
-  /** Resolves when the APIs have told their clients of the end. */
+  /** Resolves when the APIs have notified their clients of the shutdown. */
   async shutDown(): Promise<void> {
     this.#isClosing = true;
     await Promise.all(

@@ -24,9 +24,9 @@ export interface ApiListenOptions {
   readonly host: string;
   /** `files` are those of `--tls-cert` and `--tls-key`, which each process watches. */
   readonly tls: ListenerTls & { readonly files?: CertificateFiles | undefined };
-  /** Those of `--cors`. */
+  /** The origins of `--cors`. */
   readonly origins?: readonly string[];
-  /** Those of `--proxy-protocol`. */
+  /** The addresses of `--proxy-protocol`. */
   readonly proxies?: readonly string[];
   readonly fastPath?: boolean | undefined;
   readonly ports: readonly ApiPort[];
@@ -43,8 +43,8 @@ export interface ApiListeners {
 
 const TRANSPORTS = { mongo: 'stream', cassandra: 'stream', gremlin: 'websocket', table: 'http' } as const;
 /**
- * How long a proxy leaves the requests under way to their former region. A MongoDB write is retried only
- * after its error, and a Table client would repeat a write that lost its response.
+ * How long a proxy lets requests in flight finish in their former region. A MongoDB write is retried only
+ * after its error arrives, and a Table client would repeat a write that lost its response.
  */
 const GRACE_MS: Partial<Record<ApiName, number>> = { mongo: 5_000, table: 5_000 };
 
@@ -93,7 +93,9 @@ export async function listenApis(
   };
 }
 
-/** The extra port of a region's process by which Cassandra recognizes clients of the global port. */
+/**
+ * Options for the extra port of a region's process, by which Cassandra recognizes clients of the global port.
+ */
 export function behindGlobalPorts(options: ApiListenOptions): ApiListenOptions {
   const ports = options.ports.filter(({ api }) => api === 'cassandra');
   return { ...options, ports: ports.map(({ api }) => ({ api, port: 0, isRequired: false })) };

@@ -1,6 +1,6 @@
 /**
- * Replaces an account's only write region when it is lost, where the account wants that. It never
- * moves anything back by itself.
+ * Detects the loss of an account's only write region and replaces it, if automatic failover is on. It never
+ * fails back by itself.
  */
 
 import { type Directory, servingRegions, writeRegions } from '../account/index.ts';
@@ -12,17 +12,17 @@ import type { Cancel, Runtime } from '../runtime/index.ts';
 export interface RegionHealth {
   readonly name: string;
   readonly isServing: boolean;
-  /** Names of the regions that it hears. */
+  /** The regions that it has a replication connection to. */
   readonly hears: readonly string[];
 }
 
 const LOOK_EVERY_MS = 1_000;
-/** Whatever lasts no longer is no loss: a restart, a pause, a link that comes back. */
+/** A shorter outage is not a loss: it may be a restart, a pause or a brief network fault. */
 export const DETECTION_MS = 10_000;
 
 /**
- * Whether the first of the regions is lost: it does not serve, or those others that hear each other hear
- * nothing of it. Of two regions that do not hear each other nobody can say which one is cut off. Pure.
+ * Whether the first region is lost: it does not serve, or other regions reach each other and none reaches it.
+ * With only two regions that cannot reach each other, it is impossible to say which one is cut off.
  */
 export function isWriterLost([writer, ...others]: readonly RegionHealth[]): boolean {
   if (writer === undefined || !others.some(({ isServing }) => isServing)) return false;
@@ -40,11 +40,10 @@ export interface AutomaticFailoverOptions {
   readonly status: (region: string) => Promise<RegionStatus | undefined>;
   readonly metrics: (region: string) => Promise<RegionMetrics | undefined>;
   /**
-   * Gives the region up, if it is still lost when its turn comes; rejects when it is not, or when nobody can
-   * take its place now.
+   * Takes the region offline, if it is still lost once earlier changes have finished. Rejects if it is not,
+   * or if no region can replace it now.
    */
   readonly replace: (region: string, isLost: () => Promise<boolean>) => Promise<void>;
-  /** For the person who runs the server. */
   readonly logger: Logger;
 }
 
@@ -86,11 +85,13 @@ export class AutomaticFailover {
       const [successor] = directory.state.regions;
       logger.warn(`region ${writer} is lost and was taken offline: ${successor?.name} is the write region`);
     } catch {
-      // If nobody can take its place yet, the next look finds it lost still.
+      // If no region can replace it yet, the next check tries again.
     }
   }
 
-  /** The write region, if it is lost and the account wants it replaced: both can change while one waits. */
+  /**
+   * The write region, if it is lost and automatic failover is on. Check again after a wait: both can change.
+   */
   async lostWriter(): Promise<string | undefined> {
     const { state } = this.#options.directory;
     if (!state.automaticFailover || state.handover !== null) return undefined;

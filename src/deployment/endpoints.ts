@@ -1,7 +1,7 @@
 import type { RegionEndpoint } from '../account/index.ts';
 import type { ClientOrigin } from '../api/sql/index.ts';
 
-/** The regions' endpoints, reachable the way this client came: by the same host name and scheme. */
+/** The regions' endpoints, with the host name and scheme by which this client connected. */
 export function endpointsFor(
   regions: readonly { readonly name: string; readonly port: number }[],
   origin: ClientOrigin,
@@ -12,10 +12,7 @@ export function endpointsFor(
   return regions.map(({ name, port }) => ({ name, endpoint: `${scheme}://${host}:${port}/` }));
 }
 
-/**
- * A listen address as it stands in a URL; the address of every interface is reached by the machine's own
- * name.
- */
+/** A listen address as the host of a URL. The wildcard address becomes `localhost`. */
 export function urlHost(host: string): string {
   if (host === '0.0.0.0' || host === '::') return 'localhost';
   return host.includes(':') ? `[${host}]` : host;

@@ -14,7 +14,7 @@ export interface FailoverRiskOptions {
   readonly shard?: number | undefined;
 }
 
-/** Call it once `region` can write no more. */
+/** Records the writes at risk in a forced failover. Call it once `region` can no longer write. */
 export async function reportRisk(options: FailoverRiskOptions, region: string): Promise<void> {
   const { runtime, logger, directory, observer, shard } = options;
   if (observer === undefined) return;
@@ -55,7 +55,9 @@ export async function reportRisk(options: FailoverRiskOptions, region: string): 
   await directory.execute({ kind: 'reportFailover', report });
 }
 
-/** Makes the reports exact whose lost region answers again, and has not written since. */
+/**
+ * Replaces estimates with exact counts, for each lost region that answers again and has not written since.
+ */
 export async function completeReports(options: FailoverRiskOptions): Promise<void> {
   const { logger, directory, observer, shard } = options;
   const own = (directory.state.failovers ?? []).filter((report) => report.shard === shard);

@@ -1,14 +1,17 @@
 import type { ClockFault, Fault, Faults } from '../api/management/index.ts';
 import type { LinkFault, ListedLinkFault } from '../replication/index.ts';
 
-/** How faults take effect. Where nodes get the whole list, only a pause needs more. */
+/**
+ * Applies faults to the regions. Where nodes get the whole list of faults, only `pause` and `resume` are
+ * needed.
+ */
 export interface FaultEffects {
-  /** Resolve when the regions that can hear of it have heard. */
+  /** Both resolve when all reachable regions have applied the change. */
   addLinkFault?(fault: LinkFault, id: string): Promise<void>;
   removeLinkFault?(id: string): Promise<void>;
   pause(region: string): void;
   resume(region: string): void;
-  /** All clock faults of the region together. */
+  /** Applies the sum of the region's clock faults. */
   setClock?(region: string, error: ClockError): Promise<void>;
 }
 
@@ -22,7 +25,10 @@ export type ListedFault = ReturnType<Faults['list']>[number];
 
 const ID_PREFIX = 'fault-';
 
-/** A region paused twice stays paused until both are undone. */
+/**
+ * The injected faults that are active. A region that was paused twice stays paused until both faults are
+ * removed.
+ */
 export class FaultRegistry implements Faults {
   readonly #effects: FaultEffects | undefined;
   readonly #faults = new Map<string, Fault>();
@@ -44,7 +50,7 @@ export class FaultRegistry implements Faults {
   async add(fault: Fault): Promise<string> {
     this.#lastId += 1;
     const id = ID_PREFIX + this.#lastId;
-    // First, because a platform may refuse it.
+    // Pause before recording the fault, because a platform may refuse it.
     if (fault.kind === 'pause') this.#effects?.pause(fault.region);
     this.#faults.set(id, fault);
     if (isClockFault(fault)) await this.#effects?.setClock?.(fault.region, this.clockErrorOf(fault.region));
@@ -66,12 +72,12 @@ export class FaultRegistry implements Faults {
     await Promise.all([...this.#faults.keys()].map((id) => this.remove(id)));
   }
 
-  /** The region is gone, and another one that is given its name is well. */
+  /** Removes the faults of a removed region, so that a later region of the same name starts without them. */
   async forget(region: string): Promise<void> {
     for (const [id, fault] of [...this.#faults]) {
       const named = 'region' in fault ? [fault.region] : [fault.from, fault.to];
       if (!named.includes(region)) continue;
-      // Pauses and clocks went with the region; links are known to those that stay.
+      // Pauses and clock faults ended with the region, but the remaining regions must undo link faults.
       if (fault.kind === 'pause' || isClockFault(fault)) this.#faults.delete(id);
       else await this.remove(id);
     }
@@ -81,7 +87,7 @@ export class FaultRegistry implements Faults {
     return [...this.#faults.values()].some((fault) => fault.kind === 'pause' && fault.region === region);
   }
 
-  /** The faults that links between regions have. */
+  /** The faults of the links between regions. */
   listLinkFaults(): ListedLinkFault[] {
     return this.list().flatMap(({ id, fault }) =>
       fault.kind === 'pause' || isClockFault(fault) ? [] : [{ id, fault }],

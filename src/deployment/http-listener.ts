@@ -27,7 +27,7 @@ const PLAIN_REFUSALS: Readonly<Record<HttpApiName, HttpResponse>> = {
   management: FORBIDDEN,
   table: odataError(400, 'AccountRequiresHttps', MESSAGE),
 };
-/** What `--require-tls` spares. None of these takes or returns a secret. */
+/** The paths that are exempt from `--require-tls`. None of them takes or returns a secret. */
 const PROBES: Readonly<Record<HttpApiName, RegExp | undefined>> = {
   sql: /^\/(alive|ready|warm|writable|_explorer\/emulator\.pem)(\?|$)/,
   management: /^\/(healthz|readyz)(\?|$)/,
@@ -50,9 +50,9 @@ function requiringTls(api: HttpApiName, handler: HttpHandler): HttpHandler {
 }
 
 /**
- * Only an authenticated request gets a charge for a success, a partition's session token, or the management
- * API's mark. Probes, preflights and the console's files get none. The listener judges by the response,
- * because another process or node may have checked the signature.
+ * Whether a response proves that its request was authenticated: it has a charge for a success, a partition's
+ * session token, or the management API's mark. Probes, preflights and the console's files have none. The
+ * listener judges by the response, because another process or node may have checked the signature.
  */
 export function provesSignIn({ status, headers }: HttpResponse): boolean {
   const proof = status < 400 ? 'x-ms-request-charge' : 'x-ms-session-token';

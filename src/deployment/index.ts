@@ -1,4 +1,20 @@
-/** The regions of an account in one process, and the joins, failovers and listeners of every deployment. */
+/**
+ * Runs the regions of an account together, and changes their membership while they serve.
+ *
+ * The account directory decides whether a region may join, leave or become the write region, but it cannot
+ * wait. A safe change needs waits between its commands: until the old write region has stopped, or until its
+ * successor has all of its writes. This module drives those sequences. It reaches regions only through
+ * `RegionHosts`, so the same code serves one process and a cluster. The account state records each step, so a
+ * restarted server completes or cancels an interrupted change.
+ *
+ * - `region-changes.ts` drives additions, removals and failovers, with `succession.ts` to choose a successor,
+ *   `role-change.ts` and `serial-handover.ts`. `automatic-failover.ts` detects a lost write region.
+ * - `local-deployment.ts` runs all regions in one process, with injected faults and latency.
+ * - `api-listeners.ts` and `http-listener.ts` open the ports that clients connect to.
+ * - `shards` places shards on nodes, and combines their status, metrics and backups into a region's.
+ *
+ * Read `region-changes.ts` first, then `local-deployment.ts`.
+ */
 
 export { ApiConnections, type ApiTarget } from './api-connections.ts';
 export {

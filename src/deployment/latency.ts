@@ -1,7 +1,7 @@
 import { greatCircleLatency } from '../account/index.ts';
 import type { StartOptions } from '../config/index.ts';
 
-/** One-way milliseconds between two regions, as the server was asked to simulate them. */
+/** The simulated one-way latency between two regions, in milliseconds. */
 export function latencyOf(latency: StartOptions['latency']): (from: string, to: string) => number {
   switch (latency.kind) {
     case 'none':

@@ -1,4 +1,6 @@
-/** All regions in this process: one local network between them, one set of link conditions. */
+/**
+ * Runs all regions of an account in this process, connected by an in-memory network with injectable faults.
+ */
 
 import { type Directory, servingRegions } from '../account/index.ts';
 import {
@@ -41,11 +43,14 @@ export interface LocalDeploymentOptions
     'region' | 'network' | 'paths' | 'listenAddresses' | 'addressesOf' | 'regionsInProcess' | 'runner'
   > {
   readonly pathsOf: (region: string) => LocalRegionOptions['paths'];
-  /** One-way, in milliseconds. @throws DatabaseError `BadRequest` when it cannot be told for a region. */
+  /**
+   * One-way, in milliseconds.
+   * @throws DatabaseError `BadRequest` for a region whose location is unknown.
+   */
   readonly latencyMs: (from: string, to: string) => number;
   /** See RegionChangesOptions. */
   readonly placesMax?: number | undefined;
-  /** Where clients reach the regions that come and go; they are opened and retired with them. */
+  /** The client listeners of the regions, which are opened and retired as regions are added and removed. */
   readonly listeners?: RegionListening;
 }
 
@@ -54,7 +59,7 @@ export interface RegionListening {
     region: string,
     answering: Pick<LocalRegion, 'handle' | 'refuse' | 'apis' | 'unserved'>,
   ): Promise<void>;
-  /** From here on its clients are told to turn to others. */
+  /** From now on, the listener tells its clients to switch to other regions. */
   retire(region: string): void;
 }
 
@@ -125,7 +130,7 @@ export class LocalDeployment implements Deployment {
         await listeners?.open(region, member);
         await waitAtMost(this.#admission.runtime, this.#admit(region));
       },
-      // One process, one account: whoever asks knows its state.
+      // Nothing to wait for: all regions in this process share one account state.
       fence: async () => undefined,
       dismiss: async (region) => {
         const member = this.#member(region);
@@ -169,7 +174,10 @@ export class LocalDeployment implements Deployment {
     };
   }
 
-  /** @throws RegionDamagedError when no region can be used; one of several stays down without the others. */
+  /**
+   * Opens all regions. A damaged one stays down.
+   * @throws RegionDamagedError if all regions are damaged.
+   */
   async open(): Promise<void> {
     const damages = await openUndamaged(this.regions, (region) => this.#member(region).open());
     for (const [region, { finding }] of damages) this.#options.logger.error(damageReport(region, finding));
@@ -177,7 +185,7 @@ export class LocalDeployment implements Deployment {
     const admissions = up.map(({ name, phase }) => {
       const admission = this.#admitAmong(damages, name);
       if (phase === undefined) return admission;
-      // Nobody waits for a region that does not do its part yet, or any more.
+      // Startup does not wait for a region that is joining, leaving or offline.
       admission.catch(() => undefined);
       return undefined;
     });
@@ -186,7 +194,9 @@ export class LocalDeployment implements Deployment {
     this.#failover.start();
   }
 
-  /** Whoever has to learn from a region that is damaged would keep all others from serving. */
+  /**
+   * Waits only briefly if a region is damaged: one that must catch up with it would block the whole start.
+   */
   #admitAmong(damages: ReadonlyMap<string, unknown>, region: string): Promise<void> {
     const admission = this.#admit(region);
     return waitAtMost(this.#admission.runtime, admission, damages.size === 0 ? SERVER_TIMEOUT_MS : undefined);
@@ -198,16 +208,16 @@ export class LocalDeployment implements Deployment {
     await awaitAdmission(this.#admission, region, () => member.life === life);
     if (member.life !== life) return;
     member.admit();
-    // Whoever was paused when it went down is paused when it is up again.
+    // A pause fault that is still active also applies to the restarted region.
     if (this.faults.isPaused(region)) member.pause();
   }
 
-  /** Answers as one region. */
+  /** The request handlers of one region. */
   listenerOf(region: string): Pick<LocalRegion, 'handle' | 'refuse' | 'apis' | 'unserved'> {
     return this.#member(region);
   }
 
-  /** Answers as the first region that runs, by failover priority. */
+  /** Passes a request to the first serving region, by failover priority. */
   readonly handleGlobal: HttpHandler = (request) => this.foremost().handle(request);
 
   /** The region behind the global endpoints. */

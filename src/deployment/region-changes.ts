@@ -1,8 +1,9 @@
 /**
- * What an account's regions go through while it runs. Every step is a command to the directory, which
- * decides; here is only waited for what a step needs: that one region has what another one wrote, or that a
- * region that was given up does nothing any more. After a restart `resume` goes on wherever the account was
- * left.
+ * Drives changes of a running account's regions: additions, removals, failovers and changes of role.
+ *
+ * Each step is a command that the directory decides. This file only waits for the condition that a step
+ * needs: that one region has another's writes, or that a region which was taken offline has stopped. After a
+ * restart, `resume` continues from the step that the account state records.
  */
 
 import {
@@ -29,20 +30,20 @@ import { changeRole } from './role-change.ts';
 import { SerialHandover, type SerialHandoverOptions } from './serial-handover.ts';
 import { Succession } from './succession.ts';
 
-/** How things are done to regions, wherever they run. */
+/** Controls the regions, wherever they run. */
 export interface RegionHosts {
   /** Undefined for a region that is down or does not answer. */
   status(region: string): Promise<RegionStatus | undefined>;
-  /** Deletes what an earlier region of that name has left. */
+  /** Deletes the files of an earlier region of that name. */
   clear(region: string): Promise<void>;
   /**
-   * Starts the region unless it runs, and has it admitted once it has caught up. Resolves at the latest when
-   * that takes long.
+   * Starts the region unless it is running, and admits it once it has caught up. Resolves early if that takes
+   * long.
    */
   join(region: string): Promise<void>;
-  /** Resolves when the region goes by the account's present state, or can do nothing any more. */
+  /** Resolves when the region has applied the account's current state, or can no longer act. */
   fence(region: string): Promise<void>;
-  /** Ends the region and deletes what it has; its clients are told to turn to others. */
+  /** Stops the region and deletes its data. Its clients are told to switch to other regions. */
   dismiss(region: string): Promise<void>;
   /** True if no node of the region has ever opened a log, so that it has no write to lose. */
   isUnused?(region: string): boolean;
@@ -54,18 +55,17 @@ export interface RegionChangesOptions extends Pick<FailoverRiskOptions, 'observe
   readonly hosts: RegionHosts;
   /** In a cluster: the changes of the account's shards, which can have write regions of their own. */
   readonly shards?: readonly RegionChanges[];
-  /** How many regions there is room for; no limit without it. */
+  /** The maximum number of regions; by default, no limit. */
   readonly placesMax?: number | undefined;
-  /** For the person who runs the server. */
   readonly logger: Logger;
 }
 
 const POLL_MS = 20;
-/** For so long nobody takes writes while the write region moves, at the most. */
+/** The longest that writes pause while the write region changes. */
 const HANDOVER_MS = 5_000;
-/** For so long a successor may take beforehand to come near enough. */
+/** How long a lagging successor may catch up before writes are paused for a second attempt. */
 const APPROACH_MS = 30_000;
-/** How long a new write region asks the others for what they have of a lost one. */
+/** How long a new write region waits for the lost region's writes that other regions have. */
 const INHERIT_MS = 2_000;
 const REMOVAL_MS = 30_000;
 
@@ -82,19 +82,19 @@ export class RegionChanges {
     this.#serial = options.shard === undefined ? new SerialHandover(options) : undefined;
   }
 
-  /** Resolves when the region serves, or when it runs and needs long to catch up. Gives its name. */
+  /** Adds a region and returns its name. Resolves when it serves, or earlier if it needs long to catch up. */
   add(region: string, role?: RegionRole): Promise<string> {
     const { directory, hosts, placesMax } = this.#options;
     return this.#turns.take(async () => {
       const room = placesMax === undefined ? {} : { placesMax };
       const name = displayedRegionName(region);
-      // The directory refuses what is no new name, but only afterwards: the folder of `..` holds everything,
-      // and on some disks that of `a` is that of `A`.
+      // Check the name here: the directory does so only after `clear`. The folder of `..` holds everything,
+      // and on some disks `a` and `A` are one folder.
       const taken = directory.state.regions.map((one) => foldedRegionName(one.name));
       const isNew = regionNameProblem(name) === undefined && !taken.includes(foldedRegionName(name));
       const addition = { kind: 'addRegion', region: name, role, ...room } as const;
       if (role !== undefined && role !== 'read') await this.#allowSeveralWriters(addition);
-      // Under its new origin it has an empty disk: what an earlier one left goes first.
+      // A new origin must start with an empty disk, so first delete the files of any earlier region.
       if (isNew) await hosts.clear(name);
       await directory.execute(addition);
       try {
@@ -108,8 +108,8 @@ export class RegionChanges {
   }
 
   /**
-   * Resolves when the region is gone; `isDrained`: the others have all that it wrote. `isForced`: it goes
-   * also when they have not.
+   * Resolves when the region is removed. `isDrained`: its writes were replicated. `isForced` removes it even
+   * if they were not.
    */
   remove(region: string, { isForced }: { readonly isForced: boolean }): Promise<{ isDrained: boolean }> {
     return this.#turns.take(() => this.#remove(region, isForced));
@@ -134,8 +134,8 @@ export class RegionChanges {
     const others = () => servingRegions(directory.state).map(({ name }) => name);
     const isDrained = isThere && (await this.#isDrained(region, others, REMOVAL_MS));
     if (!isDrained && !isForced) {
-      // Clients must not be sent to a region that was given up only because it cannot be removed.
-      // If it was leaving already, as after a restart, only the mark tells whether it had served.
+      // A failed removal must not bring an offline region back into service. If the region was already
+      // leaving, as after a restart, only `isInterrupted` tells whether it had been serving.
       const wasOffline =
         before?.phase === 'offline' || (before?.phase === 'leaving' && !before.isInterrupted);
       await directory.execute({ kind: wasOffline ? 'takeOffline' : 'bringOnline', region });
@@ -149,7 +149,10 @@ export class RegionChanges {
     return { isDrained };
   }
 
-  /** A removal can fail, and only the write region lets a region into the quorum set again. */
+  /**
+   * Refuses to remove a member of the quorum set while the write region is down. The removal can fail, and
+   * only the write region could let it into the set again.
+   */
   async #demandWayBack({ name, origin }: RegionRecord): Promise<void> {
     const { directory, hosts } = this.#options;
     const { consistency, quorum, regions } = directory.state;
@@ -170,11 +173,11 @@ export class RegionChanges {
     await hosts.dismiss(region);
   }
 
-  /** Moves the write region of a single-write account, and loses nothing. */
+  /** A planned failover: changes the write region of a single-write account without losing a write. */
   failOver(to: string): Promise<void> {
     return this.#turns.take(async () => {
       if (await this.#handOver(to)) return;
-      // Too far behind to be waited for while nobody writes.
+      // The successor lags too much to wait for it while writes are paused. Let it catch up, and try again.
       if ((await this.#comesNear(to)) && (await this.#handOver(to))) return;
       throw new DatabaseError(
         'ServiceUnavailable',
@@ -183,7 +186,7 @@ export class RegionChanges {
     });
   }
 
-  /** Whether the region comes to have what the write region has at this moment, before time is up. */
+  /** Waits until `to` has the writes that the write region has now. Returns false on timeout. */
   async #comesNear(to: string): Promise<boolean> {
     const { directory, hosts } = this.#options;
     const from = directory.state.regions[0]?.name ?? '';
@@ -215,19 +218,19 @@ export class RegionChanges {
     return isPassed;
   }
 
-  /** The new write region begins to write. */
+  /** Completes the handover, so that the new write region accepts writes. */
   async #open(): Promise<void> {
     const { directory, hosts } = this.#options;
     const { handover } = directory.state;
     if (handover === null) return;
-    // Two regions that write at once would each promise what only one can keep.
+    // The old write region must have stopped: two at once would break the guarantees of a single one.
     await hosts.fence(handover.from);
     await directory.execute({ kind: 'completeHandover' });
   }
 
   /**
-   * Gives the region up. If it was the only one to write, the next healthy one by priority does so
-   * instead. `isMeant` is asked once other changes are through, which can take a while.
+   * Takes the region offline. If it was the only write region, the next healthy one by priority replaces it.
+   * `isMeant` confirms the decision after earlier changes have finished, which can take a while.
    */
   takeOffline(region: string, isMeant: () => Promise<boolean> = async () => true): Promise<void> {
     const { directory, hosts } = this.#options;
@@ -275,12 +278,16 @@ export class RegionChanges {
         return isWriter;
       });
     await Promise.all(others.map((shard) => replace(shard, shard.#options.directory)));
-    // A region cannot give up its last shard alone, so one shard's failover takes all of the region offline.
+    // The last shard of a region cannot go offline alone, so that shard's failover takes the whole region
+    // offline.
     if (last === undefined || !(await replace(last, directory)))
       await directory.execute({ kind: 'takeOffline', region });
   }
 
-  /** What others still have of the old write region's the new one should know before it writes. */
+  /**
+   * Lets the successor catch up with what other regions have of the old write region's writes, and then
+   * write.
+   */
   async #takeOver(successor: string): Promise<void> {
     const { regions, handover } = this.#options.directory.state;
     const others = regions.map(({ name }) => name).filter((name) => name !== successor);
@@ -357,7 +364,9 @@ export class RegionChanges {
     });
   }
 
-  /** Goes on with what was under way when the account's server ended. Call it once the regions are open. */
+  /**
+   * Continues the changes that were in progress when the server stopped. Call it once the regions are open.
+   */
   async resume(): Promise<void> {
     const { directory, logger } = this.#options;
     this.#serial?.look();
@@ -387,15 +396,15 @@ export class RegionChanges {
     });
   }
 
-  /** What waits gives up; nothing more is changed. */
+  /** Makes the waiting changes fail, and starts no further step. */
   stop(): void {
     this.#isStopped = true;
     this.#serial?.stop();
   }
 
   /**
-   * Whether all of `into` come to have what `region` wrote, which must have heard that it writes no more;
-   * when time is up one of them is enough.
+   * Waits until `region` knows that it must not write, and all of `into` have its writes. At the timeout, one
+   * of them is enough. Returns whether that happened.
    */
   async #isDrained(region: string, into: () => readonly string[], timeoutMs: number): Promise<boolean> {
     const { runtime, directory, hosts } = this.#options;
@@ -404,7 +413,7 @@ export class RegionChanges {
     for (;;) {
       const source = await hosts.status(region);
       const isOver = runtime.monotonicMs() >= deadlineMs;
-      // A write region with an empty disk does not know yet what it wrote.
+      // A wiped write region does not know its own writes until it has caught up.
       const isWhole = source?.isServing === true || region !== directory.state.regions[0]?.name;
       if (source !== undefined && source.revision >= revision && source.isSettled && isWhole) {
         const heirs = into().filter((name) => name !== region);
@@ -416,7 +425,7 @@ export class RegionChanges {
     }
   }
 
-  /** Whether the region comes to have all that others tell to have, before time is up. */
+  /** Waits until the region has all writes that `others` report. Returns false on timeout. */
   async #hasAllOf(
     region: string,
     others: () => Promise<readonly RegionStatus[]>,

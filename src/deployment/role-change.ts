@@ -45,7 +45,7 @@ async function drain({ runtime, directory, region, ask, pause }: RoleChangeOptio
   for (;;) {
     if (goal === undefined) {
       const [own] = await ask([region]);
-      // A region with an empty disk does not know yet what it wrote.
+      // A wiped region does not know its own writes until it has caught up.
       if (own?.isServing && own.isSettled && own.revision >= revision) goal = own;
     }
     const names = writeRegions(directory.state).flatMap(({ name }) => (name === region ? [] : name));
@@ -57,7 +57,7 @@ async function drain({ runtime, directory, region, ask, pause }: RoleChangeOptio
       if (whole.length > 0 && whole[0] === others[0]) return;
       throw unchanged(region, written === undefined ? 'it does not answer' : 'the next write region lags');
     }
-    // A status says nothing of a range that was split since.
+    // The goal is useless if it names a range that has been split since.
     if (written !== undefined && others.some((other) => lacksRangesOf(other, written))) goal = undefined;
     await pause();
   }

@@ -29,7 +29,7 @@ const POLL_MS = 20;
 const SILENCE_POLL_MS = 200;
 /** A predecessor that crashes loses the writes that it had in flight, so its goal may be out of reach. */
 const ASK_AGAIN_MS = 1_000;
-/** How long the successor of a lost region tries to get what other regions have of it. */
+/** How long the successor of a lost region waits for that region's writes that other regions have. */
 const INHERIT_MS = 2_000;
 
 export class SerialHandover {
@@ -80,10 +80,10 @@ export class SerialHandover {
     this.#isRunning = false;
   }
 
-  /** Waits without a limit, until the predecessor is drained or given up, or the term has ended. */
+  /** Waits without a limit, until the predecessor is drained, offline or removed, or the term has ended. */
   async #drain(term: Term, name: string): Promise<void> {
     const { runtime, directory, hosts } = this.#options;
-    // The first and the latest: either will do.
+    // The first goal and the latest one: reaching either is enough.
     let goals: Goal[] = [];
     let askedMs = 0;
     while (this.#isPending(term)) {
@@ -118,7 +118,7 @@ export class SerialHandover {
   }
 }
 
-/** What a region has of the containers with serial operations, with its writes in flight. */
+/** A region's writes to the containers with serial operations, including those in flight. */
 function serialWrites({ containers }: AccountState, { partitions }: RegionStatus): Goal {
   return {
     partitions: partitions.flatMap((partition) => {

@@ -1,13 +1,16 @@
 import type { Runtime } from '../runtime/index.ts';
 
-/** How long whoever starts a region is kept waiting for it to answer clients. */
+/** How long the start of a region waits for it to serve clients. */
 const TIMEOUT_MS = 10_000;
-/** The same for the start of a server whose regions are all up: its ready line should mean all of them. */
+/**
+ * The wait at the start of a server without a damaged region: its ready line should mean that all regions
+ * serve.
+ */
 export const SERVER_TIMEOUT_MS = 600_000;
 
 /**
- * Settles as `admission` does, or resolves when that takes long: a region can wait for others for as long as
- * those are down, and whoever starts the regions may start the others next.
+ * Settles as `admission` does, or resolves at the timeout. A region may wait for its peers as long as they
+ * are down, and the caller may be about to start them.
  */
 export async function waitAtMost(
   runtime: Runtime,
@@ -16,7 +19,7 @@ export async function waitAtMost(
 ): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     const cancel = runtime.after(timeoutMs, resolve);
-    // A failure after that is told to nobody: its status says that it does not serve.
+    // A failure after the timeout is not reported. The region's status shows that it does not serve.
     admission.finally(cancel).then(resolve, reject);
   });
 }

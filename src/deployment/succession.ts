@@ -25,7 +25,7 @@ export interface SuccessionOptions {
   readonly pause: () => Promise<void>;
 }
 
-/** A candidate is passed over after so long without links or progress. Replication reroutes sooner. */
+/** A candidate is skipped after this long without links or progress. Replication reroutes sooner. */
 const STALL_MS = 5_000;
 const CATCH_UP_MS_MAX = 60_000;
 
@@ -141,8 +141,8 @@ export class Succession {
   }
 
   /**
-   * Waits until the region has what enough candidates had when they first showed `revision`. Returns their
-   * origins, or undefined if it stalls.
+   * Waits until the region has the writes that enough candidates had when they first reported `revision`.
+   * Returns the origins of those candidates, or undefined if the region stalls.
    */
   async #catchUp(
     name: string,
@@ -157,7 +157,7 @@ export class Succession {
       const statuses = (await this.#candidates()).filter((status) => status.revision >= revision);
       const own = statuses.find(({ region }) => region === name);
       if (own !== undefined) {
-        // A status says nothing of a range that was split since, or that its region had not opened yet.
+        // A goal is useless if a range was split since, or if its region had not opened all ranges yet.
         for (const [origin, goal] of goals) if (!haveSameRanges(own, goal)) goals.delete(origin);
         for (const status of statuses)
           if (!goals.has(status.origin) && haveSameRanges(own, status)) goals.set(status.origin, status);

@@ -9,7 +9,7 @@ import type {
 import { addCounts, type HistogramSnapshot } from '../../base/index.ts';
 import type { ContainerConsumption, OperationCounts, RegionUsage } from '../../engine/index.ts';
 
-/** Undefined unless every shard answers: a region with a silent shard can vouch for nothing. */
+/** Undefined unless every shard answers, because a partial status would not describe the region. */
 export function combineStatus(shards: readonly (RegionStatus | undefined)[]): RegionStatus | undefined {
   return shards.reduce((a, b) => a && b && addStatus(a, b));
 }

@@ -25,7 +25,7 @@ export class MetricsSum {
     return {
       ...total,
       usage: { ...total.usage, startedMs: this.#first.startedMs },
-      // A failover report must not pass off a part of the risk as all of it.
+      // Omit a partial exposure: a failover report would take it for the whole risk.
       ...(answers.length < readings.length && { exposure: [] }),
       process: [...processes.values()].reduce((a, b) => ({ ...addFields(a, b), id: a.id })),
     };

@@ -59,7 +59,10 @@ export function placeShards(
   return { id: placementId(nodes), holders };
 }
 
-/** Where only a shard's own leader had room left, that node trades places with another shard's standby. */
+/**
+ * Finds a standby for a shard whose own leader was the only node with room, by a swap with another shard's
+ * standby.
+ */
 function tradeStandbys(holders: readonly string[][]): void {
   for (const held of holders.filter(({ length }) => length === 1)) {
     const other = holders.find((pair) => pair.length === 2 && !pair.some((node) => held.includes(node)));
