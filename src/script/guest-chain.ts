@@ -1,7 +1,7 @@
 /**
- * The second form of reading in scripts: `__.filter(f)`, `__.chain().filter(f).map(g).value(callback)`.
- * It is carried out in the sandbox, on pages of items: the functions are the script's own. See
- * guest-prelude.ts for what surrounds it.
+ * The chaining API of scripts: `__.filter(f)`, `__.chain().filter(f).map(g).value(callback)`. It runs inside
+ * the sandbox, on pages of items, because its arguments are the script's own functions. guest-prelude.ts
+ * includes this source text.
  */
 export const GUEST_CHAIN = `
 var STEPS = {

@@ -1,13 +1,15 @@
 /**
- * What a script finds around it, as source text for the sandbox: `getContext()`, `__`, `console`.
+ * The globals of a script, as source text for the sandbox: `getContext()`, `__` and `console`.
  *
- * It is evaluated before the script in a realm that has nothing but the language, and yields a function of
- * (now, random, spatial) that gives the host's ends: `begin` and `resume` hand JSON text in, `report`
- * hands it out. A call on the collection only notes a request and its callback. When the script has
- * returned, the host carries out what was asked, all at once and in order, and the callbacks run: so nothing
- * here ever blocks, and a script needs one message for each of its turns, not one for each of its calls.
+ * The prelude is evaluated before the script, in a realm that has only the JavaScript built-ins. It is a
+ * function of (now, random, spatial) that returns three entry points for the host: `begin` and `resume` pass
+ * JSON text in, and `report` passes it out.
  *
- * A script may spoil any of this for itself; the host believes nothing but the shape of the JSON it gets.
+ * A call on the collection only queues a request and its callback. When the script returns, the host executes
+ * the queued requests in order, and then the callbacks run. So nothing here blocks, and a script needs one
+ * message for each round of callbacks rather than one for each call.
+ *
+ * A script can tamper with all of this, so the host trusts nothing but the shape of the JSON that it gets.
  */
 import { GUEST_CHAIN } from './guest-chain.ts';
 import { GUEST_SPATIAL } from './guest-spatial.ts';
@@ -31,7 +33,7 @@ ${entryPoint()}
 ${hostEnds()}
 })`;
 
-/** Time and chance come from the host, or a run could not be repeated. */
+/** Time and randomness come from the host, so that a run can be reproduced. */
 function dateAndChance(): string {
   return `
 var RealDate = Date;
@@ -49,7 +51,7 @@ Math['random'] = function () { return random(); };
 `;
 }
 
-/** The hosted service's engine takes `new Error(number, message)`, and scripts give their codes that way. */
+/** Azure's engine accepts `new Error(number, message)`, and scripts set their error codes that way. */
 function numberedErrors(): string {
   return `
 var RealError = Error;
@@ -251,7 +253,9 @@ global.console = { log: write, info: write, warn: write, error: write, debug: wr
 `;
 }
 
-/** A body may be any form of function, a method without \`function\`, or statements that declare one. */
+/**
+ * A script's body may be any form of function, a method without `function`, or statements that declare one.
+ */
 function entryPoint(): string {
   return `
 function entryOf(source) {

@@ -9,7 +9,10 @@ import {
   shapesIntersectSteps,
 } from '../index/index.ts';
 
-/** The JSON text of one call, in characters. Parsed shapes live on the thread's heap, outside the sandbox. */
+/**
+ * The limit on the JSON text of one call, in characters. Parsed shapes live on the thread's heap, outside the
+ * sandbox.
+ */
 export const SPATIAL_CHARACTERS_MAX = 1 << 20;
 
 export const GUEST_SPATIAL = `

@@ -4,20 +4,20 @@ import { runToEnd } from './script-session.ts';
 
 export interface InProcessOptions {
   /**
-   * One for all runs, so that a run has nothing to wait for but its host. Without it each run loads one of
-   * its own, as in the pool, and may break any limit.
+   * One instance for all runs, so that a run waits only for its host. Without these options each run loads
+   * its own instance, as in the pool, and can safely exceed any limit.
    */
   readonly instance: ScriptInstance;
   /**
-   * A realm whose script came to its end serves the next run: making one takes five times as long as a short
-   * run does. Only for scripts that are known to leave nothing behind.
+   * Reuses the realm of a script that finished, because creating one takes five times as long as a short run.
+   * Only for scripts that are known to leave no state behind.
    */
   readonly reusesRealms?: boolean;
 }
 
 /**
- * Runs scripts in this thread, which stands still meanwhile: for the simulator, where a run must be a
- * function of the seed, and for tests. A server has `createScriptPool`.
+ * Runs scripts on this thread, and blocks it meanwhile. For the simulator, where a run must depend only on
+ * the seed, and for tests. A server uses `createScriptPool`.
  */
 export function createInProcessRunner(runtime: SandboxRuntime, shared?: InProcessOptions): ScriptRunner {
   const idle: Sandbox[] = [];

@@ -1,4 +1,22 @@
-/** The sandbox for user scripts, which can access only JavaScript built-ins and the host's calls. */
+/**
+ * The sandbox for users' JavaScript: stored procedures, triggers and user-defined functions.
+ *
+ * A script is untrusted. It may loop forever, exhaust memory or tamper with its globals, and none of that may
+ * harm the server or another script. So each run gets a fresh instance of QuickJS, compiled to WebAssembly,
+ * on a worker thread. The WebAssembly memory bounds its size, interrupts bound its time, and a thread that
+ * stops answering is terminated (decision 060).
+ *
+ * The script (the *guest*) and the database (the *host*) exchange only JSON text, in steps. The guest runs
+ * until it has nothing left to do, and reports the collection calls that it has queued. The host executes
+ * them and resumes the guest with the results. This module knows no items or transactions: `engine/scripts`
+ * provides the host.
+ *
+ * - `script-session.ts` drives the steps of one run, and `sandbox.ts` executes each in QuickJS.
+ * - `guest-*.ts` hold the API that scripts see, as source text.
+ * - `script-pool.ts` runs scripts on threads, and `in-process-runner.ts` on the caller's, for the simulator.
+ *
+ * Read `script-run.ts` first for the contract, then `script-session.ts`.
+ */
 export { createInProcessRunner } from './in-process-runner.ts';
 export { loadInstance } from './sandbox.ts';
 export { createScriptPool } from './script-pool.ts';

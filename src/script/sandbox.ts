@@ -1,9 +1,9 @@
 /**
- * One script in a realm of its own: an instance of QuickJS in WebAssembly with its own memory.
+ * Runs one script in its own realm: an instance of QuickJS in WebAssembly, with its own memory.
  *
- * The memory's maximum is the limit that holds: QuickJS's own limit counts allocations, not bytes. After it
- * was reached, tearing the instance down in order may abort, so an instance is never disposed of: it is
- * dropped whole, and serves one run only. Interrupts end loops and regular expressions that never would.
+ * The WebAssembly memory's maximum enforces the memory limit, because QuickJS's own limit counts allocations,
+ * not bytes. Disposing of an instance that has reached the limit may abort, so an instance serves one run and
+ * is then left to the garbage collector. Interrupts stop endless loops and regular expressions.
  */
 import releaseSync from '@jitl/quickjs-wasmfile-release-sync';
 import {
@@ -21,40 +21,40 @@ import { compileWasm, createWasmMemory, type Runtime, type WasmModule } from '..
 import { GUEST_PRELUDE } from './guest-prelude.ts';
 import { SPATIAL_CHARACTERS_MAX, spatialSteps } from './guest-spatial.ts';
 
-/** The package's types describe its CommonJS form, where the default is one step further in. */
+/** The package's types describe its CommonJS form, where the default export is nested one level deeper. */
 const VARIANT = releaseSync as unknown as QuickJSSyncVariant;
 const WASM = '@jitl/quickjs-wasmfile-release-sync/wasm';
 const PAGE_BYTES = 64 << 10;
-/** What the module asks for at its birth. */
+/** The memory that the WebAssembly module requires at instantiation. */
 const INITIAL_PAGES = 256;
-/** More would let deep recursion run into the end of the host's own stack first. */
+/** With a larger stack, deep recursion would overflow the host's own stack first. */
 const STACK_BYTES = 256 << 10;
-/** Far more than any item or value has, far less than the host's stack bears. */
+/** Far deeper than any item or value, and far shallower than the host's stack allows. */
 const REPORT_DEPTH_MAX = 1024;
 /**
- * Of the 64 MB of a thread's heap, what a report may take once it is parsed. It has to be known before: when
- * one large allocation does not fit, V8 ends the whole process, not the thread.
+ * How much of a thread's 64 MB heap a parsed report may take. It must be estimated before parsing: when one
+ * large allocation does not fit, V8 aborts the whole process, not just the thread.
  */
 const REPORT_BYTES_MAX = 48 << 20;
-/** In the text and again in a value, with two bytes each. */
+/** A character takes two bytes in the text, and two more in the parsed value. */
 const CHARACTER_BYTES = 4;
 const NESTED_BYTES = 64;
 const MEMBER_BYTES = 16;
 
 export type SandboxRuntime = Pick<Runtime, 'nowMs' | 'monotonicMs' | 'random'>;
 
-/** What a step came to: the script's own words as parsed JSON, or the limit that it broke. */
+/** The outcome of a step: the guest's report as parsed JSON, or the limit that it exceeded. */
 export type SandboxReport =
   | { readonly kind: 'report'; readonly report: JsonObject }
   | { readonly kind: 'time' | 'memory' | 'crash'; readonly message: string };
 
-/** What one step may use of what its run has left. */
+/** The time and interrupts that the run has left for this step. */
 export interface StepLimits {
   readonly timeMs: number;
   readonly interrupts: number;
 }
 
-/** An instance of the engine with a memory of its own. */
+/** An instance of QuickJS with its own memory. */
 export interface ScriptInstance {
   readonly engine: QuickJSWASMModule;
   readonly isFull: () => boolean;
@@ -62,13 +62,13 @@ export interface ScriptInstance {
 
 let compiled: Promise<WasmModule> | undefined;
 
-/** `memoryBytes`: the most that the instance can ever have. */
+/** `memoryBytes` is the maximum size of the instance's memory. */
 export async function loadInstance(memoryBytes: number): Promise<ScriptInstance> {
   compiled ??= compileWasm(WASM);
   const memory = createWasmMemory(INITIAL_PAGES, Math.floor(memoryBytes / PAGE_BYTES));
   const parts = { wasmModule: (await compiled) as never, wasmMemory: memory as never };
   const engine = await newQuickJSWASMModuleFromVariant(newVariant(VARIANT, parts));
-  // It grows in steps, and one that does not fit is refused: full is somewhat less than the maximum.
+  // Memory grows in steps, and a step that does not fit is refused, so it is full somewhat below the maximum.
   return { engine, isFull: () => memory.buffer.byteLength > memoryBytes * 0.85 };
 }
 
@@ -119,24 +119,27 @@ export class Sandbox {
     return '[]';
   }
 
-  /** A fresh realm in an instance of its own, ready for a script. */
+  /** A fresh realm in a new instance, ready for a script. */
   static async create(runtime: SandboxRuntime, memoryBytes: number): Promise<Sandbox> {
     return Sandbox.in(await loadInstance(memoryBytes), runtime);
   }
 
-  /** A fresh realm in an instance that others may have used and may use: see `dispose`. */
+  /** A fresh realm in an instance that other runs share. Call `dispose` afterwards. */
   static in(instance: ScriptInstance, runtime: SandboxRuntime): Sandbox {
     return new Sandbox(instance, runtime);
   }
 
-  /** Gives back what the realm holds of its instance. Not after a limit was broken: it could abort. */
+  /** Frees the realm's memory in its instance. Do not call it after a limit was exceeded: it could abort. */
   dispose(): void {
     this.#ends.dispose();
     this.#context.dispose();
     this.#engine.dispose();
   }
 
-  /** Hands JSON text to one of the guest's ends and runs it until it waits for the host or is done. */
+  /**
+   * Passes JSON text to an entry point of the guest, and runs the guest until it waits for the host or is
+   * done.
+   */
   step(end: 'begin' | 'resume', text: string, limits: StepLimits): SandboxReport {
     this.#deadlineMs = this.#runtime.monotonicMs() + limits.timeMs;
     this.#interruptsLeft = limits.interrupts;
@@ -151,17 +154,17 @@ export class Sandbox {
       }
       return this.#isInterrupted ? TIME : { kind: 'report', report };
     } catch (error) {
-      // An abort inside, or a host stack that ran out: the instance is in no known state.
+      // QuickJS aborted, or the host's stack overflowed. The instance's state is unknown.
       return this.#broken(String(error));
     }
   }
 
-  /** Interrupts that the last step left over. */
+  /** The interrupts that remain after the last step. */
   get interruptsLeft(): number {
     return Math.max(0, this.#interruptsLeft);
   }
 
-  /** Calls one of the guest's ends; `text` is what `report` says. */
+  /** Calls an entry point of the guest. Only `report` returns a `text`. */
   #invoke(
     end: 'begin' | 'resume' | 'report',
     argument?: string,
@@ -177,7 +180,7 @@ export class Sandbox {
     });
   }
 
-  /** What promises of the script wait for. */
+  /** Runs the script's pending promise jobs. */
   #runJobs(): SandboxReport | undefined {
     while (this.#engine.hasPendingJob()) {
       const result = this.#engine.executePendingJobs(100);
@@ -192,7 +195,7 @@ export class Sandbox {
     return this.#broken(message ?? 'It failed without a message.');
   }
 
-  /** Undefined for what is no string, or too long to be copied out. */
+  /** Undefined if the value is not a string, or is too long to copy out. */
   #textOf(value: QuickJSHandle): string | undefined {
     const context = this.#context;
     if (context.typeof(value) !== 'string') return undefined;
@@ -200,14 +203,14 @@ export class Sandbox {
     return length * CHARACTER_BYTES <= REPORT_BYTES_MAX ? context.getString(value) : undefined;
   }
 
-  /** With its memory full, QuickJS cannot always say so any more. */
+  /** Classifies a failure. When its memory is full, QuickJS cannot always report that itself. */
   #broken(message: string): SandboxReport {
     if (this.#isInterrupted) return TIME;
     return this.#isFull() ? MEMORY : { kind: 'crash', message: message.slice(0, 200) };
   }
 }
 
-/** Whether JSON text keeps the limits of depth and size. */
+/** Whether JSON text is within the limits of depth and size. */
 function isBearable(text: string): boolean {
   let bytes = text.length * CHARACTER_BYTES;
   let depth = 0;

@@ -1,4 +1,7 @@
-/** Scripts in threads of their own: one that computes for seconds holds up nobody but those behind it. */
+/**
+ * Runs scripts on worker threads, so that one which computes for seconds delays only the scripts queued
+ * behind it.
+ */
 import { DatabaseError } from '../errors/index.ts';
 import type { Cancel, Runtime, StartThread, Thread } from '../runtime/index.ts';
 import { threadStarter } from '../runtime/index.ts';
@@ -15,25 +18,31 @@ import type { StepRequest } from './script-thread.ts';
 
 export interface ScriptPoolOptions {
   readonly runtime: Runtime;
-  /** For functions, and as many for all else. Each takes one run at a time; started when first needed. */
+  /**
+   * The most threads for user-defined functions, and as many again for other scripts. They start on demand,
+   * and each takes one run at a time.
+   */
   readonly threadsMax?: number;
   readonly startThread?: StartThread;
 }
 
 const THREADS_MAX = 4;
-/** Runs that may wait, for each thread: with runs of some milliseconds, for about a second. */
+/** The most queued runs for each thread: about a second's worth, with runs of a few milliseconds. */
 const WAITING_MAX = 64;
-/** How long a thread that nobody needs is kept. */
+/** How long an idle thread is kept. */
 const IDLE_MS = 30_000;
-/** How much later than a step's limit, which the sandbox keeps by itself, its whole thread is ended. */
+/**
+ * The sandbox enforces a step's time limit itself. If it is this much overdue, the pool terminates the
+ * thread.
+ */
 const GRACE_MS = 1000;
-/** What a new thread gets to load the sandbox: seconds on a busy machine. */
+/** The time for a new thread to load the sandbox, which takes seconds on a busy machine. */
 const STARTING: StepLimits = { timeMs: 30_000, interrupts: 0 };
 
-/** Runs scripts in threads, each run in an instance of its own; a thread that does not answer is ended. */
+/** Runs scripts on threads, each run in its own instance. A thread that does not answer is terminated. */
 export function createScriptPool(options: ScriptPoolOptions): ScriptRunner {
-  // A procedure keeps its thread while its query calls functions: among the same threads, a few procedures
-  // would wait for each other. Functions wait for nobody.
+  // Two pools avoid a deadlock: a procedure keeps its thread while its query calls user-defined functions, so
+  // a few procedures could take all threads of a shared pool. Functions never wait for other scripts.
   const functions = new ScriptPool(options);
   const others = new ScriptPool(options);
   return {
@@ -77,21 +86,22 @@ class ScriptPool implements ScriptRunner {
       const stepper: Stepper = {
         step: (end, text, limits) => {
           stepping = thread.step({ end, text, limits, memoryBytes: run.limits.memoryBytes });
-          // The sandbox counts from when it gets the step, which on a busy machine is much later.
+          // Enforce the limit here too: the sandbox counts from when it gets the step, which can be much
+          // later.
           return this.#until(this.#runtime.monotonicMs() + limits.timeMs, stepping);
         },
       };
-      // A host that is not heard of again must not keep the thread.
+      // A host that never answers must not hold the thread.
       const bounded: ScriptHost = (requests, endMs) => this.#until(endMs, host(requests, endMs));
       return await runToEnd(stepper, run, bounded, () => this.#runtime.monotonicMs());
     } finally {
-      // A sandbox that is still busy stops by itself in a moment, or its thread is ended.
+      // A sandbox that is still busy soon stops by itself, or its thread is terminated.
       if (thread.isBusy) void stepping?.then(() => this.#release(thread));
       else this.#release(thread);
     }
   }
 
-  /** To wait for a thread that starts is to wait for a thread: none of the script's own time. */
+  /** Waits for a new thread to start. That counts as waiting for a thread, not as the script's own time. */
   #isReadyInTime(starting: Promise<StepResult>, { endMs, waits }: ScriptRun): Promise<boolean> {
     const waiting = endMs === undefined ? starting : this.#until(endMs, starting);
     return (waits?.count(waiting) ?? waiting).then(
@@ -100,7 +110,7 @@ class ScriptPool implements ScriptRunner {
     );
   }
 
-  /** @throws DatabaseError `ScriptTimeout` at `endMs`; what comes of `work` after that is dropped. */
+  /** @throws DatabaseError `ScriptTimeout` at `endMs`. A later result of `work` is ignored. */
   #until<T>(endMs: number, work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const leftMs = Math.max(0, endMs - this.#runtime.monotonicMs());
@@ -127,7 +137,7 @@ class ScriptPool implements ScriptRunner {
     const waiting = this.#wait(run);
     const thread = await (run.waits?.count(waiting) ?? waiting);
     if (thread === undefined) {
-      // The one that was to come is gone; there is room for another.
+      // A thread has ended, so there is room to start another.
       return this.#acquire(run);
     }
     return thread;
@@ -178,7 +188,7 @@ function closed(): DatabaseError {
   return new DatabaseError('ServiceUnavailable', 'The region is stopping.');
 }
 
-/** One thread, and the answer it owes. */
+/** One worker thread, with at most one step in progress. */
 class ScriptThread {
   readonly #runtime: Runtime;
   readonly #thread: Thread;
@@ -197,7 +207,7 @@ class ScriptThread {
     });
   }
 
-  /** Whether it was never asked anything. */
+  /** Whether the thread has not been sent any step yet. */
   get isNew(): boolean {
     return this.#isNew;
   }

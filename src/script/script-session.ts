@@ -1,4 +1,4 @@
-/** A run as the host drives it: step by step, whoever takes the steps. */
+/** Drives one run step by step, whether its sandbox is on this thread or another. */
 import type { Json, JsonObject } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { SandboxReport, StepLimits } from './sandbox.ts';
@@ -10,18 +10,18 @@ import {
   type ScriptRun,
 } from './script-run.ts';
 
-/** A report, and how many interrupts the steps so far have left over. */
+/** A step's report, and the interrupts that the run has left. */
 export interface StepResult {
   readonly report: SandboxReport;
   readonly interruptsLeft: number;
 }
 
-/** A fresh sandbox, wherever it stands. */
+/** A fresh sandbox, on this thread or another. */
 export interface Stepper {
   step(end: 'begin' | 'resume', text: string, limits: StepLimits): Promise<StepResult> | StepResult;
 }
 
-/** Characters of `console.log` that are kept: they travel in a header. */
+/** The most characters of `console.log` output that are kept, because they are returned in a header. */
 const LOG_CHARACTERS_MAX = 4096;
 
 export const LATE = failed('time', 'The script did not end within its time.');
@@ -53,7 +53,8 @@ async function takeSteps(
   let end: 'begin' | 'resume' = 'begin';
   let text = beginText(run, endMs - startMs);
   let waiting: HostRequest[] = [];
-  // The guest counts too, but may have spoiled that. Functions have no collection, and nobody answers them.
+  // The guest also counts requests, but the script can tamper with that. User-defined functions may make
+  // none.
   let requestsLeft = run.kind === 'function' ? 0 : limits.requests;
   for (;;) {
     const timeMs = endMs - monotonicMs();
@@ -95,7 +96,7 @@ const OPERATIONS: readonly string[] = [
   'list',
 ];
 
-/** The guest's word is not to be trusted: what is no request becomes one that fails. */
+/** The guest is untrusted, so a malformed request is turned into one that fails. */
 function requestOf(asked: Json): HostRequest {
   const request = isObject(asked) ? asked : {};
   const isKnown = typeof request.op === 'string' && OPERATIONS.includes(request.op);

@@ -1,11 +1,14 @@
-/** Entry point of a script thread: takes the steps of one run after another, each in a fresh sandbox. */
+/**
+ * The entry point of a script thread: executes the steps of one run after another, each run in a fresh
+ * sandbox.
+ */
 import { createNodeRuntime, listenToStarter } from '../runtime/index.ts';
 import { Sandbox, type StepLimits } from './sandbox.ts';
 import type { StepResult } from './script-session.ts';
 
 /**
- * What a pool posts. A `begin` ends the run before it, however that one stood.
- * `prepare` runs nothing: it is answered when a run could begin at once.
+ * A message from the pool. `begin` discards the previous run, whatever its state. `prepare` runs nothing, and
+ * is answered once a sandbox is ready.
  */
 export interface StepRequest {
   readonly end: 'prepare' | 'begin' | 'resume';
@@ -16,7 +19,7 @@ export interface StepRequest {
 
 const runtime = createNodeRuntime();
 let current: Sandbox | undefined;
-/** Made ahead, while nobody waits: instance, realm and prelude take a few milliseconds. */
+/** The next run's sandbox, created in advance: instance, realm and prelude take a few milliseconds. */
 let spare: { readonly memoryBytes: number; readonly sandbox: Promise<Sandbox> } | undefined;
 
 const post = listenToStarter((message) => void take(message as StepRequest));

@@ -1,6 +1,8 @@
 import type { Runtime } from '../runtime/index.ts';
 
-/** How long runs that follow each other have waited for threads: time that is not their own doing. */
+/**
+ * Adds up how long consecutive runs have waited for threads, so that a script is not blamed for that time.
+ */
 export class ThreadWaits {
   readonly #runtime: Pick<Runtime, 'monotonicMs'>;
   #pastMs = 0;
@@ -10,7 +12,9 @@ export class ThreadWaits {
     this.#runtime = runtime;
   }
 
-  /** With the wait that is under way: a procedure may be ended while its function still waits. */
+  /**
+   * Includes the wait in progress: a procedure may time out while its user-defined function is still waiting.
+   */
   get ms(): number {
     return this.#pastMs + (this.#sinceMs === undefined ? 0 : this.#runtime.monotonicMs() - this.#sinceMs);
   }
