@@ -54,7 +54,7 @@ export interface AccountNodeOptions
   readonly shared: Omit<SharedRegionOptions, 'endpoints' | 'regionsInProcess'>;
   /** The `host:port` at which other nodes reach this one. */
   readonly address: string;
-  /** Set for a tenant: it begins the names of the account's streams, and a failure spares the process. */
+  /** Set for a tenant: the prefix of its streams' names. A tenant's failure does not end the process. */
   readonly streamPrefix?: string;
   /** The regions' endpoints in the node's credentials file. */
   readonly endpoints: readonly RegionEndpoint[];
@@ -66,7 +66,7 @@ export interface AccountNodeOptions
   readonly management: ManagementFlags;
   /** Whether the account may gain shards while it runs. */
   readonly canGrow?: boolean;
-  /** A leader has changed. */
+  /** Called when a leader has changed. */
   readonly onRouteChange?: () => void;
 }
 
@@ -75,7 +75,7 @@ const RECONCILE_MS = 250;
 /** After a tenant's failure on this node, its standbys get this long to take over. */
 const RETRY_MS = 10_000;
 
-/** Each account has channels of its own, so one that hangs or floods them fails no call of another. */
+/** Each account has its own channels, so one that hangs or floods them does not fail another's calls. */
 export class AccountNode {
   readonly peers: Peers;
   readonly members: Members;
@@ -102,7 +102,7 @@ export class AccountNode {
   #origin: Origin | undefined;
   #retryAtMs = Number.NEGATIVE_INFINITY;
 
-  /** It reaches the coordinator, its logs and other nodes when it can, and answers them after `listen`. */
+  /** Does not wait for the coordinator, logs or other nodes. The node answers calls after `listen`. */
   static async open(options: AccountNodeOptions): Promise<AccountNode> {
     const { log } = options;
     return new AccountNode(
@@ -186,10 +186,10 @@ export class AccountNode {
     this.#loop = new Loop(runtime, RECONCILE_MS, () => this.#reconcile(), report);
   }
 
-  /** The node's copy. Undefined, so that the node serves nothing, while it has none or an outdated one. */
+  /** The node's copy of the directory. Undefined, so that the node serves nothing, if missing or outdated. */
   get directory(): Directory | undefined {
     const copy = this.#link.account;
-    // The version never falls, so the usual request does not ask.
+    // The cluster version never falls, so check it only until the copy is accepted.
     if (this.#directory === undefined && copy !== undefined && !isOutdated(copy.state))
       this.#directory = copy;
     return this.#directory;
@@ -262,7 +262,7 @@ export class AccountNode {
     await Promise.all([this.#closeShards(failure), this.#link.close()]);
   }
 
-  /** Ends its own calls. Call it after `stop`. */
+  /** Ends the node's outgoing calls. Call it after `stop`. */
   disconnect(): void {
     this.members.stop();
     this.peers.close();
@@ -373,7 +373,7 @@ export class AccountNode {
     this.#loop.wake();
   }
 
-  /** Ends the process for the default account. A tenant's shards stop here for a while, as in a crash. */
+  /** Ends the process for the default account. For a tenant, only stops its shards here for a while. */
   readonly #fail = (reason: unknown): void => {
     const { runtime, logger } = this.#options.shared;
     if (!this.seat.isTenant) {
@@ -387,7 +387,7 @@ export class AccountNode {
     void this.#closeShards(reason);
   };
 
-  /** Keeps the shards in step with the region's origin. */
+  /** Opens and closes shards to match the region's origin and the placement. */
   async #reconcile(): Promise<void> {
     const { shared, supervision } = this.#options;
     const account = this.directory;

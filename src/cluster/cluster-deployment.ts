@@ -109,7 +109,7 @@ export class ClusterDeployment implements Deployment {
   /** The constructor calls this, so an override may use its own fields only inside the functions. */
   protected hosts(): Omit<RegionHosts, 'status'> {
     return {
-      // As on one machine, bringing a region online also starts it after the `kill` fault.
+      // As on one machine, bringing a region online also restarts it after the `kill` fault.
       join: (region) =>
         this.#options.whole === undefined && this.faults.isKilled(region)
           ? this.start(region)
@@ -132,13 +132,13 @@ export class ClusterDeployment implements Deployment {
     this.#failover.start();
   }
 
-  /** For `awaitAdmission`: asks the region, and gives its last answer without waiting. */
+  /** For `awaitAdmission`: requests the region's status, and returns the previous one without waiting. */
   protected latestStatus(region: string): RegionStatus | undefined {
     void this.status(region);
     return this.#latest.get(region);
   }
 
-  /** The region's processes have ended, and its next ones count from zero. */
+  /** Call it when the region's processes have ended: the counters of their successors start from zero. */
   protected forgetReadings(region: string): void {
     this.#latest.delete(region);
     this.#metrics.delete(region);
@@ -294,7 +294,7 @@ export class ClusterDeployment implements Deployment {
     return Promise.all(answers);
   }
 
-  /** A region is not lost while it serves a shard. */
+  /** The status of any shard that the region serves: a region is not lost while it serves one. */
   async #anyStatus(region: string): Promise<RegionStatus | undefined> {
     const { state } = this.directory;
     const origin = findRegion(state, region)?.origin ?? 0;
@@ -304,7 +304,9 @@ export class ClusterDeployment implements Deployment {
     );
   }
 
-  /** A read region that loses its last shard goes offline as a whole. */
+  /**
+   * The deployment that takes the region offline: the whole account, if a read region loses its last shard.
+   */
   #scopeOfLoss(region: string): ClusterDeployment {
     const { whole } = this.#options;
     if (whole === undefined || whole.regions[0] === region) return this;
@@ -313,13 +315,16 @@ export class ClusterDeployment implements Deployment {
     return whole.shards.every((shard) => shard === this || isOut(shard)) ? whole : this;
   }
 
-  /** A shard leaves it to the account to replace the account's write region, if all of that is lost. */
+  /**
+   * Whether this shard must fail over by itself. If the account's whole write region is lost, the account
+   * does it.
+   */
   async #isLostAlone(region: string): Promise<boolean> {
     const { whole } = this.#options;
     return whole?.regions[0] !== region || (await whole.#failover.lostWriter()) !== region;
   }
 
-  /** A region has caught up unless it is joining, or was wiped. */
+  /** Admits a region once it has caught up. Only one that is joining or was wiped has to wait. */
   async #admit(region: string): Promise<void> {
     const { whole } = this.#options;
     if (whole !== undefined && findRegion(whole.directory.state, region)?.phase !== undefined) return;

@@ -20,13 +20,13 @@ export interface ClusterNodeOptions
   /** Where the node listens for other nodes. */
   readonly listenAddress: string;
   readonly directoryHome: LogHome;
-  /** An account for an empty directory, given the node's copy. */
+  /** The account state for an empty directory, given the node's copy. */
   readonly seed: (copy: AccountState | undefined) => AccountState | undefined;
   readonly bindings?: Bindings | undefined;
   readonly openTenantFront: OpenTenantFront;
 }
 
-/** The accounts of a node share its port, its own log and its candidacy for coordinator. */
+/** The accounts on a node share its port, its own log and its candidacy for coordinator. */
 export class ClusterNode {
   /** The node's part in the default account. */
   readonly main: AccountNode;
@@ -35,7 +35,9 @@ export class ClusterNode {
   readonly #coordinator: Coordinator;
   readonly #listener: NetworkListener;
 
-  /** Resolves once the node listens. It reaches the directory, its log and other nodes when it can. */
+  /**
+   * Resolves once the node listens. It connects to the directory, its logs and other nodes in the background.
+   */
   static async open(options: ClusterNodeOptions): Promise<ClusterNode> {
     const { clusterId, log, directoryHome: home, seed, bindings, onFatal } = options;
     const network = new ServiceNetwork({ ...options.shared, clusterId });

@@ -12,9 +12,12 @@ import { WriteLease } from './write-lease.ts';
 
 export const DIRECTORY_SERVICE = 'directory';
 const HEARTBEAT_MS = 1_000;
-/** While the node has no channel to a coordinator. */
+/** The pause between heartbeats while the node has no channel to a coordinator. */
 const RECONNECT_MS = 500;
-/** Longer than an election takes, and short enough for a second one within the write lease. */
+/**
+ * How long an answered heartbeat counts. Longer than an election, and short enough for a second one within
+ * the write lease.
+ */
 const SILENCE_MS = 5_000;
 const COMMAND_TIMEOUT_MS = 10_000;
 
@@ -25,7 +28,7 @@ export interface CoordinatorLinkOptions {
   readonly peers: Peers;
   readonly members: Members;
   readonly faults: NodeFaults;
-  /** The cluster has refused this node's release. */
+  /** Called when the cluster has refused this node's release. */
   readonly onFatal: (reason: unknown) => void;
   /** Gets the version of the coordinator's list of tenants with each heartbeat. */
   readonly onRoster?: (version: number, coordinator: string) => void;
@@ -35,7 +38,7 @@ export interface CoordinatorLinkOptions {
   readonly account: DirectoryReplica | undefined;
 }
 
-/** Where a node has its account and its write lease from. */
+/** The source of a node's account state and write lease. */
 export interface AccountLink {
   readonly account: Directory | undefined;
   readonly lease: Pick<WriteLease, 'isHeld'>;

@@ -22,7 +22,7 @@ import { TenantTerms } from './tenants/tenant-terms.ts';
 /** Long enough for commits across continents, short enough for an election within the write lease. */
 export const COORDINATOR_LEASE_MS = 3_000;
 const POLL_MS = 500;
-/** While the coordinator answers this node's calls. */
+/** The pause between polls of the directory's log while the coordinator is live. */
 const CALM_POLL_MS = 1_000;
 /** How many nodes of a region watch the directory while a coordinator answers. */
 const CANDIDATES = 3;
@@ -35,10 +35,12 @@ export interface CoordinatorOptions {
   readonly tenants: TenantNodes;
   /** See openLoggedStore. */
   readonly localMonitor: Documents;
-  /** Those of imported logs, for a directory that has none yet. */
+  /** The bindings of imported logs, for a directory that has none yet. */
   readonly bindings: Bindings | undefined;
   readonly home: LogHome;
-  /** An account for an empty directory, given the node's copy. Without one the node refuses to lead it. */
+  /**
+   * The account state for an empty directory, given the node's copy. Without one, the node refuses to lead.
+   */
   readonly seed: (copy: AccountState | undefined) => AccountState | undefined;
   /** An invariant is broken, or the release is too old: the process must end. */
   readonly onFatal: (reason: unknown) => void;
@@ -49,7 +51,7 @@ interface Term {
   readonly account: AccountTerm;
   readonly tenants: TenantTerms;
   readonly binder: Binder;
-  /** Write leases and failovers do not wait until it has loaded. */
+  /** The control plane. Write leases and failovers do not wait until it has loaded. */
   readonly service: Promise<Service>;
 }
 
@@ -73,7 +75,7 @@ export class Coordinator {
     );
   }
 
-  /** What the coordinator answers for the default account, or for the tenant with this instance id. */
+  /** The coordinator's handlers for the default account, or for the tenant with this instance id. */
   handlersOf(tenant?: string): CoordinatorHandlers {
     const accountTerm = async () => {
       const term = this.#leasedTerm();
@@ -82,7 +84,7 @@ export class Coordinator {
     const renew = async (caller: Member) => {
       if (this.#isAwaitingFullStop) this.#options.main.members.hear(caller);
       const account = await accountTerm();
-      // A grant needs the lease now, and a tenant's term may have taken long to open.
+      // Check the lease again: a grant needs it now, and a tenant's term may have taken long to open.
       const { tenants } = this.#leasedTerm();
       return { ...account.renew(caller), roster: tenants.roster.version };
     };
@@ -111,7 +113,7 @@ export class Coordinator {
     throw new ClusterError(`${this.#options.main.seat.address} is not the coordinator now`);
   }
 
-  /** The others learn of a new coordinator from their registrar, and join in if none answers them. */
+  /** Whether this node competes for the directory. Only a few do, unless no coordinator answers. */
   #isCandidate(): boolean {
     const { main, home } = this.#options;
     const { account, members, isCoordinated, seat } = main;
@@ -133,9 +135,9 @@ export class Coordinator {
   }
 
   /**
-   * An outdated account may be raised only if no outdated node runs. One that does sends its heartbeats
-   * to the directory's leader, or answers this node's gossip.
-   * @throws ClusterError, which gives the directory up.
+   * Verifies that no outdated node runs, before an outdated account's version is raised. Such a node would
+   * send its heartbeats to the directory's leader, or answer this node's gossip.
+   * @throws ClusterError, which makes this node give up the directory.
    */
   async #awaitFullStop(): Promise<void> {
     const { runtime, members } = this.#options.main.seat;

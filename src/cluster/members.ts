@@ -15,11 +15,13 @@ export interface Holdings {
   readonly held: readonly number[];
   /** The shards that it leads, or could lead without a long replay. */
   readonly warm: readonly number[];
-  /** The log groups in which it holds shards and reaches none. Absent in an account with one group. */
+  /**
+   * The log groups in which the node holds shards but reaches none of their logs. Absent with only one group.
+   */
   readonly missedGroups?: readonly string[];
 }
 
-/** What a node says about itself. */
+/** The record that a node publishes about itself. */
 export interface Member {
   /** `host:port` for other nodes. Identifies the node. */
   readonly address: string;
@@ -29,7 +31,7 @@ export interface Member {
   readonly apiPorts: ApiPorts;
   /** Absent with one shard, and while the node is stopping or cannot reach its only log group. */
   readonly holdings?: Holdings | undefined;
-  /** Nodes of cluster version 1 move no range unless every node says this. */
+  /** Nodes of cluster version 1 move no range unless every node sets this. */
   readonly knowsMoves?: true;
   /** The node runs with `--allow-faults`. */
   readonly allowsFaults?: true;
@@ -42,7 +44,7 @@ export interface Member {
   readonly registrar?: 'acting' | 'ready' | undefined;
   /** Its term as the coordinator. Only in the default account. */
   readonly coordinates?: number | undefined;
-  /** Orders the records of one run of the node, which reach others on several paths. */
+  /** Orders the records of one run (`life`) of the node, because they reach other nodes by several paths. */
   readonly stamp?: { readonly life: string; readonly serial: number } | undefined;
 }
 
@@ -58,18 +60,18 @@ export interface MembersOptions extends Omit<GossipOptions, 'contacts'>, Pick<Co
 export type LiveMembers = Pick<Members, 'live' | 'leaderOf'>;
 
 const FORGET_MS = 3_600_000;
-/** A registrar asks the coordinator for its nodes this often, in case two groups have never met. */
+/** A registrar asks the coordinator for its nodes this often, in case two groups of nodes have never met. */
 const DISCOVER_MS = 30_000;
 
 /**
- * The other nodes and the shards that they lead. The news passes through each region's registrar, so a
+ * The other nodes and the shards that they lead. Changes spread through each region's registrar, so a
  * takeover is noticed without the directory. This is only a hint for routing: the log decides who leads.
  */
 export class Members {
   readonly #options: MembersOptions;
   readonly #contacts: Contacts;
   readonly #gossip: Gossip | undefined;
-  /** Every routed request asks for a leader, so the answers are kept until a node changes. */
+  /** A cache, because every routed request looks up a leader. It is cleared when a node's record changes. */
   #leaders: Map<string, { readonly member: Member; readonly term: number }> | undefined;
   /** By address. Most changes of a record leave its saved part as it is. */
   readonly #savedTexts = new Map<string, string>();
@@ -149,7 +151,7 @@ export class Members {
     return this.#options.runtime.monotonicMs() - this.#discoveredAtMs >= DISCOVER_MS;
   }
 
-  /** Takes a node's own word. */
+  /** Takes a record that came directly from its node. */
   hear(member: Member): void {
     if (!this.#isStopped) this.#contacts.hear(member);
   }
@@ -159,7 +161,7 @@ export class Members {
     return this.#gossip?.takeList(call) ?? { member: this.own() };
   }
 
-  /** Pings a node. One that has failed a call is not live unless it answers soon. */
+  /** Pings a node. If a call to it has failed, it is marked as lost unless it answers soon. */
   check(address: string, hasFailed: boolean): void {
     this.#gossip?.suspect(address, hasFailed ? 'lost' : undefined);
   }
@@ -201,7 +203,7 @@ export class Members {
     this.announce();
   }
 
-  /** Leaves the registrar's job to other nodes, before this one hands over its shards. */
+  /** Gives up the registrar's job, before this node hands over its shards. */
   retire(): void {
     this.#gossip?.retire();
   }
@@ -244,7 +246,7 @@ export class Members {
       this.#isSaveDue = false;
       return [...this.#contacts.values()].map(lastingPartOf);
     };
-    // The node watches its log for failures.
+    // Ignore a failure here: the node watches its log for failures.
     this.#options.saved.update(lasting).catch(() => undefined);
   }
 
@@ -254,7 +256,9 @@ export class Members {
   }
 }
 
-/** Every change of the result is a write to the node's disk. */
+/**
+ * The part of a record that is saved. It leaves out what changes often, because each change is a disk write.
+ */
 function lastingPartOf(contact: Contact): Member {
   const { holdings: _holdings, coordinates: _term, stamp: _stamp, registrar, ...member } = contact.member;
   return { ...member, leads: [], ...(registrar === 'acting' && isLive(contact) && { registrar }) };

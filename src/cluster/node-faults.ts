@@ -18,7 +18,10 @@ export interface FaultPlan {
 }
 
 export const NO_FAULTS: FaultPlan = { author: '', version: 0, faults: [], killed: [] };
-/** A channel that can have faults begins with its region's name, which a plain service would misread. */
+/**
+ * A channel with faults begins with its region's name, which a plain service would misread. So it has its own
+ * address.
+ */
 const FAULTY_SUFFIX = '/faulty';
 
 export interface NodeFaultsOptions extends LinkConditionsOptions {

@@ -41,7 +41,10 @@ export function createNodeManagement(node: AccountNode): HttpHandler {
   };
 }
 
-/** Judges by the node's own copy of the account, so it needs no coordinator. */
+/**
+ * Refuses a caller that may not read the cluster's state. Uses the node's copy of the account, not the
+ * coordinator.
+ */
 async function refuseStranger(
   { access, management }: AccountNode,
   request: HttpRequest,

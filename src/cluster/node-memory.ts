@@ -2,7 +2,7 @@ import { DIRTY_BYTES, type StoreMemory } from '../region/index.ts';
 
 const MIB = 1 << 20;
 
-/** The budget of a node, and the most and the least that one shard gets of it. */
+/** A node's total budgets, and the most and the least of each that one shard gets. */
 const BUDGETS = {
   dirty: { total: DIRTY_BYTES, max: DIRTY_BYTES, min: MIB },
   /** LevelDB may hold two write buffers for each store. */
@@ -27,7 +27,7 @@ export class NodeMemory {
   /** A shard's limit of unflushed items. It follows the number of shards while the shard is open. */
   readonly dirtyBytesMax = (): number => this.#share('dirty');
 
-  /** The same for the newest entries of its log. */
+  /** A shard's limit for the newest log entries that it keeps in memory. */
   readonly recentBytesMax = (): number => this.#share('recentEntries');
 
   /** For a standby that opens now. */

@@ -28,7 +28,7 @@ import type { Roster } from './tenants/roster.ts';
 export interface NodeCalls {
   /** Exchanges the two nodes' own records. */
   gossip(caller: Member): Member;
-  /** The same from a registrar, which adds the changes of its list. */
+  /** Like `gossip`, from a registrar, which adds the changes of its list. */
   list(call: ListCall): ListReply;
   operate(call: ShardCall): ShardOutcome;
   status(shard: number): RegionStatus | undefined;

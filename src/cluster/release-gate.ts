@@ -1,4 +1,4 @@
-/** Keeps nodes and accounts apart whose cluster versions do not fit together. */
+/** Keeps a node from running with an account, or beside nodes, of an incompatible cluster version. */
 import {
   type AccountState,
   CLUSTER_VERSION,
@@ -28,7 +28,10 @@ export function canRead(account: AccountState | undefined, version: number): boo
   return version >= clusterVersionOf(account ?? {});
 }
 
-/** Judges a node of this version, by default this one. @throws ClusterError */
+/**
+ * Checks that a node of this version, by default this node, can read the account.
+ * @throws ClusterError
+ */
 export function demandVersion(account: AccountState | undefined, version = CLUSTER_VERSION): void {
   if (canRead(account, version)) return;
   const needed = clusterVersionOf(account ?? {});

@@ -18,8 +18,9 @@ const ABSENCE_MS = 30_000;
 /** A handover must have been due for this long. */
 const SETTLE_MS = 1_000;
 /**
- * How long a shard is vacant before a node claims it. The best prepared node goes first, but it may be
- * dead or cut from the log. A node that has just started leaves the others time to start too.
+ * How long a shard must be vacant before a node claims it. The best prepared node (the *heir*) goes first,
+ * but it may be dead or unable to reach the log. A node that has just started gives the others time to start
+ * too.
  */
 const CLAIM_AFTER_MS = {
   heir: 0,
@@ -62,7 +63,7 @@ export class ShardBalancer implements ShardPolicy {
     return this.#groups.length;
   }
 
-  /** What this node tells the others; nothing with one shard, or while it cannot serve any. */
+  /** What this node reports to the others; undefined with one shard, or while it cannot serve any. */
   holdings(): Holdings | undefined {
     const { shards, address } = this.#options;
     if (this.#count < 2 || this.#isPaused || this.#missesOnlyGroup()) return undefined;
@@ -85,7 +86,10 @@ export class ShardBalancer implements ShardPolicy {
     };
   }
 
-  /** Updates the placement, and hands at most one shard to its planned leader. `groups`: each shard's. */
+  /**
+   * Updates the placement, and hands at most one shard to its planned leader. `groups` has each shard's log
+   * group.
+   */
   rebalance(groups: readonly string[], keepers?: AccountState['keepers']): void {
     const { runtime, address } = this.#options;
     const count = groups.length;
@@ -111,7 +115,7 @@ export class ShardBalancer implements ShardPolicy {
     this.#isPaused = true;
   }
 
-  /** Whether a running node is to hold the shard, and reaches its log. */
+  /** Whether the placement gives the shard to a running node that reaches its log. */
   hasHolder(shard: number): boolean {
     return this.#holders(shard).some((address) => this.#reaches(this.#available.get(address), shard));
   }
@@ -127,7 +131,7 @@ export class ShardBalancer implements ShardPolicy {
 
   mayDrop(shard: number): boolean {
     if (this.shouldHold(shard)) return false;
-    // Only the shards that it holds tell the node when it reaches their group again.
+    // Keep the shard: only the polls of held shards tell the node when it reaches their log group again.
     if (!this.#reaches(this.#available.get(this.#options.address), shard) && this.#hasSeveralGroups)
       return false;
     return this.#holders(shard).every((address) => this.#isReadyFor(shard, this.#available.get(address)));
@@ -152,7 +156,10 @@ export class ShardBalancer implements ShardPolicy {
     return vacantMs >= CLAIM_AFTER_MS[isHeir ? 'coldHeir' : 'cold'];
   }
 
-  /** A warm node before one that is loading, and among equals the planned leader before the standby. */
+  /**
+   * The preferred successor: a warm node before one that is loading, then the planned leader before the
+   * standby.
+   */
   #heirOf(shard: number, nodes: readonly Member[]): string | undefined {
     const firstOf = (state: 'warm' | 'held') => {
       const found = nodes
@@ -163,11 +170,11 @@ export class ShardBalancer implements ShardPolicy {
     return firstOf('warm') ?? firstOf('held');
   }
 
-  /** The nodes that were available, or first heard of, a short time ago. */
+  /** The nodes to place shards on: those that were recently available, or recently discovered. */
   #placedNodes(): string[] {
     const { runtime, members, region } = this.#options;
     const nowMs = runtime.monotonicMs();
-    // An outage of the log says nothing about any node.
+    // During an outage of the log no node is available, so the outage must not cost any its place.
     const isOutage = this.#missesOnlyGroup();
     const isPlaced = (address: string) => nowMs - (this.#availableAtMs.get(address) ?? nowMs) < ABSENCE_MS;
     const nodes = members.all().filter((node) => node.region === region);
@@ -211,7 +218,10 @@ export class ShardBalancer implements ShardPolicy {
     return holdings !== undefined && !holdings.missedGroups?.includes(this.#groups[shard] ?? '');
   }
 
-  /** With several groups, the node stays available and names those that it misses. */
+  /**
+   * Whether the node cannot reach its only log group. With several groups it stays available, and lists the
+   * missed ones.
+   */
   #missesOnlyGroup(): boolean {
     return !this.#hasSeveralGroups && this.#missedGroups().length > 0;
   }
@@ -235,7 +245,7 @@ export class ShardBalancer implements ShardPolicy {
   }
 }
 
-/** `last` itself if it is the placement of these groups' shards over these nodes. */
+/** The placement of these groups' shards over these nodes. Returns `last` itself if nothing has changed. */
 function renewed(
   last: Placement,
   nodes: readonly string[],

@@ -10,7 +10,7 @@ export interface ShardSelectionOptions {
   readonly hasLeader: (shard: number) => boolean;
 }
 
-/** Until a node has heard the others, every shard looks vacant to it. */
+/** Until a node has heard from the others, every shard looks vacant to it. */
 const START_MS = 3_000;
 /** The holders of a vacant shard get this long to claim it before other nodes connect to its log. */
 const HOLDERS_MS = 5_000;
@@ -21,7 +21,7 @@ export class ShardSelection {
   readonly #options: ShardSelectionOptions;
   readonly #startedAtMs: number;
   readonly #vacantSinceMs = new Map<number, number>();
-  /** The closed shards of which the node's disk is known to have no store. */
+  /** The closed shards that are known to have no store on this node's disk. */
   readonly #swept = new Set<number>();
 
   constructor(options: ShardSelectionOptions) {

@@ -40,7 +40,7 @@ export interface ShardPolicy {
   shouldHold(shard: number): boolean;
   /** How many shards the node holds, and so may have to lead. */
   heldCount(): number;
-  /** Whether other nodes have taken its place. */
+  /** Whether other nodes have taken over, so that this one may delete its store. */
   mayDrop(shard: number): boolean;
   /** See LogCandidate.poll. */
   mayClaim(shard: number, vacantMs: number): boolean;
@@ -86,9 +86,12 @@ export interface ShardTerm {
 }
 
 const POLL_MS = 250;
-/** While another node says that it leads. `noteLeaders` ends the pause when it stops saying so. */
+/**
+ * The pause between polls while a live node reports that it leads. `noteLeaders` cuts it short when that
+ * ends.
+ */
 const LED_POLL_MS = 500;
-/** After a term has ended, other nodes get this head start: the cause may lie in this node. */
+/** After its term has ended, this node gives the others this head start, because the cause may lie here. */
 const YIELD_MS = 1_000;
 
 /** A node's part in one shard of its region: none, standby, or leader until it resigns or the log fails. */
@@ -102,11 +105,11 @@ export class Shard {
   #warmStore: Store | undefined;
   #term: ShardTerm | undefined;
   #endTerm: (failure?: unknown) => void = () => undefined;
-  /** The last term ended in a failure. Until another node leads, the store is as warm as any. */
+  /** The last term ended in a failure. Until another node leads, this node's store still counts as warm. */
   #hasLostTerm = false;
   /** `unknown`: an earlier run may have left a store. */
   #storeState: 'unknown' | 'held' | 'dropped' = 'unknown';
-  /** Undefined after a poll has failed. */
+  /** Since when polls of the log have succeeded; undefined after a poll has failed. */
   #reachedSinceMs: number | undefined = Number.NEGATIVE_INFINITY;
   /** The log that this node reaches was refused: its URL leads to another database than the region's. */
   #isMisplaced = false;
@@ -154,7 +157,7 @@ export class Shard {
     return metrics && this.#term && withOwnRanges(metrics, this.#term.account.state);
   }
 
-  /** Looks at the log at once if the shard has just lost its leader. */
+  /** Polls the log at once if the shard has just lost its leader. */
   noteLeaders(): void {
     const wasLed = this.#wasLed;
     this.#wasLed = this.#isLed();
@@ -249,7 +252,10 @@ export class Shard {
     await (await standby?.stop())?.close();
   }
 
-  /** A deposed leader may take its successor's writes for damage, so only a lease holder's finding counts. */
+  /**
+   * Handles the error that ended a term. A deposed leader may mistake its successor's writes for damage, so
+   * damage counts only while the lease is held.
+   */
   #judge(error: unknown, leadership: Leadership): void {
     const { shared, onFatal } = this.#options;
     if (!leadership.holdsLease()) {
@@ -295,13 +301,13 @@ export class Shard {
       });
       this.#begin({ leadership, account: shard.directory, local, shard });
       const failure = await ended;
-      // At once: the supervisor takes a region for running until its process has ended.
+      // Report at once: the supervisor counts a region as running until its process has ended.
       this.#options.supervision?.onProblem(failure);
       this.#term = undefined;
       this.#options.members.announce();
       this.#hasLostTerm = failure !== undefined;
       if (failure === undefined) {
-        // The last flush waits for appends, which a failed log never makes durable.
+        // The last flush waits for appends that a failed log never makes durable, so abandon it then.
         const { region } = local;
         void leadership.log.failed.then(() => region?.abandon());
         await shard.close();
@@ -370,7 +376,7 @@ export class Shard {
     const shard: ShardRegion = new ShardRegion({
       ...shared,
       runtime: this.#options.faults.runtime,
-      // The shard reports the end of a term in one line.
+      // Without the lease, demote errors to debug: the shard reports the end of a term in one line.
       logger: {
         ...shared.logger,
         error: (...entry) => shared.logger[leadership.holdsLease() ? 'error' : 'debug'](...entry),

@@ -36,12 +36,12 @@ export interface StandbyOptions {
   readonly shard: number;
   readonly follow: () => StandbyLog;
   readonly memory: NodeMemory;
-  /** `isDamaged`: delete it first. */
+  /** With `isDamaged`, deletes the store first. */
   readonly openStore: (isDamaged: boolean) => Promise<Store>;
   readonly leaderHorizons: () => Promise<readonly CollectedHorizon[]>;
 }
 
-/** The partitions of one revision of the account. */
+/** The open partitions, for one revision of the account. */
 interface Views {
   readonly reclaimer: SpaceReclaimer;
   readonly host: PartitionHost;
@@ -51,7 +51,7 @@ interface Views {
 }
 
 const FOLLOW_MS = 400;
-/** After a step that found nothing new. */
+/** The pause after a step that found nothing new. */
 const IDLE_FOLLOW_MS = 1_000;
 const WARM_STEP_MS = 3_000;
 const COLLECT_MS = 5_000;
@@ -89,7 +89,7 @@ export class Standby {
   /** Hands over the open store, if there is one. */
   async stop(): Promise<Store | undefined> {
     void this.#horizonLoop.stop();
-    // Closing the log interrupts a long replay, and abandoning the host the work after it.
+    // Closing the log interrupts a long replay, and abandoning the host interrupts the work after it.
     await Promise.all([this.#loop.stop(), this.#log.close(), this.#advancing?.abandon()]);
     await this.#closeViews();
     return this.#store;
@@ -169,7 +169,10 @@ export class Standby {
     for (const partition of unindexed) await this.#index(store, partition);
   }
 
-  /** A store whose change index ends before the trimmed log begins would have to be loaded anew. */
+  /**
+   * Extends the store's change index. If it ended before the start of the trimmed log, the store would need a
+   * reload.
+   */
   async #index(store: Store, partition: FlushablePartition): Promise<void> {
     const { runtime, origin } = this.#options;
     const stable = partition.horizon.knownOf(origin) ?? new VersionVector();
@@ -208,7 +211,7 @@ export class Standby {
   }
 }
 
-/** What a leader tells its standbys, because garbage collection is not logged. */
+/** The leader's garbage collection horizons, which it tells its standbys because collection is not logged. */
 export function collectedHorizons({ partitions, engine }: Region): CollectedHorizon[] {
   const { epoch, regions } = engine.account;
   return [...partitions.numbers()].flatMap((number) => {

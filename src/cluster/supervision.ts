@@ -28,7 +28,10 @@ export interface Supervision {
   readonly shared: Pick<LocalRegionOptions, 'endpoints' | 'apiAddressOf' | 'cacheShares'>;
   /** The shard is open, and waits for admission. */
   readonly onTerm: (region: LocalRegion) => void;
-  /** Gets what keeps the shard from opening or ends its term, and otherwise undefined. The node retries. */
+  /**
+   * Gets the error that keeps the shard from opening or ends its term, and undefined after a success. The
+   * node retries.
+   */
   readonly onProblem: (error: unknown) => void;
 }
 
@@ -55,7 +58,7 @@ export interface Briefing {
 export type NodeFailure =
   /** See RegionDamagedError. */
   | { readonly kind: 'damaged'; readonly finding: string }
-  /** `cause` is what the system said of a port, such as EADDRINUSE. */
+  /** `cause` is the system's error for a port, such as EADDRINUSE. */
   | {
       readonly kind: 'failed';
       readonly message: string;

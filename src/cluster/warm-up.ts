@@ -1,4 +1,4 @@
-/** When a restarted node is fit enough that a rollout may stop the next one. */
+/** Decides when a restarted node is ready enough for a rollout to stop the next one. */
 import { findRegion } from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { AccountNode } from './account-node.ts';

@@ -7,7 +7,7 @@ import type { Runtime } from '../runtime/index.ts';
 
 export const WRITE_LEASE_MS = 10_000;
 
-/** How long a grant has effects: at its last moment the holder may still give a read lease. */
+/** How long a grant can have effects: in its last moment, the holder may still grant a read lease. */
 export const WRITE_FENCE_MS = assumedMs(WRITE_LEASE_MS) + assumedMs(STRONG_LEASE_MS);
 
 export class WriteLease {

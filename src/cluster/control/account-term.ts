@@ -29,7 +29,7 @@ import { regionAccess } from './region-access.ts';
 import { keepersOf, ShardGrowth } from './shard-growth.ts';
 import { unservedShards } from './unserved-shards.ts';
 
-/** The flags of the management listener. Those of the coordinator count. */
+/** The flags of the management listener. Only the coordinator's apply. */
 export interface ManagementFlags {
   readonly requireSignIn: boolean;
   readonly allowFaults: boolean;
@@ -55,7 +55,7 @@ export interface AccountSeat {
   readonly isBound?: (stream: string) => boolean;
 }
 
-/** A new coordinator has heard from every running node by then. */
+/** A new coordinator has heard from every running node within this time. */
 export const DISCOVERY_MS = 5_000;
 const SERVING_POLL_MS = 100;
 const DEFINITION_TIMEOUT_MS = 1_000;
@@ -188,7 +188,10 @@ export class AccountTerm {
     raiseClusterVersion(this.directory, common).catch(() => undefined);
   }
 
-  /** A client finds its new container or permission at every node. Failovers must not wait like this. */
+  /**
+   * Waits until a changed definition has reached every node, so that its client finds it there. Other
+   * changes, such as failovers, do not wait.
+   */
   async #awaitDefinitions(before: AccountState): Promise<void> {
     if (DEFINITIONS.every((part) => before[part] === this.directory.state[part])) return;
     await awaitPropagation({ ...this.#seat, deployment: this.#deployment }, DEFINITION_TIMEOUT_MS);

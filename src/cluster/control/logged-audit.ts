@@ -13,7 +13,7 @@ export interface AuditLimits {
 const LIMITS: AuditLimits = { pageBytes: 256 << 10, pagesMax: 4_096 };
 
 interface Page {
-  /** The LSN that the last of the entries had as a new one. */
+  /** The LSN that the page's last entry had in the partition of new entries. */
   readonly lastLsn: Lsn;
   readonly entries: readonly JsonObject[];
 }

@@ -6,7 +6,9 @@ import { entriesOf, DOCUMENTS_PARTITION as PARTITION } from './partitions.ts';
 
 /** The log keeps twice as many entries as there are documents, and up to twice this many more. */
 const SLACK = 16;
-/** Each write moves so many old documents, which outpaces the growth of the log. */
+/**
+ * Each write appends up to this many old documents again, so that trimming outpaces the growth of the log.
+ */
 const MOVES_MAX = 2;
 
 /** Documents in one partition of a log. An entry is a name, then deflated JSON, or nothing for a removal. */

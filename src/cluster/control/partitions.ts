@@ -1,4 +1,7 @@
-/** What lies beside the account, which has partition 1, in the directory's log and in a node's own. */
+/**
+ * The partitions of the directory's log and of a node's own log, besides partition 1, which holds the
+ * account.
+ */
 import type { Log, Lsn, PartitionNumber } from '../../log/index.ts';
 
 /** The bindings in the directory's log, and the known nodes in a node's. */
@@ -7,7 +10,7 @@ export const DOCUMENTS_PARTITION = 3;
 export const NEW_AUDIT_PARTITION = 4;
 export const AUDIT_PAGES_PARTITION = 5;
 export const ROSTER_PARTITION = 6;
-/** From here on each tenant has two partitions, which stand for 1 and 2. */
+/** From this number on, each tenant has two partitions, which it sees as its partitions 1 and 2. */
 export const TENANT_PARTITIONS = 16;
 
 const READ_BYTES = 4 << 20;

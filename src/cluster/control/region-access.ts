@@ -1,4 +1,6 @@
-/** How the coordinator's control plane reaches an account's regions, and where clients do. */
+/**
+ * How the coordinator's control plane reaches an account's regions, and which endpoints it gives to clients.
+ */
 import { type Directory, findRegion, servingRegions } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type HttpRequest, NoResponseError } from '../../runtime/index.ts';

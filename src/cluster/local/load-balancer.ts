@@ -68,7 +68,7 @@ export class LoadBalancer {
       const route = `${request.method} ${request.target}`;
       const isKeyPublic = this.#workspace.options.flags.start.key === WELL_KNOWN_KEY;
       if (route === 'GET /cluster' && isKeyPublic) return jsonResponse(200, await describe());
-      // Otherwise a node judges the caller first.
+      // For all other requests, a node authenticates the caller first.
       const response = await this.#manage(request);
       if (response.status === 401 || response.status === 403) return response;
       if (route === 'GET /cluster') return jsonResponse(200, await describe());
@@ -129,7 +129,7 @@ export class LoadBalancer {
     const endpoint = `http://${LOOPBACK}:${await listen('sql', this.#portAt(offset))}/`;
     const ports: Record<string, number> = {};
     for (const { api, port } of this.#workspace.options.flags.start.apis) {
-      // Where `start` takes a free port, this takes the one of the first run.
+      // Where `start` would take a free port, reuse the port of the first run.
       const kept = async () => listen(api, await this.#workspace.port(`endpoint ${offset} ${api}`));
       const usual = port === 0 ? kept() : listen(api, port + REGION_PORT_STEP * offset).catch(kept);
       ports[api] = await usual.catch(() => listen(api, 0));

@@ -1,6 +1,8 @@
 import { LOCAL_SITE, type ProcessRow, type Workspace } from './workspace.ts';
 
-/** Patroni's only member returns within Patroni's `retry_timeout`, so that the primary stays. */
+/**
+ * Patroni's only etcd member restarts within Patroni's `retry_timeout`, so that the primary is not demoted.
+ */
 const KINDS = {
   etcd: { members: 3, restartMs: undefined },
   'patroni-etcd': { members: 1, restartMs: 1_000 },
@@ -22,7 +24,7 @@ export class LocalEtcd {
     return this.#members.map(({ client }) => client);
   }
 
-  /** The members take turns among `regions`. Without any, they run beside PostgreSQL. */
+  /** The members are spread over `regions` in turn. Without regions, they run beside PostgreSQL. */
   async start(regions: readonly string[]): Promise<void> {
     const workspace = this.#workspace;
     const { members, restartMs } = KINDS[this.#kind];

@@ -5,7 +5,7 @@ import { LOOPBACK, type ProcessRow, type Workspace } from './workspace.ts';
 
 const MEMBERS = 3;
 
-/** The settings that majority commit rests on. deploy/patroni.yml has the same. */
+/** The settings that majority commit depends on. deploy/patroni.yml has the same. */
 export const PATRONI_SETTINGS = {
   ttl: 20,
   loop_wait: 2,

@@ -88,7 +88,7 @@ export class Workspace {
     return name in this.#kept;
   }
 
-  /** The value of the first run. */
+  /** The value that the first run created and stored under this name. */
   async keep<T>(name: string, create: () => T | Promise<T>): Promise<T> {
     if (!(name in this.#kept)) {
       this.#kept[name] = await create();

@@ -10,7 +10,7 @@ export interface EraseOptions extends LogGroups {
   readonly shared: { readonly runtime: Runtime; readonly disk: Disk };
   /** The node's folder. */
   readonly data: string;
-  /** A tenant's. */
+  /** Set for a tenant. */
   readonly streamPrefix?: string;
   readonly dropStore: (path: string) => Promise<void>;
   /** Ends the wait for a log that another node leads. */
@@ -40,8 +40,8 @@ export async function eraseOrigin(
 }
 
 /**
- * Erases what a wipe has left of the node's region. The node's folders tell which of the retired origins
- * were its region's. Each goes last, so that a node that crashes meanwhile starts over.
+ * Erases what a wipe has left of the node's region. The node's folders show which retired origins were its
+ * region's. Each folder is deleted last, so that a node that crashes meanwhile starts over.
  */
 export async function eraseWiped(options: EraseOptions, account: AccountState): Promise<void> {
   const { shared, data, streamPrefix = '' } = options;

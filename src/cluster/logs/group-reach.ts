@@ -6,7 +6,7 @@ export class GroupReach {
   /** By node and group. */
   #missedSinceMs = new Map<string, Map<string, number>>();
 
-  /** A node keeps its shards of a group that it misses for less than `patienceMs`. */
+  /** A node keeps its shards of a group that has been unreachable for it for less than `patienceMs`. */
   constructor(patienceMs: number) {
     this.#patienceMs = patienceMs;
   }
@@ -34,7 +34,7 @@ export class GroupReach {
       for (const group of holdings === undefined ? (before?.keys() ?? []) : (holdings.missedGroups ?? [])) {
         const sinceMs = before?.get(group) ?? nowMs;
         const isOverdue = nowMs - sinceMs >= this.#patienceMs;
-        // An outage of the group says nothing about any node.
+        // If no node reaches the group, it is an outage, which must not count against this node.
         missed.set(group, isOverdue || reached.has(group) ? sinceMs : nowMs);
         if (isOverdue) exclusions.add(exclusionOf(node, group));
       }

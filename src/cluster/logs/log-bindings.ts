@@ -5,7 +5,10 @@ import type { LoggedValue } from './logged-value.ts';
 /** The identity of each shard's log, by stream. */
 export type Bindings = Readonly<Record<string, string>>;
 
-/** Binds streams to their logs. Each write has all bindings, so the calls that wait share the next one. */
+/**
+ * Binds each stream to the identity of its log. A write stores all bindings, so waiting calls share the next
+ * write.
+ */
 export class Binder {
   readonly #bindings: LoggedValue<Bindings>;
   readonly #waiting = new Map<string, string>();

@@ -11,7 +11,7 @@ export interface LogGroups {
   readonly logGroups?: ReadonlyMap<string, (stream: string) => LogHome>;
 }
 
-/** By group: what tells its database from any other, or why the node could not ask it. */
+/** By group: the unique identity of its database, or why the node could not get it. */
 export type GroupProbes = Readonly<
   Record<string, { readonly identity: string } | { readonly problem: string }>
 >;
@@ -61,8 +61,9 @@ export async function probeGroups(groups: LogGroups, only?: string): Promise<Gro
 }
 
 /**
- * Keeps a node with a wrong URL from beginning a log, as of a new tenant or region, where the others
- * would never find it. `others` are the region's other live nodes.
+ * Checks that another node reaches the same database for the group. Otherwise a node with a wrong URL could
+ * begin a log, as of a new tenant or region, where the others would never find it. `others` are the region's
+ * other live nodes.
  * @throws ClusterError if those that answer all disagree.
  */
 export async function demandWitness(

@@ -48,7 +48,9 @@ export interface LogHome {
   close?(): void;
 }
 
-/** Checks the terms that one node wins. Other nodes follow the leader with the highest term. */
+/**
+ * Asserts that the terms which one node wins only rise: other nodes follow the leader with the highest term.
+ */
 export class TermHistory {
   #last: Pick<Leadership, 'term' | 'identity'> | undefined;
 
@@ -98,7 +100,10 @@ export interface FileHomeOptions {
   readonly known?: LogIdentity;
 }
 
-/** The file log below `root`. Its lock is the lease. On a full disk it waits with the region that uses it. */
+/**
+ * The file log below `root`. Its lock is the lease. On a full disk, its writes wait for room like its
+ * region's.
+ */
 export function fileHome(options: FileHomeOptions): LogHome {
   const { runtime, disk, owner, root, known } = options;
   let term = 0;

@@ -10,7 +10,7 @@ import type { Leadership } from './log-home.ts';
 const TICK_MS = 1_000;
 
 const RULES = {
-  // Every term begins by reading the account, also during an outage of the store.
+  // Never pack the account: every term begins by reading it, even during an outage of the object store.
   mayPack: (partition: number) => partition !== DIRECTORY_PARTITION,
   isFinal: (name: string) => parseCheckpointName(name)?.stage === 'checkpoint',
 };

@@ -157,7 +157,7 @@ class ChildNode {
 
   #report(outcome: OpenOutcome): void {
     const { supervisor, ticket } = this.#launch;
-    // The supervisor may be busy for long, with a tenant for example.
+    // The supervisor may be busy for a long time, for example with a tenant.
     const reporting = this.#node?.peers.call(supervisor, 'report', { ticket, outcome }, OPEN_TIMEOUT_MS);
     reporting?.catch(() => process.exit(1));
   }
@@ -165,7 +165,7 @@ class ChildNode {
   #follow(node: AccountNode, briefing: Briefing): void {
     if (briefing.version <= (this.#briefing?.version ?? 0)) return;
     this.#briefing = briefing;
-    // The faults come first, so that no link to a new node is without them.
+    // Apply the faults first, so that the links to new nodes have them from the start.
     node.seat.faults.apply(briefing.faults);
     node.members.adopt(briefing.members);
     const region = node.shards.get(this.#launch.shard)?.leased;

@@ -19,12 +19,12 @@ import { FallbackListeners } from './fallback-listeners.ts';
 import type { RegionNodes } from './region-nodes.ts';
 import { Supervisor } from './supervisor.ts';
 
-/** How long a region may take to confirm that it writes no more, before it is killed. */
+/** How long a region may take to confirm that it has stopped writing, before it is killed. */
 const FENCE_MS = 1_000;
 const FENCE_POLL_MS = 20;
 /** How long a process that has stopped answering may take to exit. */
 const EXIT_MS = 3_000;
-/** How long a removed region still answers the requests that it has, and redirects its clients itself. */
+/** How long a removed region keeps running, to finish its requests and redirect its clients itself. */
 const FAREWELL_MS = 1_000;
 
 /** A cluster whose coordinator also starts and ends the nodes: `--isolation process` and `--workers`. */
@@ -35,11 +35,11 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
   readonly #admission: AdmissionOptions;
   /** Every start of a region whose processes may still run. */
   readonly #started = new Set<RegionNodes>();
-  /** Those whose nodes have confirmed their admission. */
+  /** The starts whose nodes have confirmed their admission. */
   readonly #serving = new WeakSet<RegionNodes>();
   /** A region keeps the port of its NoSQL API while it is down. */
   readonly #ports = new Map<string, number>();
-  /** What was found on the disks of the regions that could not open. */
+  /** The damage that was found on the disks of the regions that could not open. */
   readonly #damages = new Map<string, string>();
   /** Each region is started, killed and wiped by one caller at a time. */
   readonly #turns = new Map<string, SerialQueue>();
@@ -48,7 +48,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
   constructor(options: SupervisedRegionsOptions) {
     const supervisor = new Supervisor(options);
     const { peers, faults } = supervisor;
-    // It fences by killing, and grants no lease.
+    // The supervisor fences a region by killing it, and grants no lease.
     const grantedAtMs = () => Number.NEGATIVE_INFINITY;
     super({ ...options, peers, faults, grantedAtMs, members: supervisor, failsOverWhole: true });
     this.#options = options;
@@ -92,7 +92,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     const admissions = up.map(({ name, phase }) => {
       const admission = waitAtMost(this.#options.runtime, this.#admit(name), timeoutMs);
       return admission.catch((error: unknown) => {
-        // A region that learns from the others that its disk is an old copy ends, and says so itself.
+        // A region that learns from its peers that its disk is an old copy exits, and reports that itself.
         if (phase === undefined && this.#supervisor.running.has(name)) throw error;
       });
     });
@@ -221,7 +221,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     await nodes.brief();
     if (!isWanted()) return;
     this.#serving.add(nodes);
-    // A pause outlasts the processes that it began with.
+    // A pause fault that is still active also applies to the restarted processes.
     if (this.faults.isPaused(region)) nodes.pause();
   }
 
@@ -241,7 +241,7 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     this.forgetReadings(region);
   }
 
-  /** Kills what is left of a region's processes, and answers its clients in their place. */
+  /** Kills a region's remaining processes, and opens fallback listeners on its ports. */
   async #bury(region: string, nodes: RegionNodes): Promise<void> {
     await nodes.kill();
     this.#started.delete(nodes);

@@ -7,12 +7,14 @@ import { createTcpNetwork, type Runtime } from '../../runtime/index.ts';
 import type { FaultPlan } from '../node-faults.ts';
 import { ServiceNetwork } from '../routing/service-network.ts';
 
-/** One line of JSON on the node's standard input. Every user could read the secrets in an argument. */
+/**
+ * One line of JSON on the node's standard input. Not an argument, where every user could read the secrets.
+ */
 export interface NodeLaunch extends Pick<StartOptions, 'host' | 'latency' | 'operationTimeoutMs'> {
   /** The supervisor's address, and the number by which it knows this process. */
   readonly supervisor: string;
   readonly ticket: number;
-  /** Only processes that have it reach each other. */
+  /** Only processes that know this secret can connect to each other. */
   readonly secret: string;
   readonly region: string;
   readonly shard: number;

@@ -26,15 +26,15 @@ interface OpenNode {
 }
 
 const ORDER_TIMEOUT_MS = 30_000;
-/** A paused node reads its briefing when it resumes, and a timeout would close the channel before. */
+/** A paused node reads its briefing when it resumes, and a shorter timeout would close the channel first. */
 const BRIEFING_TIMEOUT_MS = 3_600_000;
 const RETRY_MS = 100;
 /** A worker that ends this soon after a restart would do so again. */
 const CRASH_LOOP_MS = 5_000;
 
 /**
- * The nodes of a region from one start to its end, one for each shard. The first has the region's ports, and
- * the region ends with it. The others, the workers, are restarted.
+ * The nodes of one run of a region, one for each shard. The first has the region's ports, and the region
+ * stops when it exits. The others, the workers, are restarted.
  */
 export class RegionNodes {
   /** Resolves with how the first node has ended, once the region is open. The workers may still run. */
@@ -170,7 +170,7 @@ export class RegionNodes {
     void this.kill();
   }
 
-  /** Without a failure, the node has ended or stayed silent. */
+  /** An undefined `failure` means that the node has exited or not answered. */
   #errorOf(failure: NodeFailure | undefined): DatabaseError {
     const { region } = this.#options;
     if (failure?.kind === 'damaged') return new RegionDamagedError(region, failure.finding);

@@ -107,7 +107,7 @@ export class Supervisor implements LiveMembers {
     return nodes;
   }
 
-  /** The next briefing tells the other nodes of the region. */
+  /** Marks the region as running. The other nodes learn of it with their next briefing. */
   add(nodes: RegionNodes, ports: RegionPorts): void {
     this.running.set(ports.name, nodes);
     this.#ports.set(ports.name, ports);
@@ -143,7 +143,7 @@ export class Supervisor implements LiveMembers {
     }
   }
 
-  /** The supervisor pauses a node with a signal. */
+  /** Leaves out pauses, which the supervisor applies with a signal. */
   #planForNodes(): FaultPlan {
     const { plan } = this.faults;
     return { ...plan, faults: plan.faults.filter(({ fault }) => fault.kind !== 'pause') };

@@ -9,13 +9,13 @@ export interface Contact {
    * be the registrar. `lost`: this node's own call has failed.
    */
   state: 'unheard' | 'live' | 'slow' | 'lost';
-  /** When the other node last spoke for itself, or else was first heard of, or lost. */
+  /** When the other node last reported directly, or else when it was discovered or lost. */
   atMs: number;
 }
 
 export interface ContactsOptions {
   readonly runtime: Pick<Runtime, 'monotonicMs'>;
-  /** This node's. */
+  /** This node's address. */
   readonly address: string;
   /** False for a node whose release is too old for the account. */
   readonly admits: (member: Member) => boolean;
@@ -27,7 +27,7 @@ export function isLive(contact: Contact | undefined): boolean {
   return contact?.state === 'live' || contact?.state === 'slow';
 }
 
-/** The table of the other nodes, in which their own words and the registrars' lists are merged. */
+/** The table of the other nodes, which merges their direct reports with the registrars' lists. */
 export class Contacts {
   readonly #options: ContactsOptions;
   readonly #contacts = new Map<string, Contact>();
@@ -56,7 +56,10 @@ export class Contacts {
     return contact;
   }
 
-  /** Takes a node's own word. One that is too old is forgotten, so that no request goes to it. */
+  /**
+   * Takes a record that came directly from its node. A node of too old a release is forgotten, so no request
+   * goes to it.
+   */
   hear(member: Member): void {
     const contact = this.#admit(member);
     if (contact === undefined) return;
@@ -64,7 +67,10 @@ export class Contacts {
     this.#update(contact, member, 'live');
   }
 
-  /** Takes a registrar's word that a node runs. That outweighs a failed call only after a restart. */
+  /**
+   * Takes a record from a registrar's list. It overrides this node's own failed call only if that node has
+   * restarted.
+   */
   hearOf(member: Member): void {
     const contact = this.#admit(member);
     if (contact === undefined) return;

@@ -1,6 +1,7 @@
 /**
- * Decides which nodes this one calls. Without a registrar it calls all of them. With one, it calls only those
- * of which it knows something else than the list says, so a wrong list costs calls and never a wrong belief.
+ * Decides which nodes this one calls, and elects the region's registrar (decision 154). Without a registrar,
+ * a node calls all others. With one, it calls only those for which its own knowledge differs from the
+ * registrar's list. So a wrong list costs extra calls, but never overrides what the node has seen itself.
  */
 import type { Logger } from '../../base/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
@@ -25,7 +26,7 @@ export interface GossipOptions {
   readonly hasAccount: () => boolean;
 }
 
-/** The calls to one node. */
+/** The state of the calls to one node. */
 interface Line {
   readonly report: (error: unknown) => void;
   /** Set while there are calls. */
@@ -39,7 +40,7 @@ interface Line {
 const GOSSIP_MS = 1_000;
 /** For a live node of another region, which has no part in this region's takeovers. */
 const REMOTE_GOSSIP_MS = 2_000;
-/** A node that has just started gets this long to find its region's registrar. */
+/** A node that has just started looks for its region's registrar for this long, before it may become one. */
 const CANDIDACY_MS = 1_500;
 /** For this long, a node that knows more than SMALL_CLUSTER_MAX others calls only the likely registrars. */
 const START_MS = 3_000;
@@ -49,7 +50,7 @@ const FIRST_CALLS = 3;
 const COLLECT_MS = 250;
 /** If the registrar takes longer to hear of a new leader, that leader tells all nodes itself. */
 const CONFIRM_MS = 500;
-/** How long a node may take to answer once it is under suspicion, before it gets this state. */
+/** How long a suspected node has to answer, before it is marked as slow or lost. */
 const PATIENCE_MS = { slow: 1_000, lost: 1_500 };
 
 export class Gossip {
@@ -61,12 +62,15 @@ export class Gossip {
   /** Set while this node is the registrar. */
   #list: MemberList | undefined;
   #candidacy: 'early' | 'ready' | 'retired' = 'early';
-  /** The region's registrar, or else the node that is to become it, unless that is this node. */
+  /**
+   * The region's registrar and, while there is none, the node that will become it. Undefined for this node
+   * itself.
+   */
   #registrar: Contact | undefined;
   #heir: Contact | undefined;
   #own: { readonly text: string; readonly member: Member } | undefined;
   #serial = 0;
-  /** The newest record of this node that its registrar has. */
+  /** The serial of the newest record of this node that its registrar has. */
   #confirmedSerial = 0;
   /** While it is set, the node begins calls only to these addresses. */
   #firstCalls: readonly string[] | undefined;
@@ -89,7 +93,8 @@ export class Gossip {
 
   get role(): Member['registrar'] {
     if (this.#list !== undefined) return 'acting';
-    // An early node counts, or all nodes that start together would find no lower candidate.
+    // A node in its early phase also reports `ready`, or nodes that start together would each find no lower
+    // candidate.
     return this.#candidacy === 'retired' ? undefined : 'ready';
   }
 
@@ -109,7 +114,10 @@ export class Gossip {
     return member;
   }
 
-  /** Takes nodes that may or may not run. A node that has heard none yet first asks only the registrar. */
+  /**
+   * Adds nodes that may or may not be running. A node that knows no others yet first calls only the
+   * registrar.
+   */
   introduce(members: readonly Member[]): void {
     const { contacts, region } = this.#options;
     const isFirst = [...contacts.values()].length === 0;
@@ -132,7 +140,7 @@ export class Gossip {
     const isLocal = registrar.region === region;
     const version = isLocal && this.#list !== undefined ? undefined : this.#copies.take(call);
     const contact = contacts.get(registrar.address);
-    // The channel of this call breaks when the registrar dies, which tells this node at once.
+    // Open a channel to the registrar: it breaks when the registrar dies, so this node notices at once.
     if (isLocal && version !== undefined && call.changes?.since === 0 && contact) this.#call(contact);
     return { member: this.own(), version };
   }
@@ -158,7 +166,7 @@ export class Gossip {
     }
   }
 
-  /** Sends the node's own record on its way to every node. */
+  /** Spreads this node's record to every node: through the registrar, or directly if that is slow. */
   announce(): void {
     const { contacts, region } = this.#options;
     for (const contact of contacts.values())
@@ -172,7 +180,7 @@ export class Gossip {
     });
   }
 
-  /** Calls a live node once. With a `verdict`, it gets that state unless it answers soon. */
+  /** Calls a live node once. With a `verdict`, the node gets that state unless it answers soon. */
   suspect(address: string, verdict?: keyof typeof PATIENCE_MS): void {
     const { contacts } = this.#options;
     const contact = contacts.get(address);
@@ -193,7 +201,7 @@ export class Gossip {
     for (const contact of this.#options.contacts.values()) if (this.#isNeeded(contact)) this.#open(contact);
   }
 
-  /** The node is about to stop, and leaves the list to another. */
+  /** Gives up the registrar's job, because the node is about to stop. */
   retire(): void {
     const wasActing = this.#list !== undefined;
     this.#candidacy = 'retired';
@@ -239,7 +247,7 @@ export class Gossip {
     for (const contact of contacts.values()) {
       const { member, state } = contact;
       const isAwaited = this.#copies.awaits(member);
-      // Dropping the copy leads here again.
+      // Dropping the copy calls `review`, and so this method, again.
       if (isAwaited && (state === 'lost' || member.registrar !== 'acting')) this.#copies.drop(region);
       if (state !== 'live' || member.region !== region || member.registrar === undefined) continue;
       const other = lowest[member.registrar];
@@ -288,7 +296,7 @@ export class Gossip {
     }
   }
 
-  /** Another region gets only this region's nodes, so that no record can go round in a circle. */
+  /** Another region gets only this region's nodes, so that no record can circulate between registrars. */
   #changesFor({ member }: Contact): ListChanges | undefined {
     const { region } = this.#options;
     const version = this.#lines.get(member.address)?.version;

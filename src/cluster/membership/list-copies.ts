@@ -6,13 +6,13 @@ import type { ListCall } from './member-list.ts';
 export interface ListCopiesOptions {
   readonly runtime: Pick<Runtime, 'after'>;
   readonly contacts: Contacts;
-  /** This node's. */
+  /** This node's region. */
   readonly region: string;
   /** The time between two calls of a registrar in this region. */
   readonly pauseMs: (region: string) => number;
   readonly onOverdue: (registrar: string) => void;
   readonly onRemoved: (address: string) => void;
-  /** A copy has come or gone, or lists other nodes. */
+  /** Called when a copy was added or dropped, or its list has changed. */
   readonly onChange: () => void;
 }
 
@@ -28,7 +28,10 @@ interface Copy {
 
 /** A copy is overdue after this many pauses without a call. */
 const OVERDUE_PAUSES = 1.5;
-/** An overdue copy counts for this long, so that the node need not call all others until the next comes. */
+/**
+ * An overdue copy stays in use for this long, so that the node need not call all others until the next list
+ * comes.
+ */
 const GRACE_MS = 2_000;
 const FIRST_LIST_MS = 1_000;
 
@@ -71,8 +74,9 @@ export class ListCopies {
   }
 
   /**
-   * Returns the version for the reply. Of two registrars in this region, the lower address counts. In
-   * another region the last caller does, because this node would be slow to notice that the other hangs.
+   * Applies a registrar's call, and returns the version for the reply. Of two registrars in this region, the
+   * lower address wins. In another region the last caller wins, because this node would be slow to notice
+   * that the other hangs.
    */
   take({ registrar, id, changes }: ListCall): number | undefined {
     const { contacts, onRemoved, onChange } = this.#options;

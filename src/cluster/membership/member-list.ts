@@ -20,7 +20,7 @@ export interface ListCall {
 
 export interface ListReply {
   readonly member: Member;
-  /** Of the node's copy, or 0 if it wants one. Absent if it follows another registrar. */
+  /** The version of the node's copy, or 0 if it wants one. Absent if it follows another registrar. */
   readonly version?: number | undefined;
 }
 
@@ -30,11 +30,11 @@ interface Entry {
   readonly isLive: boolean;
 }
 
-/** Lasts for as long as a node is the registrar without a break. */
+/** A registrar's list of live nodes. A node that becomes the registrar again starts a new list. */
 export class MemberList {
   readonly id: string;
   readonly #entries = new Map<string, Entry>();
-  /** Most nodes ask for the same changes. */
+  /** A cache: most nodes ask for the same changes. */
   readonly #answers = new Map<string, ListChanges>();
   #version = 0;
 

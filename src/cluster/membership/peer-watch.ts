@@ -2,9 +2,9 @@ import type { Channel, Network, Runtime } from '../../runtime/index.ts';
 
 export interface PeerWatchOptions {
   readonly runtime: Pick<Runtime, 'after'>;
-  /** Something waits for this node, and it has sent nothing for a second. */
+  /** Called when a call or channel waits for this node, and it has sent nothing for a second. */
   readonly onSilence: (address: string) => void;
-  /** A call to this node has got no answer, or its channel has broken. */
+  /** Called when a call to this node has got no answer, or its channel has broken. */
   readonly onFailure: (address: string) => void;
 }
 
@@ -15,7 +15,10 @@ interface Wait {
 
 const SILENCE_MS = 1_000;
 
-/** Finds the nodes that are worth a ping. The registrar cannot see a link that is cut between two others. */
+/**
+ * Detects the nodes that should be pinged, because the registrar cannot see a cut link between two other
+ * nodes.
+ */
 export class PeerWatch {
   readonly noteFailure: (address: string) => void;
   readonly #options: PeerWatchOptions;
@@ -26,7 +29,7 @@ export class PeerWatch {
     this.noteFailure = options.onFailure;
   }
 
-  /** Something waits for the node until the result is called, which must happen once. */
+  /** Notes a wait for the node. Call the returned function exactly once, when the wait ends. */
   begin(address: string): () => void {
     const wait = this.#waits.get(address) ?? this.#watch(address);
     wait.count++;
@@ -36,7 +39,7 @@ export class PeerWatch {
     };
   }
 
-  /** Counts each channel that the result connects as a wait, for as long as it is open. */
+  /** Wraps a network, so that each channel that it connects counts as a wait while it is open. */
   network(inner: Network): Network {
     return {
       listen: (address, accept) => inner.listen(address, accept),

@@ -75,8 +75,8 @@ export class ClientRouter {
   readonly handle: HttpHandler = (request) => this.#route('sql', request);
 
   /**
-   * The other APIs. The result is another object after a takeover, which ends the old connections. Those that
-   * pass to another node stay for as long as it serves them, also when this node gets a shard.
+   * The target for the other APIs. After a takeover it is a new object, which closes the old connections.
+   * Tunnelled connections stay as long as their node serves them, even if this node gets a shard.
    */
   readonly apis = (): ApiTarget | undefined => {
     const { shard, leader } = this.#options;
@@ -113,7 +113,7 @@ export class ClientRouter {
   /** A request that another node passes on. */
   readonly serveRequest: NodeHandlers['request'] = async ({ api, request, hops = HOPS_MAX }) => {
     const { onSent, ...response } = await this.#route(api, request, hops);
-    // The response is serialized before any other event.
+    // The response is serialized before any other event runs, so it counts as sent by then.
     if (onSent !== undefined) this.#options.runtime.soon(onSent);
     return response;
   };

@@ -17,7 +17,7 @@ export interface NodeShardsOptions {
   readonly account: () => AccountState | undefined;
 }
 
-/** Where a region's shards are led, as one node sees it. Routes calls there. */
+/** Routes calls to the leaders of a region's shards, as this node knows them. */
 export class NodeShards implements ShardTransport {
   readonly #options: NodeShardsOptions;
   #front = 0;

@@ -1,6 +1,6 @@
 /**
- * All of a node's protocols on one port. An address is `host:port/service`. Each channel begins with a
- * hello from the caller and a reply, both JSON.
+ * Multiplexes all of a node's protocols on one port. An address is `host:port/service`. Each channel begins
+ * with a hello from the caller and a reply, both JSON.
  */
 import type { Channel, Network, NetworkListener, Runtime } from '../../runtime/index.ts';
 import { ClusterError } from '../cluster-error.ts';

@@ -21,7 +21,7 @@ export const SIGN_IN_REPORTS_VERSION = 2;
 
 export interface TunnelOptions {
   readonly api: ApiName;
-  /** The port that the API is told. */
+  /** The port that the API sees as the client's. */
   readonly port: number;
   /** Asks the leader for `signIn` and `keepAlive` frames. Without them the client counts as signed in. */
   readonly reportsSignIn?: boolean;
@@ -34,7 +34,7 @@ class TunnelEnd {
   readonly #runtime: Runtime;
   readonly #channel: Channel;
   handler: ConnectionHandler | undefined;
-  /** At the node that has the client's socket. */
+  /** Set at the node that has the client's socket. */
   client: Connection | undefined;
   #isPaused = false;
   #isClosed = false;
@@ -117,7 +117,8 @@ export function openTunnel(
     },
     () => void client.close(),
   );
-  // The tunnel cannot tell when a Cassandra driver has set up its connection, so it goes by the age.
+  // The tunnel cannot tell when a Cassandra driver has finished its handshake, so it keeps young connections
+  // open.
   const keptUntilMs = runtime.monotonicMs() + (options.api === 'cassandra' ? CQL_SETUP_MS : 0);
   let lingering: Promise<void> | undefined;
   return {

@@ -24,11 +24,11 @@ export interface ClientListenOptions
   readonly logger: Logger;
   /** The PEM text that clients have to trust. */
   readonly trusted: () => string;
-  /** Of `--global-cassandra-port`. */
+  /** The value of `--global-cassandra-port`. */
   readonly globalCassandra?: number | undefined;
 }
 
-/** In the block of a further account, after the ports of the five APIs. */
+/** The offset in a tenant's block of ports, after those of the five APIs. */
 const TENANT_GLOBAL_CASSANDRA_OFFSET = 14;
 
 export interface ClientListeners {
@@ -94,7 +94,7 @@ function closeIfRefused(response: HttpResponse): HttpResponse {
   return response.status === 403 ? { ...response, isLast: true } : response;
 }
 
-/** A node knows only by its port that a Cassandra driver has come by the global name. */
+/** The port is the only sign that a Cassandra driver has connected by the global name. */
 function globalPorts({ apis, globalCassandra }: ClientListenOptions): ApiPort[] {
   return apis
     .filter(({ api }) => api === 'cassandra')

@@ -36,7 +36,7 @@ export interface ClusterDescription {
   /** Management asks loopback callers to sign in too. Absent from the files of older releases. */
   readonly requireSignIn?: boolean;
   readonly endpoints: readonly RegionEndpoint[];
-  /** What clients may call any region, besides the host of its endpoint. */
+  /** Further host names that every region's certificate is valid for, besides the host of its endpoint. */
   readonly tlsNames?: readonly string[] | undefined;
   /** The first account state, where a node keeps the directory on its own disk. */
   readonly account?: AccountState;

@@ -10,7 +10,7 @@ export interface EngineWatch {
   close(): void;
 }
 
-/** Nothing shows the directory's figures, and its problems grow over days. */
+/** The directory is checked less often: no status shows its figures, and its problems grow over days. */
 const PAUSE_MS = { log: 5_000, directory: 60_000 };
 
 /** Logs each warning, after `prefix`, when it first appears. Undefined for a log on a node's own disk. */

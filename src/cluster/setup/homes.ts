@@ -50,7 +50,7 @@ export async function logHomes(
   };
 }
 
-/** Leads a new log for the time of `work`. */
+/** Leads a new log while `work` runs. */
 export async function fillLog(home: LogHome, work: (leadership: Leadership) => Promise<void>): Promise<void> {
   try {
     const leadership = await home.poll();

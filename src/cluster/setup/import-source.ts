@@ -70,7 +70,7 @@ export class ImportSource {
     return bindings;
   }
 
-  /** A server on the old directory would number its writes like the cluster does. */
+  /** Makes servers refuse the old directory: one that ran on it would reuse the cluster's write numbers. */
   markMoved(): Promise<void> {
     return this.#data.markMoved();
   }

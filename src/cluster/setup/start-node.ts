@@ -124,7 +124,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
       stopWatching();
       await Promise.all([clients.close(), management.close(), stopReserve()]);
       for (const watch of [logs, directoryWatch]) watch?.close();
-      // First, so that no shard's last flush waits for an upload.
+      // Close this first, so that no shard's last flush waits for an upload.
       context.objects?.close();
       await node.close();
       await options.log.close();

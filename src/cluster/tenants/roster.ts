@@ -14,12 +14,12 @@ export interface Roster {
   readonly deleted: readonly string[];
 }
 
-/** The original in the directory's log, or the copy in a node's. */
+/** Opens the roster: the original in the directory's log, or the copy in a node's. */
 export function openRoster(log: Log): Promise<LoggedValue<Roster>> {
   return LoggedValue.open<Roster>(log, { version: 0, plans: [], deleted: [] }, ROSTER_PARTITION);
 }
 
-/** Begins the names of a tenant's streams, folders, services and documents. */
+/** The prefix of the names of a tenant's streams, folders, services and documents. */
 export function prefixOf(instanceId: string): string {
   return `tenant-${instanceId}/`;
 }

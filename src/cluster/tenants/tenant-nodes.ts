@@ -12,7 +12,7 @@ import type { LoggedValue } from '../logs/logged-value.ts';
 import { Loop } from '../loop.ts';
 import { dropPartitions, openRoster, prefixOf, type Roster, tenantLog, tenantNetwork } from './roster.ts';
 
-/** What a tenant gets of the machine: its listeners, and threads for its scripts. */
+/** A tenant's own resources on a node: its listeners, and threads for its scripts. */
 export interface TenantFront {
   /** The URL of the tenant's SQL API in this node's region. */
   readonly endpoint: string;
@@ -146,7 +146,7 @@ export class TenantNodes {
         ending.finally(() => this.#ending.delete(id)),
       );
     }
-    // Afterwards, because a new tenant may get the ports of a deleted one.
+    // Start tenants after the erasures have begun, because a new tenant may get the ports of a deleted one.
     for (const plan of plans) this.nodeOf(plan).catch(warn(`the account ${plan.name} stays down here`));
   }
 
@@ -183,7 +183,10 @@ export class TenantNodes {
     return { node, front };
   }
 
-  /** Each node empties its region's logs, since it cannot know that another has. Its own copy goes last. */
+  /**
+   * Erases a deleted tenant. Each node empties its region's logs, since it cannot know that another has. Its
+   * own copy of the account goes last.
+   */
   async #erase(instanceId: string): Promise<void> {
     const { shared, data } = this.#options;
     const running = await this.#running.get(instanceId)?.catch(() => undefined);

@@ -28,7 +28,7 @@ export interface TenantTermsOptions {
   readonly log: Log;
   readonly nodes: TenantNodes;
   readonly bindings: LoggedValue<Bindings>;
-  /** Both of the default account. */
+  /** `members` and `state` are those of the default account. */
   readonly members: Members;
   readonly state: () => AccountState;
   /** A tenant's account for an empty directory, given the node's copy. */
@@ -58,7 +58,7 @@ export class TenantTerms {
   static async open(options: TenantTermsOptions): Promise<TenantTerms> {
     const { log, nodes } = options;
     const roster = await openRoster(log);
-    // The directory was restored from this node.
+    // An empty roster takes this node's copy, in case the directory was restored from this node.
     if (roster.value.version === 0) await roster.update(() => nodes.roster);
     await nodes.adopt(roster.value);
     const terms = new TenantTerms(options, roster);
@@ -116,7 +116,10 @@ export class TenantTerms {
     await Promise.allSettled([...this.#terms.values()].map(async (term) => (await term).close()));
   }
 
-  /** Gives the tenants the default account's shards. One that refuses, as in a failover, is asked again. */
+  /**
+   * Gives each tenant as many shards as the default account. One that refuses, as in a failover, is tried
+   * again.
+   */
   #grow(): void {
     for (const term of this.#running) {
       const command = catchingUp(term.directory.state, this.#options.state());
@@ -163,7 +166,7 @@ export class TenantTerms {
     );
   }
 
-  /** Can be repeated. The nodes erase the tenant's items when they learn of it. */
+  /** Idempotent. The nodes erase the tenant's items when they learn of the deletion. */
   async #delete(id: string): Promise<void> {
     const { log, bindings } = this.#options;
     const { plans, deleted } = this.roster;
