@@ -72,7 +72,7 @@ export function rangeById(container: ContainerRecord, rangeId: string): ListedRa
   throw new DatabaseError('PartitionKeyRangeGone', `The partition key range '${rangeId}' does not exist.`);
 }
 
-/** The merge under way that the range takes part in; undefined for none. */
+/** The merge in progress that the range takes part in; undefined for none. */
 export function mergeOf({ merges = [] }: ContainerRecord, rangeId: string): MergeRecord | undefined {
   return merges.find(({ parents }) => parents.includes(rangeId));
 }

@@ -136,7 +136,7 @@ export interface AnnouncedTrim {
   /** By name, because a restored region keeps its log under a new origin. */
   readonly region: string;
   readonly base: readonly (readonly [Origin, number])[];
-  /** Of the account; identifies the announcement. */
+  /** The account's revision, which identifies the announcement. */
   readonly revision: number;
 }
 

@@ -141,7 +141,10 @@ export interface ItemWrite extends RequestContext, Preconditions, IndexingChoice
   readonly partitionKey: PartitionKey | undefined;
   /** JSON text as received. */
   readonly body: Buffer;
-  /** A `create` adds a property of this name that records the item's creation; see resource/birth.ts. */
+  /**
+   * A `create` adds a property of this name that tells the item from earlier ones with its id; see
+   * resource/birth.ts.
+   */
   readonly birthName?: string | undefined;
   /** Omitted if there are none, which is the common case. */
   readonly triggers?: TriggerNames;
@@ -215,7 +218,7 @@ export interface KeyDeletion extends FeedScope {
 }
 
 export interface KeyDeletionResult extends ResultHead {
-  /** The same request deletes more. */
+  /** Set if items remain. Repeat the request to delete more. */
   readonly isUnfinished?: boolean;
 }
 

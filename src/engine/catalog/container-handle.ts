@@ -38,7 +38,8 @@ export interface ContainerHandle {
   /** Whether a write with an invalid `ttl` is refused. */
   readonly checksTtl: boolean;
   /**
-   * The properties that a write extracts from its item's text: the partition key and the priority among them.
+   * The properties that a write extracts from its item's text: `id`, `ttl`, the partition key and the
+   * priority.
    */
   readonly wanted: WantedMembers;
   /** Undefined for the SQL API's limit. */

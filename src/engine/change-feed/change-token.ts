@@ -3,7 +3,6 @@
  * LSNs of one region's log, so it is valid in every region, and in the children of a range that was split.
  */
 
-/** See `ChangeRequest.mode`. */
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';

@@ -5,7 +5,7 @@ import { servingPartition } from '../catalog/region-partitions.ts';
 import type { ContainerPath, RequestContext } from '../engine.ts';
 
 export interface LogMarksRequest extends RequestContext {
-  /** Of any container in the shard. */
+  /** The path of any container in the shard. */
   readonly path: ContainerPath;
   readonly shard: number;
   /** The `digest` of the caller's last answer from this shard. */

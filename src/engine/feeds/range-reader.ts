@@ -41,7 +41,7 @@ export interface RangeReaderOptions {
   readonly suspended: SuspendedReads;
   /** Upper bound of every operation, in milliseconds. */
   readonly operationTimeoutMs: number;
-  /** What runs user-defined functions. */
+  /** Runs user-defined functions. */
   readonly runner: ScriptRunner;
 }
 

@@ -59,7 +59,7 @@ export function changesCharge(itemCount: number, sizeBytes: number): number {
   return roundCharge(LOOKUP_CHARGE + 0.02 * itemCount + (0.02 * sizeBytes) / 1024);
 }
 
-/** What the rows of such a page add to a page that merges several. */
+/** The charge of a change feed page's rows alone, for a page that merges several. */
 export function rowsCharge({ charge }: { readonly charge: number }): number {
   return Math.max(0, charge - LOOKUP_CHARGE);
 }

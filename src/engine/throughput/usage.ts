@@ -9,7 +9,7 @@ export interface RegionUsage {
   readonly containers: readonly ContainerConsumption[];
   /** Operations refused by a budget. Every other 429 counts against the throughput SLA. */
   readonly rateLimited: number;
-  /** Of successful point operations on small items. */
+  /** The latency of successful point operations on small items. */
   readonly pointLatencyMs: Readonly<Record<'read' | 'write', HistogramSnapshot>>;
   readonly probes: readonly ProbeCounts[];
 }
