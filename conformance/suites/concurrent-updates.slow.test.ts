@@ -152,6 +152,18 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       for (const side of [west, east]) expect(await side.findOne({ _id: 1 })).toEqual({ _id: 1, x: 1, y: 1 });
     });
 
+    test('upserts by a unique key merge, and count as no losing write', async () => {
+      const sides = collections('upserted');
+      await sides[0].createIndex({ name: 1 }, { unique: true });
+      await duringCut(async () => {
+        for (const side of sides) await side.updateOne({ name: 'x' }, { $inc: { n: 1 } }, { upsert: true });
+      });
+      for (const side of sides)
+        await expect.poll(() => side.find().toArray(), { timeout: 30_000 }).toMatchObject([{ n: 2 }]);
+      const metrics = await (await fetch(`${server.management}/metrics`)).text();
+      expect(metrics).not.toMatch(/^orrery_discarded_writes_total.*container="upserted".* [1-9]\d*$/m);
+    });
+
     test('a renewal beats the sweep of a TTL index', async () => {
       const [west, east] = collections('sessions');
       await west.createIndex({ at: 1 }, { expireAfterSeconds: 4 });

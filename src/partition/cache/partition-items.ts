@@ -216,7 +216,8 @@ export class PartitionItems {
       const keepsHistory = this.#options.keepsHistory();
       this.#replace(item, { key, state: withContested(item.state, keepsHistory), visible, lsn });
       if (keepsHistory) this.#unreported.add(key);
-      if (isLosing) this.#count('uniqueKey', 1);
+      // The visible item will absorb the updates of a duplicate upsert, so those are not lost.
+      if (isLosing && duplicatesOf(item, this.unique).length === 0) this.#count('uniqueKey', 1);
     }
   }
 
