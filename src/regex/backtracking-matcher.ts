@@ -1,54 +1,60 @@
 /**
- * Searches for patterns that no automaton can search for, by trying one way after the other. Some patterns
- * have more ways than anybody could try: a search that has taken too many steps is given up with an error.
+ * A backtracking virtual machine for the patterns that no finite automaton can match: those with lookaheads,
+ * back-references, or atomic or possessive parts. It runs the instructions that `Assembler` emits.
+ *
+ * Backtracking can take exponential time. So the matcher counts its steps, keeps every step short, yields at
+ * regular intervals, and fails with an error once it exceeds its budget (decision 037). A *place* is an
+ * offset into the text, in UTF-16 code units.
  */
 import type { Steps } from '../base/index.ts';
 import { widthOf } from './character-class.ts';
 import { refusePattern } from './pcre-pattern.ts';
 import { type BacktrackingPattern, type Instruction, NOWHERE } from './tried-program.ts';
 
-/** Steps of one call: some 50 ns each when measured, a tenth of a second together. */
+/** The default budget of one matcher. A step was measured at about 50 ns, so this is about 0.1 s. */
 const STEPS_MAX = 2_000_000;
-/** Steps between two moments at which others may have their turn. */
+/** Steps between two yields. */
 const STEPS_PER_PIECE = 8_192;
-/** Characters compared, or things taken back or forgotten, in one step: all steps are short. */
+/** The most characters that one step compares, or stack entries that it pops or scans. */
 const WORK_PER_STEP = 16;
 
-/** What is known of a run of characters and what follows it: places from and to, both included. */
+/**
+ * The memoized results for one run (such as `.*`) and the pattern after it, as inclusive ranges of places.
+ */
 interface KnownRun {
-  /** From these places it is found. */
+  /** From these places, the run and the pattern after it match. */
   found: readonly [from: number, to: number];
-  /** And from these it is not. */
+  /** From these places, they do not match. */
   missed: readonly [from: number, to: number];
-  /** How far the run has come that is being tried. */
+  /** The furthest place that the current attempt at the run has reached. */
   reach: number;
 }
 
-/** Numbers that a search has room for before it has to make some. */
+/** The initial capacity of the backtrack stack, in numbers. */
 const OPEN_AT_FIRST = 64;
 
 const NO_PLACES = [0, -1] as const;
 
-/** Searches in one text. */
+/** Finds the matches of one pattern in one text. All its searches share one budget of steps. */
 export class BacktrackingMatcher {
   readonly #pattern: BacktrackingPattern;
   readonly #text: string;
   readonly #stepsMax: number;
   readonly #registers: number[];
   /**
-   * What is to be done when a way leads nowhere, in pairs: an instruction to go on from and its place in the
-   * text; or, below 0, a register (-1 is the first) and what it held.
+   * The backtrack stack, in pairs of numbers. A pair is either a choice point (an instruction and the place
+   * at which to resume), or an undo record (`-1 - register` and that register's previous value).
    */
   #open = new Int32Array(OPEN_AT_FIRST);
-  /** How much of it is in use. Plain arrays take many times as long to grow by millions. */
+  /** The used length of `#open`, which is a typed array because a plain one grows to millions far slower. */
   #height = 0;
   readonly #runs: readonly KnownRun[];
   #at = 0;
   #place = 0;
   #steps = 0;
-  /** How much of an instruction is done that takes several steps. */
+  /** The progress of an instruction that takes several steps: see `#closes` and `#repeats`. */
   #done = 0;
-  /** What of it was kept. */
+  /** The height of the compacted part of the stack, while `#closes` is in progress. */
   #kept = 0;
 
   constructor(pattern: BacktrackingPattern, text: string, stepsMax = STEPS_MAX) {
@@ -63,17 +69,17 @@ export class BacktrackingMatcher {
     }));
   }
 
-  /** Whether there is a match. @throws DatabaseError as `find`. */
+  /** Whether there is a match. @throws DatabaseError as `find` does. */
   *test(): Steps<boolean> {
     return (yield* this.find(0)) !== undefined;
   }
 
   /**
-   * Start and end of the first match at or behind a place.
-   * @throws DatabaseError `BadRequest` when this search has taken too many steps.
+   * The start and end of the first match at or after `from`.
+   * @throws DatabaseError `BadRequest` when the matcher has exceeded its budget of steps.
    */
   *find(from: number): Steps<readonly [number, number] | undefined> {
-    // What the last match has left; a place without a match leaves nothing.
+    // Unwinds the stack of the previous match, which resets the registers. A failed attempt unwinds itself.
     for (let undone = 1; this.#height > 0; undone++) {
       this.#undo();
       if (undone % (WORK_PER_STEP * STEPS_PER_PIECE) === 0) yield;
@@ -95,14 +101,14 @@ export class BacktrackingMatcher {
     return undefined;
   }
 
-  /** What a group took of the match found last, 0 for all of it; undefined when it took no part. */
+  /** The text that a group captured in the last match (0 is the whole match); undefined if it is unset. */
   group(number: number): string | undefined {
     const start = this.#registers[2 * number] as number;
     const end = this.#registers[2 * number + 1] as number;
     return start < 0 || end < 0 ? undefined : this.#text.slice(start, end);
   }
 
-  /** Where to look for the next match behind one. */
+  /** Where the search for the next match starts: at this match's end, or one character on if it is empty. */
   behind([start, end]: readonly [number, number]): number {
     return start < end ? end : this.#after(end);
   }
@@ -111,7 +117,7 @@ export class BacktrackingMatcher {
     return place + widthOf(this.#text.codePointAt(place));
   }
 
-  /** Undefined when it is time to let others have their turn. */
+  /** Executes instructions until the attempt matches or fails. Returns undefined when it is time to yield. */
   #run(): boolean | undefined {
     const { program } = this.#pattern;
     do {
@@ -122,7 +128,7 @@ export class BacktrackingMatcher {
     return undefined;
   }
 
-  /** Returns whether this way goes on. */
+  /** Executes one instruction. Returns false if it fails, so that the matcher must backtrack. */
   #does(instruction: Exclude<Instruction, { op: 'match' }>): boolean {
     switch (instruction.op) {
       case 'nowhere':
@@ -222,7 +228,7 @@ export class BacktrackingMatcher {
     this.#registers[register] = value;
   }
 
-  /** Takes back the last thing done; returns whether it was the opening of a way. */
+  /** Pops one entry of the stack and applies it. Returns true if it was a choice point. */
   #undo(): boolean {
     const value = this.#open[--this.#height] as number;
     const at = this.#open[--this.#height] as number;
@@ -235,7 +241,10 @@ export class BacktrackingMatcher {
     return true;
   }
 
-  /** To the way opened last; false when there is none. */
+  /**
+   * Resumes at the latest choice point; false if there is none. After `WORK_PER_STEP` entries it jumps to
+   * `NOWHERE` instead, so that the next step fails and continues to unwind.
+   */
   #backtrack(): boolean {
     for (let undone = 0; this.#height > 0; undone++) {
       if (undone === WORK_PER_STEP) {
@@ -247,7 +256,7 @@ export class BacktrackingMatcher {
     return false;
   }
 
-  /** Takes back all above a height. Returns true when the instruction has to go on with it. */
+  /** Unwinds the stack to `height`. Returns true if the instruction needs another step to finish that. */
   #undoesTo(height: number): boolean {
     const again = this.#at - 1;
     for (let undone = 0; this.#height > height; undone++) {
@@ -261,8 +270,8 @@ export class BacktrackingMatcher {
   }
 
   /**
-   * Forgets the ways opened above a height, and not what registers held. Returns false when the instruction
-   * has to go on with it.
+   * Discards the choice points above `height`, but keeps the undo records. Returns false if the instruction
+   * needs another step to finish that.
    */
   #closes(height: number): boolean {
     const open = this.#open;
@@ -289,7 +298,7 @@ export class BacktrackingMatcher {
     return place > 1 && widthOf(this.#text.codePointAt(place - 2)) === 2 ? place - 2 : place - 1;
   }
 
-  /** Whether what a group took stands here again: some characters of it in each step. */
+  /** Matches a back-reference: whether the group's text occurs here. Each step compares a few characters. */
   #repeats(group: number, ignoresCase: boolean): boolean {
     const start = this.#registers[2 * group] as number;
     const end = this.#registers[2 * group + 1] as number;
@@ -311,7 +320,7 @@ export class BacktrackingMatcher {
     return true;
   }
 
-  /** Whether the characters between two places stand at a third one too. */
+  /** Whether the text between `from` and `to` also occurs at `here`. */
   #isSame(from: number, to: number, here: number, ignoresCase: boolean): boolean {
     const taken = this.#text.slice(from, to);
     const found = this.#text.slice(here, here + to - from);
@@ -319,7 +328,7 @@ export class BacktrackingMatcher {
   }
 }
 
-/** Alike for texts that differ in case only; a sigma is lowered in two ways. */
+/** Case folding. Greek sigma has two lowercase forms, so one is mapped to the other. */
 function folded(text: string): string {
   return text.toLowerCase().replaceAll('ς', 'σ');
 }

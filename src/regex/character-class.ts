@@ -1,10 +1,10 @@
-/** Characters of which a class remembers whether it has them. */
+/** The most code points for which a class caches its answer. */
 const CODES_MAX = 4_096;
 
-/** A test of code points that remembers the answers of `has`, which is slow. */
+/** Wraps the slow membership test `has` in a cache by code point. */
 export function cachedClass(has: (character: string) => boolean): (code: number) => boolean {
   const known = new Map<number, boolean>();
-  // The threads of a search ask about one character, one after the other.
+  // All NFA threads test the same character in a row, so the last answer is kept apart.
   let lastCode = -1;
   let hasLast = false;
   return (code) => {
@@ -20,7 +20,7 @@ export function cachedClass(has: (character: string) => boolean): (code: number)
   };
 }
 
-/** UTF-16 code units of a code point; 1 at the end of a text. */
+/** The length of a code point in UTF-16 code units; 1 for undefined, which is the end of a text. */
 export function widthOf(code: number | undefined): number {
   return code !== undefined && code > 0xffff ? 2 : 1;
 }

@@ -11,31 +11,34 @@ import {
   searchFor,
 } from './regex.ts';
 
-/** MongoDB takes patterns of this length. */
+/** The length is the longest pattern that MongoDB accepts. */
 const LIMITS: PatternLimits = { length: 32_768, programSize: 65_536 };
-/** Steps that any text may take. */
+/** The budget of steps that every search has, however short its text. */
 const STEPS_MIN = 2_000_000;
-/** Further steps of a large pattern or a long text, up to this many and some for each character. */
+/** Caps the extra budget of a large pattern or a long text, together with `STEPS_PER_CHARACTER`. */
 const EXTRA_STEPS_MAX = 50_000_000;
 const STEPS_PER_CHARACTER = 16;
-/** A piece of a search is about this many steps. */
+/** The steps that each yield of a matcher is charged against the budget. */
 const STEPS_PER_PIECE = 1_024;
 
-/** A PCRE pattern for the other query languages. A search is bounded by the work that it really does. */
+/**
+ * A PCRE pattern for the query languages other than SQL. A search is synchronous, and is limited by the steps
+ * that it takes, not by an estimate of its worst case.
+ */
 export interface CompiledPattern {
   test(text: string): boolean;
-  /** Each match in turn: where it starts, and its groups, the whole match first. */
+  /** Yields each match: its start, and the texts of its groups, with the whole match first. */
   matches(text: string): Generator<{ start: number; groups: (string | undefined)[] }>;
 }
 
-/** Enough to try each instruction at each place once. Only what repeats that work runs out of steps. */
+/** A search's budget: enough to run each instruction once at each offset, up to a cap. */
 function stepsFor(regex: Regex, { length }: string): number {
   const size = isAutomaton(regex) ? regex.programSize() : regex.program.length;
   return STEPS_MIN + Math.min(size * (length + size), EXTRA_STEPS_MAX + STEPS_PER_CHARACTER * length);
 }
 
 /**
- * Undefined when pattern or modifiers are not valid. With `isTest`, only `test` may be called.
+ * Undefined when the pattern or its modifiers are invalid. With `isTest`, only `test` may be called.
  * @throws DatabaseError `BadRequest` when the pattern, or later a search, is too costly.
  */
 export function compilePattern(
@@ -47,7 +50,7 @@ export function compilePattern(
   if (regex === undefined) return undefined;
   const groupCount = groupCountOf(regex);
   const numbers = Array.from({ length: groupCount + 1 }, (_, group) => group);
-  /** Each match may look at the whole rest of the text, so the limit covers all searches in it together. */
+  /** Starts one budget for all searches in a text, since each of them may read the whole rest of it. */
   const begin = (text: string, groups: number) => {
     const stepsMax = stepsFor(regex, text);
     let pieces = stepsMax / STEPS_PER_PIECE;

@@ -1,4 +1,23 @@
-/** Regular expressions and substring search at a bounded cost, for every query language. */
+/**
+ * Regular expressions and substring search at a bounded cost, for every query language.
+ *
+ * Any client can send a PCRE pattern, and queries share one thread with every other request. JavaScript's own
+ * engine backtracks and cannot be interrupted: `(a+)+$` on forty characters would stop the server. So this
+ * module chooses one of three matchers (decisions 030 and 037):
+ * - `re2js`, a port of RE2 that the comments call "the library", takes linear time but cannot pause. It runs
+ *   the searches whose worst case is short. `pcre-pattern.ts` translates patterns into its syntax.
+ * - `nfa-search.ts` runs longer searches for the same patterns on a lazy DFA and an NFA, and yields as it
+ *   goes. It must find the same matches as the library.
+ * - `backtracking-matcher.ts` runs the patterns that no finite automaton can match, such as those with
+ *   lookaheads or back-references. It yields too, and fails once it has used up a budget of steps.
+ *
+ * In all three, the library decides which characters a class such as `\w` contains.
+ *
+ * SQL drives the matchers' generators (`Steps`) itself. The other languages use `compiled-pattern.ts`, which
+ * runs them to their end under a budget. `substring-search.ts` is an `indexOf` that yields.
+ *
+ * Read `regex.ts` first, then `nfa-search.ts`.
+ */
 
 export { type CompiledPattern, compilePattern } from './compiled-pattern.ts';
 export {

@@ -1,7 +1,9 @@
 /**
+ * Tests characters against classes that are too expensive for the library (`re2js`) to compile.
+ *
  * The library copies the table of each Unicode class, and to ignore case it visits each character of a range.
- * Some patterns would so take seconds to compile, without yielding. Here such a class is never built: its
- * members are tested one by one, for the characters that a search meets.
+ * Some patterns would take seconds to compile, without yielding. So such a class is never built: each
+ * character that a search meets is tested against the class's members, one by one.
  */
 import type { RE2JS } from 're2js';
 import { endOfAtom, workOfClasses } from './pattern-size.ts';
@@ -16,16 +18,17 @@ const MEMBERS = new RegExp(`(${NAMED_CLASS})|(\\]|${CLASS_MEMBER})(?:-(${CLASS_M
 const UNICODE_CLASS = /\\[pP](?:\{[^}]*\}|.)|\\./gsu;
 const FLAG_GROUP = /\(\?[imsU-]+[:)]/y;
 const CONTROL_CODES: Readonly<Record<string, number>> = { a: 7, t: 9, n: 10, v: 11, f: 12, r: 13 };
-/** No later character has a case. */
+/** No code point from this one on has a case. */
 const CASED_END = 0x1f000;
 
-/** Only valid names get here, and there are a few hundred. */
+/** Needs no eviction: only valid class names are stored, and there are a few hundred of them. */
 const namedClasses = new Map<string, RE2JS>();
 const caseVariants = new Map<string, readonly number[]>();
 let casedCharacters: string | undefined;
 
 /**
- * A pattern of the same shape and validity that compiles quickly: it has no Unicode classes, and heeds case.
+ * The pattern's *outline*: a pattern of the same shape and validity that compiles quickly, because it has no
+ * Unicode classes and is case-sensitive.
  * @throws RE2JSException for a Unicode class that does not exist.
  */
 export function outlineOf(source: string): string {
@@ -99,7 +102,7 @@ function codeOf(member: string): number {
   return CONTROL_CODES[member.slice(1)] ?? member.codePointAt(1) ?? 0;
 }
 
-/** The code points that the library takes for this character when case is ignored, its own among them. */
+/** The code points that the library matches with `character` when it ignores case, including its own. */
 function variantsOf(character: string): readonly number[] {
   const own = character.codePointAt(0) ?? 0;
   if (!/\p{Cased}/u.test(character)) return [own];

@@ -1,39 +1,45 @@
-/** Remembers which threads an NFA has behind each character, so that most characters cost one look-up. */
+/**
+ * A DFA that is built on demand. A state stands for a set of NFA threads, and caches its transitions, so that
+ * most characters cost one lookup. When the states exceed a memory limit, all are dropped.
+ */
 import { type Nfa, representativeOf, type Thread } from './nfa.ts';
 
 export interface DfaState {
-  /** Only their instructions count, and whether they run a lookbehind. */
+  /** The DFA uses only each thread's instruction, and whether the thread runs a lookbehind. */
   readonly threads: readonly Thread[];
-  /** Represents the character that was read last. */
+  /** The previous character, reduced to what anchors can distinguish: see `representativeOf`. */
   readonly before: number;
-  /** No match is under way. */
+  /** No match is in progress: any threads belong to lookbehinds. */
   readonly isIdle: boolean;
-  /** The following states by character; `true` where a match ends in front of the character. */
+  /** The transitions by code point; `true` where a match ends just before that character. */
   readonly ascii: (DfaState | true | undefined)[];
   readonly others: Map<number, DfaState | true>;
 }
 
 export const ASCII_SIZE = 128;
 /**
- * Memory in words of 8 bytes: of all states together, an empty state, a thread, and an entry of a map.
- * The longest counted repeat, as in `\w{1,1000}@`, must fit: it has 1,000 states of up to 1,000 threads.
+ * Memory in words of 8 bytes: the limit for all states, then the size of an empty state, a thread and a map
+ * entry. The longest counted repeat, as in `\w{1,1000}@`, must fit: 1,000 states of up to 1,000 threads.
  */
 const WORDS_MAX = 1 << 21;
 const WORDS_OF_STATE = ASCII_SIZE + 40;
 const WORDS_OF_THREAD = 2;
 const WORDS_OF_ENTRY = 5;
-/** What finding or making a state costs for each thread, and besides. */
+/** The steps charged for each thread when a state is looked up, and for creating a state. */
 const STEPS_OF_THREAD = 4;
 const STEPS_OF_STATE = 16;
 
 const NO_GROUPS: readonly number[] = [];
 
 export class LazyDfa {
-  /** How often the states have used up their memory, and were dropped. */
+  /** How often the states have exceeded the memory limit and been dropped. */
   overflows = 0;
   readonly nfa: Nfa;
   readonly #states = new Map<string | number, DfaState>();
-  /** By instruction. States share these, so a thread costs a state only a reference and a part of its key. */
+  /**
+   * One thread for each instruction id. States share them, so a thread costs a state only a reference and a
+   * part of its key.
+   */
   readonly #threads = new Map<number, Thread>();
   #words = 0;
 

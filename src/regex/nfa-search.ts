@@ -1,6 +1,8 @@
 /**
- * Linear-time searches that yield. The library cannot pause a search, so long texts are searched here: a lazy
- * DFA runs up to a match, and the NFA then finds its bounds and groups.
+ * Linear-time searches that yield. The library (`re2js`) cannot pause a search, so long texts are searched
+ * here: a lazy DFA scans up to a match, and the NFA then finds its bounds and groups.
+ *
+ * A *place* is an offset in UTF-16 code units, and a *piece* is the work between two yields.
  */
 import type { RE2JS } from 're2js';
 import type { Steps } from '../base/index.ts';
@@ -12,31 +14,34 @@ import { placeSteps } from './substring-search.ts';
 
 /** Steps of the NFA, or characters that the DFA reads, between two yields. */
 const STEPS_PER_PIECE = 4_096;
-/** A DFA that runs out of memory is given up unless it reads this many characters for each new transition. */
+/**
+ * When the DFA runs out of memory, a search falls back to the NFA, unless the DFA has read this many
+ * characters for each transition that it computed.
+ */
 const CHARACTERS_PER_TRANSITION_MIN = 10;
 
 type Match = readonly [start: number, end: number];
 
 const automata = new WeakMap<RE2JS, LazyDfa>();
 
-/** Searches in one text. */
+/** Finds the matches of one pattern in one text, from left to right. */
 export class NfaSearch {
   readonly #text: string;
   readonly #dfa: LazyDfa;
   readonly #nfa: Nfa;
   readonly #unset: readonly number[];
-  /** No match that is yet to be found begins before this place. */
+  /** The next match cannot begin before this place. */
   #place = 0;
   /** The threads of the lookbehinds at `#place`. */
   #lookbehinds: readonly Thread[];
   #hasLiterals: boolean | undefined;
   #usesDfa = true;
-  /** Characters that the DFA has read, less those that its new transitions should have served. */
+  /** The characters that the DFA has read, minus `CHARACTERS_PER_TRANSITION_MIN` for each new transition. */
   #dfaGain = 0;
   /** Start and end of the last match, then of its groups. */
   #places: readonly number[] = [];
 
-  /** `groups`: the last one that will be asked for. */
+  /** `groups` is the number of the highest group that the caller will ask for. */
   constructor(regex: RE2JS, text: string, groups = 0) {
     this.#dfa = automata.get(regex) ?? new LazyDfa(new Nfa(sourceOf(regex)));
     automata.set(regex, this.#dfa);
@@ -53,7 +58,7 @@ export class NfaSearch {
     return (yield* this.#scan()) ?? (yield* this.#locate(true)) !== undefined;
   }
 
-  /** The first match at or behind `from`, which must not lie before the end of the last match. */
+  /** The first match at or after `from`, which must not lie before the end of the previous match. */
   *find(from: number): Steps<Match | undefined> {
     if (from > this.#text.length || !(this.#hasLiterals ?? (yield* this.#containsLiterals())))
       return undefined;
@@ -68,13 +73,13 @@ export class NfaSearch {
     return yield* this.#locate(false);
   }
 
-  /** What a group took of the last match, 0 for all of it; undefined when it took no part. */
+  /** The text that a group captured in the last match (0 is the whole match); undefined if it is unset. */
   group(number: number): string | undefined {
     const start = this.#places[2 * number] ?? -1;
     return start < 0 ? undefined : this.#text.slice(start, this.#places[2 * number + 1]);
   }
 
-  /** Where to look for the next match behind one. */
+  /** Where the search for the next match starts: at this match's end, or one character on if it is empty. */
   behind({ 0: start, 1: end }: Match): number {
     return start < end ? end : end + widthOf(this.#codeAt(end));
   }
@@ -82,7 +87,7 @@ export class NfaSearch {
   *#containsLiterals(): Steps<boolean> {
     this.#hasLiterals = true;
     const { literals, isAnchored } = this.#nfa;
-    // An anchored search usually ends within a few characters.
+    // An anchored search usually ends within a few characters, so it skips the pass for literals.
     for (const literal of isAnchored ? [] : literals)
       this.#hasLiterals &&= (yield* placeSteps(this.#text, literal)) >= 0;
     return this.#hasLiterals;
@@ -97,7 +102,10 @@ export class NfaSearch {
     return match;
   }
 
-  /** Whether a match follows; undefined if the DFA has too many states. Moves `#place` up to that match. */
+  /**
+   * Runs the DFA: whether there is another match, or undefined if the DFA has too many states. Advances
+   * `#place` to the last place at which no match was in progress.
+   */
   *#scan(): Steps<boolean | undefined> {
     const state = this.#dfa.stateOf(this.#lookbehinds, this.#unitBefore(this.#place));
     const cursor = { place: this.#place, state };
@@ -108,7 +116,7 @@ export class NfaSearch {
     }
   }
 
-  /** Reads to the end of a piece, or through one new transition. Undefined unless the answer is known. */
+  /** Scans one piece, or up to the first new transition. Returns undefined if there is no answer yet. */
   #scanPiece(cursor: { place: number; state: DfaState }): boolean | undefined {
     const text = this.#text;
     const { isAnchored } = this.#nfa;
@@ -151,7 +159,7 @@ export class NfaSearch {
     return next;
   }
 
-  /** The best match from `#place` on, or with `isTest` any. Moves `#place` to its end. */
+  /** Runs the NFA from `#place` for the preferred match, or with `isTest` any. Moves `#place` to its end. */
   *#locate(isTest: boolean): Steps<Match | undefined> {
     let threads = this.#lookbehinds;
     let best: Thread | undefined;
@@ -190,7 +198,7 @@ export class NfaSearch {
     return place === 0 ? NO_CHARACTER : this.#text.charCodeAt(place - 1);
   }
 
-  /** Whether a piece is done. One character of a large pattern may be worth several. */
+  /** Whether it is time to yield. With a large pattern, one character may cost several yields. */
   #isDue(): boolean {
     if (this.#nfa.steps < STEPS_PER_PIECE) return false;
     this.#nfa.steps -= STEPS_PER_PIECE;

@@ -1,6 +1,7 @@
 /**
  * A pattern as a nondeterministic automaton that reads one character at a time (Thompson's construction, with
- * Pike's threads). It prefers the same matches as RE2, so the length of a text does not change an answer.
+ * Pike's threads). It prefers the same matches as RE2. Short texts are searched by the library (`re2js`) and
+ * long ones here, and the length of a text must not change an answer.
  */
 import { cachedClass } from './character-class.ts';
 import { type CharacterTest, testsOf } from './large-classes.ts';
@@ -14,26 +15,26 @@ import {
   type Repetition,
 } from './re2-syntax.ts';
 
-/** Stands for the character before the start of a text, and for that behind its end. */
+/** Stands for the character before the start of a text, and for the one after its end. */
 export const NO_CHARACTER = -1;
 const LINE_FEED = 10;
 
-/** The library's work for a character class, in steps: to compile the class, and to test a character. */
+/** The steps charged when the library compiles a character class, and when it tests a character. */
 const STEPS_OF_COMPILING = 2_048;
 const STEPS_OF_TESTING = 16;
-/** Copying so many places of groups is one step. */
+/** Copying this many capture offsets counts as one step. */
 const PLACES_PER_STEP = 8;
-/** Each literal costs a pass over the text. */
+/** The most required literals that a search checks first. Each costs a pass over the text. */
 const LITERALS_MAX = 4;
 
 /** One shape for all operations keeps the loop of `advance` monomorphic. */
 class Instruction {
   /** The number of the last `advance` that has reached this instruction. */
   visit = 0;
-  /** For `fork`, the way that is tried second. For a lookbehind's check, the end of that lookbehind. */
+  /** For `fork`, the branch of lower priority. For `behind` and `notBehind`, that lookbehind's `end`. */
   other: Instruction = this;
   next: Instruction = this;
-  /** For `character`, whether it matches a code point. For `anchor`, whether it holds between two. */
+  /** For `character`, whether it matches a code point. For `anchor`, whether it holds between two of them. */
   test: (code: number, before: number) => boolean = isNever;
   /** For `save`, the index in a thread's `places`. */
   slot = 0;
@@ -50,20 +51,23 @@ export interface Thread {
   readonly at: Instruction;
   /** Where the match began; -1 for a thread that runs a lookbehind. */
   readonly start: number;
-  /** Start and end of the groups from 1 on, as far as they are wanted; -1 for one that took no part. */
+  /** The start and end offsets of groups 1 to the highest one requested; -1 for a group that is unset. */
   readonly places: readonly number[];
 }
 
 export class Nfa {
-  /** Work that no search has yielded for yet. A step is about one instruction that a thread passes. */
+  /** The steps since a search last yielded. A step is about one instruction that one thread executes. */
   steps = 0;
   /** The thread that reached the end of the pattern in the last `advance`, if any. */
   matched: Thread | undefined;
-  /** The threads at the start of a text. Lookbehinds run through all of it, ahead of other threads. */
+  /**
+   * The threads at the start of a text, one for each lookbehind. They run over the whole text, and before the
+   * other threads at each character.
+   */
   readonly initial: readonly Thread[];
   /** A match can begin only at the start of a text. */
   readonly isAnchored: boolean;
-  /** Some texts that every match contains. */
+  /** Some substrings that every match contains, longest first. */
   readonly literals: readonly string[];
   /** The pattern is nothing but its one literal. */
   readonly isLiteral: boolean;
@@ -94,8 +98,9 @@ export class Nfa {
   }
 
   /**
-   * The threads that are left behind the character `code` at `place`, best first. `before` is the code unit
-   * in front of it. With `unset`, the places of a new thread, a match may also begin here.
+   * Feeds the character `code` at offset `place` to the threads, and returns those that survive, in order of
+   * priority. `before` is the preceding code unit. If `unset` is given, a new thread also starts here, with
+   * `unset` as its capture offsets.
    */
   advance(
     threads: readonly Thread[],
@@ -116,7 +121,7 @@ export class Nfa {
     return this.#leftCount === 1 ? [this.#left[0] as Thread] : this.#left.slice(0, this.#leftCount);
   }
 
-  /** Follows a thread through its forks. Returns true at a match, which ends all worse threads. */
+  /** Follows a thread through its forks. Returns true at a match, which ends all lower-priority threads. */
   #follow(
     first: Instruction,
     start: number,
@@ -176,7 +181,7 @@ export class Nfa {
     return Object.assign(new Instruction(this.#size++, op), fields);
   }
 
-  /** The first instruction of `node`, whose last ones lead to `next`. */
+  /** Compiles `node` so that it continues at `next`, and returns its first instruction. */
   #compile(node: Re2Node, next: Instruction): Instruction {
     switch (node.kind) {
       case 'character': {
@@ -264,7 +269,7 @@ const ANCHORS: Readonly<Record<Anchor, Instruction['test']>> = {
   '\\B': (code, before) => isWord(code) === isWord(before),
 };
 
-/** One character for all those that anchors cannot tell from `code`. */
+/** Maps all characters that anchors cannot tell from `code` to one representative. */
 export function representativeOf(code: number): number {
   if (code === NO_CHARACTER || code === LINE_FEED) return code;
   return isWord(code) ? 0x61 : 0x20;

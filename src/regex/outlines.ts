@@ -1,6 +1,7 @@
 /**
- * The library compiles only the outline of a pattern with large classes, which tells its validity, size and
- * groups. `NfaSearch` runs every search of such a pattern, from the original text.
+ * A pattern with large character classes would take the library (`re2js`) too long to compile. So it compiles
+ * only the *outline* (see `outlineOf`), which tells the pattern's validity, size and groups. `NfaSearch` runs
+ * every search of such a pattern, from the original text.
  */
 import type { RE2JS } from 're2js';
 import { outlineOf } from './large-classes.ts';
@@ -17,7 +18,7 @@ export function compileOutline(source: string, flags: number): RE2JS {
   return outline;
 }
 
-/** The library must not search for an outline. */
+/** An outline matches other texts than its original, so the library must never search with it. */
 export function isOutline(regex: RE2JS): boolean {
   return originals.has(regex);
 }

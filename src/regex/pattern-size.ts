@@ -1,15 +1,16 @@
+/** Estimates what compiling a pattern would cost the library (`re2js`), without compiling it. */
+
 const REPEAT = /\{(\d+)(?:(,)(\d*))?\}/y;
 
 /**
- * About how many instructions a regular expression will have, in the syntax of re2: repetitions are made by
- * writing what is repeated so many times. Found without making them, which for a short pattern can be
- * hundreds of thousands.
+ * Estimates the number of instructions of a pattern in RE2's syntax. The compiler unrolls counted
+ * repetitions, so a short pattern can have hundreds of thousands.
  */
 export function estimatedSize(source: string): number {
-  /** Of the sequences around the present one, as far as they are known. */
+  /** The sizes so far of the enclosing groups. */
   const around: number[] = [];
   let size = 0;
-  /** Of what a repetition that comes next would repeat. */
+  /** The size of the last atom or group, which a following quantifier would repeat. */
   let last = 0;
   for (let at = 0; at < source.length; ) {
     const character = source.charAt(at);
@@ -42,7 +43,7 @@ export function estimatedSize(source: string): number {
   return around.reduce((sum, each) => sum + each, size);
 }
 
-/** Behind the character, the class or the escape that begins at `at`. */
+/** The offset just after the character, class or escape that begins at `at`. */
 export function endOfAtom(source: string, at: number): number {
   if (source.charAt(at) === '\\') return endOfEscape(source, at);
   if (source.charAt(at) !== '[') return at + 1;
@@ -63,9 +64,9 @@ function endOfEscape(source: string, at: number): number {
   return close < 0 ? at + 2 : close + 1;
 }
 
-/** To ignore case, the library visits each character of a range, as far as characters have a case. */
+/** The span of code points that have a case. To ignore case, the library visits each one in a range. */
 const CASED = { first: 0x41, last: 0x1e943 };
-/** It copies and sorts the table of a Unicode class, which takes as long as so many such characters. */
+/** The library copies and sorts a Unicode class's table, which costs as much as this many visits. */
 const WORK_OF_TABLE = 2_500;
 const MEMBER = String.raw`\\x(?:\{[^}]*\}|..)|\\[0-7]{1,3}|\\?.`;
 const RANGE = new RegExp(`(${MEMBER})(?:-(${MEMBER}))?`, 'gsu');
@@ -85,7 +86,7 @@ export function workOfClasses(pattern: string, modifiers: string): number {
 
 function workOfRange(low: string, high: string): number {
   const [first, last] = [codeOf(low), codeOf(high)];
-  // The library skips a range that has all such characters.
+  // The library skips a range that covers all cased characters.
   if (first <= CASED.first && last >= CASED.last) return 0;
   return Math.max(0, Math.min(last, CASED.last) - Math.max(first, CASED.first));
 }

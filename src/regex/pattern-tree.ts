@@ -1,7 +1,8 @@
 /**
- * Patterns that no automaton can search for, as trees: those with lookaheads, back-references, or parts that
- * give nothing back. What has to be known of single characters is asked of the library that searches for all
- * other patterns, so that `\w` or `[[:alpha:]]` mean the same in both.
+ * Parses a PCRE pattern into the tree from which a backtracking program is compiled. It is used for patterns
+ * that no automaton can match: those with lookaheads, back-references, or atomic or possessive parts.
+ * Character classes are left to the library (`re2js`), which also handles all other patterns, so that `\w` or
+ * `[[:alpha:]]` mean the same in both.
  */
 import { cachedClass } from './character-class.ts';
 import { testsOf } from './large-classes.ts';
@@ -16,11 +17,11 @@ export type PatternNode =
   | { readonly kind: 'repetition'; readonly part: PatternNode; readonly count: Count }
   | { readonly kind: 'group'; readonly part: PatternNode; readonly number: number }
   | { readonly kind: 'reference'; readonly group: () => number; readonly ignoresCase: boolean }
-  /** What was found in it stays as it is. */
+  /** An atomic group or possessive quantifier: once it has matched, the matcher never backtracks into it. */
   | { readonly kind: 'atomic'; readonly part: PatternNode }
   | LookNode;
 
-/** What stands ahead or behind, or must not, and is no part of the match. */
+/** A lookahead or lookbehind, positive or negative. It consumes no text. */
 export interface LookNode {
   readonly kind: 'look';
   readonly part: PatternNode;
@@ -36,14 +37,14 @@ interface Count {
 
 export interface PatternTree {
   readonly root: PatternNode;
-  /** Groups that catch what they match; the first has the number 1. */
+  /** The number of capturing groups. They are numbered from 1. */
   readonly groupCount: number;
 }
 
-/** Thrown for what is no pattern at all. */
+/** Thrown for a syntax error in a pattern. */
 export class InvalidPattern extends SyntaxError {}
 
-/** Thrown for what PCRE knows and nobody here; the message names it. */
+/** Thrown for valid PCRE that this module does not support; the message names the construct. */
 export class UnknownConstruct extends SyntaxError {}
 
 interface Flags {
@@ -65,7 +66,7 @@ const CONSTRUCTS: readonly (readonly [start: RegExp, name: string])[] = [
 const REFERENCE = /\\(?:([1-9]\d*)|g\{?(-?\d+)\}?|[gk](?:\{(\w+)\}|<(\w+)>|'(\w+)'))|\(\?P=(\w+)\)/y;
 const GROUP = /\((?:\?(?:P?<(?![=!])(\w+)>|'(\w+)'|(<?[=!])|(>)|([imsx]*(?:-[imsx]*)?)([:)])))?/y;
 const COUNT = /([*+?]|\{(\d+)(?:(,)(\d*))?\})([?+]?)/y;
-/** A class, a character that is escaped, or a character. */
+/** A character class, an escape sequence or a plain character. */
 const CHARACTER = new RegExp(
   [
     /\[\^?\]?(?:\[:\^?[a-z]+:\]|\\.|[^\]\\])*\]/,
@@ -153,7 +154,7 @@ class PatternParser {
     return { kind: 'sequence', parts };
   }
 
-  /** What stands for nothing: it may also stand before a count. */
+  /** Skips comments, and white space under the flag `x`. Both may also stand before a quantifier. */
   #skip(): void {
     while (this.#take(this.#flags.x ? /\(\?#[^)]*\)|\s+|#.*\n?/y : /\(\?#[^)]*\)/y) !== undefined);
   }
@@ -201,7 +202,7 @@ class PatternParser {
     return PLACES[place] ?? startsText;
   }
 
-  /** `isPattern`: it may be a class, or escaped. */
+  /** With `isPattern`, `character` may be a class or an escape; otherwise it is literal. */
   #character(character: string, isPattern = false): PatternNode {
     const { i, s } = this.#flags;
     const code = character.codePointAt(0);
@@ -263,7 +264,7 @@ function lineEnd(): PatternNode {
   return { kind: 'atomic', part: { kind: 'choice', options: [pair, character('\\v')] } };
 }
 
-/** Which characters a class, or whatever else stands for one character, has. */
+/** The membership test for a class, an escape, a dot or any other pattern of one character. */
 function classOf(source: string, ignoresCase: boolean, hasLineFeeds: boolean): (code: number) => boolean {
   const translated = translatePattern(source, { isExtended: false, isMultiline: false, isTest: true });
   if (translated === undefined) throw new InvalidPattern(`'${source}' is no character`);

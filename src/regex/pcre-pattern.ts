@@ -1,8 +1,9 @@
 /**
- * The patterns of the language are those of PCRE, which searches by trying one way after the other; some
- * patterns make it try exponentially many. They run here on an engine whose work grows with the length of the
- * text only (RE2's), which spells a few things differently and cannot do others at all. This is the
- * translation; what it cannot do is tried after all, within bounds (`backtracking-matcher.ts`).
+ * Translates a PCRE pattern into RE2's syntax.
+ *
+ * Queries use PCRE patterns, but PCRE backtracks and can take exponential time. RE2 takes linear time in the
+ * length of the text. It spells a few constructs differently, and lacks others. A pattern with one of the
+ * latter is not translated, and runs on `backtracking-matcher.ts` under a budget of steps.
  */
 
 import { DatabaseError } from '../errors/index.ts';
@@ -11,7 +12,7 @@ import { DatabaseError } from '../errors/index.ts';
 const HORIZONTAL = '\\t \\x{a0}\\x{1680}\\x{180e}\\x{2000}-\\x{200a}\\x{202f}\\x{205f}\\x{3000}';
 const VERTICAL = '\\n\\x0b\\f\\r\\x{85}\\x{2028}\\x{2029}';
 
-/** Before the end, and before a line feed that is the end. */
+/** PCRE's `\Z`: the end of the text, or a final line feed. Unlike `\Z`, this consumes the line feed. */
 const BEFORE_END = '(?:\\n?\\z)';
 
 const ESCAPES: Readonly<Record<string, string>> = {
@@ -19,7 +20,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   H: `[^${HORIZONTAL}]`,
   v: `[${VERTICAL}]`,
   V: `[^${VERTICAL}]`,
-  // The library's own `\s` lacks the vertical tab.
+  // RE2's own `\s` lacks the vertical tab.
   s: '[[:space:]]',
   S: '[[:^space:]]',
   N: '[^\\n]',
@@ -35,27 +36,27 @@ const CLASS_ESCAPES: Readonly<Record<string, string>> = {
   e: '\\x1b',
 };
 
-/** Behind `(?`: what an automaton cannot do. */
+/** Matches the text after `(?` in the groups that RE2 does not support. */
 const BEYOND = /^(?:[=!>|(R&]|P[>=]|[+-]?\d|[a-zA-Z^-]*x)/;
 
-/** @returns the error `BadRequest` that says why a pattern is not searched for. */
+/** @returns a `BadRequest` error that says why the pattern is not supported. */
 export function refusePattern(pattern: string, why: string): DatabaseError {
   const shown = pattern.length > 100 ? `${pattern.slice(0, 100)}…` : pattern;
   return new DatabaseError('BadRequest', `The regular expression '${shown}' is not supported: ${why}.`);
 }
 
 export interface PatternOptions {
-  /** The modifier x: white space and comments do not count. */
+  /** The modifier x: white space and comments in the pattern are ignored. */
   readonly isExtended: boolean;
-  /** The modifier m: `$` ends lines. */
+  /** The modifier m: `$` matches at the end of each line. */
   readonly isMultiline: boolean;
-  /** Only whether there is a match is asked, so it does not matter how far it reaches. */
+  /** The caller asks only whether there is a match, so the translation may change where a match ends. */
   readonly isTest: boolean;
 }
 
 /**
- * Undefined when no automaton can search for it. Patterns that are no PCRE either are passed on as they are:
- * the engine will say so.
+ * Undefined when the pattern needs backtracking. An invalid pattern is translated without a check, and RE2
+ * then rejects it.
  */
 export function translatePattern(pattern: string, options: PatternOptions): string | undefined {
   return new Translator(pattern, options).run();
@@ -71,7 +72,7 @@ class Translator {
   constructor(pattern: string, options: PatternOptions) {
     this.#pattern = pattern;
     this.#options = options;
-    // A modifier inside the pattern may change what `$` means half-way.
+    // An inline flag `m` may change the meaning of `$` partway through the pattern.
     this.#endIsText = options.isTest && !options.isMultiline && !/\(\?[a-zA-Z-]*m/.test(pattern);
   }
 
@@ -97,7 +98,7 @@ class Translator {
       case '+':
       case '?':
       case '}':
-        // `{` may stand for itself; then RE2 would refuse the plus, and so does this.
+        // A following `+` makes a quantifier possessive, which RE2 lacks. A literal `}` is treated alike.
         if (this.#pattern.charAt(this.#at + 1) === '+') return this.#giveUp();
         return this.#emit(1, character);
       default:
@@ -147,7 +148,7 @@ class Translator {
   #class(): string {
     let i = this.#at + 1;
     if (this.#pattern.charAt(i) === '^') i++;
-    // A bracket that closes nothing yet stands for itself.
+    // A `]` at the start of a class is a literal.
     if (this.#pattern.charAt(i) === ']') i++;
     let members = this.#emit(i - this.#at, this.#pattern.slice(this.#at, i));
     while (this.#at < this.#pattern.length) {
@@ -175,7 +176,7 @@ class Translator {
       return this.#emit(end < 0 ? rest.length + 2 : end + 3, '');
     }
     if (BEYOND.test(rest)) return this.#giveUp();
-    // What says which group it is, `?` included, is no quantifier.
+    // The group's prefix is consumed whole, so that its `?` is not taken for a quantifier.
     const kind = /^(?:<?[=!]|P?<\w+>|'\w+'|[a-zA-Z-]*[:)])/.exec(rest)?.[0] ?? '';
     return this.#emit(2 + kind.length, `(?${kind.replace(/^'(\w+)'/, '<$1>')}`);
   }

@@ -1,6 +1,7 @@
 /**
- * Reads the structure of a pattern in RE2's syntax. The library has accepted the pattern, so nothing is
- * checked here, and whatever stands for one character stays text for the library to interpret.
+ * Parses a pattern in RE2's syntax into the tree that `nfa.ts` compiles. The library (`re2js`) has already
+ * accepted the pattern, so nothing is validated here. Character classes stay text for the library to
+ * interpret.
  */
 import { assert } from '../base/index.ts';
 
@@ -16,13 +17,13 @@ export type Re2Node =
   | { readonly kind: 'lookbehind'; readonly index: number; readonly isNot: boolean }
   | Repetition;
 
-/** What stands for one character, and which of the flags `i` and `s` apply to it. */
+/** The source of a pattern of one character, and which of the flags `i` and `s` apply to it. */
 export interface Re2Class {
   readonly source: string;
   readonly flags: string;
 }
 
-/** A pattern that the library has accepted, and its flags of `ims`. */
+/** A pattern that the library has accepted. `flags` is a subset of `ims`. */
 export interface Re2Source {
   readonly source: string;
   readonly flags: string;
@@ -68,7 +69,7 @@ type Token = Readonly<Record<string, string | undefined>>;
 interface Frame {
   readonly options: Re2Node[][];
   readonly wrap: (part: Re2Node) => Re2Node;
-  /** The flags that are on, of `imsU`. */
+  /** The active flags, a subset of `imsU`. */
   flags: string;
 }
 
@@ -144,8 +145,8 @@ function joined(kind: 'sequence' | 'choice', nodes: readonly Re2Node[]): Re2Node
 }
 
 /**
- * Adjacent options share their first characters, and adjacent single characters become one class.
- * A list of a thousand similar names then needs a few threads, not a thousand.
+ * Builds an alternation. Common prefixes of adjacent options are factored out, and adjacent single characters
+ * become one class. A list of a thousand similar names then needs a few NFA threads, not a thousand.
  */
 function choiceOf(options: readonly (readonly Re2Node[])[]): Re2Node {
   const runs: Re2Node[][][] = [];
@@ -177,7 +178,7 @@ function isSameCharacter(one: Re2Node | undefined, other: Re2Node | undefined): 
   );
 }
 
-/** A text that only the same classes have. */
+/** A pattern for the union of the classes. It also serves as their key in comparisons and caches. */
 export function nameOf(classes: readonly Re2Class[]): string {
   return classes.map(({ source, flags }) => `(?${flags}:${source})`).join('|');
 }

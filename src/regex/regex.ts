@@ -11,21 +11,21 @@ import { re2 } from './re2.ts';
 import { type BacktrackingPattern, compileBacktracking } from './tried-program.ts';
 
 export interface PatternLimits {
-  /** Characters; longer patterns take too long to be read. */
+  /** The longest pattern, in characters. A longer one would take too long to parse. */
   readonly length: number;
-  /** Instructions of a compiled pattern. */
+  /** The most instructions in a compiled pattern. */
   readonly programSize: number;
 }
 
 const SQL_LIMITS: PatternLimits = { length: 4_096, programSize: 1_000 };
-/** An estimate may be wrong by this factor, and a backtracking program may be so much larger. */
+/** `estimatedSize` may exceed `programSize` by this factor, and so may a backtracking program. */
 const SIZE_MARGIN = 4;
 /**
- * Instructions times characters of one search: the work of the worst pattern, some 12 ns each when measured.
- * A query has to end some time.
+ * The limit of `checkCost`, which keeps a query from running without end. It counts instructions times
+ * characters, the worst case of a search; each was measured at about 12 ns.
  */
 const STEPS_MAX = 20_000_000;
-/** The library compiles a pattern with this much work in about 10 ms. See `workOfClasses`. */
+/** The library (`re2js`) compiles a pattern with this much work in about 10 ms. See `workOfClasses`. */
 const CLASS_WORK_MAX = 50_000;
 
 /** The names of RE2's flags. The translation of the pattern applies `x`. */
@@ -36,12 +36,13 @@ const MODIFIERS: Readonly<Record<string, 'MULTILINE' | 'DOTALL' | 'CASE_INSENSIT
   x: undefined,
 };
 
-/** A pattern made ready. */
+/** A compiled pattern. */
 export type Regex = RE2JS | BacktrackingPattern;
 
 /**
- * Undefined when pattern or modifiers are not valid.
- * @throws DatabaseError `BadRequest` for a valid pattern that is not searched for.
+ * Undefined when the pattern or its modifiers are invalid. With `isTest`, the caller may ask only whether
+ * there is a match.
+ * @throws DatabaseError `BadRequest` for a pattern that is too large or uses an unsupported construct.
  */
 export function compileRegex(
   pattern: string,
@@ -63,7 +64,7 @@ export function compileRegex(
   });
   if (translated === undefined)
     return compileBeyond(pattern, modifiers, isTest, SIZE_MARGIN * limits.programSize);
-  // Those that would be far too large are not even made.
+  // A pattern that would be far too large is rejected before it is compiled.
   if (estimatedSize(translated) > SIZE_MARGIN * limits.programSize)
     throw refusePattern(pattern, 'it repeats too much');
   const regex = compileTranslated(pattern, translated, flags, workOfClasses(translated, modifiers));
@@ -88,7 +89,7 @@ function compileTranslated(
   }
 }
 
-/** What no automaton can search for. */
+/** Compiles a pattern that RE2 cannot express into a backtracking program. */
 function compileBeyond(
   pattern: string,
   modifiers: string,
@@ -112,30 +113,30 @@ export function groupCountOf(regex: Regex): number {
   return isAutomaton(regex) ? regex.groupCount() : regex.groupCount;
 }
 
-/** Instructions times characters; who asks for a group has the places of all of them carried along. */
+/** The worst case in instructions times characters. To capture one group, threads carry all of them. */
 function worstOf(regex: RE2JS, text: string, group: number): number {
   return regex.programSize() * text.length * (group > 0 ? 1 + regex.groupCount() : 1);
 }
 
-/** Instructions times characters that are like one unit of effort. */
+/** Instructions times characters in one unit of effort. */
 const LOOKS_LIKE_EFFORT = 4;
-/** A search that may take more than this, about a millisecond, runs in steps. */
+/** A search whose effort may exceed this, about a millisecond, must run on a matcher that yields. */
 const UNINTERRUPTED_EFFORT_MAX = 16_384;
 
-/** What a search takes at the worst. */
+/** The worst-case effort of a search. */
 export function effortOf(regex: RE2JS, text: string, group: number): number {
   return worstOf(regex, text, group) / LOOKS_LIKE_EFFORT;
 }
 
-/** Whether the library can search for it at one go. */
+/** Whether the library may run the search, which it does without yielding. */
 export function isShort(regex: Regex, text: string, group = 0): regex is RE2JS {
   return isAutomaton(regex) && !isOutline(regex) && effortOf(regex, text, group) <= UNINTERRUPTED_EFFORT_MAX;
 }
 
-/** Instructions times characters times matches; the library takes some milliseconds for them at the worst. */
+/** Instructions times characters times matches. At this limit the library needs a few milliseconds. */
 const RESCANS_MAX = 262_144;
 
-/** Whether the library can find all matches at one go. Each search may read the whole rest of the text. */
+/** Whether the library may find all matches without yielding. Each search may read the rest of the text. */
 export function areAllShort(regex: Regex, text: string, group: number): regex is RE2JS {
   return isShort(regex, text, group) && regex.programSize() * text.length ** 2 <= RESCANS_MAX;
 }

@@ -1,23 +1,23 @@
 /**
- * Where a part stands in a long text. The search that comes with the platform may compare all of the part at
- * each place of the text, at one go: a part that is long is searched for with a table of its own repetitions
- * (Knuth, Morris and Pratt), and a short one in pieces of the text.
+ * Substring search that yields. The native `indexOf` cannot be interrupted, and may compare the whole
+ * substring (`part`) at every offset of the text. So a long substring is found with the Knuth-Morris-Pratt
+ * algorithm, and a short one with the native search on one slice of the text at a time.
  */
 import type { Steps } from '../base/index.ts';
 
-/** A part up to this length is compared at every place without harm. */
+/** Up to this length, the worst case of the native search is harmless. */
 const SHORT_PART = 32;
-/** Characters searched natively, and by table, between two moments at which others may have their turn. */
+/** Work between two yields: characters for the native search, comparisons for Knuth-Morris-Pratt. */
 const CHARACTERS_PER_PIECE = 65_536;
 const LOOKS_PER_PIECE = 32_768;
 
-/** Effort of a search: of a short part little. */
+/** The estimated effort of a search. The native search for a short substring is far cheaper. */
 export function searchEffort(text: string, part: string): number {
   if (part.length > text.length) return 0;
   return text.length / (part.length > SHORT_PART ? 1 : 16);
 }
 
-/** First place at or behind `from`, -1 without one: as `indexOf`. */
+/** Like `indexOf`: the first offset of `part` at or after `from`, or -1. */
 export function* placeSteps(text: string, part: string, from = 0): Steps<number> {
   const start = Math.min(Math.max(0, from), text.length);
   if (part.length > text.length - start) return -1;
@@ -31,7 +31,7 @@ export function* placeSteps(text: string, part: string, from = 0): Steps<number>
   return -1;
 }
 
-/** Last place at or before `from`, -1 without one: as `lastIndexOf`. */
+/** Like `lastIndexOf`: the last offset of `part` at or before `from`, or -1. */
 export function* lastPlaceSteps(text: string, part: string, from = text.length): Steps<number> {
   const last = Math.min(from, text.length - part.length);
   if (last < 0) return -1;
@@ -45,7 +45,7 @@ export function* lastPlaceSteps(text: string, part: string, from = text.length):
   return -1;
 }
 
-/** Looks along a text, in one direction or the other. */
+/** Reads the code units of a text, forwards or backwards. */
 type CharacterAt = (place: number) => number;
 
 function* searchByTable(text: string, part: string, start: number): Steps<number> {
@@ -58,7 +58,7 @@ function* searchByTable(text: string, part: string, start: number): Steps<number
   return found < 0 ? -1 : start + found;
 }
 
-/** The same of both read backwards. */
+/** Like `searchByTable`, with both the text and the substring read backwards. */
 function* searchBackByTable(text: string, part: string, last: number): Steps<number> {
   const end = last + part.length;
   const partAt: CharacterAt = (place) => part.charCodeAt(part.length - 1 - place);
@@ -71,7 +71,7 @@ function* searchBackByTable(text: string, part: string, last: number): Steps<num
   return found < 0 ? -1 : end - found - part.length;
 }
 
-/** For each place of a part: how much of the part's start ends there, the whole beginning left out. */
+/** The failure function: for each prefix, the length of its longest proper prefix that is also its suffix. */
 function* tableSteps(length: number, at: CharacterAt): Steps<Int32Array> {
   const table = new Int32Array(length);
   let looks = 0;

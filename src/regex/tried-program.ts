@@ -1,67 +1,74 @@
 /**
- * Patterns that no automaton can search for, as programs for `BacktrackingMatcher`: instructions that are
- * tried one way after the other.
+ * Compiles the tree of a pattern into a program for `BacktrackingMatcher`.
+ *
+ * A `fork` pushes a *choice point*, at which the matcher resumes when a later instruction fails. Registers
+ * hold *places* (offsets into the text) and heights of the backtrack stack.
+ *
+ * A *run* is an unbounded repetition of one character class, such as `.*`. `(?=.*x)` would scan the rest of
+ * the line again from each of its characters. So where a run begins a pattern or a lookahead, the
+ * instructions `recall`, `end`, `found` and `missed` memoize the places from which it matched or failed
+ * (decision 037).
  */
 import { type LookNode, type PatternNode, parsePattern, UnknownConstruct } from './pattern-tree.ts';
 
-/** Instructions of a pattern: repetitions are written out. */
+/** The default limit on a program's instructions. Counted repetitions are unrolled. */
 const PROGRAM_SIZE_MAX = 4_000;
 
 export type Instruction =
-  /** This way leads nowhere. */
+  /** Always fails. */
   | { readonly op: 'nowhere' }
   | { readonly op: 'character'; readonly matches: (code: number) => boolean }
   | { readonly op: 'place'; readonly holds: (text: string, place: number) => boolean }
   | { readonly op: 'reference'; readonly group: number; readonly ignoresCase: boolean }
   | { readonly op: 'jump'; to: number }
-  /** Goes on, and to `to` when that leads nowhere; with `isLate` the other way round. */
+  /** Continues with the next instruction, and backtracks to `to`. With `isLate`, it tries `to` first. */
   | { readonly op: 'fork'; to: number; readonly isLate: boolean }
   | { readonly op: 'save'; readonly register: number }
-  /** Again from `to`, unless nothing was matched since `register` was saved. */
+  /** Loops back to `to`, unless the iteration has consumed nothing since `register` was saved. */
   | { readonly op: 'again'; readonly to: number; readonly register: number }
-  /** Remembers which ways are open, and with it the place. */
+  /** Opens an atomic group or lookaround: saves the stack's height in `register`, the place in the next. */
   | { readonly op: 'begin'; readonly register: number }
-  /** Gives up the ways opened since; back to the place then, if `isLook`. */
+  /** Discards the choice points since `begin`. With `isLook`, it also returns to the saved place. */
   | { readonly op: 'commit'; readonly register: number; readonly isLook: boolean }
-  /** Gives up the ways opened since, and the one that was to be taken if nothing matched. */
+  /** Fails a negative lookaround whose body matched: unwinds the stack to `begin`, and backtracks. */
   | { readonly op: 'fail'; readonly register: number }
-  /** Also from one character earlier. */
+  /** For a lookbehind: pushes a choice point that retries its body from one character earlier. */
   | { readonly op: 'earlier' }
-  /** Whether this is the place remembered. */
+  /** For a lookbehind: fails unless its body has ended at the place that `begin` saved. */
   | { readonly op: 'reached'; readonly register: number }
-  /** To `ifFound` or `ifMissed` where that is known of a run; else on. */
+  /** Jumps to `ifFound` or `ifMissed` if the run's result is memoized for this place; else continues. */
   | { readonly op: 'recall'; readonly run: number; ifFound: number; ifMissed: number }
-  /** The characters of a run end here; what follows them is yet to be found. */
+  /** Saves in `register` where the run's characters end, before the pattern after the run is tried. */
   | { readonly op: 'end'; readonly run: number; readonly register: number }
-  /** What follows a run was found; `register` has where the run began and `end` where it ended. */
+  /** Memoizes a success, for the places from the run's start (in `register`) to its end (in `end`). */
   | {
       readonly op: 'found';
       readonly run: number;
       readonly register: number;
       readonly end: number;
-      /** The run has at least one character. */
+      /** The run needs at least one character. */
       readonly isPlus: boolean;
     }
-  /** It was not found, from this place on. */
+  /** Memoizes a failure, for the places from this one to the furthest that the run reached. */
   | { readonly op: 'missed'; readonly run: number }
   | { readonly op: 'match' };
 
-/** Where the instruction is that leads nowhere. The program begins behind it. */
+/** The index of the instruction that always fails. The program begins after it. */
 export const NOWHERE = 0;
 
-/** A pattern made ready to be searched for. */
+/** A compiled backtracking program. */
 export interface BacktrackingPattern {
   readonly source: string;
   readonly program: readonly Instruction[];
   readonly registerCount: number;
   readonly groupCount: number;
-  /** Runs of which is remembered what followed them: see `Assembler.#run`. */
+  /** The number of runs whose results are memoized: see `runOf`. */
   readonly runCount: number;
 }
 
 /**
- * `isTest`: nobody will ask what groups took.
- * @throws InvalidPattern for what is no pattern; UnknownConstruct, whose message says what is not known.
+ * With `isTest` the caller will not read the groups, so they are captured only for back-references.
+ * @throws InvalidPattern for a syntax error; UnknownConstruct, whose message names what is not supported.
  */
 export function compileBacktracking(
   pattern: string,
@@ -76,15 +83,15 @@ export function compileBacktracking(
   return { source: pattern, program, registerCount, groupCount, runCount };
 }
 
-/** Any number of characters of one kind, such as `.*`, and what follows them. */
+/** An unbounded repetition of one character class, such as `.*`, and the pattern that follows it. */
 interface Run {
   readonly characters: PatternNode & { readonly kind: 'repetition' };
   readonly rest: readonly PatternNode[];
 }
 
 /**
- * The run that a part begins with, if what follows it depends on nothing but the place: then it is found, or
- * not, from all places in the run alike.
+ * The run with which `part` begins, if its result can be memoized. Without back-references, whether the rest
+ * matches depends only on the place, so one attempt answers for other places within the run.
  */
 function runOf(part: PatternNode): Run | undefined {
   const [characters, ...rest] = part.kind === 'sequence' ? part.parts : [part];
@@ -96,7 +103,7 @@ function runOf(part: PatternNode): Run | undefined {
 
 class Assembler {
   readonly program: Instruction[] = [{ op: 'nowhere' }];
-  /** The first ones hold where groups begin and end. */
+  /** The first registers hold the start and end of each group. */
   registerCount: number;
   runCount = 0;
   readonly #catches: boolean;
@@ -108,7 +115,7 @@ class Assembler {
     this.#catches = catches;
   }
 
-  /** The whole pattern. */
+  /** Emits the whole pattern, and memoizes failures if it begins with a run. */
   addRoot(root: PatternNode): void {
     const run = runOf(root);
     if (run === undefined) {
@@ -169,7 +176,7 @@ class Assembler {
     }
   }
 
-  /** A fork whose other way begins where `land` is called. */
+  /** Emits a fork whose target is the next instruction emitted after the call of `land`. */
   #fork(isLate = false): { land: () => void } {
     const fork: Instruction = { op: 'fork', to: 0, isLate };
     this.emit(fork);
@@ -253,7 +260,7 @@ class Assembler {
     otherwise?.land();
   }
 
-  /** A lookahead such as `(?=.*x)`: it is not sought again from each place of the same run. */
+  /** Emits a memoized lookahead such as `(?=.*x)`, which is not retried from each place of the same run. */
   #lookPastRun({ part, isNot }: LookNode, run: Run): void {
     const number = this.runCount++;
     const recall: Instruction = { op: 'recall', run: number, ifFound: NOWHERE, ifMissed: NOWHERE };
@@ -261,7 +268,7 @@ class Assembler {
     const register = this.#begin();
     const otherwise = this.#fork();
     const end = this.#run(run, number);
-    // What groups took is not remembered.
+    // Captures are not memoized, so neither is the success of a lookahead that must capture.
     if (isNot || !this.#catches || !has(part, 'group'))
       this.emit({
         op: 'found',
@@ -287,7 +294,7 @@ class Assembler {
     recall.ifFound = this.program.length;
   }
 
-  /** Returns the register that holds where its characters ended. */
+  /** Emits a run and the pattern after it. Returns the register that holds where the run's characters end. */
   #run({ characters, rest }: Run, number: number): number {
     const register = this.registerCount++;
     this.add(characters);
@@ -297,7 +304,7 @@ class Assembler {
   }
 }
 
-/** Whether there is a node of a kind in a tree. */
+/** Whether the tree contains a node of that kind. */
 function has(node: PatternNode, kind: PatternNode['kind']): boolean {
   if (node.kind === kind) return true;
   if (node.kind === 'sequence') return node.parts.some((part) => has(part, kind));
@@ -305,7 +312,7 @@ function has(node: PatternNode, kind: PatternNode['kind']): boolean {
   return 'part' in node && has(node.part, kind);
 }
 
-/** Such a part could be written out for ever, and the program would not grow. */
+/** Whether the node matches only the empty string. Unrolling it might never reach the size limit. */
 function isNothing(node: PatternNode): boolean {
   if (node.kind === 'sequence') return node.parts.every(isNothing);
   if (node.kind === 'group') return isNothing(node.part);
