@@ -40,7 +40,7 @@ export class AccountLifetime {
       void Promise.allSettled(deployment.regions.map((region) => deployment.kill(region)));
   };
 
-  /** Listeners were opened last, so requests in flight end while everything they need is still there. */
+  /** Listeners were opened last and so close first: requests in flight finish before anything they need. */
   async close(): Promise<void> {
     if (this.hasFailed()) return this.abandon();
     for (const close of this.#closers.splice(0).reverse()) await close();

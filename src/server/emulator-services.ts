@@ -1,4 +1,4 @@
-/** What Microsoft's emulator offers beside its API: a health port, and its certificate in a file. */
+/** Imitates two extras of Microsoft's emulator: its health port, and the file that holds its certificate. */
 import { tmpdir } from 'node:os';
 import { jsonResponse } from '../api/protocol/index.ts';
 import type { Logger } from '../base/index.ts';

@@ -1,7 +1,7 @@
 import type { HttpHandler } from '../runtime/index.ts';
 import type { ApiConnections } from './listeners/connection-strings.ts';
 
-/** A server that answers requests. */
+/** A server that has started. */
 export interface RunningServer {
   /** Global endpoint, management listener and regional endpoints, as URLs. */
   readonly endpoint: string;
@@ -10,14 +10,14 @@ export interface RunningServer {
   readonly resourceId?: string;
   /** The handler behind the management listener, sign-in included. */
   readonly manage?: HttpHandler;
-  /** What connects a client to the global port of each other API. */
+  /** The connection settings for the global port of each API besides SQL. */
   readonly apis: ApiConnections;
   readonly regions: readonly {
     readonly name: string;
     readonly endpoint: string;
     readonly apis: ApiConnections;
   }[];
-  /** Regions that stay down because of what was found on their disks. */
+  /** Regions that stay down because their stored data is damaged or unusable. */
   readonly down: readonly { readonly name: string; readonly reason: string }[];
   /** From the start of the process to the moment when the first request could be answered. */
   readonly readySeconds: number;

@@ -67,9 +67,9 @@ export interface ServerConsole {
 const MANAGEMENT_OFFSET = 9;
 
 /**
- * Starts a server as `options` say; resolves when it can answer its first request.
- * @throws DataDirectoryError, LogDamagedError of the directory, RegionDamagedError when no region can be
- * used, and what listening can fail with (EADDRINUSE).
+ * Starts a server, and resolves when it can answer its first request.
+ * @throws DataDirectoryError; LogDamagedError for the account directory's log; RegionDamagedError when no
+ *   region can be used; and errors of listening, such as EADDRINUSE.
  */
 export async function startServer(options: StartOptions, terminal: ServerConsole): Promise<RunningServer> {
   return launch(options, { terminal }, (server) => server.start());
@@ -100,7 +100,7 @@ interface ServerContext {
   readonly disk: Disk;
   readonly data: DataDirectory;
   readonly terminal: ServerConsole;
-  /** Set for a further account, which shares the certificate and management listener of the default one. */
+  /** Set for a tenant, which shares the certificate and management listener of the default account. */
   readonly tenant?: {
     readonly name: string;
     readonly certificates: Certificates;
@@ -130,7 +130,7 @@ class Server {
   readonly #options: StartOptions;
   readonly #around: ServerContext;
   readonly #lifetime: AccountLifetime;
-  /** Where clients reach the regions that there are now. */
+  /** The ports of the account's current regions. */
   #ports: () => readonly { readonly name: string; readonly port: number }[] = () => [];
   readonly #listeners: HttpListener[] = [];
   readonly #space: AccountSpace;
@@ -303,7 +303,7 @@ class Server {
       refuse,
     );
     await apis.openGlobal(() => deployment.foremost());
-    // Before the listeners wait for requests in flight: those at a paused region would keep them waiting.
+    // Runs before the listeners drain: a request to a paused region would keep them from closing.
     this.#lifetime.onClose(() => deployment.faults.clear());
     return {
       deployment,
@@ -390,7 +390,7 @@ class Server {
     return port === 0 ? 0 : port + 1 + record.place;
   }
 
-  /** Ports between the global endpoint and the management's. */
+  /** The most regions: each needs a port between the global endpoint's and the management listener's. */
   get #placesMax(): number | undefined {
     return this.#options.port === 0 ? undefined : MANAGEMENT_OFFSET - 1;
   }
@@ -398,7 +398,7 @@ class Server {
   async #openDirectory(log: Log): Promise<Directory> {
     const { runtime, data, tenant } = this.#around;
     this.#lifetime.onClose(() => log.close());
-    // Before a new account is stored with regions that its next start would refuse too.
+    // Checked first, so that a new account is not stored with regions that every later start would refuse.
     if (log.tail(DIRECTORY_PARTITION) === 0) checkNewRegions(this.#options);
     const directory = await openEmbeddedDirectory({
       admit: this.#space.admit,
@@ -411,7 +411,8 @@ class Server {
       isClosing = true;
       return directory.close();
     });
-    // Without it no region could fail over, join or leave the quorum set, while the server looked well.
+    // Without the directory, the server would look healthy while no region could fail over, or join or leave
+    // the quorum set.
     void directory.closed.then((reason) => {
       if (!isClosing) this.#lifetime.fail(reason);
     });
@@ -426,7 +427,7 @@ class Server {
     for (const line of ignoredFlags(directory.state, this.#options)) this.#around.terminal.logger.warn(line);
     const { workers: count } = this.#options;
     if (count > (directory.state.shards?.length ?? 1)) await directory.execute({ kind: 'addShards', count });
-    // Before a region opens its log and numbers writes.
+    // Restored regions need new origins before any of them opens its log and numbers a write.
     if (this.#options.restored) await directory.execute({ kind: 'renewAllOrigins' });
     return directory;
   }
@@ -443,7 +444,7 @@ class Server {
     refuse?: HttpListenOptions['refuse'],
   ): Promise<HttpListener> {
     const { host } = this.#options;
-    // The management port, which has no refusals of its own, serves only HTTP.
+    // Only the management listener has no `refuse` handler. It serves HTTP alone, without direct mode.
     const rest = refuse === undefined ? { secondProtocol: undefined } : { refuse };
     const options = { host, port, handler, tls, ...this.#httpOptions, ...rest };
     const api = refuse === undefined ? 'management' : 'sql';
@@ -459,7 +460,7 @@ class Server {
     return listener;
   }
 
-  /** All at once: each may have a client to wait for, and none takes new ones while another does. */
+  /** Closes all listeners at once, so that none accepts new clients while another waits for its own. */
   async #closeListeners(): Promise<void> {
     await Promise.all(this.#listeners.map((listener) => listener.close()));
   }

@@ -28,13 +28,13 @@ export interface SupervisedRegionsOptions {
 }
 
 export interface SupervisedRegions extends Deployment {
-  /** @throws RegionDamagedError when no region can be used; one of several stays down without the others. */
+  /** @throws RegionDamagedError when no region can be used. Otherwise a damaged region just stays down. */
   open(): Promise<void>;
   /** The regions' ports, by priority. With `--port 0`, a region that has never listened has none. */
   places(): { readonly name: string; readonly port: number }[];
   /** The port of the first region by priority that answers clients. */
   foremostPort(): number | undefined;
-  /** The server's counter for the region on `port`, or else for the first region. */
+  /** The server's counter of unserved requests for the region on `port`, or else for the first region. */
   unservedAt(port: number | undefined): UnservedRequests;
   close(): Promise<void>;
 }

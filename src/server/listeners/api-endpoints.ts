@@ -55,7 +55,7 @@ export class ApiEndpoints {
     return { ...this.#global, ports };
   }
 
-  /** Records where a region's own process listens. */
+  /** Records the ports on which a region listens, and those to which the global ports forward. */
   setPorts(region: string, ports: ApiPorts, proxyTargets = ports): void {
     this.#proxyTargets.set(region, proxyTargets);
     this.#regionPorts.set(region, ports);

@@ -42,7 +42,7 @@ export function watchCertificate(served: ServedCertificate, options: Certificate
       if (load !== undefined) await reload(load);
       failures = 0;
     } catch (error) {
-      // The first failure may only have fallen between a renewer's two writes.
+      // A single failure may only mean that the read fell between a renewer's writes of the two files.
       if (++failures === 2)
         logger?.warn(`${name} cannot be reloaded, so the former one stays in use: ${Object(error).message}`);
     }

@@ -96,9 +96,9 @@ export function watchServerCertificate(
 }
 
 /**
- * The development certificate for `hosts`, kept in `directory` so that a client that trusts `ca.pem` once
- * need not be told again. The server's certificate is renewed when it runs out or another host is named;
- * the authority when it runs out, or is to sign and cannot.
+ * The development certificate for `hosts`. It is kept in `directory`, so that a client has to trust `ca.pem`
+ * only once. The server's certificate is renewed when it is about to expire or lacks one of the hosts. The
+ * authority is replaced only during such a renewal, if it is missing, damaged or about to expire.
  */
 export async function loadCertificate(
   disk: Disk,
@@ -132,7 +132,7 @@ export async function loadCertificate(
   return { key: made.key, cert: made.cert };
 }
 
-/** A week before it runs out a certificate is renewed: servers run for days. */
+/** A certificate is renewed at startup if it expires within a week, since a server runs for days. */
 const RENEW_BEFORE_MS = 7 * 86_400_000;
 
 function isUsable(
@@ -159,7 +159,7 @@ function isPair({ cert, key }: CertificateWithKey): boolean {
   }
 }
 
-/** Undefined when the text is damaged, or the certificate about to run out. */
+/** Undefined when the PEM text is damaged or the certificate is about to expire. */
 function unexpired(cert: string, nowMs: number): X509Certificate | undefined {
   try {
     const certificate = new X509Certificate(cert);
@@ -170,7 +170,7 @@ function unexpired(cert: string, nowMs: number): X509Certificate | undefined {
 }
 
 function names(certificate: X509Certificate, host: string): boolean {
-  // Which of the two it is shows in the characters; to ask for the address of a name is an error.
+  // `checkIP` throws for a host name, so addresses are told from names first.
   const isAddress = /^[\d.]+$/.test(host) || host.includes(':');
   return (isAddress ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined;
 }

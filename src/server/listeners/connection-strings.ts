@@ -1,6 +1,6 @@
 import type { ApiPorts } from '../../deployment/index.ts';
 
-/** What connects an unmodified client to each API that listens. */
+/** For each API that listens, the settings with which an unmodified client connects. */
 export type ApiConnections = {
   mongo?: string;
   cassandra?: {

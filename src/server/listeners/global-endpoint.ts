@@ -14,7 +14,7 @@ export interface GlobalEndpointOptions {
   readonly runtime: Runtime;
   /** The address on which the regions listen. */
   readonly host: string;
-  /** The port of the first serving region by failover priority; undefined when none serves. */
+  /** The port of the first available region by failover priority; undefined when none is available. */
   readonly regionPort: () => number | undefined;
   /** Counts the failures to reach the region on `port`. */
   readonly unservedAt?: (port: number | undefined) => UnservedRequests;
@@ -38,7 +38,7 @@ export function createGlobalEndpoint(options: GlobalEndpointOptions): GlobalEndp
   const proxy = new HttpProxy();
   const unavailable = createRegionDownRefusal(runtime, 'No region answers.');
   const interrupted = createInterruptedRefusal(runtime, unavailable);
-  // Only a frame of direct mode can hold such a value.
+  // Only a request that arrived in direct mode can hold a value that is invalid in an HTTP header.
   const unforwardable = createRefusal(
     runtime,
     new DatabaseError(

@@ -2,7 +2,7 @@ import { regionGone } from '../../account/index.ts';
 import { createRefusal } from '../../api/sql/index.ts';
 import type { HttpHandler, HttpListener, HttpRefusal, HttpResponse, Runtime } from '../../runtime/index.ts';
 
-/** How a region answers at its endpoint. */
+/** The request handlers behind a region's endpoint. */
 export interface RegionHandlers {
   readonly handle: HttpHandler;
   readonly refuse: (status: HttpRefusal) => HttpResponse;
@@ -24,8 +24,8 @@ interface Endpoint {
 }
 
 /**
- * The endpoints of regions that come and go. One stays when its region is gone, and turns clients away until
- * another region takes its port.
+ * The listeners of regions that are added and removed at run time. A removed region's listener stays open and
+ * rejects requests, until another region takes over its port.
  */
 export class RegionListeners {
   readonly #options: RegionListenersOptions;
@@ -35,7 +35,7 @@ export class RegionListeners {
     this.#options = options;
   }
 
-  /** Nothing when the region has its endpoint already. */
+  /** Opens a listener for the region, or reuses its own or a retired one on the same port. */
   async open(region: string, answering: RegionHandlers): Promise<void> {
     const own = this.#endpoints.find((endpoint) => endpoint.region === region);
     if (own !== undefined) {
@@ -68,7 +68,7 @@ export class RegionListeners {
     endpoint.isRetired = true;
   }
 
-  /** Where the regions that there are listen. */
+  /** The ports of the regions that have not been removed. */
   ports(): { readonly name: string; readonly port: number }[] {
     const present = this.#endpoints.filter(({ isRetired }) => !isRetired);
     return present.map(({ region, listener }) => ({ name: region, port: listener.port }));

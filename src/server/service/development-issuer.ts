@@ -9,7 +9,7 @@ const DISCOVERY = /^\/([\w.-]+)(?:\/adfs|\/v2\.0)?\/\.well-known\/openid-configu
 const TOKEN = /^(\/adfs)?\/[\w.-]+\/oauth2(\/v2\.0)?\/token$/;
 const MANAGEMENT_HOSTS = ['management.azure.com', 'management.core.windows.net'];
 
-/** Undefined for a request that is not the issuer's. Links begin with `root`. */
+/** Undefined for a request to any other route. The URLs in responses begin with `root`. */
 export async function serveIssuer(
   access: AccountAccess,
   request: HttpRequest,

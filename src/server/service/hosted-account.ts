@@ -83,7 +83,7 @@ export function withFirewall(handle: HttpHandler, access: AccountAccess, runtime
   };
 }
 
-/** The console's files, and its way to the regions under the account's IP rules. */
+/** Serves the console's files, and forwards its SQL requests to a region if the IP rules admit them. */
 export function consoleBackend(sql: ConsoleBackend['sql'], access: AccountAccess): ConsoleBackend {
   return {
     readFile: readConsoleFile,

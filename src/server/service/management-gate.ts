@@ -14,7 +14,7 @@ import { innerPathOf, isBackup, isData, isRead, pathOf } from './request-kinds.t
 import { identify } from './sign-in.ts';
 
 export interface SignInOptions {
-  /** Of the default account, whose keys sign in. */
+  /** The access rules of the default account, whose keys are the credentials for sign-in. */
   readonly access: AccountAccess;
   readonly settings?: Settings | undefined;
   /** Loopback callers need a credential too. */
@@ -90,8 +90,8 @@ function forbidden({ name }: Caller, { method }: HttpRequest, path: string): Dat
 }
 
 /**
- * Marks a request that names the public URL as forwarded. The operator vouches for that name, so the checks
- * for foreign and rebound pages do not get to see it.
+ * Marks a request that names the public URL as forwarded. The operator vouches for that name, so it is hidden
+ * from the checks against cross-origin requests and DNS rebinding.
  */
 function throughPublicUrl(request: HttpRequest, url: URL): HttpRequest {
   const { host, origin } = request.headers;
@@ -103,7 +103,7 @@ function throughPublicUrl(request: HttpRequest, url: URL): HttpRequest {
     ...request.headers,
     'x-forwarded-host': url.host,
     host: 'localhost',
-    // No other page may pass for that of localhost.
+    // The added slash keeps any other origin from matching the rewritten host, `localhost`.
     origin: isOwnPage || origin === undefined ? undefined : `${origin}/`,
   };
   return { ...request, headers };
@@ -154,7 +154,7 @@ async function dispatch(
   path: string,
   caller: Caller,
 ): Promise<HttpResponse> {
-  // `admit` has judged the page's origin: one that is signed in may come by any host name.
+  // `admit` has already checked the origin, and lets a signed-in page use any host name.
   const request = { ...original, headers: { ...original.headers, origin: undefined } };
   if (provide !== undefined && PROVIDER_PATH.test(path)) return provide(request, caller);
   const right = isRead(request) || isData(request) ? 'read' : 'write';

@@ -12,7 +12,7 @@ const DEPLOYMENT_PATH = /\/deployments(\/|$)/i;
 const TEXT_LENGTH_MAX = 512;
 /** A running backup is recorded once in each period. */
 const PERIOD_MS = 15 * 60_000;
-/** In each period. Anyone can cause a refusal, and must not be able to flood the disk. */
+/** The most refusals recorded in one period. Anyone can cause one, and must not be able to fill the disk. */
 const REFUSALS_MAX = 1000;
 
 export class RequestAudit {
@@ -76,7 +76,7 @@ export class RequestAudit {
   }
 }
 
-/** Changes and disclosures of keys. */
+/** Whether the request changes something or discloses keys. */
 function isAudited(request: HttpRequest): boolean {
   return isRead(request) ? /\/readonlykeys\/*$/i.test(unescapePath(pathOf(request))) : !isData(request);
 }

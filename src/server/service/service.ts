@@ -11,12 +11,12 @@ export interface ServiceOptions
     Pick<ProviderOptions, 'runtime' | 'logger' | 'defaultAccount' | 'tenants' | 'demandRoom'> {
   readonly store: ServiceStore;
   readonly allowPublicKey: boolean;
-  /** Replaces the loading on demand, which the simulator could not schedule. */
+  /** Replaces the provider's dynamic import, which the simulator could not schedule. */
   readonly openProvider?: typeof Provider.open;
 }
 
 export interface Service {
-  /** Serves the management listener. `caller` is one whom the transport has authenticated. */
+  /** Serves the management listener. `caller` is given if the transport has already authenticated it. */
   readonly handle: (request: HttpRequest, caller?: Caller) => Promise<HttpResponse>;
   /** Stops the tenants. */
   close(): Promise<void>;

@@ -10,7 +10,7 @@ import type { HttpRequest } from '../../runtime/index.ts';
 export const OWNER: readonly Right[] = ['read', 'readOnlyKeys', 'write', 'administer'];
 const OPERATOR: readonly Right[] = ['read', 'write'];
 
-/** By the values of a token's `roles` claim. */
+/** The rights for each value of a token's `roles` claim. */
 const ROLES = new Map<string, readonly Right[]>([
   ['Owner', OWNER],
   ['Operator', OPERATOR],
@@ -27,8 +27,8 @@ export function rightsOfKey(kind: KeyKind): readonly Right[] {
 }
 
 /**
- * A credential is judged as itself, on loopback too.
- * @throws DatabaseError `Unauthorized` for one that is not valid.
+ * The caller and its rights. A request with a credential gets that credential's rights, even on loopback.
+ * @throws DatabaseError `Unauthorized` for an invalid credential.
  */
 export async function identify(
   access: AccountAccess,
