@@ -1,3 +1,5 @@
+/** Reconstructs the account's metadata at a past time, from the changes that a chain has recorded. */
+
 import {
   type AccountChange,
   type AccountHistory,
@@ -12,7 +14,10 @@ import { assert } from '../base/index.ts';
 import { type BlobStore, readBlocks } from '../log/index.ts';
 import type { Chain } from './backup-catalog.ts';
 
-/** In Unix milliseconds. For a change that an earlier release logged: by its records' timestamps, or 0. */
+/**
+ * When a change was made, in Unix milliseconds. Earlier releases logged no time: for their changes this is
+ * the latest timestamp of the changed records, or 0.
+ */
 export function changeTime({ atMs, databases, containers, offers, scripts }: AccountChange): number {
   const seconds = [databases, containers, offers, scripts].flatMap(
     (edits) => edits?.put?.map(({ ts }) => ts) ?? [],
@@ -66,7 +71,7 @@ export async function accountAt(
   return { state: withNewOrigins({ ...then, containers, epoch, next, fencing }), deleted, created };
 }
 
-/** Going back in time must neither lift a geo-fence nor return revoked access. */
+/** The chain's latest geo-fences and access rules: a restore must not lift a fence or undo a revocation. */
 export async function latestPolicies(
   blobs: BlobStore,
   chain: Chain,
@@ -75,7 +80,7 @@ export async function latestPolicies(
   return { ...(geoFences && { geoFences }), ...(security && { security }) };
 }
 
-/** Keeps the regions that served, and retires every origin that can have written to the backup. */
+/** Keeps the serving regions, and retires every origin that may have writes in the backup. */
 function withNewOrigins(state: AccountState): AccountState {
   const regions = servingRegions(state);
   const origins = regions.map(({ origin }) => origin);

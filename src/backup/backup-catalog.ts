@@ -54,7 +54,7 @@ export interface Chain {
   /** Up to this time the chain has the writes of all regions; later it may lack those of `unreached`. */
   completeMs: number;
   unreached: readonly string[];
-  /** Of the last change of the account. */
+  /** The revision of the last account change that the chain has copied. */
   revision: number;
   readonly account: { readonly name: string; sizeBytes: number };
   readonly logs: Record<PartitionNumber, LogCopy>;
@@ -63,9 +63,9 @@ export interface Chain {
 
 export interface BackupCatalog {
   readonly format: number;
-  /** Names the backup's hold on the server's log. */
+  /** Identifies this backup's hold, which keeps the server from trimming log that has not been copied yet. */
   readonly id: string;
-  /** Of the account; undefined before the first pass. */
+  /** Identifies the account that is backed up; undefined before the first pass. */
   readonly fingerprint?: string;
   /** Times before this Unix millisecond were pruned. */
   readonly prunedMs?: number;

@@ -19,9 +19,9 @@ import { planRestore, type RestorePlan, restoreRegion } from './restore.ts';
 
 const PASS_EVERY_MS = 1000;
 const PROGRESS_EVERY_MS = 1000;
-/** A trim or a split at the wrong moment can spoil a pass. */
+/** Attempts at the last pass: a concurrent trim or split can make a pass fail. */
 const ATTEMPTS_MAX = 3;
-/** A continuous backup is pruned this many times within the time that it keeps. */
+/** A continuous backup is pruned this many times in each retention period (`keepMs`). */
 const PRUNES_PER_KEEP = 20;
 
 export interface BackupProgress {
@@ -36,7 +36,7 @@ export interface FolderBackup {
   readonly to: BackupPlace;
   /** How far back restores must reach; undefined keeps everything. */
   readonly keepMs?: number | undefined;
-  /** Asked before each pass: false makes that pass the last. */
+  /** Called before each pass. If it returns false, that pass is the last. */
   readonly goesOn: () => boolean;
   readonly onProgress: (progress: BackupProgress) => void;
   readonly onPass: (summary: BackupSummary) => void;
@@ -90,7 +90,8 @@ export async function backUpToFolder({
         let summary = await writer.pass();
         if (keepMs !== undefined && (isLast || runtime.monotonicMs() >= pruneAtMs)) {
           pruneAtMs = runtime.monotonicMs() + keepMs / PRUNES_PER_KEEP;
-          // By the slower clock, so that one fast clock cannot prune too much.
+          // Uses the earlier of this machine's time and the server's, so that a fast clock cannot prune too
+          // much.
           const horizonMs = Math.floor(Math.min(runtime.nowMs(), summary.untilMs)) - keepMs;
           const prunedBytes = await writer.prune(horizonMs);
           if (!(await backup.isBeingRestored())) await writer.sweep();
@@ -111,7 +112,7 @@ export async function backUpToFolder({
 }
 
 export interface FolderRestore {
-  /** A geo-fence in place of those that the backup's regions violate. */
+  /** A geo-fence that replaces those which the backup's regions violate. */
   readonly allowedRegions?: readonly string[] | undefined;
   readonly disableTtl?: boolean;
   readonly from: BackupPlace;
@@ -150,7 +151,7 @@ async function restoreLocked(
     }
     const log = await directory.openAccount(runtime);
     const keySecret = plan.state.keySecret ?? plan.state.tokenSecret;
-    // A new secret makes it a new account: continuations of the old one could skip its changes.
+    // A new token secret invalidates the old account's continuation tokens, which could skip changes.
     const initial = { ...state, geoFences, keySecret, tokenSecret: runtime.uuid() };
     await openEmbeddedDirectory({ runtime, log, initial }).finally(() => log.close());
   });

@@ -20,7 +20,7 @@ const CHECKSUM_CHARACTERS = 8;
 export type Piece = readonly [name: string, sizeBytes: number];
 
 export interface Manifest {
-  /** Each run of a backup raises it, and so fences the run before. */
+  /** Each run of `orrery backup` increments it, which fences the previous run. */
   readonly generation: number;
   readonly run: string;
   /** Counts the run's attempts to write the manifest, so that no two have the same etag. */
@@ -69,7 +69,7 @@ export function piecesBefore(pieces: readonly Piece[], sizeBytes: number): Piece
 }
 
 const FAN_IN = 8;
-/** Pieces of 2 MiB and more stay as they are. */
+/** The highest size tier that is merged. Pieces of 2 MiB and more lie above it. */
 const TIER_MAX = 6;
 const tierOf = (sizeBytes: number) => Math.floor(Math.log2(sizeBytes) / Math.log2(FAN_IN));
 

@@ -21,7 +21,10 @@ export interface WritableBackup {
 const LOCK = 'lock';
 const RESTORES = 'restores/';
 const RENEW_MS = 60_000;
-/** S3 refuses a client whose clock is off by 15 minutes, so skew cannot end a live restore's mark. */
+/**
+ * When a restore's marker object counts as abandoned. S3 rejects a client whose clock is off by 15 minutes,
+ * so clock skew cannot expire the marker of a running restore.
+ */
 const MARK_MS = 20 * 60_000;
 
 /** @throws BackupError, ObjectStoreError */
@@ -63,7 +66,9 @@ async function lockFolder(disk: Disk, path: string): Promise<WritableBackup> {
   };
 }
 
-/** Runs `read`, and holds off pruning meanwhile if the place can be written. @throws BackupError */
+/**
+ * Runs `read`. If the place is writable, a lock or marker holds off pruning meanwhile. @throws BackupError
+ */
 export async function whileReading<T>(
   runtime: Runtime,
   disk: Disk,
@@ -86,7 +91,7 @@ async function readBucket<T>(
   store: ObjectStore,
   read: (blobs: BlobStore) => Promise<T>,
 ): Promise<T> {
-  // A prefix without a backup gets no mark.
+  // Fails first if there is no backup, so that no marker is written to such a prefix.
   await BucketBlobs.read(runtime, store);
   const key = RESTORES + runtime.uuid();
   let cancel: Cancel | undefined;
@@ -106,7 +111,7 @@ async function readBucket<T>(
   }
 }
 
-/** Removes the marks of restores that were killed. */
+/** Whether a running restore has a marker in the bucket. Removes the markers of restores that were killed. */
 async function hasRestoreMark(runtime: Runtime, store: ObjectStore): Promise<boolean> {
   for await (const { key, modifiedMs } of store.list(RESTORES)) {
     if (!(runtime.nowMs() - modifiedMs > MARK_MS)) return true;

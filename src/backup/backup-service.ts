@@ -32,7 +32,7 @@ const POLL_MS = 25;
 export async function serveBackup(options: BackupServiceOptions, request: BackupRequest): Promise<Buffer> {
   if (request.kind !== 'list') return askRegion(options, request);
   const { runtime, deployment, accountLog } = options;
-  // The present millisecond may yet see more writes.
+  // The current millisecond is excluded, since more writes may still fall into it.
   const atMs = Math.floor(runtime.nowMs()) - 1;
   const { name, origin } = await chooseRegion(options, request);
   const unreached = await catchUp(options, name);
@@ -41,12 +41,12 @@ export async function serveBackup(options: BackupServiceOptions, request: Backup
   const held = JSON.parse(
     (await askRegion(options, { ...request, origin, tails })).toString(),
   ) as RegionListing;
-  // After the logs, so that the account knows every partition in them.
+  // The account is read after the logs are listed, so that it knows every partition in them.
   const { revision, tokenSecret } = deployment.directory.state;
   const account =
     request.revision === revision ? { changes: [] } : await readAccountHistory(accountLog, request.revision);
   const { state } = deployment.directory;
-  // A move has ended meanwhile, so the listed copy may be incomplete.
+  // A partition move has finished meanwhile, so the listing of its copy may be incomplete: list again.
   if (!isDeepStrictEqual(movedLogs(state), copiedFrom)) return serveBackup(options, request);
   const unfinished = new Set(
     movesOf(state)
@@ -88,7 +88,7 @@ async function askRegion({ deployment }: BackupServiceOptions, request: BackupRe
   throw new DatabaseError('ServiceUnavailable', 'The region that is being backed up is not running.');
 }
 
-/** The region of the last pass if it serves, since any other means a full copy. */
+/** Prefers the region of the last pass if it is serving, since any other region means a full copy. */
 async function chooseRegion({ deployment }: BackupServiceOptions, request: BackupRequest) {
   const regions = servingRegions(deployment.directory.state);
   for (const region of [...regions.filter(({ origin }) => origin === request.origin), ...regions]) {
@@ -97,7 +97,9 @@ async function chooseRegion({ deployment }: BackupServiceOptions, request: Backu
   throw new DatabaseError('ServiceUnavailable', 'No region is serving.');
 }
 
-/** Waits until `source` has what the write regions have now; gives those for which it waited in vain. */
+/**
+ * Waits until `source` has the write regions' current writes. Returns the regions whose writes it may lack.
+ */
 async function catchUp({ runtime, deployment }: BackupServiceOptions, source: string): Promise<string[]> {
   const { regions, multipleWriteRegions } = deployment.directory.state;
   const writers = (multipleWriteRegions ? regions : regions.slice(0, 1)).filter(

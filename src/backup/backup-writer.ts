@@ -23,7 +23,7 @@ import { type BackupBucket, StagedCopies } from './staged-copies.ts';
 
 export interface BackupWriterOptions {
   readonly blobs: BlobStore;
-  /** If the blobs are in one. */
+  /** Set if the blobs are in a bucket. */
   readonly bucket?: BackupBucket | undefined;
   readonly onWarning?: ((message: string) => void) | undefined;
   /** Sends one request to the server. */
@@ -40,7 +40,10 @@ export interface BackupSummary extends Pick<Chain, 'fromMs' | 'untilMs' | 'unrea
 }
 
 const FILE_BYTES = 256 << 20;
-/** A later checkpoint only shortens restores: it is copied once the log since the last is so much larger. */
+/**
+ * A further checkpoint only speeds up restores, so it is copied only once the log since the previous one is
+ * this many times its size.
+ */
 const LOG_PER_CHECKPOINT = 4;
 
 /** Copies what is new on a server into a backup, pass by pass. */
@@ -72,7 +75,7 @@ export class BackupWriter {
 
   /** Atomic: after a failure or a crash the backup is what it was, and the pass can be repeated. */
   async pass(): Promise<BackupSummary> {
-    // A commit that failed may have taken effect all the same.
+    // Rereads the catalog, since a commit that reported a failure may still have taken effect.
     this.#catalog = await readCatalog(this.#options.blobs);
     this.#copiedBytes = 0;
     this.#timeMax = 0;
@@ -99,7 +102,7 @@ export class BackupWriter {
     return { fromMs: chain.fromMs, untilMs: chain.untilMs, unreached, copiedBytes: this.#copiedBytes };
   }
 
-  /** Call after a pass. Atomically drops the time before `horizonMs` (Unix), and gives the bytes saved. */
+  /** Call after a pass. Atomically drops the history before `horizonMs` (Unix); returns the bytes saved. */
   async prune(horizonMs: number): Promise<number> {
     const bytesBefore = listedBytes(this.#catalog);
     const catalog = await pruneCatalog(
@@ -124,7 +127,8 @@ export class BackupWriter {
     const known = [...(this.#catalog.clockSkews ?? []), ...clockSkews];
     const untilMs = unixMs(this.#timeMax);
     const differenceMs = untilMs - endMs;
-    // No region saw the clock of this write, which was made at some time since the previous pass.
+    // An entry is dated in the server's future, and no region has reported that skew. The write was made at
+    // some time since the previous pass.
     if (differenceMs > SKEW_MS_MIN && known.every((skew) => skew.untilMs < untilMs))
       known.push({ fromMs: this.#catalog.chains.at(-1)?.untilMs ?? 0, untilMs, differenceMs });
     return joinSkews(known);
@@ -208,7 +212,7 @@ export class BackupWriter {
     return true;
   }
 
-  /** The shard's leader verifies what it uploads. */
+  /** Copies a checkpoint through `StagedCopies`. The shard's leader verifies what it uploads. */
   async #stageCheckpoint({ name, sizeBytes }: ListedCheckpoint): Promise<boolean> {
     const { blobs, onProgress } = this.#options;
     for (let offset = (await verifyBlocks(blobs, name, sizeBytes)).intactBytes; offset < sizeBytes; ) {

@@ -27,7 +27,10 @@ import type { BackupBucket } from './staged-copies.ts';
 
 /** A long pass saves its progress this often, so that the next run resumes a checkpoint's copy. */
 const SAVE_EVERY_MS = 60_000;
-/** A continuous backup replaces its manifest more often than this. */
+/**
+ * How long a new run waits before it takes over an unclosed backup. A running continuous backup replaces its
+ * manifest more often than this.
+ */
 const SILENCE_MS = 5_000;
 const REPLACE_ATTEMPTS = 5;
 const PIECE_NAME = /^(\d+)-[\da-f-]{36}$/;
@@ -92,7 +95,10 @@ export class BucketBlobs implements BlobStore, BackupBucket {
     this.#savedAtMs = runtime.monotonicMs();
   }
 
-  /** Former writers are fenced, so nothing will ever list what they uploaded and did not commit. */
+  /**
+   * Marks for deletion the objects that earlier runs uploaded but never committed. Those runs are fenced, so
+   * no manifest will ever list these objects.
+   */
   async #findOrphans(generation: number): Promise<void> {
     const listed = new Set([...this.#blobs.values()].flat().map(([name]) => name));
     for await (const { key } of this.#store.list(DATA)) {
@@ -133,7 +139,10 @@ export class BucketBlobs implements BlobStore, BackupBucket {
     return undefined;
   }
 
-  /** Whether a running backup has replaced the object since a restore read the manifest. */
+  /**
+   * If a running backup has merged the object away since a restore read the manifest, switches to the blob's
+   * new pieces and returns true.
+   */
   async #followMerge(name: string, object: string): Promise<boolean> {
     if (this.#writer !== undefined) await this.#demandOwnManifest();
     const pieces = this.#writer ? undefined : (await readManifest(this.#store))?.manifest.blobs[name];
@@ -182,7 +191,7 @@ export class BucketBlobs implements BlobStore, BackupBucket {
     });
   }
 
-  /** Gives the name of the new object. */
+  /** Returns the name of the new object. */
   async #create(write: (key: string) => Promise<void>): Promise<string> {
     assert(this.#writer !== undefined, 'a restore does not change its backup');
     const object = `${this.#writer.generation}-${this.#runtime.uuid()}`;
@@ -215,7 +224,7 @@ export class BucketBlobs implements BlobStore, BackupBucket {
     if (this.#blobs.delete(name)) await this.#save();
   }
 
-  /** Spares the next run its wait for this one. */
+  /** Marks the manifest as closed, so that the next run need not wait for `SILENCE_MS`. */
   async close(): Promise<void> {
     if (this.#writer !== undefined) this.#writer.isClosed = true;
     await this.#save().catch(() => undefined);
@@ -248,7 +257,7 @@ export class BucketBlobs implements BlobStore, BackupBucket {
     }
   }
 
-  /** Gives the manifest's etag. @throws BackupError */
+  /** Checks that this run still owns the manifest, and returns its etag. @throws BackupError */
   async #demandOwnManifest(): Promise<string> {
     const found = await readManifest(this.#store);
     if (found === undefined) throw new BackupError(`${this.#store.url}/${MANIFEST} has been deleted`);

@@ -15,7 +15,7 @@ async function definitionWithoutTtl(
 ): Promise<ContainerRecord['definition']> {
   const { defaultTtl: _, ...definition } = record.definition;
   const { model } = definition;
-  // Every server loads this module, but an API only at its first use.
+  // Imported on demand: every server loads this module, but loads an API only at its first use.
   if (model?.api === 'mongo') {
     const { schemaWithoutTtl } = await import('../api/mongo/index.ts');
     return { ...definition, model: { ...model, schema: schemaWithoutTtl(record) } };

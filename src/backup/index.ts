@@ -1,4 +1,22 @@
-/** Continuous backup and point-in-time restore. */
+/**
+ * Continuous backup and point-in-time restore.
+ *
+ * Replication does not protect against a mistaken write or the loss of all disks. A backup must be taken
+ * while the server keeps writing, trimming and splitting, and must stay usable if it is interrupted.
+ *
+ * The log is the source of truth, so a backup is a copy of one region's checkpoints and logs, with the
+ * history of the account's metadata (decision 141). `orrery backup` pulls it in *passes*. Each pass appends
+ * what is new to checksummed blobs, and then commits by replacing a catalog atomically. A *chain* is an
+ * unbroken copy of one region's logs; a gap or a change of region begins a new chain.
+ *
+ * - `backup-writer.ts` runs the passes, and `backup-service.ts` answers them on the server.
+ * - `restore.ts` takes each partition's newest checkpoint before the requested time, and the later entries up
+ *   to that time whose causal dependencies are included. The result is a new account.
+ * - `prune.ts` drops what no restore within the retention period needs.
+ * - `backup-place.ts` opens a folder or a bucket, and `bucket-blobs.ts` stores blobs as S3 objects.
+ *
+ * Read `backup-catalog.ts` first for the format, then `backup-writer.ts`.
+ */
 
 export { signBackupRequest } from '../api/management/index.ts';
 export { BackupError } from './backup-catalog.ts';

@@ -1,6 +1,7 @@
 /**
- * Pruning keeps, of each partition, the checkpoint from which a restore to the horizon would start, and all
- * that follows it. It writes only new blobs, so the backup is whole until its catalog is replaced.
+ * Pruning drops the history before the *horizon*, the earliest time that must stay restorable. For each
+ * partition it keeps the checkpoint from which a restore to the horizon would start, and all that follows. It
+ * writes only new blobs, so the backup stays intact until its catalog is replaced.
  */
 import { lineagesOf, type PartitionRecord } from '../account/index.ts';
 import type { BackupListing } from '../api/management/index.ts';
@@ -39,7 +40,10 @@ const OWN_BLOB = /^\d+(\.account|-\d+-\d+\.entries|-\d+-\w+\.checkpoint)$/;
 /** A file is rewritten once this share of its entries is obsolete, which bounds write amplification. */
 const OBSOLETE_SHARE_MIN = 0.25;
 
-/** The catalog without the time before the horizon; itself if it has none. @throws BlobDamagedError */
+/**
+ * The catalog without the history before the horizon; the same object if there is none to drop.
+ * @throws BlobDamagedError
+ */
 export async function pruneCatalog(pruning: Pruning, catalog: BackupCatalog): Promise<BackupCatalog> {
   const { horizonMs } = pruning;
   if (catalog.chains.every(({ fromMs }) => fromMs >= horizonMs)) return catalog;
@@ -60,7 +64,8 @@ async function pruneChain(pruning: Pruning, chain: Chain, isNewest: boolean): Pr
   const lsns = new Map<string, Lsn>();
   for (const { name } of chain.checkpoints) lsns.set(name, (await Checkpoint.open(blobs, name)).position.lsn);
   const starts = await findStarts(pruning, chain, lsns, isNewest);
-  // By log: the last own entry that no partition needs. The children of a split share their parent's log.
+  // For each log, the LSN up to which no partition needs its entries. The children of a split share their
+  // parent's log.
   const cuts = new Map<PartitionNumber, Lsn>();
   const needed = new Set<string>();
   for (const { record, base } of starts) {
@@ -81,7 +86,8 @@ async function pruneChain(pruning: Pruning, chain: Chain, isNewest: boolean): Pr
     const number = Number(key);
     const cut = cuts.get(number);
     if (cut !== undefined) await shortenLog(blobs, chain, number, cut);
-    // The log of a deleted container. That of a split in progress is still listed.
+    // No partition needs this log. The server has stopped listing it, so its container was deleted; the log
+    // of a split in progress would still be listed.
     else if (listedMs < horizonMs) delete chain.logs[number];
   }
   chain.checkpoints = chain.checkpoints.filter(({ name }) =>

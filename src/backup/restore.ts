@@ -1,3 +1,5 @@
+/** Plans a restore to a point in time, and writes the chosen checkpoints and entries into a new region. */
+
 import {
   type AccountState,
   applyCommand,
@@ -110,7 +112,7 @@ function chooseChain(chains: readonly Chain[], atMs: number | undefined, prunedM
     return last;
   }
   const covering = chains.filter(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs);
-  // The earliest has containers that were deleted before the next began.
+  // Prefers the earliest complete chain: it has the containers that were deleted before the next began.
   const chain = covering.find(({ completeMs }) => atMs <= completeMs) ?? covering.at(-1);
   if (chain !== undefined) return chain;
   const spans = chains.map(({ fromMs, untilMs }) => `${iso(fromMs)} to ${iso(untilMs)}`);

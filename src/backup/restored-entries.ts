@@ -1,4 +1,7 @@
-/** Which entries of a backup a restore takes. It never takes a part of a transaction without the others. */
+/**
+ * Selects the log entries that a restore includes. A transaction across partitions has one *part* in each,
+ * and a restore includes all of its parts or none.
+ */
 import type { PartitionRecord } from '../account/index.ts';
 import { type HybridTime, VersionVector } from '../causality/index.ts';
 import { type BlobStore, readBlocks } from '../log/index.ts';
@@ -9,7 +12,7 @@ import { type EntriesFile, entriesIn } from './backup-catalog.ts';
 /** Where one partition's data is in a backup. */
 export interface PartitionPlan {
   readonly record: PartitionRecord;
-  /** Undefined: the log is whole. */
+  /** Undefined if the partition is restored from the start of its log. */
   readonly checkpoint: Checkpoint | undefined;
   readonly files: readonly EntriesFile[];
 }
@@ -22,12 +25,13 @@ export interface EntrySource {
   readonly joint: readonly PartitionPlan[];
 }
 
-/** The most that partitions can be restored to. One that is not listed limits nothing. */
+/** For each partition, the writes that it can be restored to at most. A missing partition has no limit. */
 type Limits = ReadonlyMap<PartitionPlan, VersionVector>;
 
 /**
- * The limits under which all transactions are whole. Their parts have one time, but a part may depend on a
- * later write, or lie in a shard that was listed a moment earlier. Usually one pass shows that none does.
+ * Finds limits under which no transaction is restored in part. Its parts have the same time, but one may
+ * depend on a later write, or lie in a shard that was listed a moment earlier. So this scans the entries
+ * until the limits reach a fixed point, which usually takes one scan.
  */
 export async function findLimits(source: EntrySource): Promise<Limits> {
   for (let limits: Limits = new Map(); source.joint.length > 1; ) {
@@ -47,8 +51,9 @@ export async function findLimits(source: EntrySource): Promise<Limits> {
 }
 
 /**
- * The entries that are new, early enough, and have all that they depend on; `vector` follows them. A log is
- * in causal order but not in order of time, so a restore cannot simply stop at the first late entry.
+ * Yields the entries that `vector` does not cover yet, that are early enough, and whose dependencies are
+ * included; `vector` advances with them. A log is in causal order but not in order of time, so a restore
+ * cannot simply stop at the first late entry.
  */
 export async function* restoredEntries(
   source: EntrySource,

@@ -4,7 +4,7 @@ import { RefusedRequestError } from '../log/index.ts';
 /** What a backup in a bucket offers besides its blobs. */
 export interface BackupBucket {
   readonly endpoint: string;
-  /** As a write and a sync of the staged bytes, which the store copies itself. */
+  /** Appends a staged object to a blob, like a write and a sync. The object store copies the bytes itself. */
   adopt(name: string, offset: number, staged: StagedBlocks): Promise<void>;
 }
 
@@ -15,8 +15,9 @@ const BYTES_MIN = 1 << 20;
 const PARALLEL_COPIES = 8;
 
 /**
- * Has shard leaders upload large parts of a backup, so that those pass neither the coordinator nor this
- * process. Leaders write to the cluster's bucket, and need no access to the backup.
+ * Lets shard leaders upload (*stage*) large parts of a backup to the cluster's bucket, from which the object
+ * store copies them into the backup. The bytes then pass through neither the coordinator nor this process,
+ * and the leaders need no access to the backup.
  */
 export class StagedCopies {
   readonly #bucket: BackupBucket | undefined;
@@ -39,7 +40,7 @@ export class StagedCopies {
     this.#isOffered = stagesAt !== undefined && stagesAt === this.#bucket?.endpoint;
   }
 
-  /** Whether to stage about so many bytes. */
+  /** Whether data of about this size should be staged. */
   suits(bytes: number): boolean {
     return this.#isOffered && !this.#isRefused && bytes >= BYTES_MIN;
   }
@@ -60,7 +61,7 @@ export class StagedCopies {
     }
   }
 
-  /** Works on several items at once where leaders upload. After a failure it awaits the work under way. */
+  /** Runs `work` on each item, in parallel if staging is in use. After a failure it awaits running work. */
   async forEach<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
     const queue = [...items];
     const failures: unknown[] = [];
