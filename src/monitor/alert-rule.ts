@@ -1,3 +1,5 @@
+/** The shape of an alert rule, and its validation from a request's JSON. */
+
 import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import {

@@ -147,7 +147,7 @@ export class Alerts {
     this.#rules = rules;
   }
 
-  /** A full disk must not silence the alert that reports it. */
+  /** Sends notifications even if saving fails: a full disk must not silence the alert that reports it. */
   async #saveAndDispatch(): Promise<void> {
     await this.#save(this.#rules).catch((error) => this.#options.logger.warn(`cannot save alerts: ${error}`));
     this.#dispatch();

@@ -1,4 +1,4 @@
-/** What happened to an account, in sentences for its operator. */
+/** An account's event log: failovers and changes of regions, ranges and settings, worded for its operator. */
 import { type AccountState, findRegion, rangesOf, roleOf, userContainers } from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { Documents } from './files.ts';
@@ -42,7 +42,7 @@ export class Events {
     ]);
   }
 
-  /** Takes the outcome of a health check of a serving region. */
+  /** Records an event if a health check shows that a serving region has gone down or come back. */
   noteHealth(region: string, isUp: boolean): void {
     if (isUp !== this.#silent.has(region)) return;
     if (isUp) this.#silent.delete(region);

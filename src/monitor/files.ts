@@ -4,7 +4,7 @@ import { type Disk, readWholeFile, replaceFile } from '../runtime/index.ts';
 /** Named JSON values that outlast the process. */
 export interface Documents {
   list(): Promise<string[]>;
-  /** Of a listed name. Undefined if the value is damaged. */
+  /** Reads a name that `list` returned. Undefined if the value is damaged. */
   read<T>(name: string): Promise<T | undefined>;
   /** Replaces the value atomically. */
   write(name: string, value: unknown): Promise<void>;

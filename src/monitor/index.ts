@@ -1,4 +1,22 @@
-/** An account's metrics history, SLA figures, alerts and slow operations. */
+/**
+ * An account's metrics history, SLA figures, alerts and slow operations.
+ *
+ * Operators need weeks of history and alerts on it, without slowing requests and in bounded memory. So
+ * regions keep only cumulative counters and histograms, and the monitor is on no data path:
+ *
+ * - `monitor.ts` reads every region each 10 seconds, and `sampler.ts` turns the differences between two
+ *   readings into samples of the metrics in `catalogue.ts`.
+ * - A sample is a `Summary` (`summary.ts`): a count, total, minimum, maximum and perhaps a histogram.
+ *   Summaries can be merged over time and over dimensions, which percentiles cannot.
+ * - `history.ts` keeps them at three resolutions: 10 seconds for an hour, a minute for a day, and an hour for
+ *   35 days.
+ * - `alerts.ts` evaluates rules on that history, and calls webhooks at least once from a durable outbox.
+ * - `sla-report.ts` computes the SLA figures from the same history.
+ *
+ * `slow-log.ts` stands apart: the APIs report their slow operations to it directly.
+ *
+ * Read `monitor.ts` first, then `history.ts`.
+ */
 
 export { type AlertRule, parseAlertRule, parseWebhook } from './alert-rule.ts';
 export {

@@ -127,8 +127,8 @@ export class Monitor {
   #schedule(): void {
     if (this.#isClosed) return;
     const { runtime } = this.#options;
-    // Aims at the middle of the next interval, so that timer drift leaves no interval without a sample.
-    // A longer wait than one interval would miss peaks, which budgets soon forget.
+    // Aims at the middle of the next interval, so that timer drift leaves no interval without a sample. The
+    // wait never exceeds one interval, since throughput budgets remember their peaks only briefly.
     const delayMs = Math.min(SAMPLE_MS, 1.5 * SAMPLE_MS - (runtime.nowMs() % SAMPLE_MS));
     this.#cancel = runtime.after(delayMs, () => {
       void this.#inBackground(() => this.#tick()).then(() => this.#schedule());
@@ -184,7 +184,7 @@ export class Monitor {
     this.#sampledState = this.state;
   }
 
-  /** The counts that the history already has; undefined if the region has restarted. */
+  /** The reading to subtract from this one; undefined to count from zero, as after a region's restart. */
   #baselineOf(reading: RegionReading): RegionReading | undefined {
     const { startedMs } = reading.usage;
     const last = this.#readings.get(reading.region);

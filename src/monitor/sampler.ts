@@ -38,7 +38,7 @@ export function namesOf({ databases, containers }: AccountState, rid: string): [
   return database === undefined ? undefined : [database, container?.definition.id ?? EMPTY];
 }
 
-/** The writes that another region has lacked for longer than a round trip, each with its age so far. */
+/** The writes that a peer region has been missing for longer than a round trip, by their current age. */
 export function overdueWrites(readings: readonly RegionReading[]): Samples {
   const rows = readings.flatMap(({ region, peers }) =>
     peers.map(
@@ -71,7 +71,7 @@ export class Sampler {
     }
   }
 
-  /** Adds the failures that no engine has counted. */
+  /** Adds the requests and connections that failed before they reached a region's engine. */
   addUnserved(region: string, counts: UnservedCounts): void {
     for (const [kind, count] of Object.entries(counts))
       this.#addRatio('ServiceAvailability', [region, kind], count, count);

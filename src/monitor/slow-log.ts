@@ -16,7 +16,7 @@ export interface OperationReport {
   readonly itemsRead: number | null;
   readonly itemsReturned: number;
   readonly failed: boolean;
-  /** The indexes that would spare reading items, each as its API defines it. */
+  /** The indexes that would let the request read fewer items, each in its API's own syntax. */
   readonly suggestedIndexes: readonly string[];
 }
 

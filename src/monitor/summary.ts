@@ -54,7 +54,7 @@ function wideSummary({ bounds, counts, sum }: HistogramSnapshot, before?: Histog
   };
 }
 
-/** The statistics of the values of both. */
+/** The summary of the values of `a` and `b` together. */
 export function merge(a: Summary | undefined, b: Summary): Summary {
   if (a === undefined) return b;
   const merged = {
@@ -76,7 +76,7 @@ export function stack(a: Summary | undefined, b: Summary): Summary {
   return a === undefined ? b : summaryOf(a.total + b.total, Math.max(a.count, b.count));
 }
 
-/** By nearest rank. The result is the middle of a fine bucket, and so within 5 % of the value. */
+/** The nearest-rank percentile, as the middle of its fine bucket and so within 5 % of the true value. */
 export function percentile(summary: Summary, percent: number): number {
   // The half absorbs the rounding errors of fractional counts.
   let rank = Math.ceil((summary.count * percent) / 100) - 0.5;

@@ -10,7 +10,7 @@ export type Samples = ReadonlyMap<MetricName, readonly Row[]>;
 type Interval = Partial<Record<MetricName, string>>;
 
 const INTERVALS_PER_FILE = 60;
-/** Beyond this size, the oldest intervals lose their metrics by container. SLA metrics stay. */
+/** Beyond this size, the oldest intervals lose their per-container metrics. SLA metrics stay. */
 const DETAIL_BYTES_MAX = 2 << 20;
 const DETAILS = METRIC_NAMES.filter((name) => METRICS[name].dimensions.includes('CollectionName'));
 
@@ -21,7 +21,7 @@ export class Tier {
   /** By start time in Unix milliseconds. */
   readonly #intervals = new Map<number, Interval>();
   readonly #dirtyFiles = new Set<string>();
-  /** Metrics by container have been evicted before this time. */
+  /** Per-container metrics before this time have been evicted. */
   #detailsFromMs = 0;
 
   constructor(stepMs: number, retentionMs: number) {
