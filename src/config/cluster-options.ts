@@ -1,4 +1,4 @@
-/** The flags of `orrery node` and `orrery cluster`. Those shared with `start` are validated as there. */
+/** The flags of `orrery node` and `orrery cluster`. Those shared with `start` get the same validation. */
 import type { ObjectLocation } from '../base/index.ts';
 import { type Environment, readFlags } from './flags.ts';
 import { readObjectLocation } from './object-location.ts';
@@ -172,16 +172,16 @@ export const NODE_OPTIONS = {
 /** The flags of a cluster command. */
 export interface ClusterFlags<T extends OptionTable> {
   readonly values: Values<T>;
-  /** The flags that `start` has too, in its validated form. */
+  /** The flags that `start` also has, validated by its rules. */
   readonly start: StartOptions;
   readonly positionals: readonly string[];
-  /** Of `--proxy-protocol`. */
+  /** The address ranges of `--proxy-protocol`. */
   readonly proxies: readonly string[];
-  /** Of `--objects`, with its credentials. */
+  /** The bucket of `--objects`, with its credentials. */
   readonly objects?: ObjectLocation | undefined;
-  /** Of `--log-group`: each URL by its name. */
+  /** The URLs of `--log-group`, by the group's name. */
   readonly logGroups: ReadonlyMap<string, string>;
-  /** Of `--region`. */
+  /** The regions and endpoints of `--region`. */
   readonly endpoints: readonly { readonly name: string; readonly endpoint: string }[];
 }
 
@@ -199,7 +199,7 @@ const FORMS: Readonly<Record<string, readonly [RegExp, string]>> = {
   ],
 };
 
-/** Reads a cluster command's flags, or lists every problem. No problem repeats a URL with its password. */
+/** Reads a cluster command's flags, or lists every problem. No message echoes a URL with its password. */
 export function readClusterFlags<T extends OptionTable>(
   table: T,
   required: readonly (keyof T & string)[],
@@ -235,7 +235,7 @@ export function readClusterFlags<T extends OptionTable>(
     return problems.concat(Array.isArray(objects) ? objects : []);
   const startFlags = Object.keys(table)
     .filter((name) => sources.has(name) && name in OPTIONS && !(name in FORMS))
-    // `start` would judge it by --key, but a cluster has its key in its credentials.
+    // `start` would check this flag against --key, but a cluster has its key in its credentials.
     .filter((name) => name !== 'requireSignIn')
     .map((name) => `${flagOf(name)}=${values[name]}`);
   if (endpoints.length > 0) startFlags.push(`--regions=${endpoints.map(({ name }) => name)}`, '--port=0');

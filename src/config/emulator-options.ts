@@ -128,7 +128,7 @@ export function readEmulatorOptions(
   const { certPath: archive, port, enableExplorer, explorerPort } = values;
   const start: StartOptions = {
     ...result.options,
-    // The ports that they have without `--port`.
+    // The other APIs keep their default ports, although the options above were read with `--port=0`.
     apis: readApiPorts(readFlags(OPTIONS, [], { ...variables, ORRERY_PORT: undefined }), []),
     emulator: { port, managementPort: enableExplorer ? explorerPort : 0 },
     ...(archive && { tls: { names: [], files: { archive, passphrase: env.CERT_SECRET ?? '' } } }),
@@ -143,7 +143,7 @@ export function readEmulatorOptions(
   };
 }
 
-/** The emulator writes `--enable-explorer false`, where our switches need `=`. */
+/** The emulator accepts `--enable-explorer false`, but `readFlags` needs `--enable-explorer=false`. */
 function withSwitchValuesJoined(argv: readonly string[]): string[] {
   const words: string[] = [];
   for (const word of argv) {
@@ -189,7 +189,7 @@ function variablesOf({ values }: EmulatorReading, env: Environment, key: string 
   };
 }
 
-/** Of a host name, `HOST:PORT` or a URL. */
+/** The host in a host name, a `HOST:PORT` or a URL. */
 function hostOf(endpoint: string | undefined): string | undefined {
   const url = endpoint?.includes('://') ? endpoint : `http://${endpoint}`;
   return endpoint !== undefined && URL.canParse(url)

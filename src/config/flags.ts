@@ -1,3 +1,5 @@
+/** Parses a command line and environment variables against a table of options, and collects all problems. */
+
 import { parseArgs } from 'node:util';
 import { flagOf, type Option, type OptionTable, type Values, variableOf } from './option.ts';
 
@@ -20,7 +22,7 @@ interface Given {
   readonly name: string;
   readonly text: string;
   readonly source: Source;
-  /** As its user knows it, for messages. */
+  /** The flag or variable as the user wrote it, for messages. */
   readonly label: string;
 }
 
@@ -69,7 +71,7 @@ function readArguments(
   const seen = new Set<string>();
   let followsUnknownFlag = false;
   for (const token of tokenize(table, argv)) {
-    // The word after an unknown flag may be its value, and a secret: no message repeats it.
+    // The word after an unknown flag may be its value, and secret, so no message may echo it.
     if (token.kind === 'positional' && !followsUnknownFlag) positionals.push(token.value);
     followsUnknownFlag = false;
     if (token.kind !== 'option') continue;
@@ -94,14 +96,14 @@ function readArguments(
 
 type Token = NonNullable<ReturnType<typeof parseArgs>['tokens']>[number];
 
-/** Not in strict mode, which stops at the first problem and refuses `--switch=false`. */
+/** Avoids the strict mode of `parseArgs`, which stops at the first problem and rejects `--switch=false`. */
 function tokenize(table: OptionTable, args: readonly string[]): Token[] {
   const withValue = Object.keys(table).filter((name) => table[name]?.type !== 'switch');
   const options = Object.fromEntries(
     withValue.map((name) => [flagOf(name).slice(2), { type: 'string' as const }]),
   );
   const { tokens } = parseArgs({ args: [...args], options, strict: false, tokens: true });
-  // A negative number is a value, another flag is not.
+  // `parseArgs` takes any next word as a value. That is right for a negative number, but not for a flag.
   const greedy = tokens.find(
     (token) => token.kind === 'option' && !token.inlineValue && token.value?.startsWith('--'),
   );

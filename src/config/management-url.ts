@@ -22,7 +22,7 @@ export function endpointUrl(
   return `http://${reachable(values.host)}:${values.port}`;
 }
 
-/** Servers may listen on every address; clients need one of them. */
+/** Turns a listen address into a host to connect to: a wildcard address becomes localhost. */
 function reachable(listenHost: string): string {
   const host = listenHost === '0.0.0.0' || listenHost === '::' ? 'localhost' : listenHost;
   return host.includes(':') ? `[${host}]` : host;

@@ -10,8 +10,8 @@ export function isObjectUrl(text: string): boolean {
 }
 
 /**
- * Joins the `s3://` URL of a flag with the four variables, or lists every problem. There is no default and no
- * other source. No problem repeats a value.
+ * Combines a flag's `s3://` URL with the four `AWS_` variables, or lists every problem. There is no default
+ * and no other source of credentials. No message echoes a value.
  */
 export function readObjectLocation(flag: string, url: string, env: Environment): ObjectLocation | string[] {
   const problems: string[] = [];

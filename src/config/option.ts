@@ -1,6 +1,6 @@
 /**
  * One setting. Its key in a table gives the names: `stalenessBound` is `--staleness-bound` and the variable
- * ORRERY_STALENESS_BOUND. `default: undefined` means that the reader of the table decides.
+ * ORRERY_STALENESS_BOUND. With `default: undefined`, the code that uses the option supplies the default.
  */
 export type Option = {
   /** One sentence for `--help`. */
@@ -10,13 +10,13 @@ export type Option = {
   /** What stands after the flag in `--help`; switches have none. */
   readonly placeholder?: string;
   /**
-   * False for arguments of one command, which no variable should set behind its user's back. A name replaces
-   * the one with `ORRERY_`.
+   * The name of the environment variable, if it is not the one with `ORRERY_`. False for arguments of one
+   * command, which an inherited variable should not set unnoticed.
    */
   readonly variable?: false | string;
   /** The flag may be given several times: its value then has a line for each. */
   readonly isRepeatable?: true;
-  /** The option that is used instead when given: then the variable, which `start` shares, is not read. */
+  /** If the named option is given, this option's variable, which `start` also reads, is ignored. */
   readonly yieldsTo?: string;
 } & (
   | { readonly type: 'text'; readonly default: string | undefined }

@@ -43,9 +43,9 @@ export interface StartOptions {
   readonly unsafeBounds: boolean;
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;
-  /** Which regions replicate with which directly, for an account that is made anew. */
+  /** Which regions replicate directly with each other. Applies only to a new account. */
   readonly topology: Topology;
-  /** Whether a lost write region is replaced by itself, for an account that is made anew. */
+  /** Whether a lost write region fails over automatically. Applies only to a new account. */
   readonly automaticFailover: boolean;
   /** 0: every listener takes a free port. */
   readonly port: number;
@@ -55,7 +55,7 @@ export interface StartOptions {
   readonly host: string;
   /** As given, so possibly relative to the working directory; undefined: ephemeral, deleted at exit. */
   readonly data: string | undefined;
-  /** What is in `data` was put back to an older copy since the last start. */
+  /** `data` was replaced with an older copy since the last start. */
   readonly restored: boolean;
   readonly latency: Latency;
   readonly isolation: 'none' | 'process';
@@ -73,7 +73,7 @@ export interface StartOptions {
 /** Delay between regions, one way. */
 export type Latency =
   | { readonly kind: 'none' }
-  /** Estimated from the great circle between the regions; only known regions have a place. */
+  /** Estimated from the great-circle distance; only known Azure regions have coordinates. */
   | { readonly kind: 'real' }
   | { readonly kind: 'fixed'; readonly ms: number };
 
@@ -81,14 +81,14 @@ export type StartOptionsResult =
   | { readonly kind: 'options'; readonly options: StartOptions }
   | { readonly kind: 'problems'; readonly problems: readonly string[] };
 
-/** Listeners above the global endpoint: the regions follow it, management stands at this distance. */
+/** The management port's distance from `--port`. The regions' ports lie between the two. */
 const MANAGEMENT_OFFSET = 9;
 const LATENCY_MS_MAX = 60_000;
 
 /**
- * The options of `start` from its arguments (the command word taken off) and the environment. Every
- * problem is collected, so that its user can mend them all at once. Where `hasAccount` finds a stored
- * account, the server compares the flags with that account, not with the defaults.
+ * Reads the options of `start` from its arguments (without the command word) and the environment. Every
+ * problem is collected, so that the user can fix them all at once. If `hasAccount` finds a stored account,
+ * the server compares the flags with that account, not with the defaults.
  */
 export function readOptions(
   argv: readonly string[],
@@ -249,7 +249,7 @@ function readStaleness(
 function readData(reading: Reading<typeof OPTIONS>, problems: string[]): string | undefined {
   const { values, sources } = reading;
   if (!values.ephemeral) return values.data;
-  // A flag may overrule a variable; two of one kind contradict each other.
+  // A flag overrides a variable, but two flags or two variables contradict each other.
   const dataSource = sources.get('data');
   const ephemeralSource = sources.get('ephemeral');
   if (dataSource === undefined) return undefined;
@@ -318,7 +318,7 @@ function checkPorts(port: number, regionCount: number, problems: string[]): void
   }
 }
 
-/** Repeats no value: such addresses hold passwords. */
+/** The messages echo no value, since these URLs may hold passwords. */
 function checkEngines(log: string, directory: string, problems: string[]): void {
   if (/^postgres(ql)?:\/\//.test(log)) {
     problems.push('--log postgres://… is not available in this version of start; use orrery node');
@@ -330,7 +330,7 @@ function checkEngines(log: string, directory: string, problems: string[]): void 
   }
 }
 
-/** Names the flag only: a key does not belong in a terminal's scrollback or a log. */
+/** The message names only the flag: a key does not belong in a terminal's scrollback or a log. */
 function checkKey(key: string, problems: string[]): void {
   const isBase64 = Buffer.from(key, 'base64').toString('base64') === key;
   if (!isBase64) problems.push('--key must be base64, with its padding');
