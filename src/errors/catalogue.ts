@@ -49,7 +49,7 @@ export const CATALOGUE = {
   InternalServerError: { status: 500, name: 'InternalServerError', advice: 'report' },
   NotImplemented: { status: 501, name: 'NotImplemented', advice: 'fix-request' },
   ServiceUnavailable: { status: 503, name: 'ServiceUnavailable', advice: 'other-region' },
-  // The Java client repeats a write in another region only after this substatus.
+  // The Java client retries a write in another region only after this substatus.
   RegionDown: { status: 503, substatus: 1022, name: 'ServiceUnavailable', advice: 'other-region' },
 } as const satisfies Record<string, ErrorKind>;
 

@@ -5,7 +5,7 @@ export interface ErrorDetails {
   readonly retryAfterMs?: number;
   /** Machine-readable extra text; the SQL protocol sends it as `additionalErrorInfo`. */
   readonly additionalInfo?: string;
-  /** Instead of the one of the catalogue: scripts choose their own. */
+  /** Overrides the catalogue's substatus, since scripts choose their own. */
   readonly substatus?: number | undefined;
   readonly cause?: unknown;
 }

@@ -8,7 +8,10 @@ export class UniqueViolation extends DatabaseError {
   readonly keyName: string;
   /** The id of an item that has the value. */
   readonly holderId: string;
-  /** Of a model's key: the shared value of each path, as the annotated array `values` of an item. */
+  /**
+   * Only for a model's key: the duplicated value of each path, in the form of an annotated item whose array
+   * `values` holds them.
+   */
   readonly values: JsonObject | undefined;
 
   constructor(keyName: string, holderId: string, values?: JsonObject) {
