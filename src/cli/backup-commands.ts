@@ -23,7 +23,7 @@ import { messageOf, printable, refuse, type Terminal } from './terminal.ts';
 const REQUEST_TIMEOUT_MS = 60_000;
 /** A continuous backup that finds nothing new reports this often. */
 const IDLE_REPORT_MS = 60_000;
-/** How a server of an earlier release, which awaits its upgrade, answers a signature with a date. */
+/** A server of an earlier release answers a dated signature with this message; see `askServer`. */
 const UNDATED_SERVER_REFUSAL = "A backup needs the account's key; pass it with --key.";
 const TIME = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 
@@ -61,7 +61,7 @@ class Reporter {
     this.#terminal.err(this.#asJson ? JSON.stringify({ event: 'progress', ...progress }) : text);
   };
 
-  /** Gives the exit code: 2 for wrong arguments, 1 when `work` fails. */
+  /** Returns the exit code: 2 for wrong arguments, 1 when `work` fails. */
   async run(problems: readonly string[], work: () => Promise<void>): Promise<number> {
     const failures =
       problems.length > 0

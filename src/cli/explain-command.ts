@@ -65,14 +65,14 @@ interface Scope {
 interface Explained {
   /** Absent when the server answered for all ranges together. */
   readonly range?: string;
-  /** Which of the queries of the range it was, when clients ask several. */
+  /** Which query this was, when the client plan runs several on each range. */
   readonly query?: string;
   readonly explanation: Explanation;
 }
 
-/** What clients are told of a query that they have to put together: the published form, as far as needed. */
+/** The parts of a query plan that `explain` needs. Clients follow such a plan to merge several ranges. */
 interface ClientPlan {
-  /** Absent for ORDER BY RANK, which has the other one. */
+  /** Absent for ORDER BY RANK, which has `hybridSearchQueryInfo` instead. */
   readonly queryInfo?: { readonly rewrittenQuery: string };
   readonly hybridSearchQueryInfo?: RankedPlan;
   readonly queryRanges: readonly {
@@ -88,10 +88,10 @@ interface KeyRange {
   readonly maxExclusive: string;
 }
 
-/** Stands where clients write how far they have come. */
+/** The placeholder that clients replace with a filter to resume an ORDER BY query. */
 const FILTER_PLACEHOLDER = '{documentdb-formattableorderbyquery-filter}';
 
-/** Asks for all ranges at once; what the server leaves to clients is asked range by range, as they do it. */
+/** Queries all ranges at once. If the server returns a plan instead, queries each range as clients do. */
 async function explainAll(server: Server, query: string, scope: Scope): Promise<readonly Explained[]> {
   const asked = await ask(server, query, scope);
   if ('explanation' in asked) return [{ explanation: asked.explanation }];
@@ -117,7 +117,7 @@ async function explainAll(server: Server, query: string, scope: Scope): Promise<
   return explained;
 }
 
-/** Scores by text rest on figures of all ranges; then each range gives its first rows by each score. */
+/** Collects the full-text statistics of all ranges if needed, then runs each score's query on each range. */
 async function explainRanked(
   plan: RankedPlan,
   ranges: readonly KeyRange[],
@@ -140,7 +140,7 @@ async function explainRanked(
   return explained;
 }
 
-/** Asks one range what clients ask it, from the beginning. */
+/** Runs the first page of a rewritten query on one range. */
 async function askRange(server: Server, query: string, scope: Scope): Promise<Reply> {
   const own = await ask(server, query.replaceAll(FILTER_PLACEHOLDER, 'true'), scope);
   if ('explanation' in own) return own;
@@ -152,7 +152,7 @@ interface Reply {
   readonly rows: readonly unknown[];
 }
 
-/** The explanation of a page; or the plan, when clients have to put the rows together. */
+/** Runs one page and returns its explanation, or the query plan if the client has to merge the ranges. */
 async function ask(
   server: Server,
   query: string,
@@ -180,7 +180,7 @@ async function ask(
   throw new CommandError(`the server answered ${response.status}: ${message}`);
 }
 
-/** What the body of an error says, if it is one of ours. */
+/** The fields of a JSON error body; empty for any other text. */
 function errorIn(text: string): { readonly message?: string; readonly additionalErrorInfo?: string } {
   try {
     const { message, additionalErrorInfo } = JSON.parse(text) as Record<string, unknown>;

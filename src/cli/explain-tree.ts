@@ -25,7 +25,7 @@ interface OperatorTime {
   readonly ms: number;
 }
 
-/** What the server tells of one page of a query; see docs/indexing.md. */
+/** The server's explanation of one page of a query; see docs/indexing.md. */
 export interface Explanation {
   readonly rows: number;
   readonly requestUnits: number;
@@ -43,10 +43,10 @@ interface Branch {
   readonly branches: readonly Branch[];
 }
 
-/** The time in which others had their turn belongs to no rows. */
+/** The pseudo-operator for the time in which the query had yielded to other requests. It has no rows. */
 const TURNS = 'turns of others';
 
-/** The explanation as a tree, in lines: each operator above what its rows came from. */
+/** The explanation as the lines of a tree, with each operator above its inputs. */
 export function explanationLines(explanation: Explanation): string[] {
   const { rows, requestUnits, totalMs, compileMs, plan, steps } = explanation;
   const { missingIndexes, missingComposites } = explanation;

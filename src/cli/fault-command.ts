@@ -5,7 +5,7 @@ import { refuse, type Terminal } from './terminal.ts';
 
 type FaultField = Exclude<keyof typeof FAULT_OPTIONS, 'all' | 'timeoutMs'>;
 
-/** What each kind of fault must and may be told. */
+/** The required and optional flags of each kind of fault. */
 const KINDS: Readonly<
   Record<string, { readonly required: readonly FaultField[]; readonly optional?: readonly FaultField[] }>
 > = {
@@ -22,7 +22,7 @@ const KINDS: Readonly<
 
 const REGION_ACTIONS = ['kill', 'start', 'wipe', 'collect'];
 
-/** Runs `orrery fault …` and gives the exit code. */
+/** Runs `orrery fault …` and returns the exit code. */
 export async function fault(argv: readonly string[], terminal: Terminal): Promise<number> {
   const table = { ...FAULT_OPTIONS, ...CLIENT_OPTIONS };
   const { values, positionals, problems } = readFlags(table, argv, environment());

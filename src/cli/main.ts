@@ -16,7 +16,7 @@ for (const stream of [process.stdout, process.stderr]) stream.on('error', () => 
 
 type Run = (argv: readonly string[], terminal: Terminal) => Promise<number>;
 
-/** Each command is loaded at its use, so that a start pays for no other. */
+/** Commands are loaded on demand, so that running one does not pay for loading the others. */
 const LOADERS = new Map<string, () => Promise<Run>>([
   ['start', async () => (await import('./start-command.ts')).start],
   ['emulator', async () => (await import('./emulator-command.ts')).emulator],
@@ -51,7 +51,7 @@ async function run(words: readonly string[]): Promise<number> {
     terminal.out(manifest.version);
     return 0;
   }
-  // Hidden: how server-launcher.cts starts the server.
+  // Hidden commands, by which server-launcher.cts starts the server.
   if (command === 'supervised-start')
     return (await import('./start-command.ts')).start(argv, terminal, process.stdin);
   if (command === 'supervised-emulator')

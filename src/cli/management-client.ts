@@ -1,9 +1,9 @@
 import { type CLIENT_OPTIONS, managementUrl, type Values } from '../config/index.ts';
 
-/** The server said no, or nobody answered; the message is for the person at the terminal. */
+/** The server refused a request or did not answer. The message is for the user. */
 export class ManagementError extends Error {
   override name = 'ManagementError';
-  /** HTTP status; undefined when nobody answered. */
+  /** The HTTP status; undefined when no server answered. */
   readonly status: number | undefined;
 
   constructor(message: string, status?: number) {
@@ -51,8 +51,8 @@ export interface ManagementResult {
 }
 
 /**
- * One request to a management listener.
- * @throws ManagementError when nobody answers or the answer is not JSON; statuses are the caller's to judge.
+ * Sends one request to a management listener. The caller checks the status.
+ * @throws ManagementError when no server answers or the response is not JSON.
  */
 export async function askManagement(
   { base, key }: ManagementTarget,
@@ -108,7 +108,7 @@ export async function fetchManagement(
   }
 }
 
-/** `fetch` wraps what happened: the cause names it. */
+/** `fetch` wraps a network error, so the code or message of its `cause` is the useful one. */
 function reasonOf(error: unknown): string {
   const cause = error instanceof Error && error.cause !== undefined ? error.cause : error;
   if (cause instanceof Error && 'code' in cause && typeof cause.code === 'string') return cause.code;

@@ -2,7 +2,7 @@ import type { CLIENT_OPTIONS, Values } from '../config/index.ts';
 import { demandManagement, findManagement, ManagementError, targetOf } from './management-client.ts';
 import { refuse, type Terminal } from './terminal.ts';
 
-/** One request to the management listener, and the lines that tell a person what came of it. */
+/** A request to the management listener. `tell` formats its response as lines for the user. */
 export interface Order {
   readonly method: string;
   readonly path: string;
@@ -12,7 +12,7 @@ export interface Order {
 
 type Client = Values<typeof CLIENT_OPTIONS> & { readonly endpoint?: string | undefined };
 
-/** Has a running server do it. Gives the exit code: 0, or 1 when it was refused or nobody answers. */
+/** Sends the request and prints the result. Returns the exit code: 1 if it is refused or unanswered. */
 export async function carryOut(order: Order, client: Client, terminal: Terminal): Promise<number> {
   try {
     const { endpoint, key } = client;

@@ -21,19 +21,19 @@ interface MoveResult {
 }
 
 /**
- * Runs `orrery split DATABASE/CONTAINER`: exit code 0 when the range is split, or is being split and needs
- * longer; 1 when it was refused or nobody answers; 2 for a wrong command line.
+ * Runs `orrery split DATABASE/CONTAINER`. The exit code is 0 when the range is split or still splitting, 1
+ * when the request is refused or no server answers, and 2 for a wrong command line.
  */
 export function split(argv: readonly string[], terminal: Terminal): Promise<number> {
   return changeRanges('split', argv, terminal, (answer) => describeSplit(answer as SplitResult));
 }
 
-/** Runs `orrery merge DATABASE/CONTAINER`; exit codes as of `split`. */
+/** Runs `orrery merge DATABASE/CONTAINER`, with the exit codes of `split`. */
 export function merge(argv: readonly string[], terminal: Terminal): Promise<number> {
   return changeRanges('merge', argv, terminal, (answer) => describeMerge(answer as MergeResult));
 }
 
-/** Runs `orrery move DATABASE/CONTAINER --shard N`; exit codes as of `split`. */
+/** Runs `orrery move DATABASE/CONTAINER --shard N`, with the exit codes of `split`. */
 export function move(argv: readonly string[], terminal: Terminal): Promise<number> {
   return changeRanges('move', argv, terminal, (answer) => describeMove(answer as MoveResult));
 }

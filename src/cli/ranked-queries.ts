@@ -1,6 +1,6 @@
-/** `ORDER BY RANK` over several ranges: the queries that clients make of its plan. */
+/** Builds the per-range queries of an `ORDER BY RANK` from its query plan, as clients do. */
 
-/** What clients are told of it: the published form, as far as needed. */
+/** The parts of the plan's `hybridSearchQueryInfo` that `explain` needs. */
 export interface RankedPlan {
   readonly requiresGlobalStatistics: boolean;
   readonly globalStatisticsQuery: string;
@@ -8,20 +8,20 @@ export interface RankedPlan {
   readonly componentQueryInfos: readonly { readonly rewrittenQuery: string }[];
 }
 
-/** The row of a range that `globalStatisticsQuery` gives. */
+/** The row that `globalStatisticsQuery` returns from one range. */
 export interface TextStatistics {
   readonly documentCount: number;
-  /** Of each score by text. */
+  /** One entry for each full-text score. */
   readonly fullTextStatistics: readonly {
     readonly totalWordCount: number;
-    /** For each phrase looked for, how many texts have it. */
+    /** For each search phrase, how many texts contain it. */
     readonly hitCounts: readonly number[];
   }[];
 }
 
 const PLACEHOLDER = 'documentdb-formattablehybridsearchquery';
 
-/** The text of each score's query, completed by what the ranges told; by nothing where no score needs any. */
+/** Each score's query, with the sums of the ranges' statistics filled in. `ranges` may be empty. */
 export function scoreQueries(plan: RankedPlan, ranges: readonly TextStatistics[]): string[] {
   const sum = (of: (range: TextStatistics) => number | undefined) =>
     ranges.reduce((total, range) => total + (of(range) ?? 0), 0);

@@ -23,12 +23,12 @@ export interface Listed {
   readonly isRunning: boolean;
 }
 
-/** Runs `orrery regions …` and gives the exit code. */
+/** Runs `orrery regions …` and returns the exit code. */
 export function regions(argv: readonly string[], terminal: Terminal): Promise<number> {
   return run(argv, terminal, readRegionsOrder);
 }
 
-/** Runs `orrery failover REGION` and gives the exit code. */
+/** Runs `orrery failover REGION` and returns the exit code. */
 export function failover(argv: readonly string[], terminal: Terminal): Promise<number> {
   return run(argv, terminal, (words, { shard, role }, problems) => {
     if (role !== undefined) problems.push('--role is for regions add');

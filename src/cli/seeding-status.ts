@@ -81,7 +81,7 @@ export async function followSeeding(
     const bytes = rows.reduce((sum, row) => sum + row.copiedBytes + row.loadedBytes, 0);
     patience = bytes > reachedBytes ? STALLED_POLLS : patience - 1;
     reachedBytes = Math.max(reachedBytes, bytes);
-    // No answer, during an election of the coordinator, is not the end.
+    // A missing answer, as during an election of the coordinator, does not mean that seeding is done.
     const isUnfinished = all === undefined || rows.some(({ isDone }) => !isDone);
     if (code !== undefined && (code !== 0 || !(copies.length > 0 || (isUnfinished && patience > 0))))
       return code;

@@ -16,7 +16,7 @@ interface Added {
   readonly isDone: boolean;
 }
 
-/** Runs `orrery shards …` and gives the exit code. */
+/** Runs `orrery shards …` and returns the exit code. */
 export async function shards(argv: readonly string[], terminal: Terminal): Promise<number> {
   const { values, positionals, problems } = readFlags(SHARDS_OPTIONS, argv, environment());
   const order = readOrder(positionals, values.logGroup);
@@ -25,7 +25,7 @@ export async function shards(argv: readonly string[], terminal: Terminal): Promi
   return 2;
 }
 
-/** The order, or what is wrong with the words. */
+/** The request for the command's arguments, or a message that says what is wrong with them. */
 function readOrder([action, ...words]: readonly string[], logGroup: string | undefined): Order | string {
   if (action === 'list') {
     if (logGroup !== undefined) return '--log-group belongs to shards add';

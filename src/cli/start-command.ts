@@ -7,7 +7,7 @@ import { messageOf, refuse, type Terminal } from './terminal.ts';
 import { welcomeLines } from './welcome.ts';
 
 /**
- * Runs `orrery start` until a signal ends it; gives the exit code: 0 after a clean stop, 1 when the server
+ * Runs `orrery start` until a signal ends it. Returns the exit code: 0 after a clean stop, 1 when the server
  * cannot start, 2 for bad flags. It also stops when `supervisor`, a pipe from the parent process, closes.
  */
 export async function start(
@@ -23,7 +23,7 @@ export async function start(
   return serve(result.options, terminal, supervisor);
 }
 
-/** What `orrery emulator` adds to a server's life. */
+/** The hooks by which `orrery emulator` extends a server's start. */
 export interface ServerExtras {
   /** Runs after `--seed`. */
   seed?(endpoint: string, key: string, logger: Logger): Promise<void>;
@@ -33,14 +33,14 @@ export interface ServerExtras {
   announce(server: RunningServer): void;
 }
 
-/** Runs a server until a signal ends it, and gives the exit code. */
+/** Runs a server until a signal ends it, and returns the exit code. */
 export async function serve(
   options: StartOptions,
   terminal: Terminal,
   supervisor: Readable | undefined,
   extras?: ServerExtras,
 ): Promise<number> {
-  // From now on, so that a signal during a long recovery is not lost.
+  // Installed first, so that a signal during a long recovery is not lost.
   const stopped = firstStopSignal(supervisor);
   try {
     // Loaded only here: help and the client commands need none of the server's modules.
@@ -91,7 +91,7 @@ function announce(server: RunningServer, options: StartOptions, terminal: Termin
     terminal.out(['', ...welcomeLines(server, options), ''].join('\n'));
     return;
   }
-  // A line that says nothing of it means that all regions are up.
+  // The ready line omits `down` when all regions are up.
   const missing = down.length === 0 ? {} : { down };
   terminal.out(
     JSON.stringify({
@@ -125,7 +125,7 @@ export function firstStopSignal(supervisor?: Readable): Promise<void> {
 }
 
 function describeFailure(error: unknown, options: StartOptions): string {
-  // A region in a process of its own tells as the cause what the system said there.
+  // An error from a region's child process carries the system's error as its cause.
   const { code, port } = (Object(error).cause ?? error) as { code?: unknown; port?: unknown };
   const api = options.apis.find((one) => one.isRequired && one.port === port)?.api;
   if (code === 'EADDRINUSE' && api !== undefined)
@@ -139,7 +139,7 @@ function describeFailure(error: unknown, options: StartOptions): string {
   return `cannot start: ${messageOf(error)}`;
 }
 
-/** Mistakes of ours are worth a stack; a taken port or a locked folder is not. */
+/** A bug deserves a stack trace; a taken port or a locked folder does not. */
 function isOurBug(error: unknown): boolean {
   return [AssertionError, TypeError, ReferenceError, RangeError, SyntaxError].some(
     (kind) => error instanceof kind,

@@ -6,7 +6,7 @@ import { describeLogGroups, type LogGroupRow } from './shard-command.ts';
 import { describeStorage, readStorage } from './storage-status.ts';
 import { printable, refuse, type Terminal } from './terminal.ts';
 
-/** A line of `/replication`, as far as `status` looks at it. */
+/** The fields of a row of `/replication` that `status` uses. */
 interface ReplicationLine {
   readonly region: string;
   readonly role?: string;
@@ -16,7 +16,7 @@ interface ReplicationLine {
   readonly lag?: Readonly<Record<string, { readonly operations: number; readonly ms: number }>>;
 }
 
-/** Runs `orrery status`: exit code 0 when the server is ready, 1 when it is not or nobody answers. */
+/** Runs `orrery status`: exit code 0 when the server is ready, 1 when it is not or does not answer. */
 export async function status(argv: readonly string[], terminal: Terminal): Promise<number> {
   const { values, positionals, problems } = readFlags(CLIENT_OPTIONS, argv, environment());
   const found = [...problems, ...positionals.map((word) => `unexpected argument '${word}'`)];

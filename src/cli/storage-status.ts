@@ -15,7 +15,7 @@ interface StorageRow {
   readonly logDatabase?: { readonly streamingStandbys?: number; readonly warnings: readonly string[] };
 }
 
-/** By the kind of holder. Regions and backups have fields of their own. */
+/** Why log is kept from being trimmed, by the kind of holder. Regions and backups have their own fields. */
 const HOLDS = {
   retention: 'log kept for the change feed retention of',
   handover: 'log kept beyond --log-keep for a handover to',

@@ -4,7 +4,7 @@ export interface Terminal {
   err(line: string): void;
 }
 
-/** Tells why a command cannot run, in the form that its user asked for. */
+/** Prints why a command cannot run, as JSON or as text. */
 export function refuse(terminal: Terminal, asJson: boolean, problems: readonly string[]): void {
   if (asJson) terminal.err(JSON.stringify({ event: 'refused', problems }));
   else for (const problem of problems) terminal.err(`orrery: ${problem}`);

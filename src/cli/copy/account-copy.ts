@@ -185,7 +185,7 @@ export class AccountCopy {
   }
 }
 
-/** A rid alone is not enough: a new Orrery account gives out the rids of the one before. */
+/** Identifies a source and a target container. Rids are not enough: a new Orrery account reuses them. */
 function pairOf(source: Resource, target: Resource): string {
   return [source._rid, source._ts, target._rid, target._ts].join(' ');
 }

@@ -1,4 +1,4 @@
-/** Connection strings. No message repeats a part of one, because any part may be a key. */
+/** Parses connection strings. No message echoes a part of one, because any part may be a key. */
 import { CommandError } from '../terminal.ts';
 
 export interface Connection {

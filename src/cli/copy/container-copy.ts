@@ -24,16 +24,16 @@ export interface ContainerPlan {
   readonly name: string;
   /** `dbs/d/colls/c`. */
   readonly link: string;
-  /** The target's, whose hash may be of another version than the source's. */
+  /** The target's definition, whose hash version may differ from the source's. */
   readonly definition: PartitionKeyDefinition;
   readonly state: ContainerState;
 }
 
-/** How a turn of reading a range ended. */
+/** How one time slice of reading a range ended. */
 type Outcome = 'caught-up' | 'behind' | 'gone';
 
 const PAGE_ITEMS = 1000;
-/** After so long a range makes way for others, so that a throttled container does not hold up the rest. */
+/** A range's time slice. It then frees its reader, so that a throttled container does not block the rest. */
 const TURN_MS = 5000;
 const REFUSED_MAX = 1000;
 
@@ -69,7 +69,7 @@ export class ContainerCopy {
     return this.#plan.state.refused.length;
   }
 
-  /** Gives each range a turn. Resolves to whether all have reached the end of their feeds. */
+  /** Reads each range for one time slice. Resolves to whether all have reached the end of their feeds. */
   async advance(): Promise<boolean> {
     const { source, readers } = this.#context;
     const { name, link, state } = this.#plan;
@@ -90,7 +90,7 @@ export class ContainerCopy {
     return true;
   }
 
-  /** Reads a page while the one before is written. The position moves only behind what is written. */
+  /** Reads each page while the previous one is written. The position advances only past written pages. */
   async #readRange(position: Position, range: KeyRange): Promise<Outcome> {
     let { etag } = position;
     let written = Promise.resolve();
@@ -106,7 +106,7 @@ export class ContainerCopy {
           position.etag = next;
           this.#context.stateFile.saveSoon();
         });
-        // The failure surfaces when the page is awaited.
+        // Avoids an unhandled rejection. The failure surfaces when `written` is awaited.
         written.catch(() => undefined);
         await earlier;
         etag = next;
@@ -159,14 +159,14 @@ export class ContainerCopy {
     this.#problems.set(item, problemOf(result));
   }
 
-  /** An item may be refused for a unique key that another gives up later in the feed. */
+  /** Retries the refused items: one may have clashed on a unique value that a later change has freed. */
   async #retryRefused(): Promise<void> {
     const { source, report } = this.#context;
     const { name, link, state } = this.#plan;
     while (this.#hasWritten) {
       this.#hasWritten = false;
       for (const item of [...state.refused]) {
-        // No path addresses an id with a slash, and the 404 would pass for a delete.
+        // An id with a slash cannot be read by its path, and the 404 would be mistaken for a delete.
         if (item.id.includes('/')) continue;
         const headers = { 'x-ms-documentdb-partitionkey': printable(item.key, /[^ -~]/g) };
         const current = await source.demand({ method: 'GET', path: `${link}/docs/${item.id}`, headers }, 404);
@@ -181,7 +181,10 @@ export class ContainerCopy {
   }
 }
 
-/** The children of a split go on from their parent's position; a merged range is read in its former parts. */
+/**
+ * Cuts positions at the bounds of the current ranges. The children of a split resume from their parent's
+ * position, and a merged range is read in its former parts.
+ */
 function cutAtRanges(
   positions: readonly Position[],
   ranges: readonly KeyRange[],

@@ -17,7 +17,7 @@ interface Job {
 }
 
 const USAGE = 'usage: orrery copy [DATABASE[/CONTAINER]] --from CONNECTION --to CONNECTION [flags]';
-/** Each holds up to two pages of 4 MB. */
+/** Each range holds up to two pages of 4 MB in memory. */
 const RANGES_AT_A_TIME = 4;
 const PROGRESS_MS = 2000;
 /** How long a copy without `--follow` waits for a server that has stopped answering. */
@@ -50,7 +50,7 @@ function scopeOf(positionals: readonly string[]): Scope {
   const [place] = positionals;
   if (place === undefined) return { database: undefined, container: undefined };
   const [, database, container] = /^([^/]+)(?:\/([^/]+))?$/.exec(place) ?? [];
-  // A misplaced connection string or key must not come back in a message as the name of a database.
+  // A misplaced connection string or key must not be echoed in a message as the name of a database.
   if (positionals.length > 1 || database === undefined || /AccountKey|=$/i.test(place))
     throw new CommandError(USAGE);
   return { database, container };

@@ -1,4 +1,4 @@
-/** Copies what a database or container is besides its items: policies, throughput, keys and scripts. */
+/** Copies everything of a database or container except its items: policies, throughput, keys and scripts. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Json, JsonObject } from '../../base/index.ts';
 import { parsePartitionKeyDefinition, splitPath } from '../../resource/index.ts';
@@ -26,7 +26,7 @@ const SCRIPT_FEEDS = { sprocs: 'StoredProcedures', triggers: 'Triggers', udfs: '
 /** The last version of the protocol in which a container may lack a partition key. */
 const KEYLESS_VERSION = '2018-09-17';
 
-/** The resource as a request to create it would have it. */
+/** The resource without its system properties, as the body of a request to create it. */
 function definitionOf(resource: Resource): JsonObject {
   return Object.fromEntries(Object.entries(resource).filter(([name]) => !name.startsWith('_')));
 }
@@ -51,7 +51,7 @@ export function differences(source: Resource, target: Resource): string[] {
   return names.filter((name) => name !== 'partitionKey' && !isDeepStrictEqual(source[name], target[name]));
 }
 
-/** Creates a database or container like the source's, with its throughput. `feed` is the path of its kind. */
+/** Creates a database or container like the source's, with its throughput, by a POST to the path `feed`. */
 export async function createLike(
   sides: Sides,
   feed: string,
@@ -75,7 +75,7 @@ export async function createLike(
     note(`the target is serverless, so ${name} gets no provisioned throughput`);
     response = await create({});
   }
-  // A create whose response was lost meets its own result.
+  // If the response to a create was lost, its retry conflicts with the resource that it created.
   if (response.status === 409)
     response = await target.demand({ method: 'GET', path: `${feed}/${resource.id}` });
   if (response.status >= 400)
@@ -123,7 +123,7 @@ export async function copyEncryptionKeys(
   }
 }
 
-/** Creates or replaces the scripts that the target lacks or has otherwise. Resolves to how many. */
+/** Creates or replaces the scripts that are missing or different in the target. Resolves to their count. */
 export async function copyScripts({ source, target }: Sides, link: string): Promise<number> {
   let count = 0;
   for (const [kind, feedName] of Object.entries(SCRIPT_FEEDS)) {

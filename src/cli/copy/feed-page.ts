@@ -22,14 +22,16 @@ const QUOTE = 0x22;
 const OPENING_BRACE = 0x7b;
 const CLOSING_BRACE = 0x7d;
 const SYSTEM_NAMES: ReadonlySet<string> = new Set(SYSTEM_PROPERTIES);
-/** The feed adds these behind `_rid`. Before it, they are the user's. */
+/** The change feed adds these properties after `_rid`. Before `_rid`, the same names are the user's. */
 const FEED_NAMES: ReadonlySet<string> = new Set(['_lsn', '_metadata']);
 
 export class PageReader {
   readonly #definition: PartitionKeyDefinition;
   readonly #keyOf: ReturnType<typeof keyReader>;
   readonly #parsedNames: ReadonlySet<string>;
-  /** The first bytes of the names that matter, however they are escaped. Other names are not decoded. */
+  /**
+   * The first bytes of the relevant property names, and a backslash for escapes. No other name is decoded.
+   */
   readonly #initials: ReadonlySet<number | undefined>;
 
   constructor(definition: PartitionKeyDefinition) {
@@ -58,7 +60,7 @@ export class PageReader {
     return this.#writeOf(bytes, at, membersAt(bytes, at));
   }
 
-  /** Moves the user's members together, over those of the server. */
+  /** Removes the system properties in place, by moving the user's properties over them. */
   #writeOf(bytes: Buffer, start: number, members: readonly Member[]): ItemWrite {
     const parsed: JsonObject = Object.create(null);
     let lsn: number | undefined;

@@ -1,4 +1,4 @@
-/** How far a copy has come, kept in a file so that the next run resumes there. */
+/** The progress of a copy, kept in a file so that the next run can resume. */
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { CommandError, messageOf } from '../terminal.ts';
 
@@ -17,15 +17,15 @@ export interface RefusedItem {
 }
 
 export interface ContainerState {
-  /** Tells these two containers from others that have had their names. */
+  /** Distinguishes this source and target from earlier containers with the same names; see `pairOf`. */
   pair: string;
-  /** They cover all keys. */
+  /** Together they cover the whole key space. */
   positions: Position[];
   refused: RefusedItem[];
 }
 
 const FORMAT = 'orrery-copy-1';
-/** A save blocks the process for a sync. */
+/** The least time between two saves by `saveSoon`, since each blocks the process for a sync. */
 const SAVE_DELAY_MS = 1000;
 
 export class StateFile {
@@ -41,7 +41,10 @@ export class StateFile {
     this.containers = new Map(Object.entries(readState(path)));
   }
 
-  /** Saves now, or shortly if it just has. An older state only makes the next run repeat some items. */
+  /**
+   * Saves now, or after a delay if the last save was recent. A stale file only makes the next run repeat some
+   * items.
+   */
   saveSoon(): void {
     if (performance.now() - this.#savedMs >= SAVE_DELAY_MS) this.save();
     else this.#timer ??= setTimeout(() => this.#saveLate(), SAVE_DELAY_MS);
@@ -51,7 +54,7 @@ export class StateFile {
     try {
       this.save();
     } catch {
-      // The next `saveSoon` fails in the same way, and has a caller to tell.
+      // A timer has no caller to report to. The next `saveSoon` fails in the same way, and throws.
     }
   }
 

@@ -46,10 +46,10 @@ export interface WriterOptions<T extends Write> {
 }
 
 const BATCH_OPERATIONS = 100;
-/** A larger item goes in a request of its own: in a bulk request, one of 2 MB would not fit. */
+/** The most bytes in a batch. A larger item is sent alone: one of 2 MB would not fit a bulk request. */
 const BATCH_BYTES = 1 << 19;
 const BATCHES_IN_FLIGHT = 8;
-/** After a 429, so many operations are sent again, or twice as many as were accepted. */
+/** After a 429, the next request has twice as many operations as were accepted, and at least this many. */
 const THROTTLED_OPERATIONS_MIN = 10;
 const WRITE_HEADERS = { 'content-type': 'application/json', prefer: 'return=minimal' };
 const BULK_HEADERS = {
@@ -59,7 +59,7 @@ const BULK_HEADERS = {
   'x-ms-cosmos-batch-continue-on-error': 'True',
 };
 
-/** The members of a bulk operation that name its item. They are equal exactly for writes of one item. */
+/** The JSON properties of a bulk operation that name its item. Two are equal only for the same item. */
 export function identityOf(definition: PartitionKeyDefinition, key: PartitionKey, id: unknown): string {
   return `"partitionKey":${JSON.stringify(keyText(definition, key))},"id":${JSON.stringify(id ?? null)}`;
 }
@@ -76,7 +76,7 @@ export class BulkWriter<T extends Write> {
 
   /**
    * Resolves when each write has its result. Calls may overlap: writes of one item keep their order.
-   * @throws CommandError when the server refuses more than single items, or stays unavailable.
+   * @throws CommandError when the server rejects whole requests, not single items, or stays unavailable.
    */
   async write(writes: readonly T[]): Promise<void> {
     const identities = new Set(writes.map(({ identity }) => identity));
@@ -107,7 +107,7 @@ export class BulkWriter<T extends Write> {
     return range;
   }
 
-  /** The writes of each range, in their order, in as few batches as fit. */
+  /** Groups the writes by range into as few batches as the limits allow, and keeps their order. */
   #cut(writes: readonly T[], ranges: readonly KeyRange[]): T[][] {
     const batches: T[][] = [];
     const open = new Map<KeyRange, { readonly writes: T[]; bytes: number }>();
@@ -130,7 +130,7 @@ export class BulkWriter<T extends Write> {
     return batches;
   }
 
-  /** Repeats the writes that may yet succeed. `batch` fits one request, unless its range has split. */
+  /** Sends a batch and retries its transient failures. It fits one request, unless its range has split. */
   async #writeBatch(batch: readonly T[]): Promise<void> {
     const { client, onResult } = this.#options;
     let countMax = BATCH_OPERATIONS;
@@ -223,7 +223,7 @@ function positionOf(definition: PartitionKeyDefinition, key: PartitionKey): stri
   try {
     return effectivePartitionKey(definition, key);
   } catch (error) {
-    // Any range refuses a key that cannot be hashed, and says why.
+    // A key that cannot be hashed may go to any range: the server rejects it and says why.
     if (error instanceof DatabaseError) return '';
     throw error;
   }

@@ -63,7 +63,7 @@ export function containerCommand<T extends OptionTable>({
         terminal,
       });
     } catch (error) {
-      // The reader of the output has seen enough, as `head` does.
+      // The output's reader has closed the pipe, as `head` does.
       if (Object(error).code === 'EPIPE') return 0;
       refuse(terminal, json, [messageOf(error)]);
       return 1;

@@ -1,4 +1,4 @@
-/** Decides from all its cells how a CSV column is typed. */
+/** Decides the type of a CSV column from all its cells. */
 import {
   type DecimalMark,
   decimalMarkIn,
@@ -9,22 +9,22 @@ import {
 } from './csv-values.ts';
 import type { Located } from './text-file.ts';
 
-/** What spreadsheets and people write among numbers: no value, an error, or a unit. */
+/** Cells that often appear among numbers without making a column text: no value, an error, or a unit. */
 const PLACEHOLDER =
   /^(?:n\.?\/?a\.?|nan|-?inf(?:inity)?|null|nil|none|unknown|tbd|\\N|#.+[!?]|#N\/A|[-–—?.]+|[%\p{Sc}])$/iu;
 export const SUM_LABEL = /^(?:(?:grand |sub-?)?totals?|sum):?$/i;
 const MARKS: readonly DecimalMark[] = ['point', 'comma'];
 const VERSION = /^\d+(?:\.\d+){2,}$/;
-/** `1e5` is a number among fractions, and a code among others like `12E3`. */
+/** `1e5` is read as a number in a column with fractions. Elsewhere it may be a code, like `12E3`. */
 export const BARE_EXPONENT = /^-?[1-9]\d*[eE]\d+$/;
 
-/** What the cells of a column show. */
+/** Collects the evidence for a column's type from its cells. */
 export class ColumnSurvey {
-  /** The decimal mark that a cell proves. */
+  /** The decimal mark, if some cell shows it unambiguously. */
   mark: DecimalMark | undefined;
   hasNumbers = false;
   hasFractions = false;
-  /** One postal code with a leading zero makes text of all postal codes. */
+  /** Some cell is a code such as `007`. One postal code with a leading zero makes the whole column text. */
   hasCode = false;
   /** Cells that could be numbers, booleans, arrays or objects. */
   typedCount = 0;
@@ -48,7 +48,10 @@ export class ColumnSurvey {
     }
   }
 
-  /** The cell that shows a column of text. Fewer than one text in three are slips among numbers. */
+  /**
+   * A cell that proves the column to be text, if any. Text in under a third of the cells is taken for typos
+   * among numbers, unless it is a version such as `1.2.3`.
+   */
   get proofOfText(): Located | undefined {
     return this.#textCount * 2 >= this.typedCount ? this.#firstText : this.#firstVersion;
   }

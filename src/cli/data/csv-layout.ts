@@ -34,7 +34,7 @@ interface Reading {
   readonly records: readonly Sampled[];
   /** How many records have more than one cell. */
   readonly splitCount: number;
-  /** How many cells a typical record fills. */
+  /** The median number of non-empty cells in a record. */
   readonly width: number;
   readonly header: Sampled | undefined;
   readonly rows: readonly Sampled[];
@@ -76,7 +76,7 @@ export function findLayout(file: TextFile, options: LayoutOptions): CsvLayout {
 function read(file: TextFile, delimiter: string, { headerLine, columns }: LayoutOptions): Reading {
   const records = sample(file, delimiter, headerLine ?? 1);
   const split = records.filter(({ cells }) => cells.length > 1);
-  // A delimiter that occurs in few rows is text in a file of one column.
+  // If a delimiter occurs in few rows, it is taken for text in a file of one column.
   const splitCount = split.length * 3 < records.length ? 0 : split.length;
   const width = splitCount === 0 ? 1 : medianWidth(split);
   const header = headerLine === undefined && columns === undefined ? findHeader(records, width) : records[0];
@@ -142,7 +142,10 @@ function recursIn({ cells }: Sampled, rows: readonly Sampled[]): boolean {
   return cells.some(({ text }, at) => text !== '' && rows.some((row) => row.cells[at]?.text === text));
 }
 
-/** A title fills fewer cells than a typical row. So does a header that leaves columns unnamed. */
+/**
+ * Skips title lines, which fill fewer cells than a typical row. A header with unnamed columns does so too, so
+ * the record above the first full one is a candidate as well.
+ */
 function findHeader(records: readonly Sampled[], width: number): Sampled | undefined {
   const at = records.findIndex((record) => {
     const unnamed = record.cells[0]?.text === '' && filledCount(record) > 1 ? 1 : 0;
@@ -158,7 +161,7 @@ function findHeader(records: readonly Sampled[], width: number): Sampled | undef
   return hasData(full) || (isAllText && spansColumns) ? above : full;
 }
 
-/** Delimiters at the end of the header open no column, unless most rows fill it. */
+/** The column headings. Empty ones at the end are dropped, unless most rows fill those columns. */
 function headingsOf({ cells }: Sampled, rows: readonly Sampled[]): string[] {
   const headings = cells.map(({ text }) => unescapeFormula(text));
   const isFilled = (at: number) => rows.filter((row) => row.cells[at]?.text).length * 2 > rows.length;

@@ -13,7 +13,7 @@ export interface CsvRecord {
   readonly cells: readonly Cell[] | undefined;
 }
 
-/** No item is larger, even with its quotes doubled: a quote that is still open by then is a stray one. */
+/** No item is larger, even with its quotes doubled. A quote that is still open at this length is stray. */
 const RECORD_CHARACTERS_MAX = 4 << 20;
 
 /** The records that have content. After a malformed one, reading continues in the line below its first. */

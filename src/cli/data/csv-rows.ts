@@ -34,11 +34,11 @@ export interface CsvTable {
 }
 
 interface Column {
-  /** The properties that get its value. */
+  /** The properties that get this column's value. */
   readonly names: readonly string[];
-  /** Of its unquoted cells. */
+  /** The survey of its unquoted cells. */
   readonly plain: ColumnSurvey;
-  /** Of its quoted cells, for a file that quotes all. */
+  /** The survey of its quoted cells, for a file that quotes every cell. */
   readonly quoted: ColumnSurvey;
   /** Every cell is text, even `null`. */
   isVerbatim: boolean;
@@ -79,7 +79,7 @@ class Table {
   readonly #options: CsvOptions;
   readonly #columns: readonly Column[];
   readonly #mayHaveDecimalComma: boolean;
-  /** For columns that prove no mark of their own. */
+  /** The decimal mark for columns whose own cells show none. */
   #mark: DecimalMark | undefined;
   /** Where every cell is quoted, quotes do not mark text. */
   #isAllQuoted: boolean;

@@ -5,14 +5,14 @@ export type DecimalMark = 'point' | 'comma';
 
 /** What a spreadsheet would evaluate. Apostrophes in front count too, which makes the escape reversible. */
 const FORMULA = /^'*(?:[\t\r\n]|\s*[=+\-@＝＋－＠])/;
-/** An exponent needs a sign or a fraction before it, because `12E3` may be a code. */
+/** An exponent needs a sign, or a fraction before it, because `12E3` may be a code. */
 const NUMBER = {
   point: /^-?(?:0|[1-9]\d*)(?:\.\d+(?:[eE][+-]?\d+)?|[eE][+-]\d+)?$/,
   comma: /^-?(?:0|[1-9]\d*|[1-9]\d{0,2}(?:\.\d{3})+)(?:,\d+(?:[eE][+-]?\d+)?|[eE][+-]\d+)?$/,
 };
 /** Digits with separators, a currency or a unit sign, but not a date or a phone number. */
 export const FORMATTED_NUMBER = /^(?!\d+\.\d\d?\.\d)[-−(]?\p{Sc}?\s?-?\d[\d.,'’\s]*[%\p{Sc})-]?$/u;
-/** A double holds every decimal number with so many digits. */
+/** A double represents every decimal number of this many digits without loss. */
 const EXACT_DIGITS = 15;
 /** The most digits that `toExponential` prints. */
 const PRINTED_DIGITS_MAX = 101;
@@ -63,7 +63,7 @@ export function isCode(text: string): boolean {
   return /^\d+$/.test(text) && numberIn(text, 'point') === undefined;
 }
 
-/** The decimal mark that a number proves. `1,234` and `1.234` prove none. */
+/** The decimal mark that a number shows unambiguously; undefined for `1,234` and `1.234`. */
 export function decimalMarkIn(text: string): DecimalMark | undefined {
   const isPoint = NUMBER.point.test(text);
   if (isPoint === NUMBER.comma.test(text) || /^-?[1-9]\d{0,2}(,\d{3}|(\.\d{3})+)$/.test(text))

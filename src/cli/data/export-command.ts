@@ -39,7 +39,7 @@ async function run({
     }
   }
   const note = (message: string) => progress.say(noteLine(json, message));
-  // Items with equal ids would replace each other under the default key of import.
+  // Import defaults to the partition key `/id`, under which items with equal ids would replace each other.
   const noteKey = () => {
     if (partitionKey !== '/id') note(`import these items with --partition-key ${partitionKey}`);
   };

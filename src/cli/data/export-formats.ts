@@ -26,7 +26,7 @@ export interface FileOptions {
   readonly note: (message: string) => void;
 }
 
-/** The file in pieces. */
+/** Yields the file's text in chunks. */
 export async function* formatItems(
   pages: Pages,
   { format, delimiter = ',', note }: FileOptions,
@@ -41,7 +41,7 @@ export async function* formatItems(
   if (format === 'json') yield isFirst ? '[]\n' : '\n]\n';
 }
 
-/** The header needs the properties of all items, so the pages wait in a temporary file, one in each line. */
+/** The header needs the properties of all items, so the pages are first spooled to a temporary file. */
 async function* csv(pages: Pages, delimiter: string, note: FileOptions['note']): AsyncGenerator<string> {
   const folder = await mkdtemp(join(tmpdir(), 'orrery-export-'));
   try {
@@ -83,7 +83,7 @@ function cellOf(value: Json | undefined): { value: string; quoted?: true; quoted
   return { value: value === undefined ? '' : literalOf(value) };
 }
 
-/** Import takes an exponent without a sign for a part of a code. */
+/** Adds a sign to a bare exponent, because import would take `1e5` for a code. */
 function literalOf(value: Json): string {
   return stringifyJson(value).replace(/^(-?\d+e)(?=\d)/i, '$1+');
 }

@@ -61,7 +61,7 @@ async function ensureContainer(
   { present, idHeading, note }: Findings,
 ): Promise<void> {
   const given = partitionKeyOf(values.partitionKey ?? '/id');
-  // The column `ID` becomes the property `id`, and the key follows it.
+  // A column such as `ID` becomes the property `id`, so a key path that names it is changed too.
   const paths = given.paths.map((path) =>
     idHeading !== undefined && path === `/${idHeading}` ? '/id' : path,
   );

@@ -1,6 +1,7 @@
 /**
- * The emulator's init scripts, read as a seed. Of the Cosmos DB Shell it knows the commands that create
- * databases, containers and items. Any other command that could change something fails the start.
+ * Reads the init scripts of Microsoft's emulator as seed data. It supports the commands of the Cosmos DB
+ * Shell that create databases, containers and items. Any other command that could change something makes the
+ * server's start fail.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -99,7 +99,7 @@ function hasOneValue(file: TextFile): boolean {
     const [, second] = jsonValues(file.chunks());
     return second === undefined;
   } catch (error) {
-    // The pass that reads the rows reports it.
+    // The pass that reads the rows will report this error.
     if (error instanceof CommandError) return false;
     throw error;
   }

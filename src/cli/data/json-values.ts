@@ -97,7 +97,10 @@ class Splitter {
     return true;
   }
 
-  /** An object where a name is due, indented like the current value: that value lacks its closing brace. */
+  /**
+   * Recovers from a missing closing brace: an object that opens where a property name is expected, and is
+   * indented no deeper than the current value, starts the next value.
+   */
   #startsNextValue(): boolean {
     return this.#open.at(-1) === '{' && this.#previous !== ':' && this.#column <= (this.#value?.column ?? 0);
   }

@@ -41,7 +41,7 @@ export function keyReader({ paths }: PartitionKeyDefinition): (item: JsonObject)
     });
 }
 
-/** The key as a request names it. */
+/** The key in the JSON form of a request's partition key header. */
 export function keyText({ systemKey }: PartitionKeyDefinition, key: PartitionKey): string {
   if (systemKey && key[0] === undefined) return '[]';
   return stringifyJson(key.map((value) => (value === undefined ? {} : value)));
@@ -50,7 +50,7 @@ export function keyText({ systemKey }: PartitionKeyDefinition, key: PartitionKey
 /** The ranges of a container, in the order of their keys. */
 export async function readRanges(client: SqlClient, link: string): Promise<KeyRange[]> {
   const ranges = await client.list<KeyRange>(`${link}/pkranges`, 'PartitionKeyRanges');
-  // A list that spans a split has the parent beside its children.
+  // A listing that overlaps a split contains the parent as well as its children.
   const gone = new Set(ranges.flatMap(({ parents = [] }) => parents));
   return ranges.filter(({ id }) => !gone.has(id)).sort((a, b) => (a.minInclusive < b.minInclusive ? -1 : 1));
 }

@@ -12,7 +12,7 @@ export interface LoadOptions {
   readonly link: string;
   /** Leave an existing item as it is, instead of replacing it. */
   readonly keepExisting: boolean;
-  /** The items of earlier files. */
+  /** The items of earlier files, to detect duplicates across files. */
   readonly seen?: SeenItems;
   readonly onBadRow: (row: BadRow) => void;
   readonly note: (message: string) => void;
@@ -35,7 +35,7 @@ export class SeenItems {
   #slots = new Float64Array(1 << 10);
   #count = 0;
 
-  /** Whether the item was added before. Once the set is full, it remembers no more. */
+  /** Adds an item, and returns whether it was already there. A full set ignores new items. */
   add(identity: string): boolean {
     const hash = (hashText(identity, 1) >>> 11) * 2 ** 32 + (hashText(identity) >>> 0) || 1;
     const at = this.#slotOf(hash);
@@ -89,7 +89,7 @@ export class RowLoader {
     const flush = async () => {
       const earlier = written;
       written = writer.write(group);
-      // The failure surfaces when the group is awaited.
+      // Avoids an unhandled rejection. The failure surfaces when `written` is awaited.
       written.catch(() => undefined);
       group = [];
       groupBytes = 0;

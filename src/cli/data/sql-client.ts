@@ -21,9 +21,9 @@ export interface SqlResponse {
   readonly text: string;
 }
 
-/** How a client outlasts an outage. Without it, a client gives up after a few attempts. */
+/** How long a client retries during an outage. Without this, it gives up after a few attempts. */
 export interface Patience {
-  /** How long a server that has answered before may fail one request. */
+  /** How long one request is retried, provided that the server has answered before. */
   readonly outageMs: number;
   /** Called once for each outage. */
   readonly onOutage: (reason: string) => void;
@@ -48,7 +48,7 @@ export const QUERY_HEADERS = {
 };
 
 const ATTEMPTS_MAX = 6;
-/** The service ends a request after a minute. */
+/** The socket's idle timeout. The service itself ends a request after a minute. */
 const SILENCE_MAX_MS = 90_000;
 const TRANSIENT = [408, 410, 449, 500, 502, 503, 504];
 /** Substatuses of 403: the region takes no writes, or has left the account. */
@@ -100,7 +100,7 @@ export class SqlClient {
   readonly endpoint: string;
   readonly #key: Buffer;
   readonly #patience: Patience | undefined;
-  /** The given endpoint, or the write region's after the former refused a write. */
+  /** Where requests go: the given endpoint, or the write region's once the given one has refused a write. */
   #current: string;
   /** Requests are dated by the server's clock: this process's may be wrong, or faked by a test. */
   #serverDate = new Date().toUTCString();
@@ -140,7 +140,7 @@ export class SqlClient {
         !isTransient(response.status) ||
         (response.status === 410 && request.headers?.[RANGE_HEADER])
       ) {
-        // Only the caller can replace a range that is gone.
+        // A 410 for a named range is not retried here: only the caller can replace a range that is gone.
         this.#isInOutage = false;
         return response;
       }
@@ -154,7 +154,7 @@ export class SqlClient {
     }
   }
 
-  /** Whether a request is worth repeating that has failed so often since that time of `performance.now`. */
+  /** Whether to retry a request that has failed `failures` times since `sinceMs` of `performance.now`. */
   mayRetry(failures: number, sinceMs: number): boolean {
     return failures < ATTEMPTS_MAX || performance.now() - sinceMs < (this.#patience?.outageMs ?? 0);
   }
@@ -165,7 +165,7 @@ export class SqlClient {
     if (account instanceof CommandError || account.status !== 200) return;
     const found: string | undefined = JSON.parse(account.text).writableLocations?.[0]
       ?.databaseAccountEndpoint;
-    // Signed requests that began in TLS stay in it.
+    // Keeps the scheme, so that signed requests never fall back from TLS to plain HTTP.
     if (found?.startsWith(new URL(this.endpoint).protocol)) this.#current = found.replace(/\/+$/, '');
   }
 

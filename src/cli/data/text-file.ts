@@ -17,7 +17,7 @@ export class TextFile {
   readonly path: string;
   readonly size: number;
   readonly encoding: string;
-  /** The file is UTF-8 but for some bytes, which are read as U+FFFD. */
+  /** The file is UTF-8 except for some invalid bytes, which are read as U+FFFD. */
   hasInvalidBytes = false;
   /** How many bytes the latest pass has read. */
   position = 0;
@@ -94,7 +94,7 @@ export class TextFile {
   #isUtf8(): boolean {
     const decoder = new TextDecoder('utf-8', { fatal: true });
     try {
-      // One ASCII byte is enough to show a sequence that the chunk before left unfinished.
+      // Of an all-ASCII chunk, one byte is enough: it exposes a sequence that the previous chunk left open.
       for (const bytes of this.#bytes())
         decoder.decode(isAscii(bytes) ? bytes.subarray(0, 1) : bytes, { stream: true });
       decoder.decode();

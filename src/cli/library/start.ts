@@ -62,7 +62,7 @@ function spawnServer(options: StartOptions, key: string): ChildProcess {
     .map(([name, value]) => `${flagOf(name)}=${value}`);
   // Variables meant for a development server must not point a test at that server's ports or data.
   const inherited = Object.entries(environment()).filter(([name]) => !name.startsWith('ORRERY_'));
-  // Beside the bundle of this file.
+  // The launcher lies beside this file's bundle.
   const launcher = createRequire(import.meta.url)('./server-launcher.cjs');
   return launcher.spawnServer(
     ['start', ...flags, '--json'],
