@@ -1,4 +1,7 @@
-/** What the resource provider shares with the server, which loads the provider only on demand. */
+/**
+ * HTTP helpers of the server and the resource provider. They are here because the server loads the provider
+ * only on demand.
+ */
 import type { Json } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type HttpRequest, type HttpResponse, isLoopback } from '../../runtime/index.ts';

@@ -22,16 +22,16 @@ export interface RegionAddress {
   readonly port: number;
 }
 
-/** `unreached`: the message had no effect. `unknown`: it may have had its effect. */
+/** `unreached`: the message had no effect. `unknown`: it may or may not have taken effect. */
 export type NodeOutcome = { readonly answer: unknown } | 'unreached' | 'unknown';
 
 /** The nodes of a cluster's region that share the work of an API. */
 export interface ApiNodes {
   /** This node's address. */
   readonly self: string;
-  /** The addresses, in the order of the shards that they lead. The array is the same until one changes. */
+  /** The nodes' addresses, in the order of the shards that they lead. The same array until one changes. */
   all(): readonly string[];
-  /** Passes plain data to `answerNode` of the API there. Never rejects. */
+  /** Passes plain data to `answerNode` of the API on the node at `address`. Never rejects. */
   call(address: string, api: ApiName, message: unknown): Promise<NodeOutcome>;
 }
 
@@ -74,7 +74,7 @@ export interface Statement {
   readonly isReadOnly?: boolean;
   /** MongoDB and Table only: each row is a JSON text that keeps the types and the order of its fields. */
   readonly isTyped?: boolean;
-  /** The text is an item in stored form. The result is that item as the API shows it, if it does. */
+  /** The text is an item in stored form. The result is that item as this API presents it, if the API can. */
   readonly isStored?: boolean;
   /** Table only: the text is not a filter, but entities to write, or the throughput of a new table. */
   readonly write?: string | undefined;

@@ -1,6 +1,9 @@
 /**
- * Clients repeat a request after some errors, because those mean that it had no effect. That holds for each
- * operation of the engine, but not for a request of several: an earlier one may have taken effect.
+ * Keeps clients from retrying a request that has partly taken effect.
+ *
+ * Clients retry after certain errors, because those mean that the request had no effect. That holds for one
+ * operation of the engine, but not for a request of several (its *steps*): an earlier one may have written.
+ * So after the first write, a throttled step is retried here, and any other such error becomes a 408.
  */
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
@@ -8,7 +11,7 @@ import { type Runtime, sleep } from '../../runtime/index.ts';
 /** The errors after which a client is advised, or known, to send its request again. */
 const RETRIED_STATUSES = [410, 429, 449, 500, 503];
 const RETRIED_CODES = ['WriteForbidden', 'RegionGone', 'ReadSessionNotAvailable'];
-/** How long a request that has begun waits for throughput without completing a step. */
+/** How long a request that has already written may be throttled without completing a step. */
 const WAIT_MS_MAX = 10_000;
 const WAIT_MS_MIN = 10;
 
@@ -50,7 +53,10 @@ export class RequestSteps {
     return this.#hasEffect;
   }
 
-  /** After the first effect, waits for throughput and never rejects with an error that clients retry. */
+  /**
+   * Runs a write. Once the request has had an effect, this waits out throttling, and never rejects with an
+   * error that clients retry.
+   */
   async write<T>(step: () => Promise<T>, isEffect: (result: T) => boolean = () => true): Promise<T> {
     for (;;) {
       if (this.#refusal !== undefined) throw this.#refusal;
@@ -68,7 +74,7 @@ export class RequestSteps {
     }
   }
 
-  /** The same for a read between or after writes. */
+  /** Like `write`, for a read between or after writes. */
   async read<T>(step: () => Promise<T>): Promise<T> {
     for (;;) {
       try {
@@ -81,7 +87,7 @@ export class RequestSteps {
     }
   }
 
-  /** The error for the client, if the request ends with `error` outside its steps while none is running. */
+  /** The error to give the client when the request fails outside a step, while no step is running. */
   errorFor(error: unknown): unknown {
     return this.#hasEffect && isRetried(error) ? new PartialWriteError(error) : error;
   }
