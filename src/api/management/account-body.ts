@@ -11,7 +11,7 @@ import { DatabaseError } from '../../errors/index.ts';
 
 const RATE_SETTINGS = ['rateLimit', 'burstCapacity'] as const;
 
-/** What `GET /account` shows: decided once for all regions. */
+/** The body of `GET /account`: the settings that all regions share. */
 export function accountBody(state: AccountState): JsonObject {
   const { id, epoch, multipleWriteRegions, automaticFailover, consistency, quorum, topology } = state;
   return {
@@ -29,14 +29,14 @@ export function accountBody(state: AccountState): JsonObject {
   };
 }
 
-/** The region that writes under an origin; a former life of some region is shown by its number. */
+/** The name of the region with this origin. An origin that no region has any more is shown by its number. */
 export function nameOfOrigin({ regions }: AccountState, origin: Origin): string {
   return regions.find((region) => region.origin === origin)?.name ?? `former origin ${origin}`;
 }
 
 /**
- * The commands that a `PATCH /account` body asks for. The account's own rules are checked where it is
- * decided. @throws DatabaseError `BadRequest` for what is not a body of that kind.
+ * The directory commands for a `PATCH /account` body. This checks only the body's form; the account directory
+ * checks the values. @throws DatabaseError `BadRequest` for a malformed body.
  */
 export function accountCommands(body: Json | undefined, state: AccountState): Command[] {
   if (!isJsonObject(body)) throw new DatabaseError('BadRequest', 'The body must be a JSON object.');
@@ -82,7 +82,7 @@ export function accountCommands(body: Json | undefined, state: AccountState): Co
   return commands;
 }
 
-/** What is left out stays as it is. */
+/** The consistency policy in a body. Omitted fields keep their current values. */
 function policyOf(body: Json, state: AccountState): AccountState['consistency'] {
   if (!isJsonObject(body)) throw new DatabaseError('BadRequest', 'consistency must be an object.');
   const { level, stalenessOperations, stalenessSeconds } = { ...state.consistency, ...body };

@@ -49,7 +49,7 @@ export async function backupRoute(
   return { status: 200, headers, body: bytes };
 }
 
-/** Gives the kind of key that signed. No access setting keeps the owner from a backup on this machine. */
+/** Returns the kind of key that signed. IP rules and disabled key access never block a local backup. */
 function authorize({ runtime, access, requireSignIn }: BackupEndpoint, request: HttpRequest): string {
   // A request without an address comes from a cluster's administrator, over mutual TLS.
   const isLocal = request.peer === undefined || isDirectFromLoopback(request);

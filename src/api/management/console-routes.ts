@@ -13,7 +13,7 @@ export interface ConsoleBackend {
   sql(region: string, request: HttpRequest): Promise<HttpResponse> | HttpResponse;
 }
 
-/** The console's files hold nothing of an account, so every caller may have them. */
+/** The console's files hold no account data, so they need no sign-in. */
 export const CONSOLE_FILE_PATH = /^\/(?:index\.html|assets\/([\w-]+\.(?:js|css|svg)))?$/;
 
 const CONTENT_SECURITY_POLICY = [

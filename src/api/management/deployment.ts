@@ -65,15 +65,15 @@ export interface RegionChanges {
   takeOffline(region: string): Promise<void>;
   /** Like `add`, for an offline region. */
   bringOnline(region: string): Promise<void>;
-  /** Changes what a region is for without losing writes. */
+  /** Changes a region's role without losing writes. */
   changeRole(region: string, role: RegionRole): Promise<void>;
   /** Switches between one and several write regions without losing writes. */
   changeWriteMode(isMultiple: boolean): Promise<void>;
-  /** Makes the reports of forced failovers exact, where the lost region answers again. */
+  /** Makes the reports of forced failovers exact, for each lost region that answers again. */
   completeReports(): Promise<void>;
 }
 
-/** The shards of a cluster. */
+/** Adds shards to a running cluster, and reports on its log groups. */
 export interface Growth {
   /**
    * Resolves with the new shards' numbers and log groups once the account has them. Without a `group`, each
@@ -145,7 +145,9 @@ export interface PartitionStatus {
   readonly siblings: number;
   readonly tombstones: number;
   readonly conflicts: number;
-  /** By cause, the acknowledged writes that have lost since the range was opened. Older nodes omit it. */
+  /**
+   * By cause, the acknowledged writes that lost to other writes since the range opened. Older nodes omit it.
+   */
   readonly discarded?: Readonly<Record<string, number>>;
   /** The read lease: whether, and for how long, the region may serve reads locally at the account's level. */
   readonly lease: { readonly held: boolean; readonly expiresInMs: number };
@@ -181,7 +183,7 @@ export interface RegionMetrics {
   readonly process: { readonly id: number; readonly residentBytes: number; readonly heapBytes: number };
 }
 
-/** What the loss of a peer would cost a region. */
+/** The writes that a region would lose if a peer were lost now. */
 export interface Exposure {
   readonly region: string;
   /** The peer's writes that the region knew of, but lacked, at their last contact. */

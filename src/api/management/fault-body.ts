@@ -3,7 +3,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Fault } from './deployment.ts';
 
 const SKEW_MS_MAX = 86_400_000;
-/** Leases allow for two clocks that run apart by twice as much. */
+/** Leases tolerate two clocks that drift apart at twice this rate. */
 const DRIFT_PPM_MAX = 10_000;
 
 /**

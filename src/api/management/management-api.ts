@@ -68,7 +68,7 @@ interface Route {
 const QUIESCE_MS_DEFAULT = 30_000;
 const QUIESCE_MS_MAX = 3_600_000;
 const QUIESCE_POLL_MS = 25;
-/** An address, or localhost: any other name may be a stranger's, who has pointed it at this machine. */
+/** An IP address or localhost. An attacker could point any other name at this machine (DNS rebinding). */
 const FIXED_HOST = /^(localhost|[\d.]+|\[[\da-f:]+\])(:\d+)?$/;
 
 export const ROUTES: readonly Route[] = [
@@ -154,8 +154,8 @@ async function route(options: ManagementOptions, request: HttpRequest): Promise<
 }
 
 /**
- * Any page can have a browser on this machine send a POST here. Browsers name the page in `Origin` with every
- * request that can change something; scripts send none.
+ * Rejects cross-origin requests: any web page can make a browser on this machine send a POST here. Browsers
+ * set `Origin` on every request that can change something; scripts send none.
  */
 export function refuseForeignPage({ headers: { origin, host }, secure }: HttpRequest): void {
   if (origin === undefined) return;
@@ -198,7 +198,7 @@ async function showTopology({ deployment, allowFaults, monitor }: ManagementOpti
 
 async function ready({ deployment }: ManagementOptions): Promise<HttpResponse> {
   const answering = await statuses(deployment);
-  // One that has yet to join, or was given up, keeps nobody from being served.
+  // Regions that are still joining or are offline do not count against readiness.
   const expected = servingRegions(deployment.directory.state).map(({ name }) => name);
   const lacking = (wanted: (status: RegionStatus | undefined) => boolean) =>
     expected.filter((region) => wanted(answering.find((status) => status.region === region)));
@@ -274,7 +274,7 @@ async function changeAccount(options: ManagementOptions, request: HttpRequest): 
     isStrict: options.settings?.strict === true,
   });
   if (warning !== undefined) options.logger?.warn(warning);
-  // Tried out first: when a later one is refused, the earlier ones must not have been carried out.
+  // A dry run first, so that no command takes effect if a later one is refused.
   for (const command of commands) state = applyCommand(state, command).state;
   for (const command of commands) await deployment.directory.execute(command);
   await awaitPropagation(options);
@@ -409,7 +409,7 @@ async function regionAction(
   if (typeof region !== 'string' || !deployment.regions.includes(region)) {
     throw new DatabaseError('BadRequest', `region must be one of ${deployment.regions.join(', ')}`);
   }
-  // A region's counters end with it.
+  // A region's counters are lost when it is killed, so the monitor samples them first.
   if (action === 'kill') await monitor?.refresh();
   if (action === 'kill') await deployment.kill(region);
   else if (action === 'start') await deployment.start(region);
@@ -418,7 +418,7 @@ async function regionAction(
   return json(200, {});
 }
 
-/** Which region decides conflicts that need one order; `container`: rid, id or `dbs/…/colls/…`. */
+/** The region that resolves conflicts which need one order. `container` is a rid, id or `dbs/…/colls/…`. */
 async function showHub({ deployment }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
   const asked = queryOf(request).get('container');
   if (asked === null) throw new DatabaseError('BadRequest', 'container must name a container');
@@ -442,7 +442,7 @@ async function quiesce(
   const { regions } = deployment;
   const running = await Promise.all(regions.map((region) => deployment.status(region)));
   const down = regions.filter((_, place) => running[place] === undefined);
-  // Not one after the other: one can have to wait for another.
+  // The regions start concurrently, because one may have to wait for another.
   const starting = startAll(deployment, down);
   const started = await Promise.race([
     starting.then(() => true),
@@ -474,8 +474,8 @@ async function startAll(deployment: Deployment, regions: readonly string[]): Pro
   await Promise.all(
     regions.map((region) =>
       deployment.start(region).catch((error: unknown) => {
-        // Another call is starting it, or it is too busy to tell its status; or its disk is damaged: that is
-        // told as what the regions differ by.
+        // `Conflict`: another call is starting the region, or it runs but was too busy to report its status.
+        // `ServiceUnavailable`: its disk is damaged, which `quiesce` reports among the differences.
         const { code } = error instanceof DatabaseError ? error : { code: undefined };
         if (code !== 'Conflict' && code !== 'ServiceUnavailable') throw error;
       }),

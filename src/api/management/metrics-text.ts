@@ -1,4 +1,4 @@
-/** What the regions count, in the text format that Prometheus scrapes. */
+/** Renders the regions' metrics in Prometheus's text format. */
 
 import type { HistogramSnapshot } from '../../base/index.ts';
 import { DISCARD_CAUSES, isReadOperation } from '../../engine/index.ts';
@@ -7,11 +7,11 @@ import type { PeerMetrics, RegionMetrics } from './deployment.ts';
 import type { SeedingFigures, SeedingRow } from './seeding-watch.ts';
 import type { ObjectsStatus } from './storage-protocol.ts';
 
-/** For which times after its acknowledgement the chance is published that a write can be read elsewhere. */
+/** The delays after a write's acknowledgement for which `orrery_visible_probability` is published. */
 const PUBLISHED_MS = [0, 10, 50, 100, 500, 1_000, 5_000];
 /**
- * The chance that a read in a region asks a replica that has what the region has: with one replica for each
- * partition, as here, it always does. (With N replicas, W of them written and R read: 1 - C(N-W,R)/C(N,R).)
+ * The probability that a read within a region reaches a replica that has the region's latest write. With N
+ * replicas, W of them written and R read, it is 1 - C(N-W,R)/C(N,R). Here each partition has one replica.
  */
 const IN_REGION_CHANCE = 1;
 
@@ -42,7 +42,7 @@ interface MetricsOptions {
   readonly hasStandardNames?: boolean;
 }
 
-/** `regions`: all of the account; those without metrics are down. */
+/** `regions` lists all regions of the account. Those without metrics in `found` are down. */
 export function metricsText(
   regions: readonly string[],
   found: readonly RegionMetrics[],
@@ -131,7 +131,7 @@ function addOperations(page: Page, found: readonly RegionMetrics[]): void {
   });
 }
 
-/** From 0 to 1, since the region started; 1 when nobody asked for anything. */
+/** The availability since the region started, from 0 to 1; 1 if there were no requests. */
 function availability(operations: RegionMetrics['operations']): number {
   let [good, bad] = [0, 0];
   for (const { outcomes } of operations) {
@@ -169,16 +169,16 @@ function addVisibility(page: Page, found: readonly RegionMetrics[]): void {
   page.eachPeer(found, ({ region, peer: to }, { visibility, missing }) => {
     for (const ms of PUBLISHED_MS) {
       const [soon, late] = visibility === undefined ? [0, 0] : split(visibility, ms);
-      // What has been missing for less may still come in time: it says nothing yet.
+      // A write that has been missing for less than `ms` may still arrive in time, so it does not count.
       const [, missed] = split(missing, ms);
-      // What was never measured is not published.
+      // Without any measurement, no sample is published.
       if (soon + late + missed === 0) continue;
       page.sample({ from: region, to, ms }, (IN_REGION_CHANCE * soon) / (soon + late + missed));
     }
   });
 }
 
-/** How many values are at most `limit`, which is a bound, and how many exceed it. */
+/** How many values are at most `limit`, which must be a bucket bound, and how many exceed it. */
 function split({ bounds, counts }: HistogramSnapshot, limit: number): [number, number] {
   let [below, above] = [0, 0];
   for (const [place, count] of counts.entries()) {
@@ -272,7 +272,7 @@ function addMemory(page: Page, found: readonly RegionMetrics[]): void {
   for (const { id, heapBytes } of processes) page.sample({ process: id }, heapBytes);
 }
 
-/** A page in the making: families, each with its samples. */
+/** Builds the response: metric families, each followed by its samples. */
 class Page {
   readonly #lines: string[] = [];
   readonly #hasStandardNames: boolean;

@@ -1,7 +1,7 @@
 import type { JsonObject } from '../../base/index.ts';
 import type { Deployment, RegionStatus } from './deployment.ts';
 
-/** What still keeps the regions from being equal and at rest; empty when they are. */
+/** The reasons why the regions have not yet converged and gone idle; empty once they have. */
 export function differences(
   deployment: Pick<Deployment, 'regions' | 'damage'>,
   statuses: readonly RegionStatus[],

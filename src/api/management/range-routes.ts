@@ -1,3 +1,5 @@
+/** The management routes that split, merge and move partition key ranges. */
+
 import {
   type AccountState,
   applyCommand,
@@ -15,7 +17,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import type { Deployment } from './deployment.ts';
 
-/** The answer says so when a split, merge or move takes longer; it goes on all the same. */
+/** How long a route waits for a split, merge or move. The change then goes on, and `isDone` is false. */
 const TIMEOUT_MS = 30_000;
 const POLL_MS = 25;
 
@@ -24,16 +26,16 @@ interface RouteContext {
   readonly runtime: Runtime;
 }
 
-/** A range with what it stores; undefined bytes while it is being split or merged. */
+/** A range and its size; `bytes` is undefined while the range is being split or merged. */
 interface Weighed {
   readonly id: string;
   readonly bytes: number | undefined;
 }
 
 /**
- * Splits one range of a container, the largest unless the body names one, and waits for it: a range with much
- * in it takes its time, while it serves as before.
- * @throws DatabaseError `BadRequest`, `NotFound`, and what the directory refuses.
+ * Splits one range of a container, the largest unless the body names one, and waits for the split. A large
+ * range takes a while to split, and keeps serving meanwhile.
+ * @throws DatabaseError `BadRequest`, `NotFound`, and the directory's refusals.
  */
 export async function splitRange(around: RouteContext, body: Json | undefined): Promise<JsonObject> {
   const { deployment } = around;
@@ -45,8 +47,8 @@ export async function splitRange(around: RouteContext, body: Json | undefined): 
 }
 
 /**
- * Merges a range with the one above it, the two that store least unless the body names one, and waits for it:
- * that takes a word of every region.
+ * Merges a range with the next higher one, and waits for the merge, which needs every region to be ready.
+ * Unless the body names a range, it takes the adjacent pair that stores least.
  * @throws DatabaseError as `splitRange`.
  */
 export async function mergeRanges(around: RouteContext, body: Json | undefined): Promise<JsonObject> {
@@ -63,7 +65,7 @@ export async function mergeRanges(around: RouteContext, body: Json | undefined):
   return { container: rid, ranges: [...parents], into: id, isDone: await untilGone(around, rid, rangeId) };
 }
 
-/** Before a merge of ranges in two shards, moves one of them to the other. */
+/** If the two ranges of a merge lie in different shards, first moves one to the other's shard. */
 async function bringTogether(around: RouteContext, containerRid: string, rangeId: string): Promise<void> {
   const { state } = around.deployment.directory;
   if (state.shards === undefined) return;
@@ -157,7 +159,7 @@ export function containerNamed({ containers, databases }: AccountState, referenc
   return only;
 }
 
-/** By rising range, as they are when the regions have answered; each by the region that has most of it. */
+/** The container's ranges in key order, each with the largest size that any region reports for it. */
 async function weigh(deployment: Deployment, asked: ContainerRecord): Promise<Weighed[]> {
   const bytes = new Map<string, number>();
   for (const answer of await Promise.all(deployment.regions.map((region) => deployment.status(region)))) {
@@ -174,7 +176,7 @@ async function weigh(deployment: Deployment, asked: ContainerRecord): Promise<We
   }));
 }
 
-/** Each range together with the one above it. @throws DatabaseError `BadRequest` when there is one only. */
+/** The combined size of each range and the next. @throws DatabaseError `BadRequest` for a single range. */
 function inPairs(ranges: readonly Weighed[]): Weighed[] {
   if (ranges.length < 2) throw new DatabaseError('BadRequest', 'The container has one range only.');
   return ranges.map(({ id, bytes }, place) => {
@@ -183,7 +185,7 @@ function inPairs(ranges: readonly Weighed[]): Weighed[] {
   });
 }
 
-/** Id of the one with the least rank among those at rest; of equal ones, the lowest range's. */
+/** The id of the lowest-ranked range that is not being split or merged. Ties go to the lowest keys. */
 function firstBy(ranges: readonly Weighed[], rankOf: (bytes: number) => number): string {
   const ranked = ranges.flatMap(({ id, bytes }) =>
     bytes === undefined ? [] : [{ id, rank: rankOf(bytes) }],

@@ -1,4 +1,4 @@
-/** Regions that come and go, and the write region that moves: what the management listener offers for it. */
+/** The management routes that list, add and remove regions, change their roles, and fail over. */
 import {
   type ContainerRecord,
   DEFAULT_LOG_GROUP,
@@ -40,7 +40,7 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
   remove: ['force'],
 };
 
-/** All regions of the account: those that do their part first, by failover priority. */
+/** All regions of the account: the serving ones first, by failover priority. */
 export async function regionRows(deployment: Deployment): Promise<JsonObject[]> {
   const { state } = deployment.directory;
   const serving = servingRegions(state).map(({ name }) => name);
@@ -70,7 +70,7 @@ export async function statuses(deployment: Deployment): Promise<RegionStatus[]> 
     }));
 }
 
-/** Does what `action` says to the region of the body; gives what there is to tell. */
+/** Applies `action` to the region that the body names, and returns the body of the response. */
 export async function changeRegion(
   options: RegionRouteOptions,
   action: string,
@@ -205,7 +205,7 @@ function scopeOf(account: Deployment, action: string, body: Json | undefined): D
   throw new DatabaseError('BadRequest', `shard must be a number from 0 to ${shards.length - 1}.`);
 }
 
-/** The region as the account has it, however it was written. @throws DatabaseError `BadRequest` */
+/** The body's region in the account's own spelling, if it has one. @throws DatabaseError `BadRequest` */
 function regionOf({ directory }: Deployment, body: Json | undefined): string {
   const asked = isJsonObject(body) ? body.region : undefined;
   if (typeof asked !== 'string' || asked.trim() === '') {

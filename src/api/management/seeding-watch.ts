@@ -2,18 +2,18 @@
 import { type AccountState, type Directory, type RegionRecord, shardNumbers } from '../../account/index.ts';
 import type { Origin } from '../../causality/index.ts';
 
-/** What one shard of a region has. A shard tells this also while it is closed to load checkpoints. */
+/** How much one shard of a region holds. A shard reports this even while it is closed to load checkpoints. */
 export interface ShardFill {
   /** The items that have arrived, in a checkpoint or through the log. */
   readonly copiedBytes: number;
-  /** Those of them that are in the store. */
+  /** The part of `copiedBytes` that is already in the store. */
   readonly loadedBytes: number;
   /** Whether the shard has caught up. */
   readonly isAdmitted: boolean;
 }
 
 export type SeedingFigures = {
-  /** What the other regions have. */
+  /** The target: the size of the items in the other regions. */
   readonly totalBytes: number;
   readonly copiedBytes: number;
   readonly loadedBytes: number;
@@ -29,8 +29,8 @@ export type SeedingRow = SeedingFigures & {
 const NOTHING: SeedingFigures = { totalBytes: 0, copiedBytes: 0, loadedBytes: 0 };
 
 /**
- * Compares each region that catches up with the others, on each request. It keeps the highest figures, so
- * none falls while a shard has no leader, or repeats a part of its copy.
+ * Measures seeding progress on each request, by comparing each region that is catching up with the others. It
+ * keeps the highest figures seen, so that none falls while a shard has no leader or repeats part of its copy.
  */
 export class SeedingWatch {
   readonly #directory: Pick<Directory, 'state'>;
@@ -38,7 +38,7 @@ export class SeedingWatch {
   /** Undefined for a region that had caught up when it was first asked. */
   readonly #rows = new Map<Origin, SeedingRow | undefined>();
 
-  /** `fillsOf` gives one entry for each shard, undefined for a silent one. */
+  /** `fillsOf` returns one entry for each shard, undefined for one that does not answer. */
   constructor(
     directory: Pick<Directory, 'state'>,
     fillsOf: (region: string) => Promise<readonly (ShardFill | undefined)[]>,
@@ -70,7 +70,7 @@ export class SeedingWatch {
     const sources = state.regions.filter((other) => other.origin !== origin);
     const others = await Promise.all(sources.map((other) => this.#fillsOf(other.name)));
     const last = this.#rows.get(origin);
-    // A slower caller must not undo the end that a quicker one has seen.
+    // A concurrent call has seen the region finish meanwhile; these older figures must not undo that.
     if (last?.isDone && !isOver) return;
     const shards = shardNumbers(state).map((shard) => {
       const before = (last?.isDone === false && last.shards[shard]) || NOTHING;
@@ -89,7 +89,10 @@ export class SeedingWatch {
   }
 }
 
-/** A region that has caught up has all items, also if some were deleted meanwhile. */
+/**
+ * Raises the figures monotonically. A region that has caught up counts as having the full total, even if
+ * items were deleted meanwhile.
+ */
 function advance(
   before: SeedingFigures,
   fill: ShardFill | undefined,

@@ -1,10 +1,10 @@
-/** What the management listener tells about storage, and what a backup asks of it. */
+/** The types of the storage status, and of the protocol between `orrery backup` and the server. */
 import type { AccountHistory } from '../../account/index.ts';
 import type { ClockSkew, HybridTime, Origin } from '../../causality/index.ts';
 
 export interface SeedingProgress {
   readonly copiedBytes: number;
-  /** Of the checkpoints that were offered so far. */
+  /** The total size of the checkpoints that were offered so far. */
   readonly totalBytes: number;
 }
 
@@ -53,15 +53,18 @@ export interface StorageStatus {
   readonly objects?: ObjectsStatus | undefined;
 }
 
-/** What a backup asks. LSNs count a partition's own entries, without those of its ancestors. */
+/** A request of a backup to the server. LSNs count a partition's own entries, without its ancestors'. */
 export type BackupQuery =
-  /** Gives a BackupListing as JSON. `tails` and `revision` say what the backup has stored. */
+  /** Returns a BackupListing as JSON. `tails` and `revision` say what the backup has stored. */
   | { readonly kind: 'list'; readonly tails: Readonly<Record<number, number>>; readonly revision: number }
-  /** Gives log entries, each after its length. */
+  /** Returns log entries, each prefixed with its length. */
   | { readonly kind: 'entries'; readonly partition: number; readonly fromLsn: number; readonly toLsn: number }
-  /** Gives a piece of a checkpoint, or nothing if the checkpoint is gone. */
+  /** Returns a piece of a checkpoint, or nothing if the checkpoint is gone. */
   | { readonly kind: 'checkpoint'; readonly name: string; readonly offset: number }
-  /** With a listing's `stagesAt`: these upload the blocks for `offset` of a file, and give StagedBlocks. */
+  /**
+   * Only if the listing has `stagesAt`: these two upload the blocks that belong at `offset` of a backup's
+   * file, and return StagedBlocks.
+   */
   | { readonly kind: 'stageCheckpoint'; readonly name: string; readonly offset: number }
   | {
       readonly kind: 'stageEntries';
@@ -70,7 +73,9 @@ export type BackupQuery =
       readonly toLsn: number;
       readonly offset: number;
     }
-  /** A copy failed its checksums: the server checks its own, and replaces it if that is damaged. */
+  /**
+   * The backup's copy of a checkpoint is damaged: the server verifies its own, and replaces it if need be.
+   */
   | { readonly kind: 'verify'; readonly name: string }
   /** Ends the backup's hold on the log. */
   | { readonly kind: 'release' };
@@ -80,11 +85,14 @@ export type BackupRequest = BackupQuery & {
   readonly id: string;
   /** Tells the runs of one backup apart in the audit log. */
   readonly run?: string;
-  /** Of the region whose log is copied, since each region has its own order; 0 before the first listing. */
+  /** The region whose log is copied, since each region has its own order; 0 before the first listing. */
   readonly origin: Origin;
 };
 
-/** An object in the cluster's bucket, which lasts a few minutes. An empty answer: the source is gone. */
+/**
+ * A temporary object in the cluster's bucket, which lasts a few minutes. An empty response in its place means
+ * that the source is gone.
+ */
 export interface StagedBlocks {
   readonly source: { readonly bucket: string; readonly key: string };
   readonly sizeBytes: number;
@@ -107,7 +115,7 @@ export interface RegionListing {
 }
 
 export interface BackupListing extends RegionListing {
-  /** Tells this account from all others. */
+  /** Identifies the account. */
   readonly fingerprint: string;
   readonly origin: Origin;
   /** The logs have every write that was acknowledged before this Unix millisecond, except in `unreached`. */
@@ -116,7 +124,7 @@ export interface BackupListing extends RegionListing {
   readonly unreached: readonly string[];
   /** When the listing was complete. An entry with a later date comes from a faster clock. */
   readonly endMs?: number;
-  /** What the running regions have recorded. */
+  /** The clock skews that the running regions have recorded. */
   readonly clockSkews?: readonly ClockSkew[];
   readonly account: AccountHistory;
   /** For the log of each moved partition: the logs that it was copied from, which have the same entries. */

@@ -3,7 +3,7 @@ import { isJsonObject, type Json } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 
 interface FieldRule {
-  /** What has the fields, for the message. */
+  /** The route or object that has the fields, for the message. */
   readonly subject: string;
   readonly known: readonly string[];
   readonly isStrict: boolean;
