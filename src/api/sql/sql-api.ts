@@ -40,17 +40,17 @@ export interface SqlApiOptions {
   /** Replacements for the resource provider's requests, which may always change definitions. */
   readonly provider?: Pick<Service, 'engine' | 'runStatement'>;
   readonly slowLog?: Service['slowLog'];
-  /** Told of a request that `--strict` would refuse because it may give a wrong result. */
+  /** Called for a request that `--strict` would refuse because it may give a wrong result. */
   readonly warn?: Service['warn'];
-  /** Asked on each request: give another object when a key changes, the same one otherwise. */
+  /** Called on each request. Must return a new object when a key changes, and the same one otherwise. */
   readonly keys: () => AccountKeys;
   /** Absent: only keys and resource tokens are accepted, from any address. */
   readonly access?: AccessControl;
-  /** Everybody knows a key, so a signature does not tell that the caller is no stranger's web page. */
+  /** The account uses the well-known key, so a signed request may still come from a hostile web page. */
   readonly isKeyPublic?: boolean;
   /** Endpoints of the account's regions, as this client can reach them. */
   readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
-  /** Told of every failure that is our own fault; the client has got a 500 by then. */
+  /** Called for every internal error. The client gets a 500. */
   readonly onFault: (error: unknown) => void;
 }
 
@@ -183,7 +183,7 @@ function withTextBody(request: HttpRequest): HttpRequest {
   return body === request.body ? request : { ...request, body };
 }
 
-/** Without a route nothing can have been signed, but a client without any sign-in must hear that first. */
+/** The error for an unknown path. No signature can be checked, but a request without any gets 401 first. */
 function unknownRoute(request: HttpRequest): DatabaseError {
   if (request.headers.authorization !== undefined) {
     return new DatabaseError(

@@ -28,18 +28,18 @@ import { type Output, SerialOutput } from './serial-output.ts';
 interface Shared {
   readonly clock: Pick<Runtime, 'after'>;
   readonly activityIds: ActivityIds;
-  /** Gives the connection a part in the next turn. */
+  /** Schedules the connection for the next *turn*: one batch in which all connections read and then write. */
   plan(connection: DirectConnection): void;
 }
 
-/** Clients send at most 30 by default. At either limit the connection is not read until a request ends. */
+/** Clients have at most 30 requests in flight by default. At either limit, reading pauses until one ends. */
 const IN_FLIGHT_MAX = 128;
 const IN_FLIGHT_BYTES_MAX = 16 << 20;
-/** Output that is gathered before the socket is asked whether it has room. */
+/** Gathered output beyond this size is flushed at once, which checks the socket for backpressure. */
 const GATHERED_BYTES_MAX = 64 << 10;
-/** A body up to so many times the limit is skipped and gets 413; a larger one is a bad frame. */
+/** A body up to this multiple of the limit is skipped and gets 413; a larger one is a bad frame. */
 const SKIP_FACTOR = 8;
-/** A frame may take between one and two of these to arrive. */
+/** The period of the check for a stalled frame, which times out after one to two periods. */
 const FRAME_TIMEOUT_MS = 60_000;
 /** A client that refuses the certificate tries again at once; a single abandoned connection says little. */
 const ABANDONED_BEFORE_WARNING = 3;
@@ -52,7 +52,8 @@ export function directMode(
 ): SecondProtocol {
   let abandoned = 0;
   let planned: DirectConnection[] = [];
-  // After all sockets were read. Without system calls between the requests, their code stays in the caches.
+  // Runs once all sockets have been read. With no system calls between the requests, their code stays in the
+  // CPU's caches.
   const turn = () => {
     const connections = planned;
     planned = [];
@@ -118,7 +119,7 @@ class DirectConnection implements ConnectionHandler {
     this.#planTurn();
   }
 
-  /** Answers the requests in flight, and sends later ones away. */
+  /** For a shutdown: answers the requests in flight, rejects later ones with 410, and then closes. */
   linger(): Promise<void> {
     return new Promise((resolve) => {
       this.#onIdle = resolve;
@@ -144,7 +145,7 @@ class DirectConnection implements ConnectionHandler {
     this.#shared.plan(this);
   }
 
-  /** The first half of a turn. */
+  /** The first half of a turn: reads the buffered frames and starts their requests. */
   serveInput(): void {
     if (this.#isClosed) return;
     try {
@@ -156,7 +157,7 @@ class DirectConnection implements ConnectionHandler {
     }
   }
 
-  /** The second half: sends all that is answered by now. */
+  /** The second half of a turn: sends all responses that are ready. */
   sendOutput(): void {
     this.#isTurnPlanned = false;
     if (this.#isClosed) return;
@@ -219,7 +220,7 @@ class DirectConnection implements ConnectionHandler {
     const userAgent = readGreeting(head);
     this.#client = { host: `${host}:${port}`, userAgent };
     if (isFrom({ headers: { 'user-agent': userAgent } }, 'java')) {
-      // Its decoder overwrites a response with whatever follows it in the same TLS record.
+      // The Java client's decoder overwrites a response with whatever follows it in the same TLS record.
       this.#output = new SerialOutput(this.#connection);
       this.#writer.isForJava = true;
     }
@@ -297,7 +298,7 @@ class DirectConnection implements ConnectionHandler {
 
 function askedBy(head: Buffer, { requestId, method, headers }: DirectRequest): Asked {
   const token = headers['x-ms-session-token'];
-  // A token that no response could carry is not repeated.
+  // A session token that is too long for a response is not echoed.
   const sessionToken = token !== undefined && token.length < 16_384 ? token : undefined;
   return { head, requestId, sessionToken, wantsBody: method !== 'HEAD' };
 }

@@ -10,7 +10,7 @@
 export const PREFIX_BYTES = 24;
 export const LENGTH_BYTES = 4;
 export const ACTIVITY_ID_AT = 8;
-/** As for HTTP. */
+/** The same limit as for HTTP headers. */
 export const HEAD_BYTES_MAX = 128 << 10;
 
 export const TYPE = {
@@ -34,10 +34,10 @@ export const TYPE = {
 /** By type: the size of the value, or the negated size of the length that precedes it. */
 const SIZES = [1, 2, 4, 4, 8, 8, 16, -1, -2, -4, -1, -2, -4, 4, 8];
 
-/** After such bytes nobody can tell where the next frame begins, or which request to answer. */
+/** A malformed frame. It hides where the next frame begins, or which request to answer. */
 export class FrameError extends Error {}
 
-/** Whether a connection that begins so is in direct mode; undefined until there are enough bytes to tell. */
+/** Whether a connection's first bytes are those of direct mode; undefined until there are enough to tell. */
 export function beginsDirectMode(first: Buffer): boolean | undefined {
   // A length below 65,536, then zero as resource type and operation. HTTP has no zero bytes there.
   if (first.subarray(2, ACTIVITY_ID_AT).some((byte) => byte !== 0)) return false;
@@ -80,7 +80,7 @@ export class TokenReader {
     return true;
   }
 
-  /** Of a token of at most 32 bits. @throws FrameError */
+  /** The value of an integer token of at most 32 bits. @throws FrameError */
   number(): number {
     if (this.type > TYPE.int32) throw new FrameError(`The token ${this.id} must be a number.`);
     return this.#head.readUIntLE(this.start, this.end - this.start);
@@ -115,7 +115,7 @@ export class TokenReader {
 export class ByteQueue {
   length = 0;
   #chunks: Buffer[] = [];
-  /** In the first chunk. */
+  /** The read offset in the first chunk. */
   #at = 0;
 
   push(chunk: Buffer): void {
@@ -123,7 +123,7 @@ export class ByteQueue {
     this.length += chunk.length;
   }
 
-  /** Leaves the number in the queue. */
+  /** Reads a 32-bit length without consuming it. */
   peekLength(): number {
     return this.#first(LENGTH_BYTES).readUInt32LE(this.#at);
   }

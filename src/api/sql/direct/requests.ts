@@ -14,7 +14,7 @@ export interface DirectRequest {
   readonly refusal: string | undefined;
 }
 
-/** What the first frame and the socket tell of every request on a connection. */
+/** The values that the greeting frame and the socket supply for every request on a connection. */
 export interface ClientFacts {
   readonly host: string;
   readonly userAgent: string;
@@ -104,7 +104,7 @@ export const HONOURED_TOKENS: Readonly<Record<number, Rule>> = {
   255: text('x-ms-cosmos-supported-query-features'),
 };
 
-/** By resource type: its word in a path. */
+/** The path segment for each resource type. */
 const SEGMENTS: Readonly<Record<number, string>> = {
   1: 'dbs',
   2: 'colls',
@@ -150,7 +150,7 @@ const OPERATIONS: Readonly<Record<number, Operation>> = {
 const BINARY_KEYS = 2;
 const USER_AGENT_TOKEN = 2;
 
-/** What the tokens say besides headers. */
+/** The values of the tokens that do not map directly to a header. */
 class Fields {
   requestId: number | undefined;
   hasBody = false;
@@ -215,7 +215,7 @@ function readToken(token: TokenReader, fields: Fields, headers: Record<string, s
       headers[rule.header] = String(token.number() | 0);
       break;
     case 'choice':
-      // The handler refuses a number that stands for no value.
+      // An unknown value is passed on as its number, which the handler then rejects.
       headers[rule.header] = rule.values[token.number()] || String(token.number());
       break;
     case 'name':
@@ -246,7 +246,10 @@ function readToken(token: TokenReader, fields: Fields, headers: Record<string, s
   }
 }
 
-/** A token that is newer than the lists is skipped, as the protocol intends. So is a flag that is off. */
+/**
+ * The error for an unsupported token. An unknown token is skipped, as the protocol intends, and so is an
+ * unsupported flag that is off.
+ */
 function refusalOf(token: TokenReader): string | undefined {
   const refused = REFUSED_TOKENS.get(token.id);
   if (refused === undefined || (token.type === TYPE.byte && token.number() === 0)) return undefined;
@@ -257,7 +260,7 @@ function pathSegment(id: string): string {
   return /^[\w.-]*$/.test(id) ? id : encodeURIComponent(id);
 }
 
-/** The header may pass an HTTP proxy. */
+/** Escapes non-ASCII characters, since the header may pass through an HTTP proxy. */
 function asciiJson(json: string): string {
   if (!/[^ -~]/.test(json)) return json;
   return json.replace(/[\x7f-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);

@@ -26,7 +26,7 @@ const STRING_BYTES_MAX = 0xffff;
 const SLAB_BYTES = 32 << 10;
 /** Room for the prefix, the tokens that every response has and the length of the body. */
 const FIXED_BYTES = 128;
-/** A larger body is not copied behind its head. */
+/** A larger body is sent as a piece of its own, not copied after its head. */
 const ATTACHED_BYTES_MAX = 16 << 10;
 
 /** Gathers the frames of one connection, so that one write to the socket sends many. */
@@ -59,7 +59,7 @@ export class ResponseWriter {
     const given = asked.wantsBody && status !== 204 && status !== 304 ? response.body : undefined;
     const body = typeof given === 'string' ? Buffer.from(given) : given;
     const bodyBytes = body?.length ?? 0;
-    // A response that the handler will reuse must be copied.
+    // A body whose buffer the handler will reuse must be copied.
     const isAttached = bodyBytes <= ATTACHED_BYTES_MAX || response.onSent !== undefined;
     let room = FIXED_BYTES + (isAttached ? bodyBytes : 0) + 3 * (asked.sessionToken?.length ?? 0);
     for (let place = 1; place < headers.length; place += 2) {
@@ -105,9 +105,9 @@ export class ResponseWriter {
         if (token !== undefined) this.#value(token.id, token.type, value);
       }
     }
-    // Clients take a response without a positive LSN, or with less than their session token, for that of a
-    // lagging replica. So an empty partition and metadata count as at 1, and a failure that reached no
-    // partition repeats the token of its request.
+    // Clients take a response for that of a lagging replica if it has no positive LSN, or is behind their
+    // session token. So an empty partition and metadata report LSN 1, and a failure that reached no partition
+    // echoes the session token of its request.
     for (const id of LSN_TOKENS) this.#int64(id, Math.max(1, lsn));
     const isLagging = status === 404 && substatus === SESSION_NOT_AVAILABLE;
     const floor = isLagging ? undefined : asked.sessionToken && firstToken(asked.sessionToken);
@@ -119,7 +119,9 @@ export class ResponseWriter {
     this.#uint32(WRITE_QUORUM, 1);
   }
 
-  /** Without the range id a client would file the token under range 0. */
+  /**
+   * Echoes a request's session token with its range id, without which a client would file it under range 0.
+   */
   #repeat(sessionToken: string): void {
     const range = /^(\d{1,10}):-?\d+(#-?\d+(#\d+=-?\d+)*)?$/.exec(sessionToken)?.[1];
     if (range === undefined) return;

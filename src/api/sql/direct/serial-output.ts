@@ -7,12 +7,12 @@ export type Output = Pick<Connection, 'write' | 'drained' | 'close'>;
 const QUEUED_BYTES_MAX = 64 << 10;
 
 /**
- * Keeps every write in TLS records of its own. Node.js joins writes that wait for the socket, so this class
- * hands over a write only when the one before has left.
+ * Keeps every write in TLS records of its own. Node.js coalesces writes that wait for the socket, so this
+ * class passes on a write only after the previous one has been sent.
  */
 export class SerialOutput implements Output {
   readonly #connection: Output;
-  /** The first is on its way. */
+  /** The first entry is being sent. */
   readonly #queue: (Uint8Array | string)[] = [];
   readonly #drainWaiters: (() => void)[] = [];
   #queuedBytes = 0;
@@ -33,7 +33,7 @@ export class SerialOutput implements Output {
     return new Promise((resolve) => this.#drainWaiters.push(resolve));
   }
 
-  /** Closes the connection once it has the last write. */
+  /** Closes the connection once the last write has been passed to it. */
   close(): void {
     this.#isClosing = true;
     if (this.#queue.length <= 1) this.#connection.close();

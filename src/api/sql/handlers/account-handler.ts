@@ -4,7 +4,7 @@ import type { Exchange } from '../http/exchange.ts';
 import { hostOf } from '../http/request-headers.ts';
 import { commonHeaders, METADATA_CHARGE } from '../http/response.ts';
 
-/** `GET /`: what clients choose their endpoints by. */
+/** `GET /`: the account document, from which clients choose their endpoints. */
 export function readAccount(exchange: Exchange): HttpResponse {
   const { request, service } = exchange;
   const endpoints = service.endpoints({ secure: request.secure, host: hostOf(request) });

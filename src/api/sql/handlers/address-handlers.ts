@@ -1,4 +1,4 @@
-/** Tells clients in direct mode where the ranges are, and when what they were told is out of date. */
+/** The address feed of direct mode, and the check that a request's replica address is still current. */
 import { type ContainerRecord, rangeIdOf } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
@@ -28,7 +28,7 @@ export function readAddresses(exchange: Exchange): HttpResponse {
     (readsQuorums ? [true, false] : [true]).map((isPrimary) => ({
       isPrimary,
       protocol: 'rntbd',
-      // The protocol spells it so.
+      // The protocol has this misspelling.
       physcialUri: `rntbd://${authority}${path}/replicas/1${isPrimary ? 'p' : 's'}/`,
       partitionKeyRangeId: rangeId,
       partitionIndex: '0@0',
@@ -53,12 +53,13 @@ function askedRanges(container: ContainerRecord, target: string): string[] {
   return asked === undefined ? [...present] : [...new Set(asked)].filter((id) => present.has(id));
 }
 
-/** The last replica path that was found current, with the state of its container. */
+/** Caches the last replica path that passed `checkReplica`, with the container record that it matched. */
 let current: { readonly path: string; readonly container: ContainerRecord } | undefined;
 
 /**
- * A client in direct mode picks its session token by the range that it believes to address. So it must learn
- * of a split or a new container even where the request could be served.
+ * Rejects a request to an outdated replica address. A client in direct mode picks its session token by the
+ * range that it believes it addresses, so it must learn of a split or a recreated container even if the
+ * request could be served.
  * @throws DatabaseError `NameCacheStale`, `ReplicaOutdated`, `PartitionKeyRangeGone`
  */
 export function checkReplica({ request, route, service }: Exchange): void {

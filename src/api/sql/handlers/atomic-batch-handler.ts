@@ -14,12 +14,12 @@ import {
 } from '../http/request-headers.ts';
 import { dataHeaders } from '../http/response.ts';
 
-/** Of the request's body, in bytes. */
+/** The limit on the request's body. */
 const BATCH_BYTES_MAX = 2 * 1024 * 1024;
 
 /**
- * Transactional batches. The request itself succeeds whatever becomes of it (200, or 207 when an operation
- * failed): clients throw away the results of single operations that come with a status of 400 or above.
+ * Runs a transactional batch. The response is 200, or 207 when an operation failed, because clients discard
+ * the results of the individual operations if the status is 400 or above.
  */
 export async function handleAtomicBatch(exchange: Exchange): Promise<HttpResponse> {
   const { request, route, service } = exchange;
@@ -63,7 +63,7 @@ function engineOperation(operation: BatchOperation, hasOneEtag: boolean): Engine
   if (type === 'Create') return { kind: 'create', body, ...conditions };
   if (type === 'Upsert') return { kind: 'upsert', body, ...conditions };
   if (id === undefined) throw new DatabaseError('BadRequest', `The ${type} operation lacks an id.`);
-  // For the .NET and Java clients the service has one etag per operation, whatever its name.
+  // For the .NET and Java clients, the service keeps one etag per operation, whichever condition it names.
   if (type === 'Read' && hasOneEtag && conditions.ifMatch !== undefined)
     return { kind: 'read', id, ifNoneMatch: conditions.ifMatch, ...conditions };
   if (type === 'Read') return { kind: 'read', id, ...conditions };

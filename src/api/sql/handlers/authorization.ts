@@ -39,10 +39,13 @@ export async function authorize(exchange: Exchange, grant: Exclude<Grant, 'all'>
   );
 }
 
-/** Any request can say that it is a query or asks for a plan: that counts only where a handler heeds it. */
+/**
+ * Whether the request may write. Any request can carry the headers of a query or a query plan, so they count
+ * only on routes whose handler honours them.
+ */
 function changesAnything({ request, route: { kind } }: Exchange): boolean {
   if (request.method === 'GET' || request.method === 'HEAD') return false;
-  // The statement's API knows whether it writes, and refuses it then.
+  // The statement's own API knows whether it writes, and then refuses it.
   if (kind === 'statement') return false;
   if (kind === 'items') return !isQueryPlan(request) && (isBatch(request) || !isQuery(request));
   return kind === 'script' || kind === 'key-delete' || !isQuery(request);

@@ -29,9 +29,9 @@ import { commonHeaders, dataHeaders } from '../http/response.ts';
 import { handleAtomicBatch } from './atomic-batch-handler.ts';
 
 /**
- * Bulk requests: independent operations in one request, answered by a list of the same length and order.
- * Whatever happens to single operations, the request itself succeeds, and ends within the time that any one
- * of them would have had alone. Atomic ones go their own way.
+ * Bulk requests: independent operations in one request, answered by a list of the same length and order. The
+ * request succeeds even if operations fail, and all of them share the deadline that one would have had alone.
+ * Atomic batches go to `atomic-batch-handler.ts`.
  */
 
 type Outcome =
@@ -65,13 +65,13 @@ function checkRouting({ request, route, service }: Exchange): void {
   throw new DatabaseError('PartitionKeyRangeGone', `The partition key range '${rangeId}' is gone.`);
 }
 
-/** Bytes of items taken in before others are asked whether they have waited: mostly a millisecond. */
+/** Bytes of items that are started between two chances to yield: usually about a millisecond of work. */
 const BYTES_PER_TURN = 32_768;
 
 /**
- * Operations on one item follow each other in the order given; the others share the wait for the log, or a
- * hundred creates would take a hundred syncs. Others have their turn in between: an item with thousands of
- * words takes milliseconds.
+ * Runs the operations concurrently, so that they share group commits; otherwise a hundred creates would take
+ * a hundred syncs. Operations on the same item keep their order. The loop yields to the event loop, since an
+ * item with thousands of words takes milliseconds.
  */
 async function runTogether(
   exchange: Exchange,
@@ -90,7 +90,7 @@ async function runTogether(
       before === undefined
         ? run(exchange, operation, room)
         : before.then(() => run(exchange, operation, room));
-    // Whoever waits for all of them is told of a fault; until then nobody does.
+    // Avoids an unhandled rejection while the loop yields. `Promise.all` below reports the failure.
     outcome.catch(() => undefined);
     if (item !== undefined) last.set(item, outcome);
     outcomes.push(outcome);
@@ -102,20 +102,26 @@ async function runTogether(
   return await Promise.all(outcomes);
 }
 
-/** Alike for all operations that may mean one item. Where one does not tell its key, ids alone count. */
+/**
+ * A name for each operation's item, equal for all operations that may address the same item. If any operation
+ * has no explicit partition key, only the ids are compared.
+ */
 function itemNames(operations: readonly BatchOperation[]): (string | undefined)[] {
   const keys = operations.map(keyName);
   const areTold = !keys.includes(undefined);
   return operations.map(({ id }, place) => (areTold && id !== undefined ? `${keys[place]}\n${id}` : id));
 }
 
-/** One key has many spellings in JSON, and what `[]` stands for is known to the container. */
+/**
+ * The canonical text of an operation's partition key, which JSON can spell in many ways. Undefined for a
+ * missing key and for `[]`, whose meaning depends on the container.
+ */
 function keyName(operation: BatchOperation): string | undefined {
   try {
     const key = keyOf(operation);
     return key === undefined || key.length === 0 ? undefined : JSON.stringify(key);
   } catch {
-    // The operation will be refused for it.
+    // The key is malformed, so the operation will be rejected when it runs.
     return operation.partitionKey;
   }
 }
@@ -135,7 +141,7 @@ async function runUntilFailure(
   return outcomes;
 }
 
-/** Rejects only for faults of our own. */
+/** Returns a DatabaseError as the outcome, and rejects only for an internal error. */
 async function run(exchange: Exchange, operation: BatchOperation, room: ResponseBudget): Promise<Outcome> {
   try {
     const answer = await perform(exchange, operation);
@@ -203,7 +209,7 @@ function bulkResponse(
   for (const outcome of outcomes) {
     charge += chargeOf(outcome);
     const head = positionOf(outcome);
-    // A read may have been answered by another region: then no one token need cover all the others.
+    // Another region may have answered a read, so no single session token need cover all the others.
     if (head !== undefined) tokens.add(head.sessionToken);
     if (head !== undefined && head.lsn >= (heads.get(head.rangeId)?.lsn ?? 0)) heads.set(head.rangeId, head);
   }

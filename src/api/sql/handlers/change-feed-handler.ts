@@ -5,16 +5,16 @@ import type { Exchange, Reply } from '../http/exchange.ts';
 import { feedScope, headerOf, invalidHeader } from '../http/request-headers.ts';
 import { dataHeaders, feedResponse } from '../http/response.ts';
 
-/** Of the header `A-IM`, in whatever case. */
+/** The values of the header `A-IM`, in lower case. */
 const MODES: ReadonlyMap<string, ChangeRequest['mode']> = new Map([
   ['incremental feed', 'latest'],
   ['full-fidelity feed', 'all'],
 ]);
 
-/** These keep a reader's position when its container is deleted and created again. */
+/** These clients keep a reader's position when its container is deleted and created again. */
 const CHECKED_CLIENTS = ['javascript', 'python', 'rust'] as const;
 
-/** `GET …/docs` with the header `A-IM`: what has changed, instead of what is there. */
+/** `GET …/docs` with the header `A-IM`: the change feed. */
 export async function handleChangeFeed(exchange: Exchange): Promise<Awaited<Reply>> {
   const { request, route, service } = exchange;
   const kind = headerOf(request, 'a-im') ?? '';
@@ -47,7 +47,7 @@ function etagFormOf(request: HttpRequest): ChangeRequest['etagForm'] {
   return CHECKED_CLIENTS.some((client) => isFrom(request, client)) ? 'checked' : undefined;
 }
 
-/** Clients go on sending the time at which they began: the etag knows better. */
+/** Where the feed starts. An etag takes precedence, since clients keep sending their original start time. */
 function startOf(request: HttpRequest): ChangeStart {
   const etag = headerOf(request, 'if-none-match');
   if (etag !== undefined) return etag === '*' ? { kind: 'now' } : { kind: 'etag', etag };

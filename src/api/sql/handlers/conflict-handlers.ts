@@ -6,7 +6,7 @@ import { emptyResponse, METADATA_CHARGE } from '../http/response.ts';
 import { readResponse } from './database-handlers.ts';
 import { metadataFeed } from './metadata-feed.ts';
 
-/** `…/conflicts`: a feed that nobody can add to. */
+/** `…/conflicts`: clients can list and query this feed, but not add to it. */
 export function handleConflicts(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const { conflicts, resources } = service.engine;

@@ -1,18 +1,19 @@
 /**
- * A long query answers with empty pages until it has rows. The JavaScript client takes an empty page for the
- * end of some parts of a plan, and would return an incomplete result without an error.
+ * Works around the JavaScript client's handling of empty pages. A long query returns empty pages until it has
+ * rows. For some kinds of plan the client takes an empty page for the end, and would return an incomplete
+ * result without an error.
  */
 import type { FeedResult, QueryRequest } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { headerOf } from '../http/request-headers.ts';
 
-/** The client's own timeout is 60 s. */
+/** How long a request is held while its query has no rows. The client's own timeout is 60 s. */
 const HELD_MS_MAX = 50_000;
-/** The client passes over a falsy row among the groups of a range. */
+/** A row that keeps a page of groups from being empty. The client skips falsy rows there. */
 const FILLER = ['null'];
 
-/** The next page of a query, in a form that the client reads on from. */
+/** The next page of a query, adapted so that the client does not stop at an empty page. */
 export function queryPage(exchange: Exchange, query: QueryRequest): Promise<FeedResult> {
   const { engine, runtime } = exchange.service;
   const answering = engine.items.query(query);

@@ -98,7 +98,7 @@ function listItems(exchange: Exchange): Reply {
     .then((answer) => feedResponse(exchange, answer));
 }
 
-/** Triggers are run by name only, and never by a patch: it would write without what it was asked to guard. */
+/** A patch never runs triggers. It rejects a request that names any, rather than write without them. */
 function refuseTriggers(request: HttpRequest): void {
   if (triggersOf(request) === undefined) return;
   throw new DatabaseError('BadRequest', 'Triggers are not run by partial updates.');

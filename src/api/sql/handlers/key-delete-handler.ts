@@ -6,12 +6,15 @@ import { REPLICA_HEADER } from '../http/replica-path.ts';
 import { feedScope } from '../http/request-headers.ts';
 import { dataHeaders } from '../http/response.ts';
 
-/** Clients give up on an HTTP request after 60 s. In direct mode they wait for one operation only. */
+/**
+ * How long one request keeps deleting. Clients give up on an HTTP request after 60 s, and in direct mode they
+ * wait for only one operation.
+ */
 const HELD_MS_MAX = 45_000;
 
 /**
- * `…/operations/partitionkeydelete`. A large key takes several operations. When the client would wait no
- * longer, it gets 429, which makes it send the request again.
+ * `…/operations/partitionkeydelete`. A large key takes several engine operations. Before the client would
+ * time out, it gets 429, which makes it send the request again.
  */
 export async function handleKeyDelete(exchange: Exchange): Promise<HttpResponse> {
   const { request, route, service, startedMs } = exchange;

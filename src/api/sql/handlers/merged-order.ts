@@ -14,12 +14,12 @@ import { queryPage } from './empty-pages.ts';
 import type { QueryControlToken } from './query-control-tokens.ts';
 
 const COMMENT = /\n\/\* after ([\w-]+) \*\/$/;
-/** No continuation of the engine has this character. */
+/** Marks this file's continuation tokens. No continuation of the engine has this character. */
 const PREFIX = '~';
 const RID_BYTES = 16;
 const NUMBER_OFFSET = 8;
 
-/** The last row that the application has had. */
+/** The last row that the application has received. */
 interface LastRow {
   readonly values: { readonly item?: Json }[];
   readonly rid: string;
@@ -40,7 +40,7 @@ interface Row {
   readonly orderByItems: Json;
 }
 
-/** The plan of a sorted query, with the token's last row behind its rewritten query. */
+/** The plan of a sorted query, with the token's last row appended to its rewritten query as a comment. */
 export function withLastRow(planText: string, { last, entries }: QueryControlToken): string {
   const plan = JSON.parse(planText) as { queryInfo?: { orderBy: string[]; rewrittenQuery: string } };
   const { queryInfo } = plan;
@@ -64,7 +64,7 @@ export function javaScriptPage(exchange: Exchange, request: QueryRequest): Promi
   const last = comment?.[1] === undefined ? undefined : lastRowOf(decode(comment[1]));
   const container = exchange.service.engine.resources.containerOf(request.path);
   const isMerged = last !== undefined && isWider(container, rangeId, last.part);
-  // The passes of another range have given out rids that no item has.
+  // The passes on another range have returned made-up rids (see `ridAfter`), so ties cannot resume here.
   if (begun !== undefined && (!isMerged || isTie(last.values, begun))) throw rangeChanged();
   return isMerged
     ? pageFrom(exchange, query, { ...last, rangeId, pass: 'part' })
@@ -125,7 +125,7 @@ function isTie(values: unknown, last: LastRow): boolean {
   return JSON.stringify(values) === JSON.stringify(last.values);
 }
 
-/** The rid that follows in the order in which the client compares them. */
+/** The next rid after the last row's, in the order in which the client compares rids. */
 function ridAfter({ rid, isDescending }: LastRow): string {
   const bytes = Buffer.from(rid.replaceAll('-', '/'), 'base64');
   if (bytes.length !== RID_BYTES) throw invalid();

@@ -14,11 +14,11 @@ export interface MetadataFeed {
   /** Name of the array in the body, as `Databases`. */
   readonly name: string;
   readonly resources: readonly JsonObject[];
-  /** Always given in one page and in the order given: a map with gaps is no map. */
+  /** The feed is returned in one page and in the given order: a routing map with gaps would be useless. */
   readonly isWhole?: true;
 }
 
-/** What a query over metadata may take, in milliseconds. */
+/** The timeout of a query over metadata. */
 const QUERY_MS_MAX = 5_000;
 
 /**
@@ -39,7 +39,7 @@ export function metadataFeed(exchange: Exchange, feed: MetadataFeed, extra: read
   return respond(resourcePage(feed.resources, pageRequest));
 }
 
-/** A few rows of metadata can be joined to billions, so others have their turn here too. */
+/** Yields and times out like any query, since joins can turn a few rows of metadata into billions. */
 async function queryOver(
   { request, service: { runtime } }: Exchange,
   resources: readonly JsonObject[],

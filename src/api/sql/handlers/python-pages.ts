@@ -10,11 +10,12 @@ const END_VERSION = 2;
 const NO_ROWS = { query: 'SELECT * FROM c WHERE false', parameters: [] };
 
 /**
- * The client mishandles 410/1002, so a former range is still served. The answer names that range, because an
- * unknown id makes the client read the ranges again.
+ * Runs one page for the Python client, which mishandles 410/1002. So a range that has split or merged is
+ * still served, and the response names that range, because an unknown id makes the client read the ranges
+ * again.
  *
- * Once the client knows of a merge, it ends the query at the last rows of the last former range but one.
- * After an empty page it goes on to the next range instead, so each such range ends with one.
+ * Once the client knows of a merge, it ends the query at the last rows of the next-to-last former range.
+ * After an empty page it goes on to the next range instead, so each such range ends with an empty page.
  */
 export async function pythonPage({ service }: Exchange, query: QueryRequest): Promise<FeedResult> {
   const { items, resources } = service.engine;

@@ -17,7 +17,7 @@ interface Entry {
 
 export interface QueryControlToken {
   readonly entries: readonly Entry[];
-  /** Of a sorted query: the sort values and the rid of the last row that the application has had. */
+  /** For a sorted query: the sort values and the rid of the last row that the application has received. */
   readonly last: { readonly values: Json[]; readonly rid: string } | undefined;
 }
 
@@ -54,8 +54,8 @@ export function namesMergedPart({ entries }: QueryControlToken, container: Conta
 }
 
 /**
- * Without a sort, the client takes all keys up to the end of the last listed range for done. If that range is
- * now the lower part of another, the client sends no request for the upper part.
+ * Whether the client may skip rows. In an unsorted query it treats all keys up to the end of the last listed
+ * range as done. If that range is now the lower part of a merged one, it never requests the upper part.
  */
 export function mayLoseRows({ entries, last }: QueryControlToken, container: ContainerRecord): boolean {
   if (last !== undefined) return false;

@@ -24,7 +24,7 @@ import { MAY_LOSE_ROWS, mayLoseRows, namesMergedPart, queryControlTokenOf } from
 /** Plans are free. */
 const PLAN_CHARGE = 0;
 
-/** How a client should spread the query over ranges and put the parts together. */
+/** The query plan, which tells a client how to fan the query out over ranges and merge their results. */
 export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse> {
   const { request, route, service } = exchange;
   const container = service.engine.resources.containerOf(containerPath(route));
@@ -52,7 +52,7 @@ export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse>
   return { status: 200, headers: commonHeaders(exchange, PLAN_CHARGE), body };
 }
 
-/** Asks for what was read and how: the answer's header of the same name has it, percent-encoded JSON. */
+/** Asks for a page's explanation, which the response has in the same header as percent-encoded JSON. */
 const EXPLAIN = 'x-orrery-explain';
 
 export function handleItemQuery(exchange: Exchange): Reply {
@@ -69,13 +69,14 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   const { request, route } = exchange;
   const query: Mutable<QueryRequest> = { ...feedScope(request, route), spec, maySuspend: true };
   exchange.query = spec;
-  // Told that a range is gone (410/1002), the JavaScript client asks for it for ever. So it is not told.
+  // After 410/1002 (range gone), the JavaScript client retries that range forever. So the server follows the
+  // split for it.
   if (isFrom(request, 'javascript')) query.followsSplits = true;
   if (isSet(request, 'x-orrery-merge-ranges')) query.mergesRanges = true;
   const wantsMetrics = isSet(request, 'x-ms-documentdb-populatequerymetrics');
   const wantsIndexes = isSet(request, 'x-ms-cosmos-populateindexmetrics-v2');
   const wantsFirstForm = !wantsIndexes && isSet(request, 'x-ms-cosmos-populateindexmetrics');
-  // Clients show it once for all pages.
+  // Only the first page has query advice: clients show it once for all pages.
   const wantsAdvice =
     isSet(request, 'x-ms-cosmos-populatequeryadvice') && headerOf(request, 'x-ms-continuation') === undefined;
   const wantsPlan = isSet(request, EXPLAIN);
@@ -116,7 +117,7 @@ function withKeyPaths({ service }: Exchange, query: QueryRequest, metrics: Query
   return { ...metrics, explanation: { ...explanation, usedIndexes } };
 }
 
-/** Version 2 of the published form. */
+/** The index metrics in version 2 of the published format. */
 function utilizationText({ explanation }: QueryMetrics): string {
   return headerJson((shorten) => {
     const indexes = (paths: readonly string[] = [], composites: readonly (readonly string[])[] = []) => ({
@@ -131,8 +132,8 @@ function utilizationText({ explanation }: QueryMetrics): string {
 }
 
 /**
- * What version 1 says of every index besides its name. An index is named when it answers, or would answer, a
- * condition by itself; the service knows lesser ones.
+ * The fixed fields of each index in version 1. Orrery lists only indexes that answer, or would answer, a
+ * condition by themselves; the service also lists indexes of lower impact.
  */
 const EXACT = {
   FilterExpression: '',
@@ -142,7 +143,7 @@ const EXACT = {
 };
 const { IndexPreciseSet, IndexImpactScore } = EXACT;
 
-/** Version 1, which clients for Java and Python ask for. */
+/** The index metrics in version 1, which the Java and Python clients ask for. */
 function firstUtilizationText({ explanation }: QueryMetrics): string {
   return headerJson(
     (shorten) => {
@@ -161,7 +162,7 @@ function firstUtilizationText({ explanation }: QueryMetrics): string {
   );
 }
 
-/** Numbers of published rules, which clients put into words. */
+/** Query advice as the ids of published rules, which clients turn into text. */
 function adviceText({ query, parameters }: QuerySpec): string {
   return encodeURIComponent(
     JSON.stringify(queryAdvice(query, parameters).map((rule) => ({ Id: rule, Params: [] }))),
@@ -169,9 +170,9 @@ function adviceText({ query, parameters }: QuerySpec): string {
 }
 
 /**
- * What is not measured on its own is left out, which clients take for nothing: the logical plan is in the
- * time of compiling; choosing indexes, built-in functions and writing rows are in that of execution. The JS
- * SDK splits each part at `=` and breaks on a part without one: no `;` at the end.
+ * The query metrics header. Times that are not measured separately are omitted, which clients read as zero:
+ * the logical plan counts as compilation; choosing indexes, built-in functions and writing rows count as
+ * execution. There is no trailing `;`, because the JS SDK fails on a part without `=`.
  */
 function metricsText(metrics: QueryMetrics): string {
   const parts: readonly (readonly [string, number])[] = [

@@ -7,8 +7,8 @@ import { commonHeaders, METADATA_CHARGE } from '../http/response.ts';
 import { metadataFeed } from './metadata-feed.ts';
 
 /**
- * The partition key ranges of a container: complete, without parents beside their children. Clients that ask
- * for changes only are given everything once anything changed; they put it over what they had.
+ * All current partition key ranges of a container, without the parents of splits. A client that asks only for
+ * changes gets the whole list once anything has changed, and merges it into its cache.
  */
 export function handleRanges(exchange: Exchange): Reply {
   const { request, route, service } = exchange;

@@ -1,4 +1,4 @@
-/** Judges requests that carry a bearer token, by the account's role assignments. */
+/** Authorizes requests that carry a bearer token, by the account's role assignments. */
 import { DATA_ACTIONS, scopeCovers, scopesAllowing } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { AccessControl } from '../../protocol/index.ts';

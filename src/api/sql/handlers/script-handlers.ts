@@ -20,7 +20,7 @@ import { dataHeaders, emptyResponse, METADATA_CHARGE, pathText, resourceResponse
 import { readResponse } from './database-handlers.ts';
 import { metadataFeed } from './metadata-feed.ts';
 
-/** By the word of the path, which is also the type that clients sign. */
+/** By path segment, which is also the resource type that clients sign. */
 const KINDS: Readonly<Record<string, { readonly kind: ScriptResourceKind; readonly array: string }>> = {
   sprocs: { kind: 'storedProcedure', array: 'StoredProcedures' },
   triggers: { kind: 'trigger', array: 'Triggers' },

@@ -1,3 +1,5 @@
+/** The checks of `--strict`, which rejects requests that Orrery would otherwise accept. */
+
 import { DatabaseError } from '../../../errors/index.ts';
 import { checkContainerStrictly } from '../../../resource/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';

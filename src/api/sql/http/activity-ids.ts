@@ -3,8 +3,8 @@ import type { Runtime } from '../../../runtime/index.ts';
 const LOW_COUNT = 0x1000000;
 
 /**
- * Ids for answers: GUIDs that share one random beginning and end in a counter. Clients need them different,
- * not unguessable, and a counter costs a hundredth of random bytes.
+ * Activity ids for responses: GUIDs that share a random prefix and end in a counter. Clients need them
+ * unique, not unguessable, and a counter costs a hundredth as much as random bytes.
  */
 export class ActivityIds {
   /** The first 24 characters: everything before the last group. */
@@ -23,7 +23,7 @@ export class ActivityIds {
       this.#low = 0;
       this.#prefix = this.#prefixOf(++this.#high);
     }
-    // The leading 1 keeps the zeros, and is cut off again.
+    // Adding `LOW_COUNT` pads the number with zeros; its leading 1 is then cut off.
     return this.#prefix + (LOW_COUNT + this.#low).toString(16).slice(1);
   }
 

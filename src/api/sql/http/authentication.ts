@@ -3,7 +3,7 @@ import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest, Runtime } from '../../../runtime/index.ts';
 import type { Route } from './route.ts';
 
-/** Base64 texts. A read-only key may do everything that changes nothing. */
+/** The account's keys in base64. A read-only key permits only requests that change nothing. */
 export interface AccountKeys {
   readonly primary: string;
   readonly secondary?: string;
@@ -26,10 +26,10 @@ export function bearerTokenOf({ headers: { authorization } }: HttpRequest): stri
 
 /** Clients whose clock differs more than this from ours are refused. */
 const SKEW_MS_MAX = 15 * 60_000;
-/** Signatures remembered in each of two generations. */
+/** The size of each of the two generations of the cache of verified signatures. */
 const REMEMBERED_MAX = 4096;
 
-/** A request that was found right, but for its date. */
+/** A request whose signature was verified. Its date must still be checked on each use. */
 interface Verified {
   readonly method: string;
   readonly target: string;
@@ -50,14 +50,14 @@ interface SigningKey {
 /**
  * Checks the master-key signature of requests.
  *
- * A signature stays right as long as the keys do, so what was once verified is remembered under everything
- * that went into it; only the date is judged each time. Clients repeat dates within a second, and point
- * reads repeat whole requests.
+ * A signature stays valid until the keys change, so a verified one is cached with everything that went into
+ * it, and only the date is checked each time. The cache gets hits because dates have a resolution of a
+ * second, and point reads repeat whole requests.
  */
 export class Authentication {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
   readonly #keys: () => AccountKeys;
-  /** By authorization header. When the newer one is full the older one is forgotten. */
+  /** The cache, by authorization header. When the newer generation is full, the older one is dropped. */
   #verified = new Map<string, Verified>();
   #verifiedBefore = new Map<string, Verified>();
   #keysInUse: AccountKeys | undefined;
@@ -65,7 +65,7 @@ export class Authentication {
   #lastDate = '';
   #lastDateMs = Number.NaN;
 
-  /** `keys` is asked on each request; another object than before means that the keys were changed. */
+  /** `keys` is called on each request. It must return a new object exactly when the keys have changed. */
   constructor(runtime: Pick<Runtime, 'nowMs'>, keys: () => AccountKeys) {
     this.#runtime = runtime;
     this.#keys = keys;
@@ -77,8 +77,8 @@ export class Authentication {
   }
 
   /**
-   * What the signer may do.
-   * @throws DatabaseError `Unauthorized` without a right signature, `Forbidden` when it is not valid now.
+   * The rights of the request's signer.
+   * @throws DatabaseError `Unauthorized` without a valid signature, `Forbidden` when its date is too far off.
    */
   check(request: HttpRequest, route: Route): Grant {
     const { headers } = request;
@@ -91,7 +91,7 @@ export class Authentication {
     }
     const date = headers['x-ms-date'] ?? headers.date;
     if (typeof date !== 'string') {
-      // Other kinds of token carry no date, and must be told what is wrong with them.
+      // Other kinds of token carry no date. This throws the more specific error for them first.
       signatureOf(authorization);
       throw undated();
     }
@@ -187,7 +187,7 @@ interface SignedRequest {
   readonly request: HttpRequest;
   readonly route: Route;
   readonly date: string;
-  /** Dated by the standard header, which is signed in another place than `x-ms-date`. */
+  /** The date comes from the standard `Date` header, which has another line in the signed text. */
   readonly isStandard: boolean;
 }
 
@@ -199,7 +199,7 @@ function payloadsOf({ request, route, date, isStandard }: SignedRequest): string
   const payloads = [payload(route.type, route.link)];
   if (route.alternativeType !== route.type) payloads.push(payload(route.alternativeType, route.link));
   const rid = route.link.slice(route.link.lastIndexOf('/') + 1).toLowerCase();
-  // Clients that address by rid sign the last rid alone, in lower case; of a feed that is its owner's.
+  // Clients that address by rid sign only the last rid, in lower case. For a feed that is its owner's rid.
   if (rid !== route.link && rid.endsWith('=')) payloads.push(payload(route.type, rid));
   return payloads;
 }
@@ -209,8 +209,8 @@ function signingKey(key: string | undefined, grant: Grant): SigningKey[] {
 }
 
 /**
- * Takes the same time wherever the texts differ. Text, because a digest as a Buffer costs more than the
- * whole computation of one as text.
+ * A constant-time comparison. It compares strings, because getting a digest as a Buffer costs more than the
+ * whole computation of one as a string.
  */
 function isSameText(a: string, b: string): boolean {
   if (a.length !== b.length) return false;

@@ -21,7 +21,7 @@ export function parseBatch(body: Buffer): BatchOperation[] {
   const operations: BatchOperation[] = [];
   let lengthLeft = TEXT_LENGTH_MAX;
   const add = (row: OperationRow) => {
-    // Checked early: a body has room for a hundred thousand, and parsing does not yield.
+    // Checked early: a body can hold a hundred thousand operations, and parsing does not yield.
     if (operations.length === OPERATIONS_MAX) {
       throw new DatabaseError(
         'BadRequest',

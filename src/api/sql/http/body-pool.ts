@@ -1,7 +1,7 @@
-/** A body that was put together here, and what gives its memory back. */
+/** A response body in a buffer that may come from the pool. */
 export interface PooledBody {
   readonly body: Buffer;
-  /** To be called at the most once, when nothing reads `body` any more; never calling it wastes memory. */
+  /** Returns the buffer to the pool. Call it at most once, when nothing reads `body` any more. */
   readonly release: () => void;
 }
 
@@ -9,8 +9,8 @@ const SIZE_MIN = 16 << 10;
 const SIZE_MAX = 1 << 20;
 
 /**
- * Memory for the bodies of feed pages, used again when one has left. Each page is tens of kilobytes of which
- * every byte is overwritten; allocated anew for each answer, collecting them cost a sixth of a whole query.
+ * Reuses the buffers of feed pages once they are sent. A page is tens of kilobytes, and every byte of it is
+ * overwritten. With a new buffer for each response, garbage collection cost a sixth of a whole query.
  */
 export class BodyPool {
   readonly #bytesMax: number;
@@ -18,7 +18,7 @@ export class BodyPool {
   readonly #free = new Map<number, Buffer[]>();
   #freeBytes = 0;
 
-  /** `bytesMax`: how much may lie free. Bodies above a megabyte are too rare to keep. */
+  /** `bytesMax` limits the free buffers' total size. Bodies above a megabyte are too rare to pool. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }

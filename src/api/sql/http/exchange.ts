@@ -6,7 +6,7 @@ import type { QuerySpec } from '../../../sql/index.ts';
 import type { Statement, StatementResult } from '../../protocol/index.ts';
 import type { Route } from './route.ts';
 
-/** How a client came here; endpoints advertised to it should be reachable the same way. */
+/** How a client reached this server. The endpoints advertised to it should be reachable the same way. */
 export interface ClientOrigin {
   readonly secure: boolean;
   /** The request's Host header, with its port. */
@@ -23,7 +23,7 @@ export interface Service {
   readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
 }
 
-/** One request on its way to its answer. */
+/** The context of one request, which every handler receives. */
 export interface Exchange {
   readonly service: Service;
   readonly request: HttpRequest;
@@ -33,7 +33,7 @@ export interface Exchange {
   /** For a request about permissions: the account key to which their tokens are bound. */
   readonly tokenKey?: string | undefined;
   readonly activityId: string;
-  /** Reading of the monotonic clock. */
+  /** When the request arrived, on the monotonic clock. */
   readonly startedMs: number;
   /** Handlers set these for the report of a slow operation. */
   query?: QuerySpec | undefined;

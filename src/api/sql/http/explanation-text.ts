@@ -2,7 +2,7 @@ import type { FeedResult, QueryMetrics } from '../../../engine/index.ts';
 import type { PlanNode } from '../../../sql/index.ts';
 import { headerJson, type Shorten } from './header-text.ts';
 
-/** What a page of a query did, for a header: percent-encoded JSON, in part when there is too much of it. */
+/** The explanation of a query's page as percent-encoded JSON, with its lists shortened to fit a header. */
 export function explanationText(
   { rows, charge }: Pick<FeedResult, 'rows' | 'charge'>,
   metrics: Pick<QueryMetrics, 'totalMs' | 'compileMs' | 'retrievedCount' | 'retrievedBytes' | 'explanation'>,
@@ -30,7 +30,7 @@ export function explanationText(
   });
 }
 
-/** Characters of a path or value in the plan: a query may name longer ones than any header holds. */
+/** The longest path or value in the plan: a query may name longer ones than a header can hold. */
 const NAME_MAX = 500;
 
 function shortPlan(node: PlanNode, shorten: Shorten): PlanNode {

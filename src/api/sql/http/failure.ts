@@ -10,7 +10,7 @@ import { commonHeaders, pathText } from './response.ts';
 
 /** Request units of a failure that reached no partition. */
 const FAILURE_CHARGE = 1;
-/** The JS SDK retries a 429 without any delay when it is told none. */
+/** The default `x-ms-retry-after-ms` of a 429. Without that header, the JS SDK retries with no delay. */
 const RETRY_MS_DEFAULT = 100;
 
 export interface FailedRequest {
@@ -18,7 +18,7 @@ export interface FailedRequest {
   readonly target: string;
 }
 
-/** Anything but a DatabaseError is our own fault: 500, telling nothing of its inside. */
+/** The response for an error. Anything but a DatabaseError is an internal error: 500, with no details. */
 export function failureResponse(request: FailedRequest, error: unknown): HttpResponse {
   const failure =
     error instanceof DatabaseError
@@ -39,7 +39,7 @@ export function failureResponse(request: FailedRequest, error: unknown): HttpRes
   return { status: kind.status, headers, body: JSON.stringify(body) };
 }
 
-/** For requests that were refused before there was one. */
+/** The response for input that the listener rejected before it had a whole request. */
 export function refusalResponse(activityId: string, status: HttpRefusal): HttpResponse {
   const error = REFUSALS[status];
   const response = failureResponse({ activityId, target: '' }, new DatabaseError(error.code, error.message));
@@ -53,7 +53,7 @@ const REFUSALS = {
   431: { code: 'BadRequest', message: 'The request headers are too large.' },
 } as const;
 
-/** Clients keep the session tokens of some failures, so what a partition answered carries its position. */
+/** The partition's position, if the error came from one. Clients keep the session tokens of some failures. */
 export function headOfFailure(failure: DatabaseError): ResultHead | undefined {
   return (failure as { head?: ResultHead }).head;
 }
@@ -65,11 +65,11 @@ function addHead(headers: string[], head: ResultHead): void {
   headers.push('x-ms-documentdb-partitionkeyrangeid', head.rangeId, 'lsn', lsn, 'x-ms-cosmos-llsn', lsn);
 }
 
-/** The hosted service wraps the reasons of most failures, and client code looks for its wrapping. */
+/** Wraps the message as the hosted service does for most failures, since client code looks for that form. */
 function messageOf({ kind, message }: DatabaseError, { activityId, target }: FailedRequest): string {
   const end = `\r\nActivityId: ${activityId}, Request URI: ${target}`;
   if (kind.status === CATALOGUE.Unauthorized.status || kind.status === CATALOGUE.Forbidden.status)
     return message + end;
-  // Faults of a query text are a JSON object already.
+  // The message of an error in a query's text is already a JSON object.
   return `Message: ${message.startsWith('{') ? message : JSON.stringify({ Errors: [message] })}${end}`;
 }

@@ -1,3 +1,5 @@
+/** Builds the bodies of feed pages, and pages through lists of metadata. */
+
 import { endOfPiece, type JsonObject, StepCounter, type Steps } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { BodyPool, type PooledBody } from './body-pool.ts';
@@ -5,17 +7,17 @@ import { BodyPool, type PooledBody } from './body-pool.ts';
 const bodies = new BodyPool(8 << 20);
 const COMMA = 0x2c;
 
-/** Rows that are looked at, or copied, before others have their turn: a millisecond at the most. */
+/** Rows that are measured or copied between two yields: at most a millisecond of work. */
 const ROWS_AT_ONCE = 1_000;
-/** A long row counts as several. */
+/** A long row counts as one more row for each 1,024 of its length. */
 const ROW_LENGTH_BITS = 10;
 
-/** What it takes to put a row into a body, in rows. */
+/** The cost of adding a row to a body, in short rows. */
 function weightOf(row: Buffer | string): number {
   return 1 + (row.length >> ROW_LENGTH_BITS);
 }
 
-/** Whether a body of these rows takes so long that others should have their turn meanwhile. */
+/** Whether building a body of these rows takes long enough that it should yield. */
 export function isLongBody(rows: readonly (Buffer | string)[]): boolean {
   let weight = 0;
   for (const row of rows) {
@@ -56,14 +58,14 @@ export function* feedBody(
   return pooled;
 }
 
-/** UTF-16 units of a row that are measured, or copied, at one go. */
+/** UTF-16 code units of a long row that are measured or copied between two yields. */
 const PIECE_LENGTH = 1 << 20;
 
 function isLongText(row: Buffer | string): row is string {
   return typeof row === 'string' && row.length > PIECE_LENGTH;
 }
 
-/** The sum of what `each` gives of the pieces of a text; `sum` is that of the pieces before. */
+/** Sums `each` over the pieces of a text, and yields after each piece. `sum` is the total so far. */
 function* sumSteps(text: string, each: (piece: string, sum: number) => number): Steps<number> {
   let sum = 0;
   for (let from = 0; from < text.length; ) {
@@ -75,7 +77,7 @@ function* sumSteps(text: string, each: (piece: string, sum: number) => number): 
   return sum;
 }
 
-/** One text from pieces of text, each copied once. */
+/** Concatenates strings and buffers, and copies each only once. */
 export function joinText(pieces: readonly (Buffer | string)[]): Buffer {
   let length = 0;
   for (const piece of pieces) length += sizeOf(piece);
@@ -89,16 +91,16 @@ function sizeOf(piece: Buffer | string): number {
   return typeof piece === 'string' ? Buffer.byteLength(piece) : piece.length;
 }
 
-/** Returns how many bytes that were. */
+/** Returns the number of bytes written. */
 function copyTo(text: Buffer, position: number, piece: Buffer | string): number {
   if (typeof piece === 'string') return text.write(piece, position);
   text.set(piece, position);
   return piece.length;
 }
 
-/** Metadata pages are small, so a client that does not say gets this many. */
+/** The size of a metadata page if the client asks for none. */
 const PAGE_DEFAULT = 100;
-/** Conflicts are as long as items are. One that is longer than this makes a page of its own. */
+/** The most bytes in a page, since conflicts are as large as items. A larger resource gets its own page. */
 const PAGE_LENGTH_MAX = 4 << 20;
 
 /** Rows as JSON text. */
@@ -107,17 +109,17 @@ export interface Page {
   readonly continuation: string | undefined;
 }
 
-/** How a client asks for a page; see the headers of the same names. */
+/** The values of the headers `x-ms-max-item-count` and `x-ms-continuation`. */
 export interface PageRequest {
   readonly itemCountMax: number | undefined;
   readonly continuation: string | undefined;
 }
 
 /**
- * A page of resources in the order of their rids, which is the order of their making, and of their ids where
- * several have one rid, as conflicts of one batch do. The token names the last one given: clients delete what
- * they list while they list it, and must not skip the rest.
- * @throws DatabaseError `BadRequest` for a token that is not ours.
+ * A page of resources in the order of their rids, which is their order of creation. Ids break ties, as among
+ * the conflicts of one batch. The token names the last resource returned, not an offset: clients delete
+ * resources while they list them, and must not skip the rest.
+ * @throws DatabaseError `BadRequest` for an invalid token.
  */
 export function resourcePage(resources: readonly JsonObject[], request: PageRequest): Page {
   const sorted = resources
@@ -142,7 +144,10 @@ interface Placed {
   readonly resource: JsonObject;
 }
 
-/** Ids may be any text, which no header takes: only those of conflicts are ever needed. */
+/**
+ * The token includes the id only to break a tie of rids. Other ids may be any text, which a header cannot
+ * carry; only conflicts share a rid.
+ */
 function tokenOf(last: Placed | undefined, next: Placed | undefined): string | undefined {
   if (last === undefined) return undefined;
   const isShared = next?.key.equals(last.key) === true;

@@ -1,16 +1,16 @@
 /**
- * Texts of any length in headers. Clients on Node.js refuse an answer with more than 16 KiB of headers,
- * though all that it tells of has happened: so what is too long is told in part.
+ * Fits texts of any length into response headers. Clients on Node.js reject a response with more than 16 KiB
+ * of headers, even though the operation has taken effect. So a text that is too long is truncated.
  */
 
-/** Characters for one text as it is sent: session token, continuation and others need the rest. */
+/** The most characters of one encoded text. The session token, continuation and others need the rest. */
 const SENT_MAX = 12 << 10;
 
 /** The text, percent-encoded, as far as it fits. */
 export function headerText(text: string): string {
   let sent = '';
   for (const character of text) {
-    // Half a surrogate pair has no such form. A text that was cut may end with one.
+    // A lone surrogate cannot be percent-encoded, and a truncated text may end with one.
     const next = encodeURIComponent(/\p{Surrogate}/u.test(character) ? '\ufffd' : character);
     if (sent.length + next.length > SENT_MAX) break;
     sent += next;
@@ -22,8 +22,8 @@ export function headerText(text: string): string {
 export type Shorten = <T>(list: readonly T[]) => readonly T[];
 
 /**
- * JSON, percent-encoded unless told otherwise; `make` has to put its lists through `shorten`, and nothing
- * else may be long.
+ * Encodes the JSON that `make` builds, and halves its lists until it fits a header. `make` must pass its
+ * lists through `shorten`, and nothing else in its result may be long.
  */
 export function headerJson(
   make: (shorten: Shorten) => object,

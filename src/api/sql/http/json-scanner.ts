@@ -1,9 +1,9 @@
 import { DatabaseError } from '../../../errors/index.ts';
 
 /**
- * Finds where the members of JSON text begin and end without building values: item bodies inside a batch
- * are kept as the bytes that the client sent. It judges only the structure on its way; a body's own faults
- * are found when the body is parsed.
+ * Finds where the members of JSON text begin and end without building values, so that the items in a batch
+ * keep the bytes that the client sent. It checks only the structure that it needs; errors inside an item are
+ * found when that item is parsed.
  */
 export class JsonScanner {
   readonly #text: Buffer;

@@ -5,7 +5,7 @@ import { parseSteps, type QuerySpec, textSteps } from '../../../sql/index.ts';
 import { headerOf, isSet } from './request-headers.ts';
 
 const SQL_CONTENT = 'application/sql';
-/** A body of so many bytes is parsed in a fraction of a millisecond. */
+/** A body up to this size is parsed without yielding, in a fraction of a millisecond. */
 const BODY_AT_ONCE = 65_536;
 
 export function isQuery(request: HttpRequest): boolean {
@@ -19,7 +19,7 @@ export function isQueryPlan(request: HttpRequest): boolean {
   return request.method === 'POST' && isSet(request, 'x-ms-cosmos-is-query-plan-request');
 }
 
-/** The query in a request's body. @throws DatabaseError `BadRequest` when it is none. */
+/** The query in a request's body. @throws DatabaseError `BadRequest` if the body is malformed. */
 export function querySpecOf(request: HttpRequest): QuerySpec {
   const text = request.body.toString();
   if (isPlainText(request)) return { query: text, parameters: [] };
@@ -33,8 +33,8 @@ export function querySpecOf(request: HttpRequest): QuerySpec {
 }
 
 /**
- * The same of a body that takes long to read, while others have their turn; undefined of all others. Rejects
- * as `querySpecOf` throws.
+ * Like `querySpecOf`, but yields while it parses a large JSON body; undefined for any other body. Rejects
+ * with the errors that `querySpecOf` throws.
  */
 export function longQuerySpecOf(
   request: HttpRequest,
@@ -101,7 +101,7 @@ function resumeValueOf(value: Json): { item?: Json } {
   );
 }
 
-/** None for a value that the client left out: undefined has no JSON, and is what expressions find then. */
+/** Omits a parameter without a value: JSON has no undefined, and that is what expressions then see. */
 function parameterOf(parameter: Json): QuerySpec['parameters'] {
   const name = isJsonObject(parameter) ? parameter.name : undefined;
   if (!isJsonObject(parameter) || typeof name !== 'string' || !name.startsWith('@')) {

@@ -6,14 +6,14 @@ import { isReadOnly } from './request-kind.ts';
 
 export type Refusal = (request: HttpRequest) => HttpResponse;
 
-/** Answers every request with `error`: for endpoints behind which there is no region. */
+/** Answers every request with `error`, for an endpoint that has no region behind it. */
 export function createRefusal(runtime: Runtime, error: DatabaseError): Refusal {
   const activityIds = new ActivityIds(runtime);
   return (request) =>
     failureResponse({ activityId: activityIds.next(), target: request.target }, redirecting(request, error));
 }
 
-/** Answers the requests that a region has not touched, because it is down. Clients repeat them elsewhere. */
+/** Answers the requests that never reached a region because it is down. Clients retry them elsewhere. */
 export function createRegionDownRefusal(runtime: Runtime, message: string): Refusal {
   return createRefusal(runtime, new DatabaseError('RegionDown', message));
 }

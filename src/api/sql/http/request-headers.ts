@@ -20,7 +20,7 @@ import { isFrom } from './client-kind.ts';
 import { REPLICA_HEADER } from './replica-path.ts';
 import type { Route } from './route.ts';
 
-/** What request headers and bodies mean, as the engine's plain data. All throw `BadRequest` for nonsense. */
+/** Converts request headers and bodies to the engine's plain data. Invalid values throw `BadRequest`. */
 
 export type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
@@ -177,7 +177,7 @@ export function isMinimal(request: HttpRequest): boolean {
   return headerOf(request, 'prefer')?.toLowerCase().includes('return=minimal') === true;
 }
 
-/** The body as a JSON object. One that nests too deep would be too much for what copies and writes it. */
+/** The body as a JSON object. Nesting is limited first, for the code that later copies and serializes it. */
 export function objectBody(request: HttpRequest): JsonObject {
   checkJson(request.body);
   const body = JSON.parse(request.body.toString()) as Json;

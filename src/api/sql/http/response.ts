@@ -8,8 +8,8 @@ import { feedBody, isLongBody } from './feed.ts';
 import { readsOneRange } from './request-headers.ts';
 
 /**
- * Answers in the protocol's form. Headers are built as the one flat list that goes to the socket: on the
- * fastest requests their count is what is left to save.
+ * Builds responses in the protocol's form. Headers are built directly as the flat list that goes to the
+ * socket: on the fastest requests, handling headers is the cost that is left to save.
  */
 
 const GATEWAY_VERSION = 'version=2.14.0';
@@ -55,7 +55,7 @@ export function dataHeaders(exchange: Exchange, head: ResultHead): string[] {
     SCHEMA_VERSION,
     'x-ms-session-token',
     sessionTokenFor(exchange, head),
-    // Clients keep session tokens under these two.
+    // Clients index their session tokens by these two paths.
     'x-ms-content-path',
     head.containerRid,
     'x-ms-alt-content-path',
@@ -90,7 +90,7 @@ export function itemResponse(exchange: Exchange, answer: ItemResult, isMinimal =
   return { status: answer.status, headers, body: isMinimal ? undefined : answer.body };
 }
 
-/** `extra` headers are appended. A large page is made while others have their turn. */
+/** `extra` headers are appended. Building a large page yields to the event loop. */
 export function feedResponse(exchange: Exchange, answer: FeedResult, extra: readonly string[] = []): Reply {
   const { rows, continuation, containerRid } = answer;
   exchange.itemsRead = answer.examinedCount;
@@ -129,7 +129,7 @@ function chargeText(charge: number): string {
 
 function durationText(exchange: Exchange): string {
   const microseconds = Math.round((exchange.service.runtime.monotonicMs() - exchange.startedMs) * 1000);
-  // Of whole numbers: finding the shortest digits of a fraction takes a microsecond.
+  // Formats integers only: finding the shortest digits of a fraction takes a microsecond.
   return `${Math.floor(microseconds / 1000)}.${`${1000 + (microseconds % 1000)}`.slice(1)}`;
 }
 

@@ -1,11 +1,11 @@
 import { DatabaseError } from '../../../errors/index.ts';
 
 /**
- * From the raw request target to what it addresses.
+ * Parses a raw request target into the resource that it addresses.
  *
  * The whole target is the resource path: the clients build it with `encodeURI`, so an item id may hold a
- * literal `?`, and `+` is a plus. Escapes are decoded once. Names and rids share the same paths; telling
- * them apart is the engine's business.
+ * literal `?`, and `+` is a plus. Escapes are decoded once. Names and rids share the same paths, and the
+ * engine tells them apart.
  */
 export type RouteKind =
   | 'account'
@@ -40,7 +40,7 @@ export interface Route {
   /** Decoded id or rid of the database; empty where the route has none. */
   readonly database: string;
   readonly container: string;
-  /** Decoded id or rid of the addressed resource below them, in feeds empty. */
+  /** Decoded id or rid of the addressed resource below the database or container; empty for a feed. */
   readonly id: string;
   /** Decoded id or rid of the user that owns permissions. */
   readonly user?: string;
@@ -56,12 +56,12 @@ export function routeOf(target: string): Route | undefined {
   return last.route;
 }
 
-/** All creates, upserts and queries of a container have one target. */
+/** A cache of one route: all creates, upserts and queries of a container have the same target. */
 let last: { readonly target: string; readonly route: Route | undefined } = { target: '/', route: ACCOUNT };
 
 function readRoute(target: string): Route | undefined {
   const path = target.charCodeAt(0) === SLASH ? target : withoutAuthority(target);
-  // Old clients of Python begin with two.
+  // Old Python clients begin the path with two slashes.
   if (path.charCodeAt(1) === SLASH) return readRoute(path.replace(/^\/+/, '/'));
   const parts = path.split('/');
   if (parts.length > 2 && parts[parts.length - 1] === '') parts.pop();

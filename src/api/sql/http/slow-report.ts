@@ -7,7 +7,7 @@ import type { Exchange } from './exchange.ts';
 import { isQuery, isQueryPlan } from './query-request.ts';
 import { containerPath, headerOf, isSet } from './request-headers.ts';
 
-/** Planning a longer query in one turn would hold up other clients. */
+/** The largest query that gets index suggestions: planning a longer one would block other clients. */
 const ADVISED_BYTES_MAX = 64 * 1024;
 const ITEM_OPERATIONS: Readonly<Record<string, string>> = {
   GET: 'read',

@@ -5,10 +5,10 @@ import type { HttpRequest } from '../../../runtime/index.ts';
 const PRIVATE_HOST = /^([\d.]+|\[[\da-f:]+\]|[^.:]+|[^:]+\.(localhost|local|internal|test))(:\d+)?$/i;
 
 /**
- * Whoever owns a public name can point it at this machine once his page is loaded (DNS rebinding). The
- * browser then takes the server for the page's own site, and a key that everybody knows keeps nothing from
- * it. Programs may come by any name, and the certificate names no stranger.
- * @throws DatabaseError `Forbidden` for a browser that came by a public name, without TLS.
+ * Guards against DNS rebinding. The owner of a public name can point it at this machine once their page has
+ * loaded. The browser then treats the server as the page's own site, and the well-known key protects nothing.
+ * Other clients may use any name. So may TLS requests, since the certificate has no attacker's name.
+ * @throws DatabaseError `Forbidden` for a browser that used a public name without TLS.
  */
 export function refuseReboundPage({ headers, secure }: HttpRequest): void {
   if (!isOfBrowser(headers) || secure || PRIVATE_HOST.test(String(headers.host))) return;
@@ -19,8 +19,9 @@ export function refuseReboundPage({ headers, secure }: HttpRequest): void {
 }
 
 /**
- * A page's GET to its own site has no `Origin`, but a language, which the page can change and not leave out.
- * So has the `fetch` of Node.js; that one adds a fetch mode, which browsers keep from sites without TLS.
+ * A page's GET to its own site has no `Origin`, but has `Accept-Language`, which the page can change but not
+ * omit. The `fetch` of Node.js sends that too, but adds `Sec-Fetch-Mode`, which browsers withhold from sites
+ * without TLS.
  */
 function isOfBrowser(headers: HttpRequest['headers']): boolean {
   if (headers.origin !== undefined) return true;
