@@ -30,14 +30,14 @@ const mirror: HttpHandler = ({ method, target, secure, body, headers }) => ({
   body: JSON.stringify({ method, target, secure, body: body.toString(), custom: headers['x-custom'] }),
 });
 
-async function listen(handler: HttpHandler = mirror): Promise<HttpListener> {
+async function listen(handler: HttpHandler = mirror, more = {}): Promise<HttpListener> {
   const refuse = (status: number): HttpResponse => ({
     status,
     headers: JSON_TYPE,
     body: `{"refused":${status}}`,
   });
   const options = { host: '127.0.0.1', port: 0, handler, tls: TLS, bodyBytesMax: BODY_MAX, refuse };
-  const listener = await listenHttp(options);
+  const listener = await listenHttp({ ...options, ...more });
   open.push(listener);
   return listener;
 }
@@ -454,11 +454,13 @@ describe('closing', () => {
 
   test('a request that waits unread behind the last answer does not reset the connection', async () => {
     const body = Buffer.alloc(3_000_000, 'x');
-    const listener = await listen(async () => {
+    const answerAndClose = async () => {
       await sleep(50);
       void listener.close();
       return { status: 200, headers: [], body };
-    });
+    };
+    // A connection that has not signed in is dropped for so much unanswered input.
+    const listener = await listen(answerAndClose, { provesSignIn: () => true });
     const unread = `POST / HTTP/1.1\r\ncontent-length: 1000000\r\n\r\n${'y'.repeat(1_000_000)}`;
     const received = await raw(listener.port, ['GET / HTTP/1.1\r\n\r\n', unread]);
     expect(received.length).toBeGreaterThan(body.length);

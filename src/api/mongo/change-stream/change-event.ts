@@ -89,7 +89,8 @@ export function changeEvent(
   const kind = { isPipeline: metadata.assigned?.length === 0, assigned: metadata.assigned ?? [] };
   const update =
     metadata.isPatch && before && after ? describeUpdate(before, after, kind, images.isExpanded) : undefined;
-  if (update && before && after && isIdentical(before, after)) return undefined;
+  // Like mongod, report an update that assigned a field, even if the field has the same value again.
+  if (update && kind.assigned.length === 0 && before && after && isIdentical(before, after)) return undefined;
   const type = metadata.operationType === 'create' ? 'insert' : update ? 'update' : metadata.operationType;
   const subject = after ?? before ?? fromItem({ id: metadata.id ?? '' });
   const shardKey =
