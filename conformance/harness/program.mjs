@@ -1,6 +1,6 @@
 // Starts the `orrery` command for tests and benchmarks, and ends what they leave behind.
 // Plain JavaScript, because the benchmarks run without a compiler.
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -90,6 +90,11 @@ export async function runCommand(argv, env) {
   const late = `orrery ${argv[0]} does not end`;
   const exit = await within(START_MS_MAX, exited, late).finally(() => child.kill('SIGKILL'));
   return { ...exit, stdout: output.stdout.join('\n'), stderr: output.stderr.join('\n') };
+}
+
+/** Runs a command of `orrery` while this process's event loop stands still, as that of a busy client does. */
+export function runCommandBlocking(argv) {
+  return execFileSync(process.execPath, [MAIN, ...argv], { timeout: START_MS_MAX, encoding: 'utf8' });
 }
 
 /**

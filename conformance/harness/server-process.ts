@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { makeDataFolder, startServer, within } from './program.mjs';
 
-export { cleanUp, launch, makeDataFolder, runCommand } from './program.mjs';
+export { cleanUp, launch, makeDataFolder, runCommand, runCommandBlocking } from './program.mjs';
 
 const STOP_MS_MAX = 20_000;
 

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { CosmosClient } from '@azure/cosmos';
 import { TableClient } from '@azure/data-tables';
 import { MongoClient } from 'mongodb';
@@ -6,7 +7,7 @@ import { cassandraClients } from '../harness/cassandra.ts';
 import { processLayouts } from '../harness/deployment.ts';
 import { FiveApiLoad } from '../harness/five-api-load.ts';
 import { connect, KEY, submit } from '../harness/gremlin.mjs';
-import { runCommand } from '../harness/server-process.ts';
+import { runCommand, runCommandBlocking } from '../harness/server-process.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 
 const [WEST, NORTH, ASIA] = ['West US', 'North Europe', 'Southeast Asia'];
@@ -57,6 +58,23 @@ describe.each(processLayouts([[]], [['--workers', '2']]))('with the flags %j', (
     // The Cassandra and Gremlin drivers reconnect, and leave the retry of a failed request to the application.
     expect(load.errorsOf('nosql', 'mongo', 'table')).toEqual([]);
     expect(await locations()).toEqual({ write: [WEST, NORTH, ASIA], read: [WEST, NORTH] });
+  });
+
+  test('a MongoDB driver retries the writes that it sends before it hears that the global port has moved', async () => {
+    const mongo = new MongoClient(server.apis.mongo);
+    onTestFinished(() => mongo.close());
+    const documents = mongo.db('busy').collection('items');
+    const insertFour = () => Promise.all([1, 2, 3, 4].map((n) => documents.insertOne({ n })));
+    await insertFour();
+    for (const role of ['read', 'read-write']) {
+      // From a timer, the writes leave before the driver polls its sockets.
+      await sleep(1);
+      runCommandBlocking(['regions', 'role', WEST, role, '--management', server.management]);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+      await insertFour();
+    }
+    await server.faults.quiesce();
+    expect(await documents.countDocuments()).toBe(12);
   });
 
   test('clients that prefer a region write elsewhere while it is a read region', async () => {

@@ -86,6 +86,8 @@ export interface SupervisionCalls {
   brief(briefing: Briefing): void;
   /** Opens the region's ports for clients. */
   listen(order: ListenOrder): Listening | NodeFailure;
+  /** Ends the connections that came through the global MongoDB port, which now leads to another region. */
+  endGlobalMongo(): void;
   /** Finishes the requests in flight, flushes and exits, so the call gets no answer. */
   stop(): void;
 }

@@ -16,8 +16,14 @@ export interface ApiTarget extends Pick<RegionApis, 'accept' | 'handle'> {
 }
 
 interface Binding {
+  readonly api: ApiName;
   readonly target: ApiTarget | undefined;
   readonly handler: ConnectionHandler | undefined;
+}
+
+/** Whether the handler of a stale connection closes it itself. */
+function staysOpen(handler: ConnectionHandler | undefined): boolean {
+  return handler?.retire?.() === true || handler?.linger?.() !== undefined;
 }
 
 export class ApiConnections {
@@ -35,13 +41,12 @@ export class ApiConnections {
   accept(api: ApiName, connection: Connection): ConnectionHandler {
     const target = this.#target();
     const handler = target?.accept(api, connection);
-    this.#bound.set(connection, { target, handler });
+    this.#bound.set(connection, { api, target, handler });
     if (target === undefined) this.#onUnserved?.();
     return {
       onData: (data, isText) => {
         const isCurrent = this.#isCurrent(target) && !this.#isClosing;
-        if (handler !== undefined && (isCurrent || handler.linger?.() !== undefined))
-          handler.onData(data, isText);
+        if (handler !== undefined && (isCurrent || staysOpen(handler))) handler.onData(data, isText);
         else connection.close();
       },
       onClose: () => {
@@ -51,10 +56,10 @@ export class ApiConnections {
     };
   }
 
-  /** Drops the connections to a target that the endpoint no longer leads to. */
-  dropStale(): void {
-    for (const [connection, { target, handler }] of this.#bound)
-      if (!this.#isCurrent(target) && handler?.linger?.() === undefined)
+  /** Drops the connections to a target that the endpoint no longer leads to, and all those of `staleApi`. */
+  dropStale(staleApi?: ApiName): void {
+    for (const [connection, { api, target, handler }] of this.#bound)
+      if ((api === staleApi || !this.#isCurrent(target)) && !staysOpen(handler))
         void Promise.resolve(handler?.onShutdown?.()).then(() => connection.close());
   }
 

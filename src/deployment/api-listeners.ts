@@ -36,8 +36,8 @@ export interface ApiListenOptions {
 
 export interface ApiListeners {
   readonly ports: ApiPorts;
-  /** Drops the connections to a region that this endpoint no longer leads to. */
-  dropStale(): void;
+  /** Drops the connections to a region that this endpoint no longer leads to, and all those of `staleApi`. */
+  dropStale(staleApi?: ApiName): void;
   close(): Promise<void>;
 }
 
@@ -88,24 +88,28 @@ export async function listenApis(
   });
   return {
     ports: listeners.ports,
-    dropStale: () => connections.dropStale(),
+    dropStale: (staleApi) => connections.dropStale(staleApi),
     close: () => connections.shutDown().then(() => listeners.close()),
   };
 }
 
 /**
- * Options for the extra port of a region's process, by which Cassandra recognizes clients of the global port.
+ * Options for the extra ports of a region's process, by which it recognizes the clients of the global ports.
  */
 export function behindGlobalPorts(options: ApiListenOptions): ApiListenOptions {
-  const ports = options.ports.filter(({ api }) => api === 'cassandra');
+  const ports = options.ports.filter(({ api }) => api === 'cassandra' || api === 'mongo');
   return { ...options, ports: ports.map(({ api }) => ({ api, port: 0, isRequired: false })) };
 }
 
-/** Forwards to the region in another process whose ports `target` returns. */
+/**
+ * Forwards to the region in another process whose ports `target` returns. Only a region can tell a MongoDB
+ * driver to retry, so `handBackMongo` asks a former target to end those connections: see `TcpProxyOptions`.
+ */
 export async function proxyApis(
   options: ApiListenOptions,
   target: (clientAddress: string) => ApiPorts | undefined,
   onRefused?: (clientAddress: string) => void,
+  handBackMongo?: (port: number) => boolean,
 ): Promise<ApiListeners> {
   const proxies = new Map<ApiName, TcpProxy>();
   const listeners = await listenEach(options, async (api, port) => {
@@ -115,6 +119,7 @@ export async function proxyApis(
         port,
         resets: needsResets(api),
         ageMsMin: api === 'cassandra' ? CQL_SETUP_MS : 0,
+        handBack: api === 'mongo' ? handBackMongo : undefined,
       },
       (peer) => target(peer)?.[api],
       onRefused,

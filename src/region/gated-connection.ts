@@ -15,6 +15,7 @@ export class GatedConnection implements ConnectionHandler {
   #held: [data: Buffer, isText: boolean][] | undefined;
   #isPausedByApi = false;
   #lingering: Promise<void> | undefined;
+  #isRetired = false;
   #isClosed = false;
 
   constructor(connection: Connection, gate: Gate) {
@@ -24,6 +25,10 @@ export class GatedConnection implements ConnectionHandler {
 
   onData(data: Buffer, isText: boolean): void {
     if (this.#isClosed) return;
+    if (this.#isRetired) {
+      this.#handler?.onData(data, isText);
+      return;
+    }
     if (this.#held !== undefined) {
       this.#held.push([data, isText]);
       return;
@@ -53,6 +58,12 @@ export class GatedConnection implements ConnectionHandler {
   linger(): Promise<void> | undefined {
     this.#lingering ??= this.#handler?.linger?.();
     return this.#lingering;
+  }
+
+  /** A retired handler runs no request, so its input passes the gate even while the region is paused. */
+  retire(): boolean {
+    this.#isRetired ||= this.#held === undefined && this.#handler?.retire?.() === true;
+    return this.#isRetired;
   }
 
   onClose(): void {

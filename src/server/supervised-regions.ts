@@ -34,6 +34,8 @@ export interface SupervisedRegions extends Deployment {
   places(): { readonly name: string; readonly port: number }[];
   /** The port of the first region by priority that answers clients. */
   foremostPort(): number | undefined;
+  /** Tells a region to end the connections of the global MongoDB port. False if it is down or paused. */
+  endGlobalMongo(region: string): boolean;
   /** The server's counter of unserved requests for the region on `port`, or else for the first region. */
   unservedAt(port: number | undefined): UnservedRequests;
   close(): Promise<void>;

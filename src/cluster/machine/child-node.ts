@@ -3,6 +3,7 @@ import { connectDirectory, type Directory, findRegion } from '../../account/inde
 import { createHttpRefusal, directMode } from '../../api/sql/index.ts';
 import { assert, type Logger } from '../../base/index.ts';
 import {
+  type ApiListeners,
   behindGlobalPorts,
   createLogger,
   endpointsFor,
@@ -48,6 +49,7 @@ class ChildNode {
   readonly #disk = createNodeDisk();
   readonly #logger: Logger;
   readonly #listeners: { close(): Promise<void> }[] = [];
+  #global: ApiListeners | undefined;
   #node: AccountNode | undefined;
   #briefing: Briefing | undefined;
   #state: 'opening' | 'open' | 'failed' = 'opening';
@@ -76,6 +78,7 @@ class ChildNode {
     await node.listen({
       brief: (briefing) => this.#follow(node, briefing),
       listen: (order) => this.#listen(node, order).catch((error: unknown) => this.#failureOf(error)),
+      endGlobalMongo: () => this.#global?.dropStale('mongo'),
       stop: () => this.#stop(node).finally(() => process.exit(0)),
     });
   }
@@ -184,6 +187,7 @@ class ChildNode {
     const onUnserved = (kind: UnservedKind | undefined) => unserved.count(kind);
     const regional = await listenApis(apis, router.apis, onUnserved);
     const global = await listenApis(behindGlobalPorts(apis), router.apis, onUnserved);
+    this.#global = global;
     this.#listeners.push(sql, regional, global);
     const globalApiPorts = { ...regional.ports, ...global.ports };
     return { kind: 'listening', port: sql.port, apiPorts: regional.ports, globalApiPorts };

@@ -114,6 +114,13 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     return first && this.#ports.get(first.name);
   }
 
+  endGlobalMongo(region: string): boolean {
+    const nodes = this.#supervisor.running.get(region);
+    if (nodes === undefined || nodes.isPaused) return false;
+    nodes.endGlobalMongo();
+    return true;
+  }
+
   unservedAt(port: number | undefined): UnservedRequests {
     const region = this.places().find((place) => place.port === port)?.name;
     return this.#fallbacks.unservedOf(region ?? this.regions[0] ?? '');

@@ -84,6 +84,12 @@ export class RegionNodes {
     throw this.#errorOf(answer);
   }
 
+  /** If the order is lost, the proxy repeats it with the connection's next request. */
+  endGlobalMongo(): void {
+    const address = this.#open.get(0)?.member.address ?? '';
+    this.#options.peers.call(address, 'endGlobalMongo', undefined, ORDER_TIMEOUT_MS).catch(() => undefined);
+  }
+
   /** Resolves when every open node has the current briefing, or has ended. Never rejects. */
   async brief(): Promise<void> {
     const { runtime, peers, briefingOf } = this.#options;

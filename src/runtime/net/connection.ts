@@ -47,6 +47,11 @@ export interface ConnectionHandler {
    * handler returns a promise: it keeps receiving input, closes the connection itself, and then resolves.
    */
   linger?(): Promise<void> | undefined;
+  /**
+   * The connection's endpoint now leads to another region. A handler that returns true keeps the connection:
+   * it refuses the next request without running it, and then closes the connection itself.
+   */
+  retire?(): boolean;
   /** Called once, whichever side closed the connection. */
   onClose(): void;
 }

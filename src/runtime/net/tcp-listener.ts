@@ -67,6 +67,8 @@ export interface TcpProxy extends TcpListener {
 export interface TcpProxyOptions extends TcpListenOptions {
   /** A connection to a former target stays until it has this age. */
   readonly ageMsMin?: number;
+  /** Asks a former target to end its connections itself. Returns whether it will; the proxy then keeps them. */
+  readonly handBack?: ((port: number) => boolean) | undefined;
 }
 
 /** Forwards connections unchanged, TLS included, to another port of the address that the client dialled. */
@@ -92,7 +94,7 @@ export async function listenTcpProxy(
     };
     const keptUntilMs = performance.now() + (address.ageMsMin ?? 0);
     const check = (delayMs: number): void => {
-      if (targetPort(peer) === port) return;
+      if (targetPort(peer) === port || address.handBack?.(port) === true) return;
       const waitMs = Math.max(delayMs, keptUntilMs - performance.now());
       if (waitMs > 0) setTimeout(check, waitMs, 0).unref();
       else drop();

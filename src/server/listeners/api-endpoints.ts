@@ -113,7 +113,11 @@ export class ApiEndpoints {
       if (admits(peer)) deployment.unservedAt(undefined).count('connection');
     };
     const target = (peer: string) => (admits(peer) ? this.#proxyTargets.get(first() ?? '') : undefined);
-    this.#follow(await proxyApis(this.#global, target, onRefused));
+    const handBackMongo = (port: number): boolean =>
+      [...this.#proxyTargets].some(
+        ([region, { mongo }]) => mongo === port && deployment.endGlobalMongo(region),
+      );
+    this.#follow(await proxyApis(this.#global, target, onRefused, handBackMongo));
   }
 
   get globalPorts(): ApiPorts {

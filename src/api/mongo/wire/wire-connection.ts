@@ -31,6 +31,7 @@ export class WireConnection implements ConnectionHandler {
   #isBusy = false;
   #isPaused = false;
   #isShuttingDown = false;
+  #isRetired = false;
   #hasSignedIn = false;
   /** Whether the region took writes when a command of this connection arrived. */
   #hasSeenPrimary = false;
@@ -66,11 +67,25 @@ export class WireConnection implements ConnectionHandler {
     const { frame, command } = this.#unanswered;
     this.#unanswered = undefined;
     // This code gets the labels of a command that may have taken effect.
-    const error = new MongoError('HostUnreachable', 'The region no longer serves this connection');
-    const reply = this.#services.topology.asShutdown(errorReply(error, this.#services, command));
-    this.#connection.write(writeReply(frame, reply, false));
-    this.#connection.close();
+    this.#refuse(frame, command, 'HostUnreachable');
     return undefined;
+  }
+
+  /**
+   * An idle connection of a driver's pool stays open until its next command. A close could cross a write in
+   * transit, however long it were delayed, and the Node.js driver would not retry that write.
+   */
+  retire(): boolean {
+    this.#isRetired ||= this.#hasSignedIn && !this.#isBusy && !this.#isShuttingDown;
+    return this.#isRetired;
+  }
+
+  /** Answers with the error after which a driver replaces its connections, and closes this one. */
+  #refuse(frame: Frame, command: Doc, codeName: 'HostUnreachable' | 'ShutdownInProgress'): void {
+    const error = new MongoError(codeName, 'The region no longer serves this connection');
+    const reply = this.#services.topology.asShutdown(errorReply(error, this.#services, command));
+    if (frame.wantsReply) this.#connection.write(writeReply(frame, reply, false));
+    this.#connection.close();
   }
 
   /** Commands that arrived in full still run: a client may close right after an unacknowledged write. */
@@ -84,6 +99,7 @@ export class WireConnection implements ConnectionHandler {
     this.#isBusy = true;
     try {
       for (let frame = this.#nextFrame(); frame !== undefined; frame = this.#nextFrame()) {
+        if (this.#isRetired) return this.#refuse(frame, readCommand(frame), 'ShutdownInProgress');
         let reply = await this.#run(frame);
         if (!frame.wantsReply) continue;
         if (reply instanceof Map && isStateChangeError(reply)) {
