@@ -26,6 +26,10 @@ export interface Instruction {
   readonly amount?: string | undefined;
   /** The paths of the stored item that the instruction reads or writes. Each ends at its first array. */
   readonly paths: readonly (readonly string[])[];
+  /** It looks for an array element that its origin chose, wherever that is now. */
+  readonly followsElement?: true;
+  /** It moves, removes and replaces no array element. It may change one in place, or append. */
+  readonly keepsElements?: true;
 }
 
 export interface UpdateProgram {
@@ -35,8 +39,11 @@ export interface UpdateProgram {
 
 /** An item that one language has parsed, to run many updates on it. */
 export interface Workspace {
-  /** Runs all instructions and returns true, or changes nothing and returns false if one of them fails. */
-  run(instructions: readonly Instruction[]): boolean;
+  /**
+   * Runs all instructions and returns true, or changes nothing and returns false if one of them fails.
+   * `isDisplaced` says that array elements may have moved since the update's origin saw them.
+   */
+  run(instructions: readonly Instruction[], isDisplaced?: boolean): boolean;
   /** The item's JSON text without system properties, and its own time to live. */
   finish(): { readonly text: string; readonly ttl: number | undefined };
 }
@@ -64,14 +71,20 @@ export function negateAmount(amount: string): string {
   return addAmounts('0', amount.startsWith('-') ? amount.slice(1) : `-${amount}`);
 }
 
+const EFFECT_BITS = 31;
+const FLAG_KEEPS = 32;
+const FLAG_FOLLOWS = 64;
 const FLAG_OWN_PATHS = 128;
 
-/** Language, count, then for each instruction: effect, operator, target, operand, [amount], [paths]. */
+/** Language, count, then for each instruction: effect and flags, operator, target, operand, [amount], [paths]. */
 export function encodeProgram(writer: ByteWriter, { language, instructions }: UpdateProgram): void {
   writer.u8(LANGUAGES.indexOf(language)).uint(instructions.length);
-  for (const { operator, target, operand, effect, amount = '', paths } of instructions) {
+  for (const instruction of instructions) {
+    const { operator, target, operand, effect, amount = '', paths } = instruction;
+    const flags =
+      (instruction.keepsElements ? FLAG_KEEPS : 0) | (instruction.followsElement ? FLAG_FOLLOWS : 0);
     const hasOwnPaths = paths.length !== 1 || !isSamePath(paths[0] ?? [], target);
-    writer.u8(EFFECTS.indexOf(effect) | (hasOwnPaths ? FLAG_OWN_PATHS : 0)).string(operator);
+    writer.u8(EFFECTS.indexOf(effect) | flags | (hasOwnPaths ? FLAG_OWN_PATHS : 0)).string(operator);
     encodePath(writer, target);
     writer.string(operand);
     if (effect === 'add') writer.string(amount);
@@ -86,14 +99,23 @@ export function decodeProgram(reader: ByteReader): UpdateProgram {
   const instructions: Instruction[] = [];
   for (let left = reader.uint(); left > 0; left--) {
     const code = reader.u8();
-    const effect = EFFECTS[code & ~FLAG_OWN_PATHS];
+    const effect = EFFECTS[code & EFFECT_BITS];
     if (effect === undefined) throw new RangeError('an instruction with an unknown effect');
     const operator = reader.string();
     const target = decodePath(reader);
     const operand = reader.string();
     const amount = effect === 'add' ? reader.string() : undefined;
     const paths = code & FLAG_OWN_PATHS ? decodePaths(reader) : [target];
-    instructions.push({ operator, target, operand, effect, amount, paths });
+    instructions.push({
+      operator,
+      target,
+      operand,
+      effect,
+      amount,
+      paths,
+      ...((code & FLAG_KEEPS) !== 0 && { keepsElements: true }),
+      ...((code & FLAG_FOLLOWS) !== 0 && { followsElement: true }),
+    });
   }
   return { language, instructions };
 }

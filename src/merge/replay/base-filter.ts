@@ -24,15 +24,19 @@ export class BaseFilter {
     this.#overwrite = overwrite;
   }
 
+  /** Whether the base is a full write that the step had not seen. A base with `patch` results from operators. */
+  isConcurrent({ context }: Step): boolean {
+    const base = this.#base;
+    return base !== undefined && base.patch === undefined && !context.covers(base.dot);
+  }
+
   /**
    * The step's instructions without those whose paths the base has changed, and without the part of a run
    * that the base includes. Call it once for each step, in the order of turns.
    */
   instructionsOf(step: Step): readonly Instruction[] {
     const base = this.#base;
-    // A base with `patch` is itself the result of operators, and overrides nothing.
-    if (base === undefined || base.patch !== undefined || step.context.covers(base.dot))
-      return step.program.instructions;
+    if (base === undefined || !this.isConcurrent(step)) return step.program.instructions;
     const prefix = step.run && this.#overwrite?.runs.find(({ first }) => sameDot(first, firstDotOf(step)));
     let hashed = 0;
     return step.program.instructions.flatMap((instruction, at) => {

@@ -7,6 +7,7 @@ import { dotsOf, type ItemState, mergedBody, type StoredPut, visiblePut } from '
 import type { Incarnation } from '../operation.ts';
 import { latestAcquisition } from '../unique-claims.ts';
 import { BaseFilter } from './base-filter.ts';
+import { displacersOf } from './displacement.ts';
 import { compareSteps, isRevoked, type Stamped, type Step, type UpdateHistory } from './history.ts';
 import { ReplayedItem } from './replayed-item.ts';
 
@@ -14,6 +15,8 @@ import { ReplayedItem } from './replayed-item.ts';
 interface Part extends Pick<Step, 'turn' | 'dot'> {
   readonly step: Step;
   readonly instructions: readonly Instruction[];
+  /** See `Workspace.run`. */
+  readonly isDisplaced?: boolean;
 }
 
 /** The state with its visible version. Reports each step that loses, once. */
@@ -73,11 +76,13 @@ export function replay(
 
 function partsOf(steps: readonly Step[], filter: BaseFilter, losers: Map<Step, DiscardCause>): Part[] {
   const parts: Part[] = [];
+  const displacers = displacersOf(steps);
   for (const step of steps) {
     const { dot, turn, run } = step;
     const instructions = filter.instructionsOf(step);
     if (instructions.length < step.program.instructions.length) losers.set(step, 'fullWrite');
-    if (run === undefined || run.count === 1) parts.push({ step, dot, turn, instructions });
+    const isDisplaced = displacers.has(step) || filter.isConcurrent(step);
+    if (run === undefined || run.count === 1) parts.push({ step, dot, turn, instructions, isDisplaced });
     else {
       const additions = instructions.filter(({ effect }) => effect === 'add');
       const others = instructions.filter(({ effect }) => effect !== 'add');
@@ -102,12 +107,14 @@ function run(
   });
   let result = base && startFrom(base.body, base);
   const start = parts.findLastIndex(({ step }) => step.checkpoint !== undefined);
-  for (const { step, instructions } of start < 0 ? parts : parts.slice(start)) {
+  for (const { step, instructions, isDisplaced } of start < 0 ? parts : parts.slice(start)) {
     const { language } = step.program;
     const body = step.checkpoint ?? (result === undefined ? step.creation?.body : undefined);
     if (body !== undefined) result = startFrom(body, step);
     if (result === undefined) losers.set(step, 'delete');
-    else if (!result.item.run({ language, instructions: body === undefined ? instructions : [] }))
+    else if (
+      !result.item.run({ language, instructions: body === undefined ? instructions : [] }, isDisplaced)
+    )
       losers.set(step, 'operatorFailed');
   }
   return result;

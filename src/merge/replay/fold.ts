@@ -3,6 +3,7 @@ import type { Interpreters } from '../../resource/index.ts';
 import { collect } from '../collection.ts';
 import { dotsOf, EMPTY_ITEM, type ItemState, type StoredPut } from '../item-state.ts';
 import { expired, replay } from './derive.ts';
+import { displacersOf } from './displacement.ts';
 import { type IsStable, isRevoked, lastTurnOf, type Step, type UpdateHistory } from './history.ts';
 
 export interface FoldOptions {
@@ -91,7 +92,7 @@ function folded(history: UpdateHistory, visible: StoredPut | undefined, options:
 /**
  * The length of the prefix of steps that can be folded. Its steps are final, and no later step lies within
  * one of their runs. It includes all steps that are concurrent with the base, which share BaseFilter's
- * verdicts.
+ * verdicts. It leaves each later step the one that displaces it.
  */
 function foldableCount(
   {
@@ -104,10 +105,17 @@ function foldableCount(
 ): number {
   let count = 0;
   let lastTurn = 0;
+  const displacers = displacersOf(steps);
+  // The index of the last step that each step displaces.
+  const displaced = new Map(
+    steps.flatMap((step, at) => (displacers.has(step) ? [[displacers.get(step), at]] : [])),
+  );
+  let heldUntil = 0;
   for (const [at, step] of steps.entries()) {
     if (!isFinal(step, isStable)) break;
+    heldUntil = Math.max(heldUntil, displaced.get(at) ?? 0);
     lastTurn = Math.max(lastTurn, lastTurnOf(step));
-    if (lastTurn < (steps[at + 1]?.turn ?? Number.POSITIVE_INFINITY)) count = at + 1;
+    if (at >= heldUntil && lastTurn < (steps[at + 1]?.turn ?? Number.POSITIVE_INFINITY)) count = at + 1;
   }
   if (base === undefined || base.patch !== undefined) return count;
   return steps.findLastIndex(({ context }) => !context.covers(base.dot)) < count ? count : 0;

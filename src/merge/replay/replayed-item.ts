@@ -22,14 +22,14 @@ export class ReplayedItem {
   }
 
   /** See `Workspace.run`. */
-  run({ language, instructions }: UpdateProgram): boolean {
+  run({ language, instructions }: UpdateProgram, isDisplaced = false): boolean {
     if (this.#open?.language !== language) {
       const open = language === 'patch' ? openPatchWorkspace : this.#interpreters[language];
       assert(open !== undefined, 'every host of partitions has the interpreters of its updates');
       const text = this.#open?.workspace.finish().text ?? asBuffer(this.#body).toString();
       this.#open = { language, workspace: open(text) };
     }
-    return this.#open.workspace.run(instructions);
+    return this.#open.workspace.run(instructions, isDisplaced);
   }
 
   finish(): ReturnType<Workspace['finish']> {

@@ -35,10 +35,10 @@ export function anchorOf(
 }
 
 /**
- * The element's present index. If no element has its identity, it was changed in place, or it was removed if
- * the array has shrunk. @throws MongoError in the last case.
+ * The element's present index. If no element has its identity and none can have moved, it was changed in place.
+ * @throws MongoError if it may have been removed.
  */
-export function positionOf(anchor: Doc, root: Doc): number {
+export function positionOf(anchor: Doc, root: Doc, isDisplaced: boolean): number {
   const { array, index, length, names, identity } = Object.fromEntries(anchor) as unknown as Anchor;
   const elements = array.reduce<MaybeValue>(childOf, root);
   if (Array.isArray(elements)) {
@@ -46,7 +46,7 @@ export function positionOf(anchor: Doc, root: Doc): number {
       identityOf(element, names).every((value, at) => isIdentical(value, identity[at]));
     const found = isIt(elements[index]) ? index : elements.findIndex(isIt);
     if (found >= 0) return found;
-    if (elements.length >= length) return index;
+    if (!isDisplaced && elements.length >= length) return index;
   }
   return fail('BadValue', 'The element of the positional operator has been removed.');
 }

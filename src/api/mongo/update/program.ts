@@ -6,6 +6,7 @@ import { type Effect, type Instruction, isAmount, type UpdateProgram } from '../
 import {
   type Doc,
   doc,
+  isDoc,
   isNumeric,
   itemPath,
   toNumber,
@@ -118,7 +119,15 @@ function instructionOf(
     operand: operandText(operator, operand, context),
     effect: isIdle ? 'other' : effect,
     paths,
+    ...(keepsElements({ operator, parts, operand }) && { keepsElements: true }),
   };
+}
+
+/** See `Instruction.keepsElements`. A scalar that replaces a whole array leaves no element to mistake. */
+function keepsElements({ operator, operand }: Clause): boolean {
+  if (operator === '$push') return !isDoc(operand) || !operand.has('$each') || operand.size === 1;
+  if (['$set', '$min', '$max'].includes(operator)) return !isDoc(operand) && !Array.isArray(operand);
+  return ['$addToSet', '$inc', '$mul', '$bit'].includes(operator);
 }
 
 function amountOf(operand: Value): string | undefined {
@@ -143,7 +152,15 @@ function wholeInstruction(
   const whole = doc({ update, arrayFilters: [...arrayFilters] });
   if (anchor) whole.set('anchor', anchor);
   const operand = operandText(WHOLE_UPDATE, whole, context);
-  return { operator: WHOLE_UPDATE, target: [], operand, effect: 'other', paths };
+  return {
+    operator: WHOLE_UPDATE,
+    target: [],
+    operand,
+    effect: 'other',
+    paths,
+    ...(anchor && { followsElement: true }),
+    ...(clauses.every(keepsElements) && { keepsElements: true }),
+  };
 }
 
 /** The properties `v`, the operand, and `c`, the collation if it matters. */

@@ -98,6 +98,7 @@ test('runs of increments keep their types and digits, and a run of maximums its 
 const BY_KEY = { filter: { 'rows.k': 2 }, update: { $inc: { 'rows.$.q': 10, n: 1 } } };
 const PULL_FIRST = { $pull: { rows: { k: 1 } } };
 const PUSH_FRONT = { $push: { rows: { $each: [{ k: 0, q: 0 }], $position: 0 } } };
+const PUSH_BACK = { $push: { rows: { k: 3, q: 2 } } };
 
 test.each([
   ['an earlier element is removed', [PULL_FIRST], BY_KEY],
@@ -120,6 +121,9 @@ test.each([
     { filter: { tags: 'B' }, update: { $set: { 'tags.$': 'c' } } },
   ],
   ['it is removed', [{ $pull: { rows: { k: 2 } } }], BY_KEY],
+  ['another takes its index', [{ $pull: { rows: { k: 2 } } }, PUSH_BACK], BY_KEY],
+  ['the array is replaced', [{ $set: { rows: [{ k: 7 }, { k: 8 }] } }], BY_KEY],
+  ['a capped array drops it', [{ $push: { rows: { $each: [{ k: 7 }, { k: 8 }], $slice: -2 } } }], BY_KEY],
 ])('a positional $ reaches no other element if %s', (_, earlier, request) => {
   const world = worldOf(2);
   const [a, b] = world.regions;
@@ -128,6 +132,21 @@ test.each([
   expect(update(b, request)).toBe(true);
   world.heal();
   for (const region of world.regions) expect(documentIn(region)).toBe(toItemText(fromItemText(serial)));
+});
+
+test('a region that has folded the removal of an element still drops the positional $ that missed it', () => {
+  const world = worldOf(2);
+  const [a, b] = world.regions;
+  update(a, { update: { $pull: { rows: { k: 2 } } } });
+  update(a, { update: PUSH_BACK });
+  update(b, BY_KEY);
+  b.pull(a);
+  b.collect();
+  update(a, { update: { $set: { z: 1 } } });
+  const expected = documentIn(a);
+  world.heal();
+  for (const region of world.regions) expect(documentIn(region)).toBe(expected);
+  expect(b.discards).toEqual([['operatorFailed', 1]]);
 });
 
 test('replay of a positional $ beside other clauses gives the bytes that the update gave', () => {

@@ -28,7 +28,7 @@ import { WHOLE_UPDATE } from './program.ts';
 import { compileArrayFilters } from './update-paths.ts';
 
 type Compiled =
-  | { readonly kind: 'whole'; readonly run: (document: Doc) => Doc }
+  | { readonly kind: 'whole'; readonly run: (document: Doc, isDisplaced: boolean) => Doc }
   /** `appended` is set if the operator only adds elements at the end, which needs no copy of the array. */
   | { readonly kind: 'field'; readonly modify: Modifier; readonly appended: readonly Value[] | undefined };
 
@@ -42,9 +42,16 @@ function compile({ operator, target, operand: text, amount }: Instruction): Comp
   if (operator === WHOLE_UPDATE) {
     const filters = compileArrayFilters((operand as Doc).get('arrayFilters') as Value[], context);
     const anchor = (operand as Doc).get('anchor') as Doc | undefined;
-    const matcher = anchor && { position: (root: Doc) => positionOf(anchor, root) };
+    let position: number | undefined;
+    const matcher = { position: () => position };
     const run = compileOperators((operand as Doc).get('update') as Doc, filters, context, matcher);
-    return { kind: 'whole', run: (document) => run(document, false).result };
+    return {
+      kind: 'whole',
+      run(document, isDisplaced) {
+        position = anchor && positionOf(anchor, document, isDisplaced);
+        return run(document, false).result;
+      },
+    };
   }
   const build = MODIFIERS[operator] ?? fail('FailedToParse', `Unknown modifier: ${operator}`);
   const appends = operator === '$push' || (operator === '$addToSet' && context.collation === undefined);
@@ -82,11 +89,11 @@ class MongoWorkspace implements Workspace {
     this.#draft = new Draft(document);
   }
 
-  run(instructions: readonly Instruction[]): boolean {
+  run(instructions: readonly Instruction[], isDisplaced = false): boolean {
     const before = this.#draft;
     before.beginReplay();
     try {
-      for (const instruction of instructions) this.#runOne(instruction);
+      for (const instruction of instructions) this.#runOne(instruction, isDisplaced);
       return true;
     } catch (error) {
       if (!(error instanceof MongoError)) throw error;
@@ -97,12 +104,12 @@ class MongoWorkspace implements Workspace {
     }
   }
 
-  #runOne(instruction: Instruction): void {
+  #runOne(instruction: Instruction, isDisplaced: boolean): void {
     const { operator, target } = instruction;
     const step = compiled.get(instruction) ?? compile(instruction);
     compiled.set(instruction, step);
     if (step.kind === 'whole') {
-      this.#draft = new Draft(step.run(this.#draft.root));
+      this.#draft = new Draft(step.run(this.#draft.root, isDisplaced));
       this.#draft.beginReplay();
       return;
     }
