@@ -15,6 +15,7 @@ import { ConflictHub } from './conflicts/conflict-hub.ts';
 import { ConflictRetention } from './conflicts/conflict-retention.ts';
 import { commitForwarded } from './consistency/forwarded-writes.ts';
 import type { ServeForwarded } from './consistency/forwarding.ts';
+import { PartitionHolds } from './consistency/partition-holds.ts';
 import { Prober } from './consistency/prober.ts';
 import { createItems, type SharedParts } from './create-items.ts';
 import type { Engine, Items } from './engine.ts';
@@ -106,7 +107,9 @@ export function createEngine(options: EngineOptions): EngineParts {
     engine,
     localItems,
     serveForwarded: (request) =>
-      request.kind === 'keys' ? keyProposals.answer(request) : commitForwarded(options, localItems, request),
+      request.kind === 'keys'
+        ? keyProposals.answer(request)
+        : commitForwarded({ runtime, directory, holds: shared.holds }, localItems, request),
     meter,
     usage: () => ({ ...governor.snapshot(), probes: prober.snapshot() }),
     probe: () => prober.tick(),
@@ -152,6 +155,7 @@ function createSharedParts(options: EngineOptions, partitions: RegionPartitions)
   return {
     containers,
     attempts: new AttemptFences(runtime),
+    holds: new PartitionHolds(runtime),
     transactions,
     seal: new TokenSeal(directory.state.tokenSecret),
     news: new RangeBarrier({ runtime, directory, timeoutMs: options.sessionTimeoutMs }),

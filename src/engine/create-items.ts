@@ -10,6 +10,7 @@ import { ConsistencyGuard } from './consistency/consistency-guard.ts';
 import { withConsistency } from './consistency/consistency-layer.ts';
 import { withForwardedWrites } from './consistency/forwarded-writes.ts';
 import type { Forwarder } from './consistency/forwarding.ts';
+import type { PartitionHolds } from './consistency/partition-holds.ts';
 import { withSerialCheck, withSerialRouting } from './consistency/serial-operations.ts';
 import type { Items } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
@@ -36,6 +37,7 @@ export interface SharedParts {
   readonly seal: TokenSeal;
   readonly attempts: AttemptFences;
   readonly transactions: OpenTransactions;
+  readonly holds: PartitionHolds;
   readonly news: RangeBarrier;
   readonly snapshots: SnapshotServer;
   readonly suspended: SuspendedReads;
@@ -85,7 +87,7 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
   const held = options.otherShards === undefined ? consistent : transactions.replies.around(consistent);
   const local = withSerialCheck(held, { ...context, gate });
   if (forwarder === undefined) return { scripts, guard, items: local };
-  const routing = { ...context, gate, forwarder };
+  const routing = { ...context, gate, forwarder, holds: shared.holds };
   return { scripts, guard, items: withSerialRouting(withForwardedWrites(local, routing), routing) };
 }
 

@@ -33,6 +33,7 @@ import {
 import { awaitRevision } from '../routing/shard-server.ts';
 import { decodeError, encodeError } from '../routing/wire-error.ts';
 import type { ForwardedWrite, Forwarder, WriteOutcome } from './forwarding.ts';
+import type { PartitionHolds } from './partition-holds.ts';
 import { sessionDemand } from './request-gate.ts';
 
 interface ForwardedWritesOptions {
@@ -42,6 +43,7 @@ interface ForwardedWritesOptions {
   readonly containers: Containers;
   readonly items: ItemOperations;
   readonly forwarder: Forwarder;
+  readonly holds: PartitionHolds;
   readonly operationTimeoutMs: number;
 }
 
@@ -51,6 +53,9 @@ type Body = (transaction: ItemTransaction) => void;
 const RETRY_SHARE = 0.8;
 const RETRY_AFTER_MS = 50;
 const DRAIN_POLL_MS = 20;
+/** A hold lasts three round trips, and at least long enough for a busy sender to run its callback. */
+const HOLD_TRIPS = 3;
+const HOLD_MS_MIN = 100;
 
 /** The region that commits a transaction of a client of `region`. */
 function committerOf(
@@ -62,16 +67,20 @@ function committerOf(
   return isForwardable === true ? writeRegionFor(state, region) : region;
 }
 
-/** Overrides `modify` and `transact` for scopes that are forwardable or serial. */
+/** Overrides `modify` and `transact` for scopes that are forwardable or serial, or that another region holds. */
 export function withForwardedWrites(inner: Items, options: ForwardedWritesOptions): Items {
-  const { region, directory } = options;
+  const { region, directory, holds } = options;
   const contended = new ContendedItems();
   const isForwarded = (scope: PartitionScope) => committerOf(directory.state, region, scope) !== region;
   const isLocal = (scope: PartitionScope) =>
-    !isForwarded(scope) && !(scope.isForwardable === true && isDraining(directory.state, region));
+    !isForwarded(scope) &&
+    holds.turnOf(region, scope) === undefined &&
+    !(scope.isForwardable === true && isDraining(directory.state, region));
   const run = async (scope: PartitionScope, body: Body) => {
     if (scope.isForwardable === true) await awaitDrain(options, scope);
-    return isForwarded(scope) ? forward(options, contended, scope, body) : inner.transact(scope, body);
+    if (isForwarded(scope)) return forward(options, contended, scope, body);
+    await holds.turnOf(region, scope);
+    return inner.transact(scope, body);
   };
   return {
     ...inner,
@@ -103,6 +112,8 @@ async function forward(
   const usedMs = () => runtime.monotonicMs() - requestedAtMs;
   // A shard that lacks the partition redirects its caller before anything is written.
   await throughSplits(() => placeOf(options, given));
+  // The first attempt only guesses the items, so its failure is no sign of contention.
+  let holdMs = 0;
   const send = async (attempt: Attempt): Promise<Verdict> => {
     if (usedMs() >= operationTimeoutMs * RETRY_SHARE) throw overloaded('contention', RETRY_AFTER_MS);
     const { state } = directory;
@@ -111,12 +122,15 @@ async function forward(
       scope: { path, partitionKey, ...(isSerial && { isSerial }) },
       attempt,
       revision: state.revision,
+      sender: { region, holdMs },
     } as const;
+    const sentMs = runtime.monotonicMs();
     const outcome = await forwarder.write(
       committerOf(state, region, given),
       write,
       operationTimeoutMs - usedMs(),
     );
+    holdMs = HOLD_MS_MIN + HOLD_TRIPS * (runtime.monotonicMs() - sentMs);
     if ('error' in outcome) throw decodeError(outcome.error);
     const { written = [], corrections } = outcome.verdict;
     for (const item of [...written.values(), ...[...corrections.values()].map((one) => one.item)])
@@ -155,17 +169,21 @@ function adopt(holder: Pick<Item, 'body'> | undefined): void {
 
 /** The write region's side. `items` must not forward again. */
 export async function commitForwarded(
-  { runtime, directory }: Pick<ForwardedWritesOptions, 'runtime' | 'directory'>,
+  { runtime, directory, holds }: Pick<ForwardedWritesOptions, 'runtime' | 'directory' | 'holds'>,
   items: Items,
-  { scope, attempt, revision }: ForwardedWrite,
+  { scope, attempt, revision, sender = { region: '', holdMs: 0 } }: ForwardedWrite,
 ): Promise<WriteOutcome> {
   // The sender may have learned sooner of a new container, or of a failover.
   await awaitRevision(runtime, directory, revision);
   for (const { change } of attempt.steps) if (change?.kind === 'put') adopt(change);
   const transact: Items['transact'] = (within, body) =>
     items.transact(within, wrappingErrors(body)).catch(rethrowUnwrapped);
+  await holds.turnOf(sender.region, scope);
   try {
-    return { verdict: await replay({ transact }, scope, attempt) };
+    const verdict = await replay({ transact }, scope, attempt);
+    if (verdict.corrections.size === 0) holds.release(sender.region, scope);
+    else if (sender.holdMs > 0) holds.take(sender.region, scope, sender.holdMs);
+    return { verdict };
   } catch (error) {
     if (error instanceof DatabaseError) return { error: encodeError(error) };
     throw error;

@@ -33,6 +33,8 @@ export interface ForwardedWrite {
   readonly scope: PartitionScope;
   readonly attempt: Attempt;
   readonly revision: number;
+  /** Who sends it, and for how long a failure of this attempt holds the partition: see `PartitionHolds`. */
+  readonly sender?: { readonly region: string; readonly holdMs: number };
 }
 
 export type WriteOutcome = { readonly verdict: Verdict } | { readonly error: WireError };

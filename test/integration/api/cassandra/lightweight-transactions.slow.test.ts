@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { serialRegionOf } from '../../../../src/account/index.ts';
+import { sleep } from '../../../../src/runtime/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows, errorCodeOf, frame, signIn, sized } from '../../../kit/cql-client.ts';
 
@@ -20,6 +21,7 @@ async function open(options = {}) {
   return {
     regions,
     crash,
+    send,
     claiming,
     claim: (region, k?) => regions.until(claiming(region, k)),
     order: (...names) =>
@@ -39,6 +41,31 @@ test('of simultaneous claims in all write regions one applies', async () => {
   expect(outcomes).toEqual([[[true]], [[false, 1, 'A']], [[false, 1, 'A']]]);
   expect(await readSerial('C')).toBe('A');
 });
+
+test.each([' IF EXISTS', ''])(
+  'remote transactions apply beside a stream of nearer updates%s',
+  async (condition) => {
+    const { regions, send, claim } = await open({ latencyMs: 40 });
+    await claim('A');
+    const update = (region, owner, suffix) =>
+      send(region, `UPDATE claims SET owner = '${owner}' WHERE k = 1${suffix}`);
+    let [isOver, nearCount] = [false, 0];
+    const near = async () => {
+      for (; !isOver; await sleep(regions.region('A').runtime, 5))
+        await update('A', `A${nearCount++}`, condition);
+    };
+    const far = async (region) => {
+      for (let count = 0; count < 3; count++)
+        expect(await update(region, region, ' IF EXISTS')).toEqual([[true]]);
+    };
+    const writers = [near(), near()];
+    await regions.until(Promise.all([far('B'), far('C')])).finally(() => {
+      isOver = true;
+    });
+    await regions.until(Promise.all(writers));
+    expect(nearCount).toBeGreaterThan(12);
+  },
+);
 
 test('a new first region serves only once it has the transactions of the old one', async () => {
   const { regions, claim, order, readSerial } = await open();
