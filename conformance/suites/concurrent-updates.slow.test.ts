@@ -152,6 +152,34 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       for (const side of [west, east]) expect(await side.findOne({ _id: 1 })).toEqual({ _id: 1, x: 1, y: 1 });
     });
 
+    test.each(['alone', 'first'])(
+      'a transaction keeps the turn of such an update, if it comes %s',
+      async (place) => {
+        const [west, east] = collections(`idle-${place}`);
+        const client = west.db.client;
+        await west.insertOne({ _id: 1, x: 1, y: 0 });
+        const stream = west.watch();
+        await stream.tryNext();
+        await duringCut(async () => {
+          await east.updateOne({ _id: 1 }, { $set: { x: 2 } });
+          await east.updateOne({ _id: 1 }, { $set: { y: 2 } });
+          await west.updateOne({ _id: 1 }, { $set: { y: 1 } });
+          await client.withSession((session) =>
+            session.withTransaction(async () => {
+              await west.updateOne({ _id: 1 }, { $set: { x: 1 } }, { session });
+              if (place === 'first') await west.insertOne({ _id: 2 }, { session });
+            }),
+          );
+          if (place === 'alone') await west.insertOne({ _id: 2 });
+          const events = [await stream.next(), await stream.next()];
+          expect(events.map(({ operationType }) => operationType)).toEqual(['update', 'insert']);
+          await stream.close();
+        });
+        for (const side of [west, east])
+          expect(await side.find().sort({ _id: 1 }).toArray()).toEqual([{ _id: 1, x: 1, y: 1 }, { _id: 2 }]);
+      },
+    );
+
     test('upserts by a unique key merge, and count as no losing write', async () => {
       const sides = collections('upserted');
       await sides[0].createIndex({ name: 1 }, { unique: true });

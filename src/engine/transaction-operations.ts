@@ -89,10 +89,13 @@ export interface TransactionOperations {
   /** Ends the hold of `BeginRequest.holdMs`. */
   releaseReplies(request: OpenTransactionRequest): Promise<unknown>;
   /**
-   * Keeps a write for the commit.
+   * Keeps a write for the commit. It keeps an update that changed nothing only if `logIdleUpdate` would log it.
    * @throws DatabaseError `PreconditionFailed` if the item has changed since the snapshot; UniqueViolation.
    */
-  stage(target: ModifyTarget & OpenTransactionRequest, change: Change): Promise<ResultHead>;
+  stage(
+    target: ModifyTarget & OpenTransactionRequest,
+    change: Change,
+  ): Promise<ResultHead & { readonly isSkipped?: boolean }>;
   /**
    * For a transaction that has read in several shards: call it for the shard of the writes, then for the
    * others, and then commit. From the call on, the staged writes fail the validation of other transactions.

@@ -98,10 +98,11 @@ export class OpenTransaction {
     return { hidden, shown };
   }
 
-  /** See `TransactionOperations.stage`. */
-  stage(place: Place, { path, partitionKey, id }: ModifyTarget, change: Change): void {
+  /** See `TransactionOperations.stage`. Returns false if it has skipped the change. */
+  stage(place: Place, { path, partitionKey, id }: ModifyTarget, change: Change): boolean {
     const { handle, partition, epk } = place;
     const key = itemKey(epk, id);
+    if (change.kind === 'keep' && !partition.begin(epk).hasSteps(key)) return false;
     this.demandUnchanged(partition, key);
     const containerRid = handle.record.rid;
     const name = `${containerRid} ${epk}`;
@@ -128,6 +129,7 @@ export class OpenTransaction {
     this.#drafts.set(name, draft);
     this.#staged.set(partition.family, staged.set(key, { replaces, put: inner.get(key) }));
     this.#writes.push({ draft, id, change });
+    return true;
   }
 
   /** After a split, repeats the draft's writes in the child. */

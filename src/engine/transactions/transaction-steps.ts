@@ -50,9 +50,9 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
         const handle = items.owner(target.path, target);
         const place = await open(handle, effectiveKeyOf(handle, target.partitionKey));
         try {
-          transactions.get(target.transaction).stage(place, target, change);
+          const isStaged = transactions.get(target.transaction).stage(place, target, change);
           // A staged write reveals nothing of stored items, so it waits for no commit.
-          return { ...place.head(), basedOn: 0 };
+          return { ...place.head(), basedOn: 0, isSkipped: !isStaged };
         } catch (error) {
           if (isGone(error)) throw error;
           await place.partition.settled(place.partition.applied.lsn);

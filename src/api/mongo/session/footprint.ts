@@ -20,6 +20,8 @@ interface Reads {
   documents: Map<string, { readonly key: DocumentKey; readonly fingerprint: string }> | undefined;
 }
 
+export type Write = DocumentPlace & { readonly change: Change };
+
 export interface ShardReads {
   readonly shard: number;
   readonly path: Namespace;
@@ -29,7 +31,7 @@ export interface ShardReads {
 export class Footprint {
   /** By the rid of the container and the shard. Every written document was read first. */
   readonly #reads = new Map<string, Reads>();
-  readonly writes: (DocumentPlace & { readonly change: Change })[] = [];
+  readonly writes: Write[] = [];
 
   /** Returns the bytes of memory that this takes. */
   noteRead({ collection, key }: DocumentPlace, row: Buffer | undefined): number {

@@ -58,7 +58,7 @@ function isSamePartition(a: DocumentPlace, b: DocumentPlace): boolean {
   );
 }
 
-function shardOfPlace({ collection, key }: DocumentPlace): number {
+export function shardOfPlace({ collection, key }: DocumentPlace): number {
   return shardOfKey(collection.record, key.partitionKey);
 }
 

@@ -14,12 +14,13 @@ import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { encodeResult, RetryableStatement } from '../write/retry.ts';
 import { settleCommit } from './commit-outcome.ts';
 import { Creations } from './creations.ts';
-import { Footprint, type ShardReads } from './footprint.ts';
+import { Footprint, type ShardReads, type Write } from './footprint.ts';
 import { Snapshot } from './snapshot.ts';
 import {
   type DocumentPlace,
   noSuchTransaction,
   requireOneCommit,
+  shardOfPlace,
   skewedReads,
   snapshotLost,
   writeConflict,
@@ -45,6 +46,11 @@ export class Transaction {
   readonly #footprint = new Footprint();
   readonly #turns = new Turns();
   #firstWrite: DocumentPlace | undefined;
+  /**
+   * By document: updates that changed nothing here, but may after a merge. They are staged before the document's
+   * next write or at the commit, so that the first part of the commit has a write with a retry record.
+   */
+  readonly #idleUpdates = new Map<string, Write[]>();
   /** The monotonic time of the last write, at which its shard was open. */
   #preparedMs = 0;
   /** Whether other transactions rely on the announcement of this one's writes, which a move loses. */
@@ -80,12 +86,20 @@ export class Transaction {
 
   async modify(operation: Operation, place: DocumentPlace, modification: Modification): Promise<void> {
     const { collection, key } = place;
-    const { engine, catalog, runtime } = operation.services;
     const { rows, charge } = await this.#snapshot.readMany({ path: collection.path, keys: [key] });
     operation.charge += charge;
     const [change, document] = modification(rows[0] && fromItemText(rows[0].toString()));
     this.noteRead(place, rows[0]);
-    if (change.kind === 'keep') return;
+    if (change.kind === 'keep') {
+      if (change.program === undefined) return;
+      this.reserve(
+        change.program.instructions.reduce((sum, { operand }) => sum + operand.length, key.id.length),
+      );
+      const updates = this.#idleUpdates.get(nameOf(place)) ?? [];
+      updates.push({ ...place, change });
+      this.#idleUpdates.set(nameOf(place), updates);
+      return;
+    }
     this.#firstWrite ??= place;
     requireOneCommit(operation, this.#firstWrite, place);
     // The text of a document can be several times its BSON, and a transaction must hold any document.
@@ -93,14 +107,30 @@ export class Transaction {
     // Change streams take the session and the order of the writes from the commit's retry record.
     const turns = this.#turns.take(collection.record.rid);
     const result = encodeResult(doc({ lsid: operation.document('lsid'), turns }), key.partitionKey);
-    const staged = { ...change, result };
+    if (this.#idleUpdates.size > 0) await this.#stageIdleUpdates(operation, [nameOf(place)]);
     try {
-      await engine.items.stage({ ...collection.target(key), transaction: this.#snapshot.id }, staged);
+      await this.#stage(operation, { ...place, change: { ...change, result } });
     } catch (error) {
-      throw asDuplicateKey(error, catalog.find(collection.path) ?? collection, document);
+      throw asDuplicateKey(error, operation.services.catalog.find(collection.path) ?? collection, document);
     }
-    this.#footprint.writes.push({ ...place, change: staged });
+  }
+
+  async #stage({ services: { engine, runtime } }: Operation, write: Write): Promise<void> {
+    const target = { ...write.collection.target(write.key), transaction: this.#snapshot.id };
+    const { isSkipped } = await engine.items.stage(target, write.change);
+    if (isSkipped === true) return;
+    this.#footprint.writes.push(write);
     this.#preparedMs = runtime.monotonicMs();
+  }
+
+  /** An update that changed nothing must not get a transaction refused, so only those in its shard are kept. */
+  async #stageIdleUpdates(operation: Operation, names: readonly string[]): Promise<void> {
+    const updates = names.flatMap((name) => this.#idleUpdates.get(name) ?? []);
+    for (const name of names) this.#idleUpdates.delete(name);
+    for (const update of updates) {
+      const first = this.#firstWrite ?? this.#footprint.writes[0] ?? update;
+      if (shardOfPlace(first) === shardOfPlace(update)) await this.#stage(operation, update);
+    }
   }
 
   /** Whether the transaction has written to the collection, or without one to any. */
@@ -156,6 +186,8 @@ export class Transaction {
     this.#deactivate();
     let mayHaveCommitted = false;
     try {
+      if (this.#idleUpdates.size > 0)
+        await this.#stageIdleUpdates(operation, [...this.#idleUpdates.keys()]).catch(asConflict);
       const validating = this.#validate(operation);
       if (validating !== undefined) await validating;
       const preparing = this.creations.prepare(this.hasWritten());
@@ -238,6 +270,15 @@ export class Transaction {
     this.#memory.bytes -= this.#bytes;
     this.#bytes = 0;
   }
+}
+
+function nameOf({ collection, key }: DocumentPlace): string {
+  return JSON.stringify([collection.record.rid, key.partitionKey, key.id]);
+}
+
+/** Before the commit is sent, the client may repeat the whole transaction after any error of a shard. */
+function asConflict(error: unknown): never {
+  throw error instanceof DatabaseError ? writeConflict() : error;
 }
 
 function isUndecided(error: unknown): boolean {
