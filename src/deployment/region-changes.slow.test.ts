@@ -18,6 +18,20 @@ const STRONG = { level: 'Strong', stalenessOperations: 100_000, stalenessSeconds
 const listed = () =>
   deployment.directory.state.regions.filter(({ phase }) => phase === undefined).map(({ name }) => name);
 
+function watchWriteRegion(log: unknown[]): AutomaticFailover {
+  const failover = new AutomaticFailover({
+    runtime: deployment.runtime.forRegion('server'),
+    directory: deployment.directory,
+    status: async (name) =>
+      deployment.isUp(name) ? { ...deployment.region(name).status(), isServing: true } : undefined,
+    metrics: async () => undefined,
+    replace: (region, isLost) => deployment.changes.takeOffline(region, isLost),
+    logger: loggerOf((line) => log.push(line)),
+  });
+  failover.start();
+  return failover;
+}
+
 /** Ids of items that were acknowledged, written one after the other by a client that follows the account. */
 class Writer {
   readonly acknowledged: string[] = [];
@@ -257,16 +271,7 @@ describe('the write region', () => {
     await deployment.until(deployment.directory.execute({ kind: 'changeAutomaticFailover', isOn: true }));
     await deployment.until(deployment.write('A', 'x', 1));
     await deployment.run(500);
-    const sight = (name: string) => (deployment.isUp(name) ? deployment.region(name) : undefined);
-    const failover = new AutomaticFailover({
-      runtime: deployment.runtime.forRegion('server'),
-      directory: deployment.directory,
-      status: async (name) => sight(name) && { ...deployment.region(name).status(), isServing: true },
-      metrics: async () => undefined,
-      replace: (region, isLost) => deployment.changes.takeOffline(region, isLost),
-      logger: loggerOf((line) => deployment.failures.push(line)),
-    });
-    failover.start();
+    const failover = watchWriteRegion(deployment.failures);
     deployment.crash('A');
     await deployment.run(8_000);
     for (const name of deployment.names) deployment.cut(name, 'D');
@@ -278,6 +283,18 @@ describe('the write region', () => {
     await deployment.run(5_000);
     failover.stop();
     expect(listed()[0]).toBe('A');
+  });
+
+  test('is replaced if the roles had left it the only write region of a multi-write account', async () => {
+    await begin({ multipleWriteRegions: true });
+    await deployment.until(deployment.directory.execute({ kind: 'changeAutomaticFailover', isOn: true }));
+    for (const name of ['A', 'C']) await deployment.until(deployment.changes.changeRole(name, 'read'));
+    const failover = watchWriteRegion([]);
+    deployment.crash('B');
+    await deployment.run(20_000);
+    failover.stop();
+    expect(listed()).toEqual(['C', 'A']);
+    expect(await deployment.refusal(deployment.write('C', 'x', 1))).toBeUndefined();
   });
 
   test('leaves nobody behind who follows changes: they go on elsewhere, and are told again what comes back', async () => {
