@@ -4,7 +4,7 @@ import { TableClient } from '@azure/data-tables';
 import { MongoClient } from 'mongodb';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { cassandraClients } from '../harness/cassandra.ts';
-import { processLayouts } from '../harness/deployment.ts';
+import { oneMachine, processLayouts } from '../harness/deployment.ts';
 import { FiveApiLoad } from '../harness/five-api-load.ts';
 import { connect, KEY, submit } from '../harness/gremlin.mjs';
 import { runCommand, runCommandBlocking } from '../harness/server-process.ts';
@@ -60,22 +60,25 @@ describe.each(processLayouts([[]], [['--workers', '2']]))('with the flags %j', (
     expect(await locations()).toEqual({ write: [WEST, NORTH, ASIA], read: [WEST, NORTH] });
   });
 
-  test('a MongoDB driver retries the writes that it sends before it hears that the global port has moved', async () => {
-    const mongo = new MongoClient(server.apis.mongo);
-    onTestFinished(() => mongo.close());
-    const documents = mongo.db('busy').collection('items');
-    const insertFour = () => Promise.all([1, 2, 3, 4].map((n) => documents.insertOne({ n })));
-    await insertFour();
-    for (const role of ['read', 'read-write']) {
-      // From a timer, the writes leave before the driver polls its sockets.
-      await sleep(1);
-      runCommandBlocking(['regions', 'role', WEST, role, '--management', server.management]);
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+  oneMachine("a cluster's balancer runs in the process that this test blocks").test(
+    'a MongoDB driver retries the writes that it sends before it hears that the global port has moved',
+    async () => {
+      const mongo = new MongoClient(server.apis.mongo);
+      onTestFinished(() => mongo.close());
+      const documents = mongo.db('busy').collection('items');
+      const insertFour = () => Promise.all([1, 2, 3, 4].map((n) => documents.insertOne({ n })));
       await insertFour();
-    }
-    await server.faults.quiesce();
-    expect(await documents.countDocuments()).toBe(12);
-  });
+      for (const role of ['read', 'read-write']) {
+        // From a timer, the writes leave before the driver polls its sockets.
+        await sleep(1);
+        runCommandBlocking(['regions', 'role', WEST, role, '--management', server.management]);
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+        await insertFour();
+      }
+      await server.faults.quiesce();
+      expect(await documents.countDocuments()).toBe(12);
+    },
+  );
 
   test('clients that prefer a region write elsewhere while it is a read region', async () => {
     const { endpoint, apis } = server.region(1);
