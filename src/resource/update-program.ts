@@ -76,7 +76,9 @@ const FLAG_KEEPS = 32;
 const FLAG_FOLLOWS = 64;
 const FLAG_OWN_PATHS = 128;
 
-/** Language, count, then for each instruction: effect and flags, operator, target, operand, [amount], [paths]. */
+/**
+ * Language, count, then for each instruction: effect and flags, operator, target, operand, [amount], [paths].
+ */
 export function encodeProgram(writer: ByteWriter, { language, instructions }: UpdateProgram): void {
   writer.u8(LANGUAGES.indexOf(language)).uint(instructions.length);
   for (const instruction of instructions) {

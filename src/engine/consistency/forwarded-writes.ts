@@ -67,7 +67,9 @@ function committerOf(
   return isForwardable === true ? writeRegionFor(state, region) : region;
 }
 
-/** Overrides `modify` and `transact` for scopes that are forwardable or serial, or that another region holds. */
+/**
+ * Overrides `modify` and `transact` for scopes that are forwardable or serial, or that another region holds.
+ */
 export function withForwardedWrites(inner: Items, options: ForwardedWritesOptions): Items {
   const { region, directory, holds } = options;
   const contended = new ContendedItems();

@@ -1,7 +1,7 @@
 /**
- * A forwarded transaction commits only if its items stay unchanged for one round trip, so nearer writers could
- * starve it. After it has lost to them, its region *holds* the logical partition, and the other writers wait.
- * A hold only orders attempts: each attempt is still validated, so a lost or expired hold is harmless.
+ * A forwarded transaction commits only if its items stay unchanged for one round trip, so nearer writers
+ * could starve it. After it has lost to them, its region *holds* the logical partition, and the other writers
+ * wait. A hold only orders attempts: each attempt is still validated, so a lost or expired hold is harmless.
  */
 import type { Runtime } from '../../runtime/index.ts';
 import type { LogicalPartition } from '../transaction-operations.ts';
@@ -26,7 +26,9 @@ export class PartitionHolds {
     this.#runtime = runtime;
   }
 
-  /** What a writer of `region` must await; undefined if it may write now. A writer waits for one hold only. */
+  /**
+   * What a writer of `region` must await; undefined if it may write now. A writer waits for one hold only.
+   */
   turnOf(region: string, scope: LogicalPartition): Promise<void> | undefined {
     if (this.#holds.size === 0) return undefined;
     const hold = this.#holds.get(nameOf(scope));

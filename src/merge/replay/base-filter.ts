@@ -24,7 +24,9 @@ export class BaseFilter {
     this.#overwrite = overwrite;
   }
 
-  /** Whether the base is a full write that the step had not seen. A base with `patch` results from operators. */
+  /**
+   * Whether the base is a full write that the step had not seen. A base with `patch` results from operators.
+   */
   isConcurrent({ context }: Step): boolean {
     const base = this.#base;
     return base !== undefined && base.patch === undefined && !context.covers(base.dot);

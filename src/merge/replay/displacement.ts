@@ -1,7 +1,7 @@
 /**
- * An instruction that follows an array element may not find it in its turn. Values alone do not tell an element
- * that was changed in place from another one that has taken its index. The steps do: the second can have
- * happened only if an earlier step that this one had not seen may have moved or removed elements.
+ * An instruction that follows an array element may not find it in its turn. Values alone do not tell an
+ * element that was changed in place from another one that has taken its index. The steps do: the second can
+ * have happened only if an earlier step that this one had not seen may have moved or removed elements.
  */
 import type { Dot, Origin } from '../../causality/index.ts';
 import type { Instruction } from '../../resource/index.ts';

@@ -67,7 +67,9 @@ export interface TcpProxy extends TcpListener {
 export interface TcpProxyOptions extends TcpListenOptions {
   /** A connection to a former target stays until it has this age. */
   readonly ageMsMin?: number;
-  /** Asks a former target to end its connections itself. Returns whether it will; the proxy then keeps them. */
+  /**
+   * Asks a former target to end its connections itself. Returns whether it will; the proxy then keeps them.
+   */
   readonly handBack?: ((port: number) => boolean) | undefined;
 }
 

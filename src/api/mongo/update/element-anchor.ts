@@ -35,7 +35,8 @@ export function anchorOf(
 }
 
 /**
- * The element's present index. If no element has its identity and none can have moved, it was changed in place.
+ * The element's present index. If no element has its identity and none can have moved, it was changed in
+ * place.
  * @throws MongoError if it may have been removed.
  */
 export function positionOf(anchor: Doc, root: Doc, isDisplaced: boolean): number {
