@@ -186,6 +186,11 @@ function withTextBody(request: HttpRequest): HttpRequest {
 /** The error for an unknown path. No signature can be checked, but a request without any gets 401 first. */
 function unknownRoute(request: HttpRequest): DatabaseError {
   if (request.headers.authorization !== undefined) {
+    if (/^\/+operations\/dtc\/?(\?|$)/.test(request.target))
+      return new DatabaseError(
+        'BadRequest',
+        'Distributed transactions (/operations/dtc) are not supported. Use a transactional batch.',
+      );
     return new DatabaseError(
       'NotFound',
       `Resource Not Found: '${request.target}' is not a path of this protocol.`,

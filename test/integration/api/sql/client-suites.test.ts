@@ -35,6 +35,11 @@ describe('a bulk request', () => {
   });
 });
 
+test('a distributed transaction is refused by name', async () => {
+  const { status, json } = await client.send('POST /operations/dtc', { operations: [] });
+  expect([status, json.message]).toEqual([400, expect.stringContaining('Distributed transactions')]);
+});
+
 test('index metrics name the partition key that confines a query', async () => {
   const used = async (key) => {
     const asks = { 'x-ms-cosmos-populateindexmetrics-v2': 'true', ...key };
