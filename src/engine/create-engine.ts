@@ -151,10 +151,11 @@ function createSharedParts(options: EngineOptions, partitions: RegionPartitions)
   const containers = new Containers(directory, partitions, options.settings?.strict, (number) =>
     awaitWholeParts(options, number),
   );
-  const transactions = new OpenTransactions(options);
+  const attempts = new AttemptFences(runtime);
+  const transactions = new OpenTransactions(options, attempts.reservations);
   return {
     containers,
-    attempts: new AttemptFences(runtime),
+    attempts,
     holds: new PartitionHolds(runtime),
     transactions,
     seal: new TokenSeal(directory.state.tokenSecret),

@@ -36,6 +36,7 @@ export const OPERATIONS = {
   stage: { isRead: false, isLongRunning: false },
   validateTransaction: { isRead: true, isLongRunning: false },
   commitTransaction: { isRead: false, isLongRunning: false },
+  renewTransaction: { isRead: true, isLongRunning: false },
   endTransaction: { isRead: true, isLongRunning: false },
   batch: { isRead: false, isLongRunning: true },
   deletePartitionKey: { isRead: false, isLongRunning: true },

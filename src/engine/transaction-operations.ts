@@ -89,24 +89,28 @@ export interface TransactionOperations {
   /** Ends the hold of `BeginRequest.holdMs`. */
   releaseReplies(request: OpenTransactionRequest): Promise<unknown>;
   /**
-   * Keeps a write for the commit. It keeps an update that changed nothing only if `logIdleUpdate` would log it.
-   * @throws DatabaseError `PreconditionFailed` if the item has changed since the snapshot; UniqueViolation.
+   * Keeps a write for the commit, and locks its key and unique values. It keeps an update that changed
+   * nothing only if `logIdleUpdate` would log it.
+   * @throws DatabaseError `PreconditionFailed` if the item has changed since the snapshot, or another writer
+   * holds a lock; UniqueViolation.
    */
   stage(
     target: ModifyTarget & OpenTransactionRequest,
     change: Change,
   ): Promise<ResultHead & { readonly isSkipped?: boolean }>;
   /**
-   * For a transaction that has read in several shards: call it for the shard of the writes, then for the
-   * others, and then commit. From the call on, the staged writes fail the validation of other transactions.
+   * For a transaction whose shards have opened their snapshots at different moments. From the call on, its
+   * staged writes fail the validation of other transactions, which nodes of cluster version 1 rely on.
    * @throws DatabaseError `PreconditionFailed` if an item that was read has changed, or is about to.
    */
   validateTransaction(request: ValidateRequest): Promise<unknown>;
   /**
    * Commits the staged writes, of which there must be one, as `transactMany` would.
-   * @throws DatabaseError `PreconditionFailed` if an item that was read or written has changed.
+   * @throws DatabaseError `PreconditionFailed` if an item of `reads`, or one that was written, has changed.
    */
   commitTransaction(request: CommitRequest): Promise<JointResult>;
+  /** Keeps the transaction's locks for a few more seconds. Needs cluster version 2. */
+  renewTransaction(request: OpenTransactionRequest): Promise<unknown>;
   /** Frees a transaction that has not committed, if the shard still has it. */
   endTransaction(request: OpenTransactionRequest): Promise<unknown>;
 }

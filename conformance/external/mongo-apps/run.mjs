@@ -9,7 +9,7 @@ import { buildProject, hasDotnet, NO_DOTNET } from '../../harness/dotnet.mjs';
 import { startOrrery, startReplicaSet } from '../../harness/mongo-servers.mjs';
 import { notRun, quit } from '../../harness/requirements.mjs';
 
-const APPLICATIONS = ['better-auth', 'mikro-orm', 'migrate-mongo', 'agenda', 'hangfire'];
+const APPLICATIONS = ['better-auth', 'mikro-orm', 'migrate-mongo', 'agenda', 'payload', 'hangfire'];
 const TIMEOUT_MS = 300_000;
 const pathOf = (relative) => fileURLToPath(new URL(relative, import.meta.url));
 

@@ -109,7 +109,7 @@ for (let round = 0; round < Number(options.rounds) / 2; round++) {
     if (report(command, answers, documents)) totals.different++;
   }
 }
-const transactions = { commands: 0, different: 0, committed: 0, aborted: 0, conflicting: 0 };
+const transactions = { commands: 0, different: 0, committed: 0, aborted: 0 };
 // These transactions write to two databases, which `--workers` places in different shards.
 const transactionRounds = isSharded ? 0 : Number(options.rounds);
 for (let round = 0; round < transactionRounds; round++) await compareTransaction(clients, transactions);

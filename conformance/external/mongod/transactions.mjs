@@ -99,17 +99,9 @@ export async function compareTransaction(clients, totals) {
     isAborted = true;
     break;
   }
-  // Orrery also refuses a commit whose reads have changed, and mongod then has to abort.
-  const [theirs, ours] = sessions;
-  const refusal = isAborted
-    ? undefined
-    : await ours.commitTransaction().then(
-        () => undefined,
-        (error) => error,
-      );
-  if (refusal !== undefined && !(isContended && refusal.code === 112)) throw refusal;
-  await (isAborted || refusal ? theirs.abortTransaction() : theirs.commitTransaction());
-  totals[isAborted ? 'aborted' : refusal ? 'conflicting' : 'committed']++;
+  for (const session of sessions)
+    await (isAborted ? session.abortTransaction() : session.commitTransaction());
+  totals[isAborted ? 'aborted' : 'committed']++;
   for (const session of sessions) await session.endSession();
   for (const [database, name] of COLLECTIONS) await onBoth(database, { find: name, sort: { _id: 1 } });
 }

@@ -1,5 +1,6 @@
 /** Transactions across collections through the official driver, in each way of running a server. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { processLayouts } from '../../harness/deployment.ts';
 import { mongoClients } from '../../harness/mongo.ts';
@@ -32,4 +33,63 @@ describe.each(processLayouts('--workers=2', '--isolation=process'))('%s', { time
     expect(await checking.findOne()).toEqual({ _id: 1, balance: 500 - CALLERS * TRANSFERS });
     expect(await savings.findOne()).toEqual({ _id: 1, balance: 500 + CALLERS * TRANSFERS });
   });
+
+  test.each(['first', 'second'])(
+    'editors of different posts in the %s database commit at once',
+    async (name) => {
+      const client = mongo(server.apis.mongo);
+      const posts = client.db(name).collection('posts');
+      await posts.insertMany(Array.from({ length: CALLERS }, (_, _id) => ({ _id, tag: 'news' })));
+      const sessions = Array.from({ length: CALLERS }, () => client.startSession());
+      for (const [_id, session] of sessions.entries()) {
+        session.startTransaction();
+        await posts.updateOne({ _id }, { $set: { isSaved: true } }, { session });
+        expect(await posts.countDocuments({ tag: 'news' }, { session })).toBe(CALLERS);
+      }
+      await Promise.all(sessions.map((session) => session.commitTransaction()));
+      expect(await posts.countDocuments({ isSaved: true })).toBe(CALLERS);
+    },
+  );
+
+  test.each(['first', 'second'])(
+    'plain writes in the %s database wait for a slow transaction',
+    async (name) => {
+      const client = mongo(server.apis.mongo);
+      const counters = client.db(name).collection('counters');
+      await counters.insertOne({ _id: 1, n: 0 });
+      const session = client.startSession();
+      session.startTransaction();
+      await counters.updateOne({ _id: 1 }, { $set: { n: 100 } }, { session });
+      const waiting = Promise.all([
+        counters.updateOne({ _id: 1 }, { $inc: { n: 1 } }),
+        counters.updateMany({}, { $inc: { n: 1 } }),
+        counters.findOneAndUpdate({ n: { $gte: 0 } }, { $inc: { n: 1 } }),
+        counters.bulkWrite([{ updateOne: { filter: { _id: 1 }, update: { $inc: { n: 1 } } } }]),
+      ]);
+      await sleep(700);
+      await session.commitTransaction();
+      await waiting;
+      expect(await counters.findOne()).toEqual({ _id: 1, n: 104 });
+    },
+  );
+
+  test.each(['first', 'second'])(
+    'inserts into the %s database wait for the keys of a transaction',
+    async (name) => {
+      const client = mongo(server.apis.mongo);
+      const items = await client.db(name).createCollection('items');
+      const session = client.startSession();
+      session.startTransaction();
+      await items.insertMany([{ _id: 1 }, { _id: 3 }, { _id: 5 }], { session });
+      const waiting = Promise.all([
+        items.insertMany([{ _id: 0 }, { _id: 1 }]),
+        items.insertMany([{ _id: 2 }, { _id: 3 }], { ordered: false }),
+        items.updateOne({ _id: 5 }, { $set: { n: 1 } }, { upsert: true }),
+      ]);
+      await sleep(700);
+      await session.abortTransaction();
+      await waiting;
+      expect(await items.distinct('_id')).toEqual([0, 1, 2, 3, 5]);
+    },
+  );
 });

@@ -39,6 +39,7 @@ export function withConsistency(inner: Items, guard: ConsistencyGuard, poll: Pol
     transactMany: (scope, body) => guard.withLease(() => inner.transactMany(scope, body), scope),
     releaseReplies: inner.releaseReplies,
     validateTransaction: inner.validateTransaction,
+    renewTransaction: inner.renewTransaction,
     endTransaction: inner.endTransaction,
     batch: (request) =>
       request.operations.some(({ kind }) => kind === 'read')

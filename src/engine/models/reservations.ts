@@ -1,15 +1,21 @@
 /**
- * Keeps the keys and unique values of checked writes free until their commit (decision 139). Reservations
- * live in a shard's memory: a move copies them, and a takeover loses them.
+ * Write locks on keys and unique values. They keep the writes of an open transaction (decision 133) or of a
+ * checked batch (decision 139) possible until its commit. Replicated writes ignore them, so a commit still
+ * validates. Reservations live in a shard's memory: a takeover loses them, and a move copies those of
+ * batches.
  */
 import type { Transaction } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { overloaded } from '../requests/overload.ts';
 
-/** A reservation that is neither used nor released expires after this time. */
+/** A batch's reservation that is neither used nor released expires after this time. */
 export const RESERVATION_MS = 20_000;
+/**
+ * A transaction's locks expire this long after its last write or renewal, in case its session has crashed.
+ */
+const LOCK_LEASE_MS = 6_000;
 const WAIT_MS_MAX = 500;
-const POLL_MS = 2;
+const RETRY_AFTER_MS = 2;
 
 /** The writes to one logical partition. */
 export interface Claimant {
@@ -17,21 +23,28 @@ export interface Claimant {
   readonly transaction: Pick<Transaction, 'epk' | 'taken'>;
 }
 
-interface Reservation {
-  readonly owner: string;
-  readonly taken: readonly string[];
-  readonly untilMs: number;
+interface Owner {
+  readonly id: string;
+  readonly isTransaction: boolean;
+  untilMs: number;
+  /** By logical partition. Once the owner has expired, others may have taken some of these. */
+  readonly taken: Map<string, Set<string>>;
+  readonly waiters: Set<() => void>;
 }
 
 /** By logical partition, with `untilMs` counted from the time of the copy. */
-export type ReservationCopy = readonly (readonly [string, Reservation])[];
+export type ReservationCopy = readonly (readonly [
+  string,
+  { readonly owner: string; readonly taken: readonly string[]; readonly untilMs: number },
+])[];
 
-const nameOf = ({ containerRid, transaction }: Claimant): string => `${containerRid} ${transaction.epk}`;
+const placeOf = ({ containerRid, transaction }: Claimant): string => `${containerRid} ${transaction.epk}`;
 
 export class Reservations {
   readonly #runtime: Pick<Runtime, 'monotonicMs' | 'after'>;
-  /** By logical partition, then by owner. */
-  readonly #held = new Map<string, Map<string, Reservation>>();
+  /** By logical partition, then by key or unique value. */
+  readonly #holders = new Map<string, Map<string, Owner>>();
+  readonly #owners = new Map<string, Owner>();
   #sweptMs = 0;
 
   constructor(runtime: Pick<Runtime, 'monotonicMs' | 'after'>) {
@@ -39,82 +52,141 @@ export class Reservations {
   }
 
   get isEmpty(): boolean {
-    return this.#held.size === 0;
+    return this.#holders.size === 0;
   }
 
   /** Whether anyone but `owner` has reserved a key or unique value of the writes. */
   blocks(claimants: readonly Claimant[], owner?: string): boolean {
-    if (this.isEmpty) return false;
-    const nowMs = this.#sweep();
-    return claimants.some((claimant) => {
-      const held = this.#held.get(nameOf(claimant));
-      if (held === undefined) return false;
-      const taken = new Set(claimant.transaction.taken());
-      return [...held.values()].some(
-        (one) => one.owner !== owner && one.untilMs > nowMs && one.taken.some((name) => taken.has(name)),
-      );
-    });
+    return this.#blockerOf(claimants, owner) !== undefined;
   }
 
   /**
-   * Waits briefly while the writes are blocked. Always rejects with an overload error, and the caller
+   * Waits briefly for the owner that blocks the writes. Always rejects with an overload, and the caller
    * retries.
    */
   async refuse(claimants: readonly Claimant[], owner?: string): Promise<never> {
-    const endMs = this.#runtime.monotonicMs() + WAIT_MS_MAX;
-    while (this.blocks(claimants, owner) && this.#runtime.monotonicMs() < endMs)
-      await new Promise<void>((resolve) => this.#runtime.after(POLL_MS, resolve));
-    throw overloaded('contention', POLL_MS);
+    const waiters = this.#blockerOf(claimants, owner)?.waiters;
+    if (waiters !== undefined)
+      await new Promise<void>((resolve) => {
+        const wake = (): void => {
+          cancel();
+          waiters.delete(wake);
+          resolve();
+        };
+        const cancel = this.#runtime.after(WAIT_MS_MAX, wake);
+        waiters.add(wake);
+      });
+    throw overloaded('contention', RETRY_AFTER_MS);
   }
 
   /**
-   * Replaces the owner's reservations in these logical partitions. It never waits for another owner, which
+   * Replaces a batch's reservations in these logical partitions. It never waits for another owner, which
    * could deadlock across shards.
    * @throws DatabaseError, an overload, if another owner blocks the writes.
    */
   make(claimants: readonly Claimant[], owner: string): void {
-    if (this.blocks(claimants, owner)) throw overloaded('contention', POLL_MS);
-    const untilMs = this.#runtime.monotonicMs() + RESERVATION_MS;
-    for (const claimant of claimants) {
-      const taken = claimant.transaction.taken();
-      if (taken.length > 0) this.#put(nameOf(claimant), { owner, taken, untilMs });
-      else this.#delete(nameOf(claimant), owner);
-    }
+    if (this.blocks(claimants, owner)) throw overloaded('contention', RETRY_AFTER_MS);
+    this.end(claimants, owner);
+    for (const claimant of claimants)
+      this.#take(
+        { id: owner, isTransaction: false },
+        placeOf(claimant),
+        claimant.transaction.taken(),
+        RESERVATION_MS,
+      );
   }
 
-  end(claimants: readonly Claimant[], owner: string): void {
-    if (!this.isEmpty) for (const claimant of claimants) this.#delete(nameOf(claimant), owner);
+  /** Adds to a transaction's locks. Returns false, and never waits, if another owner blocks the writes. */
+  lock(claimant: Claimant, transaction: string): boolean {
+    if (this.blocks([claimant], transaction)) return false;
+    this.#take(
+      { id: transaction, isTransaction: true },
+      placeOf(claimant),
+      claimant.transaction.taken(),
+      LOCK_LEASE_MS,
+    );
+    return true;
+  }
+
+  renew(transaction: string): void {
+    const owner = this.#owners.get(transaction);
+    if (owner !== undefined) owner.untilMs = this.#runtime.monotonicMs() + LOCK_LEASE_MS;
+  }
+
+  /** Releases what the owner holds in these logical partitions, or without any in all. */
+  end(claimants: readonly Claimant[] | undefined, id: string): void {
+    const owner = this.#owners.get(id);
+    if (owner === undefined) return;
+    for (const place of claimants?.map(placeOf) ?? owner.taken.keys()) {
+      const holders = this.#holders.get(place);
+      for (const name of owner.taken.get(place) ?? []) if (holders?.get(name) === owner) holders.delete(name);
+      if (holders?.size === 0) this.#holders.delete(place);
+      owner.taken.delete(place);
+    }
+    if (owner.taken.size === 0) this.#owners.delete(id);
+    for (const wake of owner.waiters) wake();
   }
 
   copy(): ReservationCopy {
     const nowMs = this.#runtime.monotonicMs();
-    return [...this.#held].flatMap(([name, held]) =>
-      [...held.values()].map((one) => [name, { ...one, untilMs: one.untilMs - nowMs }] as const),
-    );
+    return [...this.#owners.values()]
+      .filter(({ isTransaction, untilMs }) => !isTransaction && untilMs > nowMs)
+      .flatMap(({ id, taken, untilMs }) =>
+        [...taken].map(
+          ([place, names]) => [place, { owner: id, taken: [...names], untilMs: untilMs - nowMs }] as const,
+        ),
+      );
   }
 
   adopt(copy: ReservationCopy): void {
-    const nowMs = this.#runtime.monotonicMs();
-    for (const [name, one] of copy) this.#put(name, { ...one, untilMs: one.untilMs + nowMs });
+    for (const [place, { owner, taken, untilMs }] of copy)
+      this.#take({ id: owner, isTransaction: false }, place, taken, untilMs);
   }
 
-  #put(name: string, reservation: Reservation): void {
-    const held = this.#held.get(name) ?? new Map<string, Reservation>();
-    this.#held.set(name, held.set(reservation.owner, reservation));
+  #blockerOf(claimants: readonly Claimant[], id: string | undefined): Owner | undefined {
+    if (this.isEmpty) return undefined;
+    const nowMs = this.#sweep();
+    for (const claimant of claimants) {
+      const holders = this.#holders.get(placeOf(claimant));
+      if (holders === undefined) continue;
+      for (const name of claimant.transaction.taken()) {
+        const holder = holders.get(name);
+        if (holder !== undefined && holder.id !== id && holder.untilMs > nowMs) return holder;
+      }
+    }
+    return undefined;
   }
 
-  #delete(name: string, owner: string): void {
-    const held = this.#held.get(name);
-    if (held?.delete(owner) && held.size === 0) this.#held.delete(name);
+  #take(
+    given: Pick<Owner, 'id' | 'isTransaction'>,
+    place: string,
+    names: readonly string[],
+    forMs: number,
+  ): void {
+    if (names.length === 0) return;
+    const owner = this.#owners.get(given.id) ?? {
+      ...given,
+      untilMs: 0,
+      taken: new Map(),
+      waiters: new Set(),
+    };
+    const [holders, taken] = [this.#holders.get(place) ?? new Map(), owner.taken.get(place) ?? new Set()];
+    for (const name of names) {
+      holders.set(name, owner);
+      taken.add(name);
+    }
+    owner.untilMs = Math.max(owner.untilMs, this.#runtime.monotonicMs() + forMs);
+    owner.taken.set(place, taken);
+    this.#holders.set(place, holders);
+    this.#owners.set(owner.id, owner);
   }
 
-  /** Removes expired reservations, at most once in `RESERVATION_MS`. Returns the current time. */
+  /** Removes expired owners, at most once in `RESERVATION_MS`. Returns the current time. */
   #sweep(): number {
     const nowMs = this.#runtime.monotonicMs();
     if (nowMs - this.#sweptMs < RESERVATION_MS) return nowMs;
     this.#sweptMs = nowMs;
-    for (const [name, held] of this.#held)
-      for (const { owner, untilMs } of held.values()) if (untilMs <= nowMs) this.#delete(name, owner);
+    for (const { id, untilMs } of this.#owners.values()) if (untilMs <= nowMs) this.end(undefined, id);
     return nowMs;
   }
 }

@@ -29,6 +29,7 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
     stage: inner.stage,
     releaseReplies: inner.releaseReplies,
     validateTransaction: inner.validateTransaction,
+    renewTransaction: inner.renewTransaction,
     endTransaction: inner.endTransaction,
     scan(request) {
       // A later page waits for its budget: otherwise a scan that costs more than the budget could never end.

@@ -17,6 +17,7 @@ import {
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Change, ItemTransaction, ModifyTarget } from '../model-operations.ts';
 import { ModelTransaction } from '../models/model-transaction.ts';
+import type { Claimant } from '../models/reservations.ts';
 import type { LogicalPartition } from '../transaction-operations.ts';
 
 /** A logical partition, with the physical partition that now serves it. */
@@ -56,6 +57,7 @@ export function writeConflict(): DatabaseError {
 
 export class OpenTransaction {
   readonly #snapshot: ShardSnapshot;
+  readonly #lock: (claimant: Claimant) => boolean;
   /** By container rid and effective partition key. */
   readonly #drafts = new Map<string, Draft>();
   /** By `Partition.family`, which a split does not change. */
@@ -63,8 +65,10 @@ export class OpenTransaction {
   /** In the order of staging, which matters when one item frees a unique value that another takes. */
   readonly #writes: { readonly draft: Draft; readonly id: string; readonly change: Change }[] = [];
 
-  constructor(snapshot: ShardSnapshot) {
+  /** `lock` returns false if another writer holds one of the keys or unique values. */
+  constructor(snapshot: ShardSnapshot, lock: (claimant: Claimant) => boolean) {
     this.#snapshot = snapshot;
+    this.#lock = lock;
   }
 
   /** The logical partitions that have staged writes. */
@@ -125,6 +129,8 @@ export class OpenTransaction {
       if (holderId !== undefined) this.demandUnchanged(partition, itemKey(epk, holderId));
       throw error;
     }
+    if (!this.#lock({ containerRid, transaction: { epk, taken: () => inner.taken([key]) } }))
+      throw writeConflict();
     draft.keys.add(key);
     this.#drafts.set(name, draft);
     this.#staged.set(partition.family, staged.set(key, { replaces, put: inner.get(key) }));

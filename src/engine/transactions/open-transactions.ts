@@ -1,6 +1,7 @@
 import type { Directory } from '../../account/index.ts';
 import type { ItemKey, PartitionHost, PartitionReader } from '../../partition/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
+import type { Reservations } from '../models/reservations.ts';
 import type { BeginRequest } from '../transaction-operations.ts';
 import { HeldReplies } from './held-replies.ts';
 import { OpenTransaction, transactionLost, writeConflict } from './open-transaction.ts';
@@ -22,12 +23,14 @@ interface Entry {
 export class OpenTransactions {
   readonly replies: HeldReplies;
   readonly #options: OpenTransactionsOptions;
+  readonly #reservations: Reservations;
   readonly #open = new Map<string, Entry>();
   /** Those that are validating their reads in other shards, and commit next. */
   readonly #committing = new Set<OpenTransaction>();
 
-  constructor(options: OpenTransactionsOptions) {
+  constructor(options: OpenTransactionsOptions, reservations: Reservations) {
     this.#options = options;
+    this.#reservations = reservations;
     this.replies = new HeldReplies(options);
   }
 
@@ -36,7 +39,9 @@ export class OpenTransactions {
     const { runtime, directory, host } = this.#options;
     if (holdMs !== undefined) this.replies.hold(id, path, holdMs);
     this.#open.set(id, {
-      transaction: new OpenTransaction(host.versions.open()),
+      transaction: new OpenTransaction(host.versions.open(), (claimant) =>
+        this.#reservations.lock(claimant, id),
+      ),
       generation: directory.state.fencing.generation,
       cancelExpiry: runtime.after(lifetimeMs, () => this.end(id)),
     });
@@ -69,6 +74,7 @@ export class OpenTransactions {
     this.#open.delete(id);
     this.#committing.delete(entry.transaction);
     this.replies.release(id);
+    this.#reservations.end(undefined, id);
     entry.cancelExpiry();
     entry.transaction.close();
   }

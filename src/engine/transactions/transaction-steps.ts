@@ -79,6 +79,7 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
         transactions.end(id);
       });
     },
+    renewTransaction: async ({ transaction }) => attempts.reservations.renew(transaction),
     endTransaction: async ({ transaction }) => transactions.end(transaction),
   };
 }

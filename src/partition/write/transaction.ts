@@ -207,10 +207,12 @@ export class Transaction {
     return { hidden, shown };
   }
 
-  /** The keys and unique values of the items that it has put, which no other item may have. */
-  taken(): string[] {
-    const keys = [...this.#touched].filter(([, { intent }]) => intent !== undefined).map(([key]) => key);
-    return [...keys, ...this.#ownValues.keys()];
+  /** The keys of the items that it has written, and their unique values. With `keys`, only of those items. */
+  taken(keys: Iterable<ItemKey> = this.#touched.keys()): string[] {
+    return [...keys].flatMap((key) => {
+      const { intent, endsOld, values = [] } = this.#touch(key);
+      return intent !== undefined || endsOld ? [key, ...values] : [];
+    });
   }
 
   /** Whether the item has updates that a concurrent one may still be ordered before. */

@@ -99,8 +99,7 @@ test.each([
         racers.push(outcomeOf(other({ insert: 's', documents: [{ _id: k % 2 ? k : 'same u', k, u: 0 }] })));
       }
       const statement = transactionOf((await connectTo(cluster, 'A2')).run);
-      await statement(insert([20]));
-      expect(await outcomeOf(statement({ commitTransaction: 1 }))).toMatchObject({ code: 112 });
+      expect(await outcomeOf(statement(insert([20])))).toMatchObject({ code: 112 });
       await (await connectTo(cluster, 'A2')).run({ insert: 's', documents: [{ _id: 40, k: 0, u: 1 }] });
     };
     let racing: Promise<void> | undefined;

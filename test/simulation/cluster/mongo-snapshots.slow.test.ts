@@ -52,36 +52,30 @@ test('a read in a second shard sees the snapshot of the first command', () =>
     await statement(COMMIT);
   }));
 
-test('a writing transaction fails if what it read in another shard has changed', () =>
+test('a transaction commits although what it read in another shard has changed', () =>
   spread(2, 2, async (_, { run, begin }) => {
-    const [outdated, intact] = [begin(), begin()];
-    await count(outdated, 1);
-    await outdated(add(0));
+    const statement = begin();
+    await count(statement, 1);
+    await statement(add(0));
     await run(add(1));
-    const errorLabels = ['TransientTransactionError'];
-    await expect(outdated(COMMIT)).rejects.toMatchObject({ code: 112, errorLabels });
-    await count(intact, 1);
-    await intact(add(0));
-    await intact(COMMIT);
+    await statement(COMMIT);
     expect(await count(run, 0)).toBe(1);
   }));
 
-test('of two transactions that write what the other has read, at most one commits', () =>
-  spread(3, 2, async (cluster, first) => {
-    const clients = [first, await connect(cluster)];
-    const commits = new Set<number>();
-    // The other transaction validates while the first is between its validation and its commit.
-    delay = (name) => (name === 'commitTransaction' ? cluster.sleep(200) : undefined);
-    for (const lagMs of [0, 100, 500]) {
-      const statements = clients.map(({ begin }) => begin());
-      for (const [at, statement] of statements.entries()) await count(statement, 1 - at);
-      for (const [at, statement] of statements.entries()) await statement(add(at));
-      const outcomes = await Promise.allSettled(
-        statements.map((statement, at) => cluster.sleep(at * lagMs).then(() => statement(COMMIT))),
-      );
-      commits.add(outcomes.filter(({ status }) => status === 'fulfilled').length);
-    }
-    expect(Math.max(...commits)).toBe(1);
+test('locks last while their session renews them, and end within seconds once it is silent', () =>
+  spread(3, 2, async (cluster, { begin }) => {
+    const { run } = await connect(cluster);
+    await begin()(add(1));
+    let endMs: number | undefined;
+    const waiting = run(add(1)).then(() => {
+      endMs = cluster.runtime.elapsedMs;
+    });
+    await cluster.sleep(15_000);
+    expect(endMs).toBeUndefined();
+    const silentMs = cluster.runtime.elapsedMs;
+    delay = (name) => (name === 'renewTransaction' ? cluster.until(() => endMs !== undefined) : undefined);
+    await waiting;
+    expect(endMs - silentMs).toBeLessThan(7_000);
   }));
 
 test('no snapshot has a write and lacks one that was acknowledged before it', () =>

@@ -363,17 +363,20 @@ describe.each([3, 9])('transactions over %i shards', (shards) => {
       expect(await find('s', { filter: { n: 1 } })).toHaveLength(2);
     }));
 
-  test('reads in another shard are validated, so of two that read each other one fails', () =>
-    play(plan, async ({ run, shardOfKey }) => {
+  test('two transactions that read what the other writes, in another shard, both commit', () =>
+    play(plan, async ({ run, find, shardOfKey }) => {
       await spread(run).then(() => fill(run));
       const keys = apart(shardOfKey);
-      const both = [transactionOf(run), transactionOf(run)];
+      const sessions = ['one', 'other'].map((id) => ({ lsid: { id } }));
+      // Beyond eight shards, a node opens its snapshots together once it has seen such a read.
+      for (const session of sessions) await transactionOf(run, session)({ find: 's' });
+      const both = sessions.map((session) => transactionOf(run, session, 2));
       for (const [at, statement] of both.entries()) {
         await statement({ find: 's', filter: { _id: { $in: keys } }, sort: { _id: 1 } });
         await statement(add({ _id: keys[at], k: keys[at] }));
       }
-      await both[0]({ commitTransaction: 1 });
-      await expect(both[1]({ commitTransaction: 1 })).rejects.toMatchObject({ code: 112 });
+      for (const statement of both) await statement({ commitTransaction: 1 });
+      expect(await find('s', { filter: { n: 1 } })).toHaveLength(2);
     }));
 
   test('the read concern snapshot shows one moment of all shards, and a commit survives a move', () =>

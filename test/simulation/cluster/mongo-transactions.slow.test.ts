@@ -96,19 +96,18 @@ test('a write to a second shard is refused with the command that brings the coll
     expect(await find('x')).toEqual([{ _id: 1, n: 1 }]);
   }));
 
-test('a commit after a move validates what was read, and applies all writes', () =>
+test('a commit after a move validates what was written, and applies all writes', () =>
   play(4, 'Session', async (cluster) => {
     const { run, find, begin } = await connect(cluster);
     for (const insert of ACCOUNTS) await run({ insert, documents: [{ _id: 1, n: 0 }] });
     const [intact, outdated] = [begin(), begin()];
     for (const name of ['x', 'y']) await intact(add(name, 1));
-    await outdated({ find: 'z' });
-    await outdated({ insert: 'x', documents: [{ _id: 2 }] });
-    await run(add('z', 1));
+    await outdated(add('z', 5));
     const to = 1 - shardOf(cluster, 'x');
     await move(cluster, 'mongo/x', to);
     await cluster.until(() => ACCOUNTS.every((name) => shardOf(cluster, name) === to));
     await cluster.sleep(500);
+    await run(add('z', 1));
     await expect(outdated({ commitTransaction: 1 })).rejects.toMatchObject({ code: 112 });
     await intact({ commitTransaction: 1 });
     for (const name of ACCOUNTS) expect(await find(name)).toEqual([{ _id: 1, n: 1 }]);

@@ -282,7 +282,7 @@ export class Query {
     const requestedAtMs = operation.services.runtime.monotonicMs();
     const request = { path: collection.path, keys: [plan.key], requestedAtMs, ...operation.readContext };
     const { rows, charge } = await operation.reads.readMany(request);
-    operation.transaction?.noteRead({ collection, key: plan.key }, rows[0]);
+    operation.transaction?.noteRead({ collection, key: plan.key });
     operation.charge += charge;
     operation.examined += rows.length;
     this.stats.examined += rows.length;
@@ -344,7 +344,7 @@ export class Query {
     const { operation, collection } = this;
     const kept: T[] = [];
     matcher.match(rows, (document, row) => {
-      if (collection) operation.transaction?.noteRead({ collection, key: collection.keyOf(document) }, row);
+      if (collection) operation.transaction?.noteRead({ collection, key: collection.keyOf(document) });
       operation.matchedBytes += row.length;
       kept.push(keep(this.options.isOnlySent ? withItem(document, row) : document, row));
     });

@@ -1,12 +1,18 @@
 /** The shards in which one snapshot is open. Those that open it together show one moment (decision 133). */
-import type { AccountState } from '../../../account/index.ts';
+import { type AccountState, clusterVersionOf } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Namespace } from '../catalog/collection.ts';
 import type { Services } from '../operation.ts';
 import { type Anchor, anchorsOf } from './placement.ts';
 
-/** Unless a client asks for the read concern `snapshot`, more shards than this open theirs one by one. */
+/**
+ * More shards than this open their snapshots one by one, unless the client asks for the read concern
+ * `snapshot`, or a transaction of this node has read several shards within `SPANNING_MS`.
+ */
 const TOGETHER_MAX = 8;
+const SPANNING_MS = 600_000;
+/** From this cluster version on, every shard locks what a transaction writes. */
+const LOCKS_VERSION = 2;
 const HOLD_MS = 1_000;
 /** Less than `HOLD_MS` by more than two monotonic clocks can drift. */
 const REPLY_WAIT_MS = 900;
@@ -26,6 +32,8 @@ interface Opened {
 
 /** The shards that a new snapshot can expect to answer, each with one of its partitions. */
 export class AnsweringShards {
+  /** The monotonic time at which a snapshot last entered a second shard. */
+  spannedMs = Number.NEGATIVE_INFINITY;
   /** Whether a probe is in flight, for each shard that did not answer in time. */
   readonly #silent = new Map<number, boolean>();
   #known: { readonly containers: AccountState['containers']; readonly all: Map<number, Anchor> } | undefined;
@@ -92,6 +100,13 @@ export class SnapshotShards {
       [...needed].map(([shard, anchor]) => (this.#opened.get(shard) ?? this.#open(shard, anchor)).begun),
     );
     for (const shard of needed.keys()) this.#entered.add(shard);
+    if (this.#entered.size > 1)
+      this.#services.sessions.shards.spannedMs = this.#services.runtime.monotonicMs();
+  }
+
+  renew(): void {
+    if (clusterVersionOf(this.#services.engine.account) < LOCKS_VERSION) return;
+    for (const shard of this.#entered) this.#tell(shard, 'renewTransaction');
   }
 
   /** Frees the snapshot. A shard that does not hear of it forgets it after its lifetime. */
@@ -102,10 +117,11 @@ export class SnapshotShards {
 
   /** Undefined if no other shard takes part. */
   #openTogether(needed: ReadonlyMap<number, Anchor>): Promise<void> | undefined {
-    const { engine, sessions } = this.#services;
+    const { engine, sessions, runtime } = this.#services;
     if (engine.account.shards === undefined) return undefined;
     const shards = new Map([...sessions.shards.list(this.#services), ...needed]);
-    const isWanted = shards.size > 1 && (this.#options.isExact || shards.size <= TOGETHER_MAX);
+    const isLikely = runtime.monotonicMs() - sessions.shards.spannedMs < SPANNING_MS;
+    const isWanted = shards.size > 1 && (this.#options.isExact || isLikely || shards.size <= TOGETHER_MAX);
     return isWanted ? this.#openHolding(shards) : undefined;
   }
 
@@ -143,7 +159,7 @@ export class SnapshotShards {
     return opened;
   }
 
-  #tell(shard: number, operation: 'releaseReplies' | 'endTransaction'): void {
+  #tell(shard: number, operation: 'releaseReplies' | 'renewTransaction' | 'endTransaction'): void {
     const { engine, onFault } = this.#services;
     const opened = this.#opened.get(shard);
     opened?.begun

@@ -70,6 +70,11 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
       this.#services.engine.items.readMany,
     );
 
+  /** Keeps the locks of the transaction that reads here. */
+  renew(): void {
+    this.#shards.renew();
+  }
+
   end(): void {
     this.#isEnded = true;
     this.#shards.end();

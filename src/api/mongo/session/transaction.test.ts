@@ -6,6 +6,7 @@ const tooLarge = expect.objectContaining({ code: 257 });
 /** A transaction that reads nothing, and so needs no engine. */
 function begin(memory) {
   const services = {
+    engine: { account: {} },
     runtime: { uuid: () => 'id' },
     catalog: { seenBy: () => undefined },
     provisionals: { ownerOf: (id) => id, running: new Set() },

@@ -1,6 +1,6 @@
 /**
- * Optimistic transactions (decision 133). The shard keeps the snapshot and the staged writes, so that its
- * indexes serve the transaction's queries. This side keeps what was read, for the commit to validate.
+ * Transactions at snapshot isolation (decision 133). The shard keeps the snapshot, the staged writes and
+ * their locks, so that its indexes serve the transaction's queries.
  */
 
 import { type Change, isOverload, type JointResult, type PartitionScope } from '../../../engine/index.ts';
@@ -14,7 +14,7 @@ import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { encodeResult, RetryableStatement } from '../write/retry.ts';
 import { settleCommit } from './commit-outcome.ts';
 import { Creations } from './creations.ts';
-import { Footprint, type ShardReads, type Write } from './footprint.ts';
+import { Footprint, fingerprintOf, nameOf, type ShardReads, type Write } from './footprint.ts';
 import { Snapshot } from './snapshot.ts';
 import {
   type DocumentPlace,
@@ -47,14 +47,15 @@ export class Transaction {
   readonly #turns = new Turns();
   #firstWrite: DocumentPlace | undefined;
   /**
-   * By document: updates that changed nothing here, but may after a merge. They are staged before the document's
-   * next write or at the commit, so that the first part of the commit has a write with a retry record.
+   * By document: updates that changed nothing here, but may after a merge. They are staged before the
+   * document's next write or at the commit, so that the first part of the commit has a write with a retry
+   * record.
    */
   readonly #idleUpdates = new Map<string, Write[]>();
   /** The monotonic time of the last write, at which its shard was open. */
   #preparedMs = 0;
-  /** Whether other transactions rely on the announcement of this one's writes, which a move loses. */
-  #isAnnounced = false;
+  /** Only with several shards can reads need validation. */
+  readonly #tracksReads: boolean;
 
   constructor(
     operation: Operation,
@@ -65,6 +66,7 @@ export class Transaction {
     this.#memory = memory;
     const { services } = operation;
     const id = services.runtime.uuid();
+    this.#tracksReads = services.engine.account.shards !== undefined;
     this.creations = new Creations(services, id, commit);
     this.#snapshot = new Snapshot(this.creations.services, {
       id,
@@ -79,9 +81,9 @@ export class Transaction {
     return this.#snapshot.enter(operation);
   }
 
-  /** The commit fails if the document has changed by then, or come into being. */
-  noteRead(place: DocumentPlace, row: Buffer | undefined): void {
-    this.reserve(this.#footprint.noteRead(place, row));
+  /** Call it for each document that a statement has read, or found absent by its key. */
+  noteRead(place: DocumentPlace): void {
+    if (this.#tracksReads) this.reserve(this.#footprint.noteRead(place));
   }
 
   async modify(operation: Operation, place: DocumentPlace, modification: Modification): Promise<void> {
@@ -89,14 +91,15 @@ export class Transaction {
     const { rows, charge } = await this.#snapshot.readMany({ path: collection.path, keys: [key] });
     operation.charge += charge;
     const [change, document] = modification(rows[0] && fromItemText(rows[0].toString()));
-    this.noteRead(place, rows[0]);
+    this.noteRead(place);
+    const found = fingerprintOf(rows[0]);
     if (change.kind === 'keep') {
       if (change.program === undefined) return;
       this.reserve(
         change.program.instructions.reduce((sum, { operand }) => sum + operand.length, key.id.length),
       );
       const updates = this.#idleUpdates.get(nameOf(place)) ?? [];
-      updates.push({ ...place, change });
+      updates.push({ ...place, change, found });
       this.#idleUpdates.set(nameOf(place), updates);
       return;
     }
@@ -109,7 +112,7 @@ export class Transaction {
     const result = encodeResult(doc({ lsid: operation.document('lsid'), turns }), key.partitionKey);
     if (this.#idleUpdates.size > 0) await this.#stageIdleUpdates(operation, [nameOf(place)]);
     try {
-      await this.#stage(operation, { ...place, change: { ...change, result } });
+      await this.#stage(operation, { ...place, change: { ...change, result }, found });
     } catch (error) {
       throw asDuplicateKey(error, operation.services.catalog.find(collection.path) ?? collection, document);
     }
@@ -123,7 +126,9 @@ export class Transaction {
     this.#preparedMs = runtime.monotonicMs();
   }
 
-  /** An update that changed nothing must not get a transaction refused, so only those in its shard are kept. */
+  /**
+   * An update that changed nothing must not get a transaction refused, so only those in its shard are kept.
+   */
   async #stageIdleUpdates(operation: Operation, names: readonly string[]): Promise<void> {
     const updates = names.flatMap((name) => this.#idleUpdates.get(name) ?? []);
     for (const name of names) this.#idleUpdates.delete(name);
@@ -165,8 +170,10 @@ export class Transaction {
     this.creations.end(false);
   }
 
+  /** Call it every two seconds: it also renews the locks. */
   expire(nowMs: number): void {
     if (nowMs - this.#startedMs > LIFETIME_MS) this.abort();
+    else if (this.hasWritten()) this.#snapshot.renew();
   }
 
   /** Counts memory that the transaction holds until it ends. */
@@ -188,8 +195,7 @@ export class Transaction {
     try {
       if (this.#idleUpdates.size > 0)
         await this.#stageIdleUpdates(operation, [...this.#idleUpdates.keys()]).catch(asConflict);
-      const validating = this.#validate(operation);
-      if (validating !== undefined) await validating;
+      if (this.#snapshot.isSkewed) await this.#validate(operation);
       const preparing = this.creations.prepare(this.hasWritten());
       if (preparing !== undefined) await preparing;
       mayHaveCommitted = true;
@@ -203,26 +209,15 @@ export class Transaction {
     }
   }
 
-  /** Reads of one moment need no validation unless the transaction writes. */
-  #validate(operation: Operation): Promise<void> | undefined {
-    if (!this.hasWritten() && !this.#snapshot.isSkewed) return undefined;
-    const elsewhere = this.#footprint.readsElsewhere();
-    return elsewhere.length === 0 ? undefined : this.#validateIn(operation, elsewhere);
-  }
-
-  /** Announces the writes first: of two transactions that read each other's documents, one then fails. */
-  async #validateIn({ services: { engine } }: Operation, elsewhere: readonly ShardReads[]): Promise<void> {
+  /** Reads of different moments form one snapshot only if none of their documents has changed since. */
+  async #validate({ services: { engine } }: Operation): Promise<void> {
+    if (!this.#tracksReads) throw skewedReads();
     const ask = (request: ShardReads): Promise<unknown> =>
       engine.items.validateTransaction({ ...request, transaction: this.#snapshot.id });
-    const { writes, shard = 0 } = this.#footprint;
-    const collection = writes[0]?.collection;
-    this.#isAnnounced = collection !== undefined;
     try {
-      if (collection) await ask({ shard, path: collection.path, reads: [] });
-      await Promise.all(elsewhere.map(ask));
+      await Promise.all(this.#footprint.readsByShard().map(ask));
     } catch (error) {
-      if (!(error instanceof DatabaseError)) throw error;
-      throw collection === undefined ? skewedReads() : writeConflict();
+      throw error instanceof DatabaseError ? skewedReads() : error;
     }
   }
 
@@ -231,10 +226,10 @@ export class Transaction {
     if (first === undefined) return;
     const { engine } = operation.services;
     const target = first.collection.target(first.key, RetryableStatement.of(operation, 0)?.key);
-    const request = { ...target, transaction: this.#snapshot.id, reads: this.#footprint.readSets() };
+    const request = { ...target, transaction: this.#snapshot.id, reads: [] };
     try {
       const { charge, parts } = await engine.items.commitTransaction(request).catch((error: unknown) => {
-        const isLost = isEngineError(error, 'PreconditionFailed') && !this.#isAnnounced;
+        const isLost = isEngineError(error, 'PreconditionFailed');
         if (!isLost || !this.#footprint.hasMoved(engine.account)) throw error;
         return this.#commitAfterMove(operation, target);
       });
@@ -257,7 +252,10 @@ export class Transaction {
     const others = places.slice(1).map(({ collection, key }) => collection.target(key));
     const requestedAtMs = runtime.monotonicMs();
     const preparedAgoMs = requestedAtMs - this.#preparedMs;
-    return engine.items.transactMany({ ...first, others, requestedAtMs, preparedAgoMs }, body);
+    return engine.items.transactMany(
+      { ...first, others, requestedAtMs, preparedAgoMs, reserver: this.#snapshot.id },
+      body,
+    );
   }
 
   #release(): void {
@@ -270,10 +268,6 @@ export class Transaction {
     this.#memory.bytes -= this.#bytes;
     this.#bytes = 0;
   }
-}
-
-function nameOf({ collection, key }: DocumentPlace): string {
-  return JSON.stringify([collection.record.rid, key.partitionKey, key.id]);
 }
 
 /** Before the commit is sent, the client may repeat the whole transaction after any error of a shard. */

@@ -86,8 +86,11 @@ test('a timeout, a failed statement, a failed commit and a crash leave no collec
   await idle({ create: 'idle' });
   await expect(failing({ insert: 'failing', documents: [{ _id: 1 }, { _id: 1 }] })).rejects.toBeDefined();
   await conflicting({ insert: 'conflicting', documents: [{ _id: 1 }] });
-  await conflicting({ find: 'kept' });
-  await run({ delete: 'kept', deletes: [{ q: {}, limit: 0 }] });
+  const deletion = { delete: 'kept', deletes: [{ q: {}, limit: 0 }] };
+  await conflicting(deletion);
+  await regions.run(1_000);
+  await (await connect('B')).run(deletion);
+  await regions.run(1_000);
   await expect(conflicting.commit()).rejects.toMatchObject(CONFLICT);
   await (await connect('B')).begin()({ insert: 'crashed', documents: [{ _id: 1 }] });
   deployment.crash('B');

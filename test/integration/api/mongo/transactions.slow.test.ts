@@ -37,7 +37,7 @@ async function open(options = {}) {
         commit: (more = {}) => statement({ commitTransaction: 1, ...more }),
       });
     };
-    return { run, find, begin };
+    return { run, find, begin, send: client.run };
   };
   return { ...deployment, connect, ...(await connect('A')) };
 }
@@ -77,8 +77,8 @@ describe('writes', () => {
     expect(await (await connect('B')).find('s')).toHaveLength(40);
   });
 
-  test('a duplicate of a unique value fails its statement, and a value that is taken later the commit', async () => {
-    const { begin, run } = await open();
+  test('a duplicate of a unique value fails its statement, and a value that it has taken stays its own', async () => {
+    const { begin, run, connect, regions } = await open();
     await run({ createIndexes: 'a', indexes: [{ key: { e: 1 }, name: 'e', unique: true }] });
     await run({ insert: 'a', documents: [{ _id: 1, e: 'x' }] });
     const duplicate = { code: 11000, keyValue: { e: 'x' } };
@@ -91,17 +91,20 @@ describe('writes', () => {
     await handover(set('a', 1, { e: 'z' }));
     await handover({ insert: 'a', documents: [{ _id: 2, e: 'x' }] });
     await handover.commit();
-    const late = begin();
-    await late({ insert: 'a', documents: [{ e: 'w' }] });
-    await run({ insert: 'a', documents: [{ e: 'w' }] });
-    await expect(late.commit()).rejects.toMatchObject({ code: 112, ...TRANSIENT });
+    const [first, insert] = [begin(), { insert: 'a', documents: [{ e: 'w' }] }];
+    await first(insert);
+    await expect(begin()(insert)).rejects.toMatchObject({ code: 112, ...TRANSIENT });
+    const plain = (await connect('A')).send(insert).catch(({ code }) => code);
+    await run({ ping: 1 });
+    await first.commit();
+    expect(await regions.until(plain)).toBe(11000);
   });
 
   test.each([
     ['a document that it read', { _id: 1 }, set('a', 1, { v: 2 })],
     ['a match of its query', { v: 1 }, { delete: 'a', deletes: [{ q: {}, limit: 0 }] }],
     ['an _id that it found absent', { _id: 2 }, { insert: 'a', documents: [{ _id: 2 }] }],
-  ])('a commit fails whole after a change of %s', async (_, filter, change) => {
+  ])('a commit succeeds after a change of %s', async (_, filter, change) => {
     const { begin, run, find } = await open();
     await run({ insert: 'a', documents: [{ _id: 1, v: 1 }] });
     const transaction = begin();
@@ -109,8 +112,66 @@ describe('writes', () => {
     await run(change);
     await transaction({ insert: 'b', documents: [{ _id: 3 }] });
     await transaction({ insert: 'c', documents: [{ _id: 3 }] });
+    await transaction.commit();
+    expect([await find('b'), await find('c')]).toEqual([[{ _id: 3 }], [{ _id: 3 }]]);
+  });
+
+  const ADD = set('a', 1, { $inc: { n: 1 } });
+  const DELETE = { delete: 'a', deletes: [{ q: { _id: 1 }, limit: 1 }] };
+
+  test.each([
+    ['an update', ADD, ADD],
+    ['a delete', DELETE, ADD],
+    ['an update, against a delete', ADD, DELETE],
+    ['an insert', { insert: 'a', documents: [{ _id: 2 }] }, { insert: 'a', documents: [{ _id: 2 }] }],
+  ])('the first writer of a document wins: %s', async (_, winning, losing) => {
+    const { begin, run } = await open();
+    await run({ insert: 'a', documents: [{ _id: 1, n: 0 }] });
+    const [first, second, third] = [begin(), begin(), begin()];
+    await third.find('a');
+    await first(winning);
+    await expect(second(losing)).rejects.toMatchObject({ code: 112, ...TRANSIENT });
+    await first.commit();
+    await expect(third(losing)).rejects.toMatchObject({ code: 112, ...TRANSIENT });
+  });
+
+  test.each([
+    ['its commit', { commitTransaction: 1 }, 2],
+    ['its abort', { abortTransaction: 1 }, 1],
+    ['its timeout', undefined, 1],
+  ])('a plain write waits for a transaction until %s', async (_, end, n) => {
+    const { begin, run, find, regions, connect } = await open();
+    await run({ insert: 'a', documents: [{ _id: 1, n: 0 }] });
+    const [transaction, other] = [begin(), await connect('A')];
+    await transaction(ADD);
+    await regions.run(1_000);
+    const plain = other.send(ADD);
+    await regions.run(30_000);
+    expect(await find('a')).toEqual([{ _id: 1, n: 0 }]);
+    if (end !== undefined) await transaction(end);
+    expect(await regions.until(plain)).toMatchObject({ nModified: 1 });
+    expect(await find('a')).toEqual([{ _id: 1, n }]);
+  });
+
+  test('a waiting write keeps its time limit', async () => {
+    const { begin, run } = await open();
+    await run({ insert: 'a', documents: [{ _id: 1, n: 0 }] });
+    await begin()(ADD);
+    await expect(run({ ...ADD, maxTimeMS: 200 })).rejects.toMatchObject({ code: 50 });
+  });
+
+  test('a replicated write does not wait, and fails the commit whole', async () => {
+    const { begin, run, find, regions, connect } = await open();
+    await run({ insert: 'a', documents: [{ _id: 1, n: 0 }] });
+    await regions.run(1_000);
+    const transaction = begin();
+    await transaction(ADD);
+    await transaction({ insert: 'b', documents: [{ _id: 3 }] });
+    await (await connect('B')).run(ADD);
+    await regions.run(1_000);
+    expect(await find('a')).toEqual([{ _id: 1, n: 1 }]);
     await expect(transaction.commit()).rejects.toMatchObject({ code: 112, ...TRANSIENT });
-    expect([await find('b'), await find('c')]).toEqual([[], []]);
+    expect(await find('b')).toEqual([]);
   });
 
   test('a change of a document that a scan only passed by is no conflict', async () => {
