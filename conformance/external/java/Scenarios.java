@@ -196,6 +196,18 @@ public class Scenarios {
         return sorted(container.queryChangeFeed(options, Item.class).map(Item::n).collectList().block(Duration.ofSeconds(30)));
     }
 
+    static String allVersionsFromNow() {
+        var options = CosmosChangeFeedRequestOptions.createForProcessingFromNow(FeedRange.forFullRange()).allVersionsAndDeletes();
+        return container.queryChangeFeed(options, JsonNode.class).byPage().blockLast().getContinuationToken();
+    }
+
+    static List<Integer> currentVersions(CosmosAsyncContainer source, String token) {
+        var options = CosmosChangeFeedRequestOptions.createForProcessingFromContinuation(token)
+            .setMaxItemCount(4).setCompleteAfterAllCurrentChangesRetrieved(true);
+        var changes = source.queryChangeFeed(options, JsonNode.class).map(change -> change.at("/current/n").asInt());
+        return sorted(changes.collectList().block(Duration.ofSeconds(30)));
+    }
+
     static void changes() {
         var remote = through(SECOND);
         var found = new ArrayList<Integer>();
@@ -204,8 +216,14 @@ public class Scenarios {
         for (var change : RANGE_CHANGES) {
             write(container, count, count + 5);
             Suite.ask(change + " " + path);
+            // The read of the feed makes the client learn the new ranges.
+            token = drain(container, token, found);
+            var versions = allVersionsFromNow();
             write(remote, count + 5, count += 10);
             Suite.ask("quiesce");
+            var added = numbers(count - 5, count);
+            Suite.check(currentVersions(container, versions), added);
+            Suite.check(currentVersions(remote, versions).containsAll(added), true);
             token = drain(container, token, found);
             Suite.check(sorted(found), numbers(0, count));
             Suite.check(currentChanges(FeedRange.forFullRange()), numbers(0, count));

@@ -28,6 +28,7 @@ import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import { changesCharge, rowsCharge } from '../requests/charge.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
+import { backlogOf } from './backlog.ts';
 import {
   advanced,
   type ChangePosition,
@@ -154,17 +155,22 @@ export class ChangeFeed {
     const left = steps.slice(read.length);
     // The next page starts with the ranges that this one did not reach, so a busy range cannot starve the
     // others.
-    const places = [...left, ...read].map(({ place }) => place);
+    const reached = [...left, ...read];
     const isCaughtUp = left.length === 0 && page.isAll;
-    const etag = this.#etags.format(handle, request, [...left, ...read], {
+    const { rows } = page;
+    const head = this.#headOf(read, changesCharge(rows.length, page.bytes));
+    const local = reached.filter((step) => 'partition' in step);
+    const hasBacklog =
+      request.etagForm === 'number' && request.mode === 'all' && !isCaughtUp && local.length > 1;
+    const etag = this.#etags.format(handle, request, reached, {
       isCaughtUp,
       isFromNow: request.start.kind === 'now',
       securedMax: token?.securedMax ?? Number.POSITIVE_INFINITY,
+      backlog: hasBacklog ? await backlogOf(local).catch((error) => this.#fail(local, error)) : undefined,
     });
-    const isModified = page.rows.length > 0 || !isCaughtUp;
-    const { rows } = page;
-    const head = this.#headOf(read, changesCharge(rows.length, page.bytes));
+    const isModified = rows.length > 0 || !isCaughtUp;
     const result = { ...head, rows, continuation: undefined, metrics: undefined, etag, isModified };
+    const places = reached.map(({ place }) => place);
     return request.withDetails && rangeIds === undefined ? { ...result, seen: seenOf(places) } : result;
   }
 
@@ -239,13 +245,14 @@ export class ChangeFeed {
     const { start, mode } = request;
     if (start.kind !== 'etag') return undefined;
     const { containers, directory } = this.#options;
-    const own = ownRecords(directory.state, handle, records);
-    const partitions = await Promise.all(own.map((record) => containers.partition(handle, record)));
-    return this.#etags.decode({ handle, records, mode }, request, start.etag).catch((error: unknown) => {
-      for (const [index, partition] of partitions.entries())
-        containers.requireOpen(handle, own[index] as PartitionRecord, partition);
-      throw this.#damageIn(error);
+    const open = async (record: PartitionRecord) => ({
+      handle,
+      record,
+      partition: await containers.partition(handle, record),
     });
+    const opened = await Promise.all(ownRecords(directory.state, handle, records).map(open));
+    const decoding = this.#etags.decode({ handle, records, mode }, request, start.etag);
+    return decoding.catch((error: unknown) => this.#fail(opened, error));
   }
 
   /** The request's ranges with their start positions, in reading order. */
@@ -275,7 +282,7 @@ export class ChangeFeed {
         continue;
       }
       const partition = await containers.partition(handle, record);
-      const failure = (error: unknown) => this.#fail({ handle, record, partition }, error);
+      const failure = (error: unknown) => this.#fail([{ handle, record, partition }], error);
       const place =
         found === undefined
           ? await beginning(record, partition, start).catch(failure)
@@ -346,7 +353,7 @@ export class ChangeFeed {
     const { gate, containers } = this.#options;
     const { handle, record, partition, place } = step;
     const seen = place.seen.clone();
-    const changes = await this.#changesOf(step, page, seen).catch((error) => this.#fail(step, error));
+    const changes = await this.#changesOf(step, page, seen).catch((error) => this.#fail([step], error));
     containers.requireOpen(handle, record, partition);
     page.rows.push(...changes.rows);
     page.bytes += changes.bytes;
@@ -392,8 +399,9 @@ export class ChangeFeed {
   }
 
   /** The log of a split or deleted partition may look damaged, so check first that the partition is open. */
-  #fail({ handle, record, partition }: Omit<Step, 'place'>, error: unknown): never {
-    this.#options.containers.requireOpen(handle, record, partition);
+  #fail(steps: readonly Omit<Step, 'place'>[], error: unknown): never {
+    for (const { handle, record, partition } of steps)
+      this.#options.containers.requireOpen(handle, record, partition);
     throw this.#damageIn(error);
   }
 

@@ -3,7 +3,6 @@ import { type AccountState, clusterVersionOf, type PartitionRecord } from '../..
 import { unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type PartitionReader, peekEntry, readRetained } from '../../partition/index.ts';
-import type { Runtime } from '../../runtime/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import { generationOf } from '../consistency/request-gate.ts';
 import type { ChangeRequest } from '../engine.ts';
@@ -21,7 +20,7 @@ import {
   parseLsnEtag,
   positionsAtLsn,
 } from './lsn-etag.ts';
-import { isSum, longEtagIn, parseNumericEtag, withLongEtag } from './numeric-etag.ts';
+import { isSum, parseNumericEtag } from './numeric-etag.ts';
 import {
   type NumericFeed,
   NumericPositions,
@@ -31,7 +30,6 @@ import {
 } from './numeric-positions.ts';
 
 export interface EtagFormsOptions extends NumericPositionsOptions {
-  readonly runtime: Pick<Runtime, 'uuid' | 'nowMs'>;
   readonly seal: TokenSeal;
 }
 
@@ -58,10 +56,7 @@ export class EtagForms {
     if (short !== undefined) return short;
     const token = { madeMs: runtime.nowMs(), places: steps.map(({ place }) => place) };
     const encode = request.rangeIds ? encodeWideToken : encodeChangeToken;
-    const long = encode(seal, { container: handle.record.rid, mode: request.mode }, token);
-    if (!mayBeShort || form !== 'number' || request.mode !== 'all' || steps.length === 1) return long;
-    const count = token.places.reduce((sum, { seen }) => sum + seen.total(), 0);
-    return withLongEtag(count, long) ?? long;
+    return encode(seal, { container: handle.record.rid, mode: request.mode }, token);
   }
 
   #short(handle: ContainerHandle, request: ChangeRequest, steps: readonly Reached[], end: PageEnd) {
@@ -82,18 +77,20 @@ export class EtagForms {
 
   /** @throws DatabaseError `BadRequest` for an ETag that is not from this feed. */
   async decode(feed: NumericFeed, request: ChangeRequest, etag: string): Promise<DecodedEtag> {
-    const { directory, seal } = this.#options;
+    const { directory, runtime, seal } = this.#options;
     const { handle, records, mode } = feed;
     const own = ownRecords(directory.state, handle, records);
     const numeric = parseNumericEtag(etag);
     if (numeric !== undefined) {
       if (own.length < records.length) throw invalid('an LSN applies to one partition key range');
       if (!isSum(numeric)) checkOneRange(numeric.count, records);
-      return { ...(await this.#numeric.resume(feed, numeric)), madeMs: await this.#age(feed, numeric.count) };
+      const resumed = await this.#numeric.resume(feed, numeric);
+      // A sum is no LSN of any one log. It stays valid until a change that the reader lacks is trimmed.
+      return { ...resumed, madeMs: isSum(numeric) ? runtime.nowMs() : await this.#age(feed, numeric.count) };
     }
     const lsn = parseLsnEtag(etag);
     const identity = { container: handle.record.rid, mode };
-    if (lsn === undefined) return decodeChangeToken(seal, identity, longEtagIn(etag) ?? etag, request.isWide);
+    if (lsn === undefined) return decodeChangeToken(seal, identity, etag, request.isWide);
     checkSameContainer(etag, generationOf(handle.record));
     return { places: await this.#atLsn(feed, request, lsn), madeMs: await this.#age(feed, lsn) };
   }

@@ -4,11 +4,11 @@
  */
 
 export interface NumericEtag {
-  /** The number of writes that the reader has consumed. */
+  /** The number of writes that the reader has consumed; for a `Backlog`, of some of them. */
   readonly count: number;
   /** The value is `tag * COUNT_LIMIT + count`. From ±`TAG_MIN` on, it names a remembered position. */
   readonly tag: number;
-  /** The origin whose log is counted, minus one. For a remembered position, see `isSum`. */
+  /** The origin whose log is counted, minus one. For a remembered position, its partitions minus one. */
   readonly source: number;
   /** How many of the consumed writes every region has. The encoding rounds this down. */
   readonly secured: number;
@@ -51,29 +51,9 @@ export function parseNumericEtag(etag: string): NumericEtag | undefined {
   };
 }
 
-/** Keeps the ETag well within a header. */
-const LONG_BITS_MAX = 8_000;
-
-/**
- * An ETag that holds a long one, and from which the client's estimate of a lag reads `count`. That estimate
- * removes every quote, so zeros and quotes spell the bits of the long ETag. Undefined if it has too many.
- */
-export function withLongEtag(count: number, long: string): string | undefined {
-  const digits = /^"(\d+)"$/.exec(long)?.[1];
-  const bits = digits === undefined ? undefined : BigInt(digits).toString(2);
-  if (bits === undefined || bits.length > LONG_BITS_MAX) return undefined;
-  return `"+${bits.replaceAll('1', '"')}"${count}"`;
-}
-
-/** Reverses `withLongEtag`; undefined for any other form of ETag. */
-export function longEtagIn(etag: string): string | undefined {
-  const bits = /^"\+("[0"]*)"\d+"$/.exec(etag)?.[1];
-  return bits === undefined ? undefined : `"${BigInt(`0b${bits.replaceAll('"', '1')}`)}"`;
-}
-
 /** Whether the count adds up the writes of several partitions. */
 export function isSum({ tag, source }: NumericEtag): boolean {
-  return Math.abs(tag) >= TAG_MIN && source === 1;
+  return Math.abs(tag) >= TAG_MIN && source > 0;
 }
 
 /** Rounds to multiples, so that encoding the result again for the next page does not lower it each time. */

@@ -10,13 +10,15 @@ import {
   type PartitionRecord,
   rangeIdOf,
 } from '../../account/index.ts';
-import { type Origin, VersionVector } from '../../causality/index.ts';
+import { hybridTime, type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
+import { historyMinutes } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
+import { type Backlog, countBefore } from './backlog.ts';
 import { type ChangePosition, positionAfter } from './change-position.ts';
 import type { ChangeMode } from './change-token.ts';
 import { firstWrites, withDependencies, without } from './counted-writes.ts';
@@ -32,7 +34,7 @@ import {
 import { RememberedPositions } from './remembered-positions.ts';
 
 export interface NumericPositionsOptions {
-  readonly runtime: Pick<Runtime, 'uuid'>;
+  readonly runtime: Pick<Runtime, 'uuid' | 'nowMs'>;
   readonly origin: Origin;
   readonly directory: Pick<Directory, 'state'>;
   readonly containers: Pick<Containers, 'partition'>;
@@ -62,6 +64,7 @@ export interface PageEnd extends Pick<Resumed, 'securedMax'> {
   readonly isCaughtUp: boolean;
   /** A read from now asks only for a position, from which the client subtracts another. */
   readonly isFromNow: boolean;
+  readonly backlog?: Backlog | undefined;
 }
 
 export class NumericPositions {
@@ -77,12 +80,10 @@ export class NumericPositions {
   format(feed: NumericFeed, read: readonly ReadPartition[], end: PageEnd): string | undefined {
     const { origin } = this.#options;
     const [first] = read;
-    const count = sum(read.map(({ place }) => place.seen.total()));
+    const count = end.backlog?.count ?? sum(read.map(({ place }) => place.seen.total()));
     const ranges = new Set(read.map(({ record }) => rangeIdOf(record)));
     if (first === undefined || ranges.size > 1 || count >= COUNT_LIMIT || origin > SOURCE_LIMIT) return;
-    // Going back in a quiet partition could leave the retention period, and the reader would be stuck.
-    if (read.length > 1 && feed.mode === 'all') return;
-    const secured = Math.min(end.securedMax, sum(read.map((one) => this.#securedOf(one))));
+    const secured = Math.min(count, end.securedMax, sum(read.map((one) => this.#securedOf(one))));
     const common = { count, secured, isCaughtUp: end.isCaughtUp };
     // The client stops when the ETag reaches its session token's LSN, which counts a merged range as a whole.
     const isFinal = end.isCaughtUp && !end.isFromNow;
@@ -90,10 +91,10 @@ export class NumericPositions {
       const tag = isFinal && first.record.listing !== undefined ? 1 : 0;
       return formatNumericEtag({ ...common, tag, source: origin - 1 });
     }
-    const places = read.map(({ place }) => ({ ...place, footings: [] }));
+    const ordered = end.backlog?.places ?? read.map(({ place }) => place);
+    const places = ordered.map((place) => ({ ...place, footings: [] }));
     const tag = this.#remembered.remember({ feed: nameOf(feed), count }, rangeIdOf(first.record), places);
-    const source = read.length > 1 ? 1 : 0;
-    return formatNumericEtag({ ...common, tag: isFinal ? tag : -tag, source });
+    return formatNumericEtag({ ...common, tag: isFinal ? tag : -tag, source: read.length - 1 });
   }
 
   /** @throws DatabaseError `BadRequest` for a number that this region cannot have issued. */
@@ -157,33 +158,56 @@ export class NumericPositions {
     partitions: readonly OpenPartition[],
     etag: NumericEtag,
   ): Promise<ChangePosition[]> {
-    const total = isSum(etag) ? await this.#mergedTotal(handle, records) : undefined;
+    const kin = isSum(etag) ? await this.#kinOf(handle, records) : undefined;
     const had = isSum(etag) || !isAmbiguous(records) ? etag.secured : 0;
-    // Writes that arrive during the reads below are not in `total`.
+    // Writes that arrive during the reads below are not in `lacking`.
     const vectors = partitions.map(({ partition }) => partition.vector.clone());
-    const lacking = total === undefined ? undefined : total() - had;
+    const total =
+      kin === undefined
+        ? Number.POSITIVE_INFINITY
+        : sum(kin.map(({ partition }) => partition.vector.total()));
+    const lacking = isSum(etag) ? total - had : undefined;
+    const counted = partitions.length === etag.source + 1 ? partitions : kin;
+    const hasHadExpired =
+      mode === 'all' &&
+      isSum(etag) &&
+      counted !== undefined &&
+      etag.count >= (await this.#expiredCount(handle, counted));
     const places: ChangePosition[] = [];
     for (const [index, { record, partition }] of partitions.entries()) {
       const vector = vectors[index] as VersionVector;
       const seen = await withDependencies(partition, without(vector, lacking ?? vector.total() - had));
       // Trimmed versions are beyond the retention period, so going back to them could only fail.
       const { base } = partition.history;
-      if (mode === 'all' && had >= base.lsn) seen.join(base.vector);
+      if (isSum(etag) ? hasHadExpired : mode === 'all' && had >= base.lsn) seen.join(base.vector);
       places.push(positionAfter(seen, { rangeId: record.id }));
     }
     return places;
   }
 
-  /** Returns a function that counts the writes of all partitions that ever shared a range with `records`. */
-  async #mergedTotal(handle: ContainerHandle, records: readonly PartitionRecord[]): Promise<() => number> {
+  /** All partitions that ever shared a range with `records`; undefined if one is in another shard. */
+  async #kinOf(
+    handle: ContainerHandle,
+    records: readonly PartitionRecord[],
+  ): Promise<OpenPartition[] | undefined> {
     const { state } = this.#options.directory;
     const mergedIds = new Set(records.flatMap(mergedRangesOf));
     const kin = handle.record.partitions.filter(
       (one) => records.includes(one) || mergedRangesOf(one).some((id) => mergedIds.has(id)),
     );
-    if (!kin.every((one) => isInShard(state, handle.record, one))) return () => Number.POSITIVE_INFINITY;
-    const partitions = await this.#partitionsOf(handle, kin);
-    return () => sum(partitions.map(({ partition }) => partition.vector.total()));
+    return kin.every((one) => isInShard(state, handle.record, one))
+      ? this.#partitionsOf(handle, kin)
+      : undefined;
+  }
+
+  /** How many writes are beyond the retention period. A sum counts the oldest writes; see `Backlog`. */
+  async #expiredCount({ record }: ContainerHandle, partitions: readonly OpenPartition[]): Promise<number> {
+    const time = hybridTime(this.#options.runtime.nowMs() - historyMinutes(record.definition) * 60_000);
+    return sum(
+      await Promise.all(
+        partitions.map(({ partition }) => countBefore(partition, partition.vector.clone(), time)),
+      ),
+    );
   }
 
   /**

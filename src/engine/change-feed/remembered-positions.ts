@@ -41,7 +41,8 @@ export class RememberedPositions {
       this.#current = { firstTag, entries: new Map(), placeCount: 0 };
     }
     const { firstTag, entries } = this.#current;
-    for (let next = firstTag + murmur3x86Hash32(Buffer.from(range)); ; next++) {
+    // Counts down, because Java's estimate of a lag overflows if the reader's tag exceeds that of "now".
+    for (let next = TAG_LIMIT + firstTag + murmur3x86Hash32(Buffer.from(range)); ; next--) {
       const tag = TAG_MIN + (next % (TAG_LIMIT - TAG_MIN));
       const found = this.find(name, tag);
       if (found !== undefined && textOf(found) === textOf(places)) return tag;

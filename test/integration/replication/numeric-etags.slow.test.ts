@@ -1,8 +1,10 @@
 // The change feed as the Java client reads it: one range at a time, with ETags that it parses as numbers.
 import { afterEach, expect, test } from 'vitest';
 import { raiseClusterVersion, rangesOf } from '../../../src/account/index.ts';
+import { createFileBlobStore } from '../../../src/log/index.ts';
 import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 import { SeededRandom } from '../../simulation/environment/seeded-random.ts';
+import { SimulatedDisk } from '../../simulation/environment/simulated-disk.ts';
 
 let deployment: RegionDeployment;
 afterEach(async () => {
@@ -17,7 +19,13 @@ async function open(options = {}) {
 }
 
 const container = () => Object.values(deployment.directory.state.containers)[0];
-const numberOf = (etag) => BigInt(etag.replaceAll('"', '').replace('+', ''));
+
+/** As Java's `Long.parseLong` reads the text between the outer quotes. */
+function numberOf(etag) {
+  expect(etag).toMatch(/^"[+-]?0*\d{1,19}"$/);
+  return BigInt(etag.slice(1, -1));
+}
+
 const sessionLsnOf = ({ sessionToken }) => BigInt(sessionToken.split(',')[0].split('#')[1]);
 
 async function change(kind, rangeId) {
@@ -61,8 +69,8 @@ async function lagOf(region, etag, more = {}) {
 }
 
 /** As `setCompleteAfterAllCurrentChangesRetrieved` reads. */
-async function readCurrent(region, more = {}) {
-  const pages = [await page(region, 'beginning', { itemCountMax: 3, ...more })];
+async function readCurrent(region, more = {}, start = 'beginning') {
+  const pages = [await page(region, start, { itemCountMax: 3, ...more })];
   while (numberOf(pages.at(-1).etag) < sessionLsnOf(pages[0])) {
     expect(pages.length).toBeLessThan(50);
     pages.push(await page(region, pages.at(-1).etag, { itemCountMax: 3, ...more }));
@@ -115,17 +123,93 @@ test('a merged range has a lag and an end, as a whole and in its former parts', 
   expect([...(await readCurrent('A', halves[0])), ...(await readCurrent('A', halves[1]))]).toHaveLength(30);
 });
 
-test('in mode all, a whole merged range has a lag, and its ETag is exact in every region', async () => {
+const WHOLE_ALL = { rangeId: '3', mode: 'all' };
+const idsIn = (changes) => changes.map(({ current }) => current.id);
+
+async function restart(region) {
+  deployment.crash(region);
+  await deployment.start(region);
+}
+
+test('in mode all, a whole merged range has a lag and an end, and no region skips a change', async () => {
   await open();
   await change('beginSplit', '0');
   await change('beginMerge', '1');
-  const whole = { rangeId: '3', mode: 'all' };
-  const { etag: first } = await page('A', 'now', whole);
+  const { etag: first } = await page('A', 'now', WHOLE_ALL);
+  const { etag: long } = await page('A', 'now', { ...WHOLE_ALL, etagForm: undefined });
   await writeAll(['A', 'B'], 'new', 10);
-  expect(await lagOf('A', first, whole)).toBe(10);
-  const { etag } = await page('A', first, { ...whole, itemCountMax: 3 });
-  expect(await lagOf('B', etag, whole)).toBe(7);
-  expect((await drain('B', etag, whole)).items).toHaveLength(7);
+  expect(await lagOf('A', first, WHOLE_ALL)).toBe(10);
+  expect(await readCurrent('A', WHOLE_ALL, first)).toHaveLength(10);
+  expect(await readCurrent('B', WHOLE_ALL, long)).toHaveLength(10);
+  const { etag, items } = await page('A', first, { ...WHOLE_ALL, itemCountMax: 3 });
+  expect(await lagOf('A', etag, WHOLE_ALL)).toBeGreaterThanOrEqual(7);
+  const rest = await drain('A', etag, WHOLE_ALL);
+  expect(rest.items).toHaveLength(7);
+  await restart('A');
+  for (const region of ['A', 'B']) {
+    expect(new Set(idsIn([...items, ...(await readCurrent(region, WHOLE_ALL, etag))])).size).toBe(10);
+    expect(await readCurrent(region, WHOLE_ALL, rest.etag)).toEqual([]);
+  }
+});
+
+/** A merged range that keeps versions for a minute. Returns an id in each of its two partitions. */
+async function openTrimming() {
+  const disks = {};
+  await open({
+    regions: ['A', 'B'],
+    container: { changeFeedPolicy: { retentionDuration: 1 } },
+    interpose: (own, region, machine) => {
+      disks[region] ??= new SimulatedDisk({ random: () => 0.5 });
+      const blobs = createFileBlobStore(disks[region].mount(machine), 'checkpoints');
+      return { ...own, storage: { blobs, checkpointBytes: 1 } };
+    },
+  });
+  await change('beginSplit', '0');
+  await writeAll(['A', 'B'], 'old', 10);
+  const [lower, upper] = [
+    await drain('A', 'beginning', { rangeId: '1' }),
+    await drain('A', 'beginning', { rangeId: '2' }),
+  ];
+  await change('beginMerge', '1');
+  return { lower: lower.items[0].id, upper: upper.items[0].id };
+}
+
+const trimmedLsns = (region) =>
+  deployment
+    .region(region)
+    .status()
+    .partitions.map(({ trimmed }) => trimmed);
+
+test('a forgotten position in a merged range resumes although its quiet partition is trimmed', async () => {
+  const { upper } = await openTrimming();
+  await deployment.run(70_000);
+  const { etag: first } = await page('A', 'now', WHOLE_ALL);
+  for (let value = 0; value < 20; value++) await write('A', upper, value);
+  const { etag, items } = await page('A', first, { ...WHOLE_ALL, itemCountMax: 3 });
+  await restart('A');
+  await deployment.run(3_000);
+  for (const region of ['A', 'B']) {
+    expect(Math.min(...trimmedLsns(region))).toBeGreaterThan(0);
+    const changes = [...items, ...(await readCurrent(region, WHOLE_ALL, etag))];
+    expect(new Set(changes.map(({ current }) => current.value)).size).toBe(20);
+  }
+});
+
+test('a forgotten position in a merged range is refused if a version that it lacks has expired', async () => {
+  const { lower, upper } = await openTrimming();
+  const { etag: first } = await page('A', 'now', WHOLE_ALL);
+  for (let value = 0; value < 10; value++) await write('A', upper, value);
+  await deployment.run(45_000);
+  for (let value = 0; value < 20; value++) await write('A', lower, value);
+  await deployment.run(3_000);
+  const { etag, items } = await page('A', first, { ...WHOLE_ALL, itemCountMax: 20 });
+  expect(idsIn(items)).toEqual(Array(20).fill(lower));
+  // Another position with the same count needs another tag, which must not spoil the lag.
+  const other = await page('A', first, { ...WHOLE_ALL, itemCountMax: 5 });
+  expect([await lagOf('A', etag, WHOLE_ALL), await lagOf('A', other.etag, WHOLE_ALL)]).toEqual([30, 30]);
+  await deployment.run(25_000);
+  await restart('A');
+  await expect(drain('A', etag, WHOLE_ALL)).rejects.toThrow(/retention period/);
 });
 
 test('a reader that names a merged range without bounds, as Go does, keeps to its former range', async () => {
@@ -222,4 +306,35 @@ test.each([1, 2, 3, 4, 5, 6])('seed %i: a reader that changes regions misses not
     receive(reader, await drain(region, reader.etag, { epkRange: reader.epkRange }));
   const { items } = await drain('A', 'beginning', { etagForm: undefined });
   expect(items.map(({ id, value }) => `${id}=${value}`).filter((one) => !received.has(one))).toEqual([]);
+});
+
+test.each([1, 2, 3])('seed %i: a reader of all versions of a merged range misses none', async (seed) => {
+  await open({ seed });
+  await change('beginSplit', '0');
+  await change('beginMerge', '1');
+  const random = new SeededRandom(seed);
+  const below = (count) => Math.floor(random.next() * count);
+  const anyRegion = () => deployment.names[below(3)];
+  const missing = new Set();
+  let region = 'A';
+  let { etag } = await page(region, 'now', WHOLE_ALL);
+  const receive = (result) => {
+    for (const { current } of result.items) missing.delete(current.value);
+    etag = result.etag;
+  };
+  for (let step = 1; step <= 200; step++) {
+    const choice = below(40);
+    if (choice < 24) {
+      await write(anyRegion(), `item${below(20)}`, step);
+      missing.add(step);
+    } else if (choice < 35) receive(await page(region, etag, { ...WHOLE_ALL, itemCountMax: 1 + below(6) }));
+    else if (choice < 37) region = anyRegion();
+    else if (choice === 37) deployment.isolate(anyRegion());
+    else deployment.heal();
+    await deployment.run(below(60));
+  }
+  deployment.heal();
+  await deployment.run(10_000);
+  receive(await drain(region, etag, WHOLE_ALL));
+  expect([...missing]).toEqual([]);
 });
