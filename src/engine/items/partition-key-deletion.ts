@@ -67,19 +67,11 @@ async function deleteAll(
   const head = () => headOf(directory.state, handle, record, partition, Math.max(1, charge));
   const isDue = () =>
     scope.maySuspend === true && charge > 0 && leftMs() < RESERVE_SHARE * options.operationTimeoutMs;
-  for (let isAll = false; !isAll; ) {
-    if (leftMs() <= 0) throw tooLate(options.operationTimeoutMs);
-    // Keep most of the time for deleting, or a very large logical partition would never shrink.
-    const reserveMs = leftMs() * 0.8;
-    const found = await keysOf(options, { handle, partition, key }, () => leftMs() < reserveMs);
-    requireUnsplit(partition);
-    for (const keys of chunks(found.keys)) {
-      if (isDue()) return { ...head(), isUnfinished: true };
-      await Promise.all(keys.map((one) => write(() => items.deleteByKey(place.handle, record, one))));
-      await write(() => takeAwayExpired(directory, partition, keys));
-      charge += keys.length * createCharge(0);
-    }
-    isAll = found.isAll;
+  for await (const keys of keysOf(options, { handle, partition, key })) {
+    if (isDue()) return { ...head(), isUnfinished: true };
+    await Promise.all(keys.map((one) => write(() => items.deleteByKey(place.handle, record, one))));
+    await write(() => takeAwayExpired(directory, partition, keys));
+    charge += keys.length * createCharge(0);
   }
   return head();
 }
@@ -129,31 +121,32 @@ async function takeAwayExpired(
   await (partition.expire(expired) ?? Promise.all(expired.map((key) => partition.expire([key]))));
 }
 
-async function keysOf(
+/** The keys of one snapshot, in chunks. One cursor serves all, because each first gathers every number. */
+async function* keysOf(
   { host }: DeletionOptions,
   where: {
     readonly handle: ContainerHandle;
     readonly partition: PartitionWriter;
     readonly key: Parameters<typeof partitionKeyRange>[1];
   },
-  isOverdue: () => boolean,
-): Promise<{ readonly keys: readonly ItemKey[]; readonly isAll: boolean }> {
+): AsyncGenerator<readonly ItemKey[]> {
   const { handle, partition, key } = where;
-  const keys: ItemKey[] = [];
   const source = await host.openSource(partition, { withUnindexed: true, withExpired: true });
   const epkRange = partitionKeyRange(handle.record.definition.partitionKey, key);
   try {
     const cursor = source.scanNumbers({ epkRange });
     try {
-      for (;;) {
+      for (let isAll = false; !isAll; ) {
         const numbers = await cursor.next(CHUNK);
+        const keys: ItemKey[] = [];
         for (const item of await source.load(numbers)) {
           if (item === undefined) continue;
           const { id } = JSON.parse(item.text.toString('utf8')) as { id: string };
           keys.push(itemKey(item.epk, id));
         }
-        const isAll = numbers.length < CHUNK;
-        if (isAll || isOverdue()) return { keys, isAll };
+        requireUnsplit(partition);
+        if (keys.length > 0) yield keys;
+        isAll = numbers.length < CHUNK;
       }
     } finally {
       await cursor.close();
@@ -161,8 +154,4 @@ async function keysOf(
   } finally {
     await source.close();
   }
-}
-
-function* chunks<T>(values: readonly T[]): Generator<readonly T[]> {
-  for (let place = 0; place < values.length; place += CHUNK) yield values.slice(place, place + CHUNK);
 }

@@ -1,5 +1,5 @@
 // Queries as the Java, Python, Go and Rust clients send them.
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { dueReport, rangesOf } from '../../../../src/account/index.ts';
 import { partitionKeyRange } from '../../../../src/resource/index.ts';
 import { EngineDeployment } from '../../../kit/engine-deployment.ts';
@@ -15,6 +15,7 @@ const JAVA = {
   'x-ms-documentdb-query-enablecrosspartition': undefined,
 };
 const PYTHON = { 'user-agent': 'azsdk-python-cosmos-async/4.17.1' };
+const DELETE_KEY = 'POST /dbs/d/colls/c/operations/partitionkeydelete';
 const PLAN = { 'x-ms-cosmos-is-query-plan-request': 'true' };
 const embedding = (path) => ({ path, dataType: 'float32', dimensions: 2, distanceFunction: 'euclidean' });
 const SEARCH = {
@@ -256,9 +257,34 @@ test('a partition key whose deletion outlasts an operation is deleted in one req
   const [{ number }] = container().partitions;
   const partition = deployment.region(0).host.get(number);
   runtime.monotonicMs = () => now() + 20 * (partition.vector.total() - 450);
-  const { status } = await client.send('POST /dbs/d/colls/c/operations/partitionkeydelete', '', KEY_P);
+  const { status } = await client.send(DELETE_KEY, '', KEY_P);
   expect(status).toBe(200);
   expect((await items.list({ path: { database: 'd', container: 'c' } })).rows).toEqual([]);
+});
+
+test('the deletion of a partition key lists its items once in an operation, however long that takes', async () => {
+  await open();
+  await fill(450, () => ({}));
+  const { host } = deployment.region(0);
+  const listings = vi.spyOn(host, 'openSource');
+  // As for tens of millions of items, each listing takes 1.5 seconds.
+  deployment.runtime.monotonicMs = () => 1_500 * listings.mock.calls.length;
+  expect((await client.send(DELETE_KEY, '', KEY_P)).status).toBe(200);
+  expect(listings).toHaveBeenCalledOnce();
+  expect((await client.query('SELECT * FROM c', KEY_P)).json.Documents).toEqual([]);
+});
+
+test('a deletion that outlasts a request answers 429, and the repeated request finishes it', async () => {
+  await open();
+  await fill(1_300, () => ({}));
+  const partition = deployment.region(0).host.get(container().partitions[0].number);
+  const deleted = () => partition.vector.total() - 1_300;
+  // Each chunk of deletes takes four seconds.
+  deployment.runtime.monotonicMs = () => 40 * deleted();
+  const first = await client.send(DELETE_KEY, '', KEY_P);
+  expect([first.status, first.headers['x-ms-retry-after-ms'], deleted()]).toEqual([429, '1', 1_200]);
+  expect([(await client.send(DELETE_KEY, '', KEY_P)).status, deleted()]).toEqual([200, 1_300]);
+  expect((await client.query('SELECT * FROM c', KEY_P)).json.Documents).toEqual([]);
 });
 
 test('under --strict a query over one range needs a plan or a key, as over several', async () => {
