@@ -8,7 +8,7 @@ import type { RE2JS } from 're2js';
 import type { Steps } from '../base/index.ts';
 import { widthOf } from './character-class.ts';
 import { ASCII_SIZE, type DfaState, LazyDfa } from './lazy-dfa.ts';
-import { Nfa, NO_CHARACTER, type Thread } from './nfa.ts';
+import { FINAL_LINE_FEED, LINE_FEED, Nfa, NO_CHARACTER, type Thread } from './nfa.ts';
 import { sourceOf } from './outlines.ts';
 import { placeSteps } from './substring-search.ts';
 
@@ -130,7 +130,7 @@ export class NfaSearch {
         idle = state;
         idlePlace = place;
       }
-      const code = place < text.length ? (text.codePointAt(place) as number) : NO_CHARACTER;
+      const code = place < text.length - 1 ? (text.codePointAt(place) as number) : this.#codeAt(place);
       let next = code >= 0 && code < ASCII_SIZE ? state.ascii[code] : state.others.get(code);
       if (next === undefined) {
         next = this.#extend(state, code, place - cursor.place);
@@ -191,7 +191,8 @@ export class NfaSearch {
   }
 
   #codeAt(place: number): number {
-    return place < this.#text.length ? (this.#text.codePointAt(place) as number) : NO_CHARACTER;
+    const code = this.#text.codePointAt(place) ?? NO_CHARACTER;
+    return code === LINE_FEED && place === this.#text.length - 1 ? FINAL_LINE_FEED : code;
   }
 
   #unitBefore(place: number): number {

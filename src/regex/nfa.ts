@@ -1,7 +1,8 @@
 /**
  * A pattern as a nondeterministic automaton that reads one character at a time (Thompson's construction, with
  * Pike's threads). It prefers the same matches as RE2. Short texts are searched by the library (`re2js`) and
- * long ones here, and the length of a text must not change an answer.
+ * long ones here, and the length of a text must not change an answer. Only next to a final line feed do the
+ * anchors differ from the library's, and follow PCRE; see `isShort`.
  */
 import { cachedClass } from './character-class.ts';
 import { type CharacterTest, testsOf } from './large-classes.ts';
@@ -17,7 +18,9 @@ import {
 
 /** Stands for the character before the start of a text, and for the one after its end. */
 export const NO_CHARACTER = -1;
-const LINE_FEED = 10;
+/** Stands for a line feed that ends the text, before which `\Z` holds. */
+export const FINAL_LINE_FEED = -2;
+export const LINE_FEED = 10;
 
 /** The steps charged when the library compiles a character class, and when it tests a character. */
 const STEPS_OF_COMPILING = 2_048;
@@ -139,7 +142,7 @@ export class Nfa {
         this.steps++;
         switch (at.op) {
           case 'character':
-            if (code !== NO_CHARACTER && at.test(code, before))
+            if (code !== NO_CHARACTER && at.test(code === FINAL_LINE_FEED ? LINE_FEED : code, before))
               this.#left[this.#leftCount++] = { at: at.next, start, places };
             break;
           case 'fork':
@@ -263,14 +266,16 @@ function isWord(code: number): boolean {
 const ANCHORS: Readonly<Record<Anchor, Instruction['test']>> = {
   '\\A': (_, before) => before === NO_CHARACTER,
   '\\z': (code) => code === NO_CHARACTER,
-  '^': (_, before) => before === NO_CHARACTER || before === LINE_FEED,
-  $: (code) => code === NO_CHARACTER || code === LINE_FEED,
+  '\\Z': (code) => code === NO_CHARACTER || code === FINAL_LINE_FEED,
+  '^': (code, before) => before === NO_CHARACTER || (before === LINE_FEED && code !== NO_CHARACTER),
+  $: (code) => code === NO_CHARACTER || code === FINAL_LINE_FEED || code === LINE_FEED,
   '\\b': (code, before) => isWord(code) !== isWord(before),
   '\\B': (code, before) => isWord(code) === isWord(before),
 };
 
 /** Maps all characters that anchors cannot tell from `code` to one representative. */
 export function representativeOf(code: number): number {
+  if (code === FINAL_LINE_FEED) return LINE_FEED;
   if (code === NO_CHARACTER || code === LINE_FEED) return code;
   return isWord(code) ? 0x61 : 0x20;
 }

@@ -197,7 +197,8 @@ class PatternParser {
 
   #holds(place: string): (text: string, place: number) => boolean {
     const { m } = this.#flags;
-    if (place === '^') return m ? (text, at) => at === 0 || text.charAt(at - 1) === '\n' : startsText;
+    if (place === '^')
+      return m ? (text, at) => at === 0 || (at < text.length && text.charAt(at - 1) === '\n') : startsText;
     if (place === '$') return m ? (text, at) => at === text.length || text.charAt(at) === '\n' : isEnd;
     return PLACES[place] ?? startsText;
   }
@@ -266,7 +267,7 @@ function lineEnd(): PatternNode {
 
 /** The membership test for a class, an escape, a dot or any other pattern of one character. */
 function classOf(source: string, ignoresCase: boolean, hasLineFeeds: boolean): (code: number) => boolean {
-  const translated = translatePattern(source, { isExtended: false, isMultiline: false, isTest: true });
+  const translated = translatePattern(source, { isExtended: false });
   if (translated === undefined) throw new InvalidPattern(`'${source}' is no character`);
   try {
     const tests = testsOf([

@@ -12,9 +12,6 @@ import { DatabaseError } from '../errors/index.ts';
 const HORIZONTAL = '\\t \\x{a0}\\x{1680}\\x{180e}\\x{2000}-\\x{200a}\\x{202f}\\x{205f}\\x{3000}';
 const VERTICAL = '\\n\\x0b\\f\\r\\x{85}\\x{2028}\\x{2029}';
 
-/** PCRE's `\Z`: the end of the text, or a final line feed. Unlike `\Z`, this consumes the line feed. */
-const BEFORE_END = '(?:\\n?\\z)';
-
 const ESCAPES: Readonly<Record<string, string>> = {
   h: `[${HORIZONTAL}]`,
   H: `[^${HORIZONTAL}]`,
@@ -26,6 +23,8 @@ const ESCAPES: Readonly<Record<string, string>> = {
   N: '[^\\n]',
   R: `(?:\\r\\n|[${VERTICAL}])`,
   e: '\\x1b',
+  // `NfaSearch` gives `$` the meaning that it has in PCRE.
+  Z: '(?-m:$)',
 };
 
 const CLASS_ESCAPES: Readonly<Record<string, string>> = {
@@ -48,10 +47,6 @@ export function refusePattern(pattern: string, why: string): DatabaseError {
 export interface PatternOptions {
   /** The modifier x: white space and comments in the pattern are ignored. */
   readonly isExtended: boolean;
-  /** The modifier m: `$` matches at the end of each line. */
-  readonly isMultiline: boolean;
-  /** The caller asks only whether there is a match, so the translation may change where a match ends. */
-  readonly isTest: boolean;
 }
 
 /**
@@ -65,15 +60,12 @@ export function translatePattern(pattern: string, options: PatternOptions): stri
 class Translator {
   readonly #pattern: string;
   readonly #options: PatternOptions;
-  readonly #endIsText: boolean;
   #at = 0;
   #isBeyond = false;
 
   constructor(pattern: string, options: PatternOptions) {
     this.#pattern = pattern;
     this.#options = options;
-    // An inline flag `m` may change the meaning of `$` partway through the pattern.
-    this.#endIsText = options.isTest && !options.isMultiline && !/\(\?[a-zA-Z-]*m/.test(pattern);
   }
 
   run(): string | undefined {
@@ -92,8 +84,6 @@ class Translator {
         return this.#class();
       case '(':
         return this.#group();
-      case '$':
-        return this.#emit(1, this.#endIsText ? BEFORE_END : '$');
       case '*':
       case '+':
       case '?':
@@ -133,7 +123,6 @@ class Translator {
     }
     if (/[1-9gk]/.test(name)) return this.#giveUp();
     if (/[KGXC]/.test(name)) return this.#giveUp();
-    if (name === 'Z') return this.#emit(2, BEFORE_END);
     if (name === 'c') return this.#control();
     return this.#emit(2, Object.hasOwn(ESCAPES, name) ? (ESCAPES[name] ?? '') : `\\${name}`);
   }

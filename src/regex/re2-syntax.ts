@@ -6,7 +6,7 @@
 import { assert } from '../base/index.ts';
 
 /** The start and end of the text and of a line, a word boundary, and its opposite. */
-export type Anchor = '\\A' | '\\z' | '^' | '$' | '\\b' | '\\B';
+export type Anchor = '\\A' | '\\z' | '\\Z' | '^' | '$' | '\\b' | '\\B';
 
 export type Re2Node =
   /** Any of `classes`. `literal` is set if it matches that character only. */
@@ -121,7 +121,7 @@ function append(parts: Re2Node[], text: string, token: Token, flags: string): vo
       isLazy: (token.lazy !== undefined) !== flags.includes('U'),
     });
   } else if (anchor !== undefined) {
-    const ofText = flags.includes('m') ? undefined : { '^': '\\A', $: '\\z' }[anchor];
+    const ofText = flags.includes('m') ? undefined : { '^': '\\A', $: '\\Z' }[anchor];
     parts.push({ kind: 'anchor', anchor: (ofText ?? anchor) as Anchor });
   } else if (token.set !== undefined) parts.push(character(text));
   else {

@@ -57,11 +57,7 @@ export function compileRegex(
     const name = MODIFIERS[modifier];
     if (name !== undefined) flags |= re2().RE2JS[name];
   }
-  const translated = translatePattern(pattern, {
-    isExtended: modifiers.includes('x'),
-    isMultiline: modifiers.includes('m'),
-    isTest,
-  });
+  const translated = translatePattern(pattern, { isExtended: modifiers.includes('x') });
   if (translated === undefined)
     return compileBeyond(pattern, modifiers, isTest, SIZE_MARGIN * limits.programSize);
   // A pattern that would be far too large is rejected before it is compiled.
@@ -130,7 +126,10 @@ export function effortOf(regex: RE2JS, text: string, group: number): number {
 
 /** Whether the library may run the search, which it does without yielding. */
 export function isShort(regex: Regex, text: string, group = 0): regex is RE2JS {
-  return isAutomaton(regex) && !isOutline(regex) && effortOf(regex, text, group) <= UNINTERRUPTED_EFFORT_MAX;
+  if (!isAutomaton(regex) || isOutline(regex)) return false;
+  // The library's anchors differ from PCRE's next to a final line feed.
+  if (text.endsWith('\n') && /[$^]/.test(regex.pattern())) return false;
+  return effortOf(regex, text, group) <= UNINTERRUPTED_EFFORT_MAX;
 }
 
 /** Instructions times characters times matches. At this limit the library needs a few milliseconds. */

@@ -22,6 +22,31 @@ test('one evaluator takes other patterns and modifiers as they come', () => {
   expect(match('Ab', 'A')).toBe(true);
 });
 
+test.each([
+  ['b$', '', ['b']],
+  ['\\w\\Z', '', ['b']],
+  ['\\w\\Z', 'm', ['b']],
+  ['\\w\\z', '', []],
+  ['$', '', ['', '']],
+  ['b$\\n', '', ['b\n']],
+  ['\\s*$', '', ['\n', '']],
+  ['(?m:^a)\\n\\w$', '', ['a\nb']],
+  ['\\w$', 'm', ['a', 'b']],
+  ['^', 'm', ['', '']],
+  ['^$', 'm', []],
+])('%j with modifiers %j treats a final line feed as PCRE does', (pattern, modifiers, matches) => {
+  // The empty lookahead selects the backtracking matcher.
+  for (const source of [pattern, `${pattern}(?=)`]) {
+    expect(call('REGEXEXTRACTALL', 'a\nb\n', source, modifiers), source).toEqual(matches);
+    expect(call('REGEXEXTRACT', 'a\nb\n', source, modifiers), source).toBe(matches[0]);
+    expect(call('REGEXMATCH', 'a\nb\n', source, modifiers), source).toBe(matches.length > 0);
+  }
+});
+
+test('a long text with a final line feed is searched in linear time', () => {
+  expect(call('REGEXEXTRACT', `${'a'.repeat(50_000)} ab\n`, '(a+)+b$')).toBe('ab');
+});
+
 test('patterns that make others search for ever are done in a moment', () => {
   const text = `${'a'.repeat(50_000)}b`;
   const startMs = performance.now();
