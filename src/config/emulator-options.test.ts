@@ -56,6 +56,17 @@ test('ORRERY_ variables set the rest', () => {
   expect(start).toMatchObject({ regions: ['A', 'B'], consistency: 'Session', settings: { strict: true } });
 });
 
+test('any bearer token is accepted, unless the server has its own key or issuer', () => {
+  const accepts = (line, env) => read(line, env).start.settings.acceptAnyToken;
+  expect(accepts('', {})).toBe(true);
+  expect(accepts('--key-file /key', {})).toBeUndefined();
+  expect(accepts('', { ORRERY_KEY: KEY })).toBeUndefined();
+  expect(
+    accepts('', { ORRERY_OIDC_ISSUER: 'http://localhost:1', ORRERY_OIDC_AUDIENCE: 'a' }),
+  ).toBeUndefined();
+  expect(accepts('', { ORRERY_ACCEPT_ANY_TOKEN: 'false' })).toBeUndefined();
+});
+
 test('all problems are listed', () => {
   expect(read('--protocol ftp --key-file /none --typo', { PORT: 'x' })).toHaveLength(4);
 });

@@ -2,7 +2,7 @@
 import { readApiPorts } from './api-options.ts';
 import { type Environment, type Reading, readFlags } from './flags.ts';
 import { flagOf, type Option, type OptionTable, variableOf } from './option.ts';
-import { OPTIONS } from './options.ts';
+import { OPTIONS, WELL_KNOWN_KEY } from './options.ts';
 import { readOptions, type StartOptions } from './start-options.ts';
 
 const PORT = { type: 'integer', placeholder: 'N', min: 0, max: 65_535 } as const;
@@ -175,6 +175,8 @@ function variablesOf({ values }: EmulatorReading, env: Environment, key: string 
   const write = env.ORRERY_WRITE || 'single';
   const isKept = env.ORRERY_DATA && env[`${CLASSIC}ENABLE_DATA_PERSISTENCE`]?.toLowerCase() !== 'false';
   const data = dataPath ?? (isKept ? env.ORRERY_DATA : undefined);
+  const ownKey = key ?? (env[`${CLASSIC}KEY`] || env.ORRERY_KEY);
+  const isOpen = (ownKey || WELL_KNOWN_KEY) === WELL_KNOWN_KEY && !env.ORRERY_OIDC_ISSUER;
   const names = [env.ORRERY_TLS_NAMES, hostOf(values.gatewayEndpoint), env[`${CLASSIC}IP_ADDRESS_OVERRIDE`]];
   return {
     ORRERY_REGIONS: env.ORRERY_REGIONS || 'South Central US',
@@ -183,7 +185,9 @@ function variablesOf({ values }: EmulatorReading, env: Environment, key: string 
     ORRERY_SINGLE_ENDPOINT: 'true',
     ORRERY_DATA: data,
     ORRERY_EPHEMERAL: data === undefined ? 'true' : env.ORRERY_EPHEMERAL,
-    ORRERY_KEY: key ?? (env[`${CLASSIC}KEY`] || env.ORRERY_KEY),
+    ORRERY_KEY: ownKey,
+    // Tests sign their own tokens for the emulator. With the public key, every caller has full access anyway.
+    ORRERY_ACCEPT_ANY_TOKEN: env.ORRERY_ACCEPT_ANY_TOKEN || `${isOpen}`,
     ORRERY_TLS_NAMES: names.filter(Boolean).join(','),
     ORRERY_LOG_LEVEL: logLevel === undefined ? env.ORRERY_LOG_LEVEL : (LOG_LEVELS[logLevel] ?? logLevel),
   };
