@@ -191,6 +191,8 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     const before = await rests();
     await provide(client, made, 400);
     for (let left = 2; left > 0; left--) await change('merge', server.management, made);
+    const { containers } = await (await fetch(`${server.management}/overview`)).json();
+    expect(containers.find(({ database }) => database === made.database.id).ranges).toBe(1);
     expect(await rests()).toEqual(before);
   });
 

@@ -4,6 +4,7 @@ import {
   applyCommand,
   hubOf,
   isHiddenDatabase,
+  rangesOf,
   servingRegions,
   userContainers,
 } from '../../account/index.ts';
@@ -251,14 +252,15 @@ async function overview({ deployment, globalPort }: ManagementOptions): Promise<
   const { state } = deployment.directory;
   const databases = new Map(Object.values(state.databases).map(({ rid, id }) => [rid, id]));
   for (const rid of databases.keys()) if (isHiddenDatabase(rid)) databases.delete(rid);
-  const containers = userContainers(state).map(({ rid, databaseRid, definition, partitions }) => ({
-    database: databases.get(databaseRid) ?? '',
-    container: definition.id,
-    partitionKey: [...definition.partitionKey.paths],
-    ranges: partitions.length,
-    rid,
+  const containers = userContainers(state).map((one) => ({
+    database: databases.get(one.databaseRid) ?? '',
+    container: one.definition.id,
+    partitionKey: [...one.definition.partitionKey.paths],
+    ranges: rangesOf(one).length,
+    rid: one.rid,
     api:
-      definition.model?.api ?? (state.databases[databaseRid]?.model?.api === 'gremlin' ? 'gremlin' : 'sql'),
+      one.definition.model?.api ??
+      (state.databases[one.databaseRid]?.model?.api === 'gremlin' ? 'gremlin' : 'sql'),
   }));
   return json(200, { globalPort: globalPort ?? null, databases: [...databases.values()], containers });
 }
