@@ -114,12 +114,13 @@ export class GatedConnection implements ConnectionHandler {
   /** The connection reads only while neither the API nor the gate has paused it. */
   #forApi(): Connection {
     const connection = this.#connection;
-    const { secure, host, port, peer } = connection;
+    const { secure, host, port, peer, userAgent } = connection;
     return {
       secure,
       host,
       port,
       peer,
+      userAgent,
       write: (data) => connection.write(data),
       drained: () => this.#drained(),
       signIn: () => connection.signIn?.(),

@@ -10,6 +10,8 @@ export interface Connection {
   readonly port: number;
   /** The client's `address:port`. */
   readonly peer: string;
+  /** The `User-Agent` of a WebSocket's handshake. */
+  readonly userAgent?: string | undefined;
   /**
    * Sends data; a WebSocket sends a string as a text message. Does nothing on a closed connection.
    * Returns false if the client reads too slowly: input then pauses by itself, and a producer of many

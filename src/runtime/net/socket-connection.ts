@@ -11,6 +11,7 @@ export interface Framing {
   end(): void;
   /** The most input that the protocol holds before sign-in, if that is more than a small request. */
   readonly anonymousBytesMax?: number;
+  readonly userAgent?: string | undefined;
 }
 
 /** How long a closing connection waits for a client that does not read its output. */
@@ -22,6 +23,7 @@ export class SocketConnection implements Connection {
   readonly host: string;
   readonly port: number;
   readonly peer: string;
+  readonly userAgent: string | undefined;
   readonly #socket: Socket;
   readonly #framing: Framing;
   readonly #handler: ConnectionHandler;
@@ -38,6 +40,7 @@ export class SocketConnection implements Connection {
     this.host = servername || hostOf(socket.localAddress);
     this.port = socket.localPort ?? 0;
     this.peer = `${hostOf(clientAddress(socket))}:${socket.remotePort}`;
+    this.userAgent = framing.userAgent;
     this.#socket = socket;
     this.#framing = framing;
     this.#anonymous = anonymousOf(socket);

@@ -41,6 +41,7 @@ export function serveWebSockets(
         resume: () => webSocket.resume(),
         end: () => webSocket.close(1000),
         anonymousBytesMax: ANONYMOUS_BYTES_MAX,
+        userAgent: request.headers['user-agent'],
       };
       const connection = new SocketConnection(socket, framing, accept);
       webSocket.on('message', (data: Buffer, isBinary) => connection.deliver(data, !isBinary));
