@@ -2,7 +2,7 @@
 import { isSharedDouble } from '../../../base/index.ts';
 import { ANY_ELEMENT, type Filter, type FilterPath, type PartitionKey } from '../../../resource/index.ts';
 import type { Predicate } from '../language/predicate.ts';
-import { isScalar, type Scalar, unfold, type Value, withoutDate } from '../language/values.ts';
+import { isRounded, isScalar, plainValue, type Scalar, unfold, type Value } from '../language/values.ts';
 import type { Layout } from './layout.ts';
 
 /** A condition on a property, `id` or `label`. Without a predicate, the property must exist. */
@@ -31,13 +31,13 @@ function filterValueOf(value: Scalar): Exclude<Scalar, bigint> {
 /** The only values that satisfy a predicate, if it lists them. */
 function listedValues({ name, operand }: Predicate): Scalar[] | undefined {
   if (name !== 'eq' && name !== 'within') return undefined;
-  const values = (name === 'eq' ? [operand] : unfold(operand)).map(withoutDate);
+  const values = (name === 'eq' ? [operand] : unfold(operand)).map(plainValue);
   return values.every(isIndexable) ? [...new Set(values)] : undefined;
 }
 
 function lower(path: FilterPath, predicate: Predicate): Filter | undefined {
   const { name } = predicate;
-  const operand = withoutDate(predicate.operand);
+  const operand = plainValue(predicate.operand);
   if (name === 'and' || name === 'or') {
     const terms = predicate.terms.flatMap((term) => lower(path, term) ?? []);
     const [low, high] = terms;
@@ -55,7 +55,7 @@ function lower(path: FilterPath, predicate: Predicate): Filter | undefined {
   if (values !== undefined) return { kind: 'in', path, values: values.map(filterValueOf) };
   if (!isIndexable(operand)) return undefined;
   const value = filterValueOf(operand);
-  const isShared = typeof value === 'number' && isSharedDouble(value);
+  const isShared = (typeof value === 'number' && isSharedDouble(value)) || isRounded(predicate.operand);
   const bound = { value, isInclusive: name === 'gte' || name === 'lte' || isShared };
   if (name === 'gt' || name === 'gte') return { kind: 'range', path, from: bound };
   if (name === 'lt' || name === 'lte') return { kind: 'range', path, to: bound };

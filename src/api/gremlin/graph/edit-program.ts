@@ -8,9 +8,16 @@ import {
 } from '../../../resource/index.ts';
 import type { Edit } from './edits.ts';
 
-/** `group` has made `after` of `before`. Added values of a multi-property merge with concurrent ones. */
-export function programOfEdits(group: readonly Edit[], before: JsonObject, after: JsonObject): UpdateProgram {
-  const names = [...new Set(group.flatMap((edit) => edit.names))];
+/**
+ * `group` has changed the fields `names` from `before` to `after`. Added values of a multi-property merge
+ * with concurrent ones.
+ */
+export function programOfEdits(
+  group: readonly Edit[],
+  names: readonly string[],
+  before: JsonObject,
+  after: JsonObject,
+): UpdateProgram {
   const fieldOf = (item: JsonObject, name: string) => (Object.hasOwn(item, name) ? item[name] : undefined);
   const instructions = names.flatMap((name) => {
     const value = fieldOf(after, name);

@@ -6,13 +6,17 @@ import { typeOf } from '../language/syntax.ts';
 import {
   Element,
   isEqual,
+  isRounded,
   isScalar,
+  isWrapped,
   type Property,
+  plainValue,
   textOf,
   type Value,
   VertexProperty,
 } from '../language/values.ts';
-import { entriesOf, fromJson, type Layout } from './layout.ts';
+import { entriesOf, type Layout } from './layout.ts';
+import { fromJson, isTagField, tagField, tagOf } from './type-tags.ts';
 
 /** A change of some fields, which can be applied to any version of the element. */
 export interface Edit {
@@ -33,24 +37,10 @@ export interface Assignment {
 
 export function storedValue(value: Value): Json {
   if (Array.isArray(value)) return value.map(storedValue);
-  if (value instanceof Date) return value.getTime();
+  if (isWrapped(value)) return storedValue(plainValue(value));
   if (typeof value === 'number' && !Number.isFinite(value)) fail('runtime', `${value} cannot be stored.`);
   if (value === null || isScalar(value)) return value as Json;
   return fail('runtime', `Cannot create ValueField on non-primitive type ${typeOf(value)}.`);
-}
-
-function assignPlain(fields: JsonObject, { name, value, meta }: Assignment): void {
-  if (meta?.length) fail('runtime', `The property '${name}' cannot have meta-properties.`);
-  if (name === '__proto__') fail('runtime', `'${name}' cannot be a property key.`);
-  if (value === null) delete fields[name];
-  else fields[name] = storedValue(value);
-}
-
-function assignMeta(entry: JsonObject, assignments: readonly Assignment[]): void {
-  const meta = isJsonObject(entry._meta) ? entry._meta : {};
-  for (const assignment of assignments) assignPlain(meta, assignment);
-  if (Object.keys(meta).length > 0) entry._meta = meta;
-  else delete entry._meta;
 }
 
 /** The element whose item stores the properties of `owner`. */
@@ -62,8 +52,10 @@ export function elementOf(owner: Value): Element {
 export class Editor {
   readonly #layout: Layout;
   readonly #runtime: Runtime;
+  readonly #storesTypes: boolean;
 
-  constructor(layout: Layout, runtime: Runtime) {
+  constructor(layout: Layout, runtime: Runtime, storesTypes: boolean) {
+    this.#storesTypes = storesTypes;
     this.#layout = layout;
     this.#runtime = runtime;
   }
@@ -82,7 +74,7 @@ export class Editor {
     if (owner.key === 'ttl') fail('runtime', "The property 'ttl' cannot have meta-properties.");
     return this.#editEntries(owner, (entries) => {
       for (const entry of entries.filter(({ id }) => String(id) === owner.id)) {
-        assignMeta(entry, assignments);
+        this.#assignMeta(entry, assignments);
         owner.meta = entry._meta as JsonObject | undefined;
       }
       return entries;
@@ -100,17 +92,43 @@ export class Editor {
   assign(item: JsonObject, assignment: Assignment): void {
     const { name, value, cardinality = 'single', meta = [] } = assignment;
     if (this.#layout.isFixed(name)) {
-      if (item[name] !== value) fail('runtime', `The property '${name}' is read-only.`);
+      if (item[name] !== plainValue(value)) fail('runtime', `The property '${name}' is read-only.`);
     } else if (item._isEdge || name === 'ttl' || (value === null && cardinality === 'single')) {
-      assignPlain(item, assignment);
+      this.#assignPlain(item, assignment, item._isEdge === true);
     } else if (value !== null) {
       const kept = cardinality === 'single' ? [] : entriesOf(item, name);
       const same =
-        cardinality === 'set' && kept.find(({ _value = null }) => isEqual(fromJson(_value), value));
-      const entry = same || { id: this.#runtime.uuid(), _value: storedValue(value) };
-      assignMeta(entry, meta);
+        cardinality === 'set' &&
+        kept.find(({ _value = null, _type }) => isEqual(fromJson(_value, _type), value));
+      const _type = this.#tagOf(value);
+      const entry = same || { id: this.#runtime.uuid(), _value: storedValue(value), ...(_type && { _type }) };
+      this.#assignMeta(entry, meta);
       item[name] = same ? kept : [...kept, entry];
     }
+  }
+
+  #tagOf(value: Value): Json | undefined {
+    if (this.#storesTypes) return tagOf(value);
+    const rounded = [value].flat().find(isRounded);
+    if (rounded !== undefined) fail('runtime', `${textOf(rounded)} cannot be stored without rounding.`);
+    return undefined;
+  }
+
+  #assignPlain(fields: JsonObject, { name, value, meta }: Assignment, isTagged: boolean): void {
+    if (meta?.length) fail('runtime', `The property '${name}' cannot have meta-properties.`);
+    if (name === '__proto__' || isTagField(name)) fail('runtime', `'${name}' cannot be a property key.`);
+    if (value === null) delete fields[name];
+    else fields[name] = storedValue(value);
+    const tag = isTagged ? this.#tagOf(value) : undefined;
+    if (tag === undefined) delete fields[tagField(name)];
+    else fields[tagField(name)] = tag;
+  }
+
+  #assignMeta(entry: JsonObject, assignments: readonly Assignment[]): void {
+    const meta = isJsonObject(entry._meta) ? entry._meta : {};
+    for (const assignment of assignments) this.#assignPlain(meta, assignment, true);
+    if (Object.keys(meta).length > 0) entry._meta = meta;
+    else delete entry._meta;
   }
 
   #editEntries({ owner, key }: VertexProperty, change: (entries: JsonObject[]) => JsonObject[]): Edit {

@@ -2,6 +2,7 @@
  * Writes vertices, edges and properties. Each write is one atomic item operation, which checks the
  * traversal's reads of that element against the stored version.
  */
+
 import { clusterVersionOf } from '../../../account/index.ts';
 import {
   isNumeric,
@@ -19,6 +20,7 @@ import { DatabaseError } from '../../../errors/index.ts';
 import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit } from '../../../resource/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
+import { TypedNumber } from '../language/typed-number.ts';
 import { Edge, type Element, elementKey, isScalar, stringOf, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
 import { programOfEdits } from './edit-program.ts';
@@ -27,6 +29,7 @@ import type { Graph } from './graph.ts';
 import { BIRTH, type ItemKey } from './layout.ts';
 import type { Locks } from './locks.ts';
 import { changedAfterRead, WriteConflict } from './read-set.ts';
+import { tagField } from './type-tags.ts';
 
 const CONCURRENT_WRITES = 256;
 const KEEP: Change = { kind: 'keep' };
@@ -53,7 +56,9 @@ export class GraphWriter {
   readonly #ownEtags = new Map<string, unknown>();
 
   constructor(graph: Graph, context: ApiContext, budget: Budget, locks: Locks) {
-    this.editor = new Editor(graph.layout, context.runtime);
+    // A node of an earlier version would show type tags as properties, and Azure stores none.
+    const storesTypes = !context.strict && clusterVersionOf(context.engine.account) >= 2;
+    this.editor = new Editor(graph.layout, context.runtime, storesTypes);
     this.#locks = locks;
     this.#graph = graph;
     this.#context = context;
@@ -95,8 +100,10 @@ export class GraphWriter {
     const all = [...this.defaults, ...assignments];
     const isIdentity = ({ name }: Assignment): boolean =>
       name === 'id' || name === 'label' || (layout.keyNames.includes(name) && !(ends && layout.isColocated));
-    for (const { name, value } of all.filter(isIdentity)) {
-      if (!isScalar(value)) fail('runtime', `'${name}' must be a string, a number or a boolean.`);
+    for (const { name, value: given } of all.filter(isIdentity)) {
+      const value = given instanceof TypedNumber && !given.isRounded ? given.value : given;
+      if (!isScalar(value))
+        fail('runtime', `'${name}' must be a string, a boolean, a double or an integer of up to 64 bits.`);
       const isInteger = Number.isSafeInteger(value) || (isNumeric(value) && isSharedDouble(Number(value)));
       if (name === 'id') item.id = isInteger ? String(value) : stringOf(value);
       else item[name] = name === 'label' ? stringOf(value) : storedValue(value);
@@ -236,14 +243,17 @@ export class GraphWriter {
   /** Reports one edit per field, so that regions merge concurrent updates of different keys. */
   async #update(group: readonly [Edit, ...Edit[]]): Promise<StaleElement[]> {
     const copies = [...new Set(group.map(({ element }) => element))];
-    const edited = [...new Set(group.flatMap(({ names }) => names))];
+    const properties = [...new Set(group.flatMap(({ names }) => names))];
     let stale: StaleElement[] = [];
     const body = await this.#modify(group[0].element, (current) => {
       const item = current && (parseWithLongs(current.body.toString()) as JsonObject);
       const isValid = item !== undefined && copies.every((element) => this.#readsHold(element, item));
       stale = isValid ? [] : copies.map((element) => ({ element, current: item }));
       if (!isValid) return KEEP;
+      const tagsIn = () => properties.map(tagField).filter((name) => Object.hasOwn(item, name));
+      const earlierTags = tagsIn();
       for (const edit of group) edit.apply(item);
+      const edited = [...new Set([...properties, ...earlierTags, ...tagsIn()])];
       const edits = edited.map(
         (name): PathEdit =>
           Object.hasOwn(item, name)
@@ -253,7 +263,7 @@ export class GraphWriter {
       if (edits.length === 0) return KEEP;
       // The SQL API may have written numbers that a double does not hold.
       const untouched = parseExact(String(current?.body)) as JsonObject;
-      const program = programOfEdits(group, untouched, item);
+      const program = programOfEdits(group, edited, untouched, item);
       for (const name of edited) delete untouched[name];
       return {
         kind: 'put',

@@ -1,4 +1,5 @@
 /** How vertices, edges and properties are laid out in items. */
+
 import { isJsonObject, isLong, type Json, type JsonObject } from '../../../base/index.ts';
 import {
   extractPartitionKey,
@@ -19,6 +20,7 @@ import {
   Vertex,
   VertexProperty,
 } from '../language/values.ts';
+import { fromJson, isTagField, tagField } from './type-tags.ts';
 
 /** The field with which `addV()` tells a vertex from earlier ones with its id. */
 export const BIRTH = '_birth';
@@ -34,12 +36,6 @@ export const RESERVED: ReadonlySet<string> = new Set([
 export interface ItemKey {
   readonly partitionKey: PartitionKey;
   readonly id: string;
-}
-
-export function fromJson(json: Json): Value {
-  if (typeof json !== 'object' || json === null) return json;
-  if (!isJsonObject(json)) return json.map(fromJson);
-  return new ValueMap(Object.entries(json).map(([key, value]) => [key, fromJson(value ?? null)]));
 }
 
 /** The stored values of a vertex property. A plain field, such as the partition key, is one value. */
@@ -87,7 +83,7 @@ export class Layout {
 
   /** Whether no `property()` can change this field of a stored element. */
   isFixed(name: string): boolean {
-    return name === '' || RESERVED.has(name) || this.keyNames.includes(name);
+    return name === '' || RESERVED.has(name) || isTagField(name) || this.keyNames.includes(name);
   }
 
   partitionKeyOf(item: JsonObject): PartitionKey {
@@ -156,14 +152,14 @@ export class Layout {
     const fields = isElement ? owner.item : (owner.meta ?? {});
     const properties: Property[] = [];
     for (const name of names.length > 0 ? names : Object.keys(fields)) {
-      if (isElement && RESERVED.has(name) && !this.systemProperties.has(name)) continue;
+      if ((isElement && RESERVED.has(name) && !this.systemProperties.has(name)) || isTagField(name)) continue;
       if (owner instanceof Vertex) {
-        for (const { id, _value = null, _meta } of entriesOf(fields, name))
+        for (const { id, _value = null, _meta, _type } of entriesOf(fields, name))
           properties.push(
             new VertexProperty(
               owner,
               name,
-              fromJson(_value),
+              fromJson(_value, _type),
               String(id),
               isJsonObject(_meta) ? _meta : undefined,
             ),
@@ -171,7 +167,7 @@ export class Layout {
       } else if (Object.hasOwn(fields, name)) {
         const isInherited = isElement && this.isColocated && this.keyNames.includes(name);
         if (names.length > 0 || !isInherited)
-          properties.push(new Property(owner, name, fromJson(fields[name] ?? null)));
+          properties.push(new Property(owner, name, fromJson(fields[name] ?? null, fields[tagField(name)])));
       }
     }
     return properties;

@@ -29,7 +29,7 @@ export type IsPhantom = (element: Element, current: JsonObject) => boolean;
 
 /** Leaves out the ids of entries, which change even if a write sets the same value again. */
 function contentOf(item: JsonObject, name: string): unknown {
-  return entriesOf(item, name).map(({ _value, _meta }) => [_value, _meta]);
+  return entriesOf(item, name).map(({ _value, _meta, _type }) => [_value, _meta, _type]);
 }
 
 export class ReadSet {

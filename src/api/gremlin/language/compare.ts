@@ -1,10 +1,14 @@
 import { compareNumeric, isLong, isNumeric, rounded } from '../../../base/index.ts';
+import { type AnyNumber, compareDecimals, decimalOf } from './typed-number.ts';
 import {
   Edge,
   Element,
+  isRounded,
   isScalar,
+  isWrapped,
   Path,
   Property,
+  plainValue,
   Token,
   textOf,
   unfold,
@@ -13,14 +17,13 @@ import {
   ValueSet,
   Vertex,
   VertexProperty,
-  withoutDate,
 } from './values.ts';
 
 const SCALAR_ORDER = ['boolean', 'number', 'string'];
 const CLASS_ORDER = [Vertex, Edge, VertexProperty, Property, Path, ValueSet, Array, ValueMap];
 
 function rankOf(value: Value): number {
-  if (value instanceof Date) return rankOf(value.getTime());
+  if (isWrapped(value)) return rankOf(plainValue(value));
   if (value === null || isScalar(value)) return SCALAR_ORDER.indexOf(typeof rounded(value));
   return SCALAR_ORDER.length + CLASS_ORDER.findIndex((type) => value instanceof type);
 }
@@ -38,10 +41,17 @@ function partsOf(value: Value): Value[] {
   return value instanceof ValueMap ? value.entries().flat() : unfold(value);
 }
 
+/** Orders two numbers that have the same nearest plain number. */
+function compareDigits(a: Value, b: Value): number {
+  if (!isRounded(a) && !isRounded(b)) return 0;
+  const digitsOf = (value: Value) => decimalOf(isRounded(value) ? value : (plainValue(value) as AnyNumber));
+  return compareDecimals(digitsOf(a), digitsOf(b));
+}
+
 /** TinkerPop's total order: by type, then by value. */
 export function compare(a: Value, b: Value): number {
   if (a === b) return 0;
-  if (a instanceof Date || b instanceof Date) return compare(withoutDate(a), withoutDate(b));
+  if (isWrapped(a) || isWrapped(b)) return compare(plainValue(a), plainValue(b)) || compareDigits(a, b);
   if (a instanceof Token) return compare(a.name, b);
   if (b instanceof Token) return compare(a, b.name);
   if (typeof a === 'string' && typeof b === 'string') return compareText(a, b);
@@ -59,7 +69,12 @@ export function compare(a: Value, b: Value): number {
   return left.length - right.length;
 }
 
-/** The order that predicates use: NaN for values of different types, so that every comparison is false. */
-export function compareAlike(a: Value, b: Value): number {
-  return rankOf(a) !== rankOf(b) || Number.isNaN(a) || Number.isNaN(b) ? Number.NaN : compare(a, b);
+/**
+ * The order that predicates use: NaN for values of different types, so that every comparison is false.
+ * The extra digits of a decimal count only if the operand has some too, because the index lacks them.
+ */
+export function compareAlike(value: Value, operand: Value): number {
+  const [a, b] = [plainValue(value), plainValue(operand)];
+  if (rankOf(a) !== rankOf(b) || Number.isNaN(a) || Number.isNaN(b)) return Number.NaN;
+  return isRounded(operand) ? compare(value, operand) : compare(a, b);
 }

@@ -1,6 +1,6 @@
 /** Dates are instants. An item stores one as epoch milliseconds, so a date equals that number. */
 import { fail } from '../errors.ts';
-import { textOf, type Value } from './values.ts';
+import { plainValue, textOf, type Value } from './values.ts';
 
 const TIME = String.raw`T(\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?`;
 const OFFSET = String.raw`Z|([+-])(0\d|1[0-8])(?::?([0-5]\d))?`;
@@ -29,7 +29,8 @@ function parseMs(text: string): number {
 
 /** A date, or whole epoch milliseconds. */
 export function dateOf(value: Value): Date {
-  const date = value instanceof Date ? value : new Date(Number.isInteger(value) ? Number(value) : Number.NaN);
+  const ms = plainValue(value);
+  const date = new Date(Number.isInteger(ms) ? Number(ms) : Number.NaN);
   return Number.isNaN(date.getTime()) ? fail('runtime', `'${textOf(value)}' is not a date.`) : date;
 }
 

@@ -1,6 +1,8 @@
 /** The expression language of `math()`. */
+
 import { fail } from '../errors.ts';
 import { Scanner } from './scanner.ts';
+import { plainNumber } from './typed-number.ts';
 
 type Formula = (variables: readonly number[]) => number;
 
@@ -57,7 +59,7 @@ export function parseMath(text: string): { variables: string[]; evaluate: Formul
       return inner;
     }
     const number = scanner.number();
-    if (number !== undefined) return () => number;
+    if (number !== undefined) return () => Number(plainNumber(number));
     const name = scanner.name() ?? scanner.unexpected('an operand in math()');
     const apply = FUNCTIONS.get(name);
     if (apply !== undefined) return applied(apply, operand());

@@ -1,6 +1,8 @@
 /** Parses the subset of Groovy in which Gremlin is written. No part of a script runs as code. */
+
 import { fail } from '../errors.ts';
 import { LIMITS } from '../limits.ts';
+import { subtract } from './arithmetic.ts';
 import { parseDate } from './dates.ts';
 import { isPredicateName, Predicate } from './predicate.ts';
 import { Scanner } from './scanner.ts';
@@ -9,13 +11,17 @@ import {
   type Call,
   CONSTANTS,
   cannotBind,
+  createCardinalityValue,
   createPredicate,
   literal,
   Strategy,
   Traversal,
+  typeOf,
   unknownMethod,
 } from './syntax.ts';
 import { checkValueSize, type Value, ValueMap, weigh } from './values.ts';
+
+const CARDINALITY_VALUE = /^((VertexProperty\.)?Cardinality)?\.(single|list|set)$/;
 
 interface Dialect {
   /** The time of `datetime()`; undefined where scripts lack that function. */
@@ -104,9 +110,10 @@ class Parser {
       return value;
     }
     if (scanner.accept('-')) {
+      const number = scanner.number('-');
+      if (number !== undefined) return number;
       const value = this.#expression();
-      if (typeof value === 'bigint') return -value;
-      return typeof value === 'number' ? 0 - value : scanner.unexpected('a number');
+      return typeOf(value) === 'Number' ? subtract(0, literal(value)) : scanner.unexpected('a number');
     }
     scanner.accept('+');
     return scanner.string() ?? scanner.number() ?? this.#chain();
@@ -199,6 +206,8 @@ class Parser {
       const [text = Math.floor(nowMs), ...more] = first.args;
       return more.length > 0 ? cannotBind(first) : parseDate(literal(text));
     }
+    if (CARDINALITY_VALUE.test(`${receiver}.${first.name}`) && calls.length === 1)
+      return createCardinalityValue(first);
     const isPredicate =
       isPredicateName(first.name) || (first.name === 'not' && first.args[0] instanceof Predicate);
     if (receiver === 'P' || receiver === 'TextP' || (receiver === '' && isPredicate))

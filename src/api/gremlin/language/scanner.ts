@@ -1,10 +1,14 @@
 import { numberOfInteger } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
+import { type AnyNumber, bigNumber, type NumberType, parseDecimal, typed } from './typed-number.ts';
 
 const SPACE = /\s+|\/\/[^\n]*|\/\*[\s\S]*?\*\//y;
 const NAME = /[\p{L}_$][\p{L}\d_$]*/uy;
 const NUMBER = /0x[\da-f_]+[il]?|(?:\d[\d_]*(?:\.\d+)?|\.\d+)(?:e[+-]?\d+)?[bsilfdmng]?/iy;
-const INTEGER = /^(0x[\da-f]+|\d{1,20})[bsilng]?$/i;
+const HEX_PARTS = /^(.*?)([il]?)$/;
+const DECIMAL_PARTS = /^(.*?)([a-z]?)$/;
+const INTEGER = /^(0x[\da-f]+|\d{1,20})$/;
+const SUFFIXES: Record<string, NumberType> = { b: 'Byte', s: 'Short', l: 'Int64', f: 'Float', d: 'Double' };
 const QUOTE = /'''|"""|'|"/y;
 const ESCAPES: Record<string, string> = { n: '\n', r: '\r', t: '\t', b: '\b', f: '\f', '\n': '' };
 
@@ -46,11 +50,22 @@ export class Scanner {
     return this.#take(NAME);
   }
 
-  number(): number | undefined {
-    const text = this.#take(NUMBER)?.replaceAll('_', '');
+  /** `sign`: a minus sign that the caller has consumed. It decides which types hold the number. */
+  number(sign: '' | '-' = ''): AnyNumber | undefined {
+    const start = this.position;
+    const text = this.#take(NUMBER)?.replaceAll('_', '').toLowerCase();
     if (text === undefined) return undefined;
-    const [, integer] = INTEGER.exec(text) ?? [];
-    return integer === undefined ? Number.parseFloat(text) : numberOfInteger(BigInt(integer));
+    const [, digits = '', suffix = ''] = (text.startsWith('0x') ? HEX_PARTS : DECIMAL_PARTS).exec(text) ?? [];
+    const isInteger = INTEGER.test(digits);
+    if (suffix === 'n' || suffix === 'm' || suffix === 'g') {
+      const exact = parseDecimal(sign + digits) ?? fail('syntax', 'The number is too long', start);
+      return bigNumber(suffix === 'm' || /[.e]/.test(digits) ? 'BigDecimal' : 'BigInteger', exact);
+    }
+    const type = SUFFIXES[suffix];
+    if (!isInteger || type === 'Float' || type === 'Double')
+      return typed(type === 'Float' ? type : 'Double', Number(sign + digits) + 0);
+    const integer = numberOfInteger(sign === '-' ? -BigInt(digits) : BigInt(digits));
+    return type === undefined ? integer : typed(type, integer);
   }
 
   string(): string | undefined {

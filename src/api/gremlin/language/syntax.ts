@@ -1,7 +1,9 @@
 /** The tree that both scripts and bytecode decode into. */
+
 import { fail } from '../errors.ts';
 import { comparisonOf, Predicate } from './predicate.ts';
-import { Element, Token, type Value, ValueMap } from './values.ts';
+import { TypedNumber } from './typed-number.ts';
+import { CardinalityValue, Element, Token, textOf, type Value, ValueMap } from './values.ts';
 
 export type Argument = Value | Predicate | Traversal | Strategy;
 
@@ -63,7 +65,8 @@ for (const [type, names] of Object.entries(ENUMS)) {
     CONSTANTS.set(name, constant).set(`${type}.${name}`, constant);
   }
 }
-CONSTANTS.set('Direction.from', token('OUT')).set('Direction.to', token('IN'));
+for (const prefix of ['', 'Direction.'])
+  CONSTANTS.set(`${prefix}from`, token('OUT')).set(`${prefix}to`, token('IN'));
 
 const LOCAL = token('local');
 
@@ -79,7 +82,8 @@ export function isEnumType(name: string): boolean {
 /** The name of an argument's type, as step signatures and error messages spell it. */
 export function typeOf(argument: Argument): string {
   if (typeof argument === 'string') return 'String';
-  if (typeof argument === 'number' || typeof argument === 'bigint') return 'Number';
+  if (typeof argument === 'number' || typeof argument === 'bigint' || argument instanceof TypedNumber)
+    return 'Number';
   if (typeof argument === 'boolean') return 'Boolean';
   if (argument instanceof Token) return argument.type;
   if (argument instanceof Date) return 'Date';
@@ -108,6 +112,20 @@ export function literal(argument: Argument | undefined): Value {
   if (argument instanceof Traversal || argument instanceof Predicate || argument instanceof Strategy)
     fail('compile', `Expected a value, but found a ${typeOf(argument)}.`);
   return argument ?? null;
+}
+
+/** `single(value)`, `list(value)` or `set(value)`. */
+export function createCardinalityValue(call: Call): CardinalityValue {
+  if (call.args.length !== 1) cannotBind(call);
+  return new CardinalityValue([[token(`Cardinality.${call.name}`), literal(call.args[0])]]);
+}
+
+/** Drivers send `Cardinality.single(value)` as bytecode with one call. */
+export function fromBytecode(calls: readonly Call[]): Traversal | CardinalityValue {
+  const [first] = calls;
+  if (first?.name !== 'CardinalityValueTraversal' || calls.length > 1) return new Traversal(calls);
+  const [cardinality, ...args] = first.args;
+  return createCardinalityValue({ name: textOf(literal(cardinality)), args });
 }
 
 export function createPredicate(call: Call): Predicate {

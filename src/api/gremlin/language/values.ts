@@ -1,12 +1,24 @@
 /** The values that flow through a traversal. */
+
 import { isNumeric, type JsonObject } from '../../../base/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import { fail } from '../errors.ts';
 import { LIMITS } from '../limits.ts';
+import { decimalOf, decimalText, numberKey, TypedNumber } from './typed-number.ts';
 
 /** A `bigint` is a long: see base's `numberOfInteger`, which gives each integer its one form. */
 export type Scalar = string | number | bigint | boolean;
-export type Value = null | Scalar | Date | Token | Element | Property | Path | Value[] | ValueMap;
+export type Value =
+  | null
+  | Scalar
+  | TypedNumber
+  | Date
+  | Token
+  | Element
+  | Property
+  | Path
+  | Value[]
+  | ValueMap;
 
 /** An enum constant such as `T.id`. Tokens are interned, so `===` compares them. */
 export class Token {
@@ -129,6 +141,9 @@ export class ValueMap<V = Value> {
 /** One entry of an unfolded map. */
 export class MapEntry extends ValueMap {}
 
+/** `single(5)` and the like in the maps of `mergeV()`. Its one entry maps the cardinality to the value. */
+export class CardinalityValue extends ValueMap {}
+
 /** Maps each node to its subtree. */
 export class Tree extends ValueMap {}
 
@@ -152,6 +167,7 @@ export function keyOf(value: Value): string {
   if (typeof value === 'string') return `s${value.length}:${value}`;
   if (value === null || typeof value !== 'object') return String(value);
   if (value instanceof Element) return value.key;
+  if (value instanceof TypedNumber) return numberKey(value);
   if (value instanceof Date) return String(value.getTime());
   if (value instanceof Token) return `${value.type}.${value.name}`;
   if (value instanceof VertexProperty) return `v(${value.owner.key},${keyOf(value.id)})`;
@@ -166,13 +182,25 @@ export function keyOf(value: Value): string {
 }
 
 export function isEqual(a: Value, b: Value): boolean {
-  if (a instanceof Date || b instanceof Date) return withoutDate(a) === withoutDate(b);
+  if (isRounded(a) || isRounded(b)) return keyOf(a) === keyOf(b);
+  if (isWrapped(a) || isWrapped(b)) return plainValue(a) === plainValue(b);
   return a === b || (typeof a === 'object' && typeof b === 'object' && keyOf(a) === keyOf(b));
 }
 
-/** A date as the epoch milliseconds that an item stores; any other value as it is. */
-export function withoutDate(value: Value): Exclude<Value, Date> {
-  return value instanceof Date ? value.getTime() : value;
+/** Whether the value stands for a plain number. */
+export function isWrapped(value: unknown): value is Date | TypedNumber {
+  return value instanceof TypedNumber || value instanceof Date;
+}
+
+/** Whether the value has more digits than its plain number. */
+export function isRounded(value: Value): value is TypedNumber & { isRounded: true } {
+  return value instanceof TypedNumber && value.isRounded;
+}
+
+/** A date or a typed number as the number that an item stores; any other value as it is. */
+export function plainValue<T>(value: T): Exclude<T, Date | TypedNumber> | number | bigint {
+  if (value instanceof TypedNumber) return value.value;
+  return value instanceof Date ? value.getTime() : (value as Exclude<T, Date | TypedNumber>);
 }
 
 /** The members of a collection, or else the value alone. */
@@ -189,6 +217,7 @@ export function weigh(value: Value): number {
   if (typeof value === 'string') return 16 + value.length;
   if (value === null || typeof value !== 'object' || value instanceof Token || value instanceof Date)
     return 16;
+  if (value instanceof TypedNumber) return value.isRounded ? 500 : 16;
   if (value instanceof Element) return 100 + value.bytes;
   if (value instanceof Property) return 100 + weigh(value.value);
   const known = measured.get(value);
@@ -213,6 +242,8 @@ export function checkValueSize(bytes: number, depth = 0): void {
 export function textOf(value: Value): string {
   if (value instanceof Element || value instanceof VertexProperty) return value.id;
   if (value instanceof Token) return value.name;
+  if (value instanceof TypedNumber)
+    return value.isRounded ? decimalText(decimalOf(value)) : String(value.value);
   if (value instanceof Date) return value.toISOString().replace('.000Z', 'Z');
   if (value instanceof Property) return `p[${value.key}->${textOf(value.value)}]`;
   if (value instanceof ValueMap)
@@ -225,6 +256,9 @@ export function textOf(value: Value): string {
 
 /** The text that TinkerPop gives for a value, as in `asString()`. */
 export function displayOf(value: Value): string {
+  if (value instanceof TypedNumber && value.type === 'BigDecimal') return decimalText(decimalOf(value));
+  if (value instanceof TypedNumber && (value.type === 'Double' || value.type === 'Float'))
+    return textOf(value).replace(/^-?\d+$/, '$&.0');
   if (value instanceof Vertex) return `v[${value.id}]`;
   if (value instanceof Edge) return `e[${value.id}][${value.outV.id}-${value.label}->${value.inV.id}]`;
   if (value instanceof VertexProperty) return `vp[${value.key}->${displayOf(value.value)}]`;
@@ -237,8 +271,8 @@ export function displayOf(value: Value): string {
 
 /** A long becomes the nearest double. */
 export function numberOf(value: Value | undefined): number {
-  return isNumeric(value) || value instanceof Date
-    ? Number(value)
+  return isNumeric(value) || isWrapped(value)
+    ? Number(plainValue(value))
     : fail('runtime', `'${textOf(value ?? null)}' is not a number.`);
 }
 

@@ -1,6 +1,8 @@
 /** The reductions behind `fold()`, `sum()`, `group()` and the like. */
-import { integerOfNumber, isSharedDouble, numberOfInteger } from '../../../base/index.ts';
+
+import { add, divide, multiply, subtract } from '../language/arithmetic.ts';
 import { compare } from '../language/compare.ts';
+import { typed } from '../language/typed-number.ts';
 import {
   checkValueSize,
   numberOf,
@@ -20,38 +22,15 @@ import type { Traverser } from '../traversal/traverser.ts';
 
 type Combine = (a: Value, b: Value) => Value;
 
-/** Integers of up to 64 bits are combined exactly, and all other numbers as doubles. */
-function arithmetic(
-  ofDoubles: (a: number, b: number) => number,
-  ofIntegers: (a: bigint, b: bigint) => bigint,
-): Combine {
-  return (a, b) => {
-    const [x, y] = [numberOf(a), numberOf(b)];
-    const result = ofDoubles(x, y);
-    if (!isSharedDouble(Math.max(Math.abs(x), Math.abs(y), Math.abs(result)))) return result;
-    const [first, second] = [integerOfNumber(a), integerOfNumber(b)];
-    return first === undefined || second === undefined ? result : numberOfInteger(ofIntegers(first, second));
-  };
-}
-
-const add = arithmetic(
-  (a, b) => a + b,
-  (a, b) => a + b,
-);
-const multiply = arithmetic(
-  (a, b) => a * b,
-  (a, b) => a * b,
-);
+/** Of the narrowest type, so that a sum has the type of its terms. */
+const ZERO = typed('Byte', 0);
 
 const OPERATORS: Record<string, Combine> = {
   sum: add,
   sumLong: add,
-  minus: arithmetic(
-    (a, b) => a - b,
-    (a, b) => a - b,
-  ),
+  minus: subtract,
   mult: multiply,
-  div: (a, b) => numberOf(a) / numberOf(b),
+  div: divide,
   min: (a, b) => (compare(a, b) <= 0 ? a : b),
   max: (a, b) => (compare(a, b) >= 0 ? a : b),
   assign: (_, b) => b,
@@ -99,11 +78,12 @@ export function statistic(name: string): Accumulator {
       if (value === null && name !== 'count') return;
       count += bulk;
       if (name === 'min' || name === 'max') total = OPERATORS[name]?.(total ?? value, value);
-      else if (name !== 'count') total = add(total ?? 0, multiply(value, bulk));
+      else if (name !== 'count')
+        total = add(total ?? ZERO, bulk === 1 ? value : multiply(value, typed('Byte', bulk)));
     },
     result() {
-      if (name === 'count') return count;
-      return name === 'mean' && count > 0 ? numberOf(total) / count : total;
+      if (name === 'count') return typed('Int64', count);
+      return name === 'mean' && count > 0 ? typed('Double', numberOf(total) / count) : total;
     },
   };
 }
@@ -124,14 +104,14 @@ export function listing(holding: Holding, initial: Value = []): Accumulator {
 const entriesIn = (initial: Value | undefined) => (initial instanceof ValueMap ? initial.entries() : []);
 
 export function counting(holding: Holding, initial?: Value): Accumulator {
-  const counts = new ValueMap(entriesIn(initial));
+  const counts = new ValueMap(entriesIn(initial).map(([key, count]) => [key, numberOf(count)]));
   return {
     add(key, { bulk }) {
       const count = counts.get(key);
       if (count === undefined) holding.add(key);
-      counts.set(key, add(count ?? 0, bulk));
+      counts.set(key, (count ?? 0) + bulk);
     },
-    result: () => new ValueMap(counts.entries()),
+    result: () => new ValueMap(counts.entries().map(([key, count]) => [key, typed('Int64', count)])),
   };
 }
 

@@ -1,5 +1,7 @@
 /** The date steps. They take epoch milliseconds too, which is how items store dates and clients send them. */
+
 import { dateOf, parseDate } from '../language/dates.ts';
+import { typed } from '../language/typed-number.ts';
 import type { Token } from '../language/values.ts';
 import { mapping, mapValues } from '../traversal/flow.ts';
 import { define, type StepTable } from '../traversal/step.ts';
@@ -17,7 +19,9 @@ export const DATE_STEPS: StepTable = {
     const other = compiler.value(args[0]);
     return mapping(async (batch, frame) => {
       const others = await other(batch, frame);
-      return batch.map(({ value }, at) => dateOf(value).getTime() - dateOf(others[at] ?? 0).getTime());
+      return batch.map(({ value }, at) =>
+        typed('Int64', dateOf(value).getTime() - dateOf(others[at] ?? 0).getTime()),
+      );
     });
   }),
 };

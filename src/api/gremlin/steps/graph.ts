@@ -1,4 +1,5 @@
 /** Steps that read the graph: `V()`, `E()` and hops. The `has()` steps after them go to the index. */
+
 import { rounded } from '../../../base/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import { fail } from '../errors.ts';
@@ -7,7 +8,17 @@ import type { Direction, Graph } from '../graph/graph.ts';
 import type { ItemKey } from '../graph/layout.ts';
 import { Predicate } from '../language/predicate.ts';
 import { literal, token } from '../language/syntax.ts';
-import { Edge, type Element, elementKey, isScalar, textOf, unfold, type Value } from '../language/values.ts';
+import { typed } from '../language/typed-number.ts';
+import {
+  Edge,
+  type Element,
+  elementKey,
+  isScalar,
+  plainValue,
+  textOf,
+  unfold,
+  type Value,
+} from '../language/values.ts';
 import {
   type Batch,
   expand,
@@ -51,9 +62,14 @@ function addressesOf(value: Value, run: Run): (string | ItemKey)[] {
     run.isScript &&
     !systemKey &&
     value.length === paths.length + 1 &&
-    value.every((part) => part === null || isScalar(part))
+    value.map(plainValue).every((part) => part === null || isScalar(part))
   )
-    return [{ partitionKey: value.slice(0, -1).map(rounded) as PartitionKey, id: String(value.at(-1)) }];
+    return [
+      {
+        partitionKey: value.slice(0, -1).map(plainValue).map(rounded) as PartitionKey,
+        id: textOf(value.at(-1) ?? null),
+      },
+    ];
   return unfold(value).flatMap((member) => addressesOf(member, run));
 }
 
@@ -149,7 +165,7 @@ function source(isEdge: boolean): StepDefinition {
     const isUnfiltered = args.length + conditions.length + graph.scope.length === 0;
     if (isStart && !isEdge && isUnfiltered && next?.name === 'count' && next.args.length === 0) {
       following.shift();
-      return mapping(async () => [await graph.countVertices()]);
+      return mapping(async () => [typed('Int64', await graph.countVertices())]);
     }
     const reduced = isStart && !isEdge ? reducedFields(following) : undefined;
     const find = () => {

@@ -1,7 +1,9 @@
 /** Steps that write and read labels and paths. */
+
 import { fail } from '../errors.ts';
 import { parseMath } from '../language/math.ts';
 import { Traversal } from '../language/syntax.ts';
+import { typed } from '../language/typed-number.ts';
 import { numberOf, Path, setOf, Token, type Value, ValueMap } from '../language/values.ts';
 import {
   type Batch,
@@ -159,7 +161,7 @@ const math = modulated('String', ['by'], (step, compiler) => {
   const columns = variables.map((name, at) => (name === '_' ? ring(at) : selection(name, ring(at))));
   return mapping(async (batch, frame) =>
     (await projectRows(columns, batch, frame)).map((row) =>
-      isComplete(row) ? evaluate(row.map(numberOf)) : undefined,
+      isComplete(row) ? typed('Double', evaluate(row.map(numberOf))) : undefined,
     ),
   );
 });

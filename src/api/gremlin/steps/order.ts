@@ -1,8 +1,10 @@
 /** Steps that order, slice and sample: all traversers, or with `local` the members of each value. */
+
 import { isNumeric, sortInTurns } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import { compare } from '../language/compare.ts';
 import { isLocal, token } from '../language/syntax.ts';
+import { typed } from '../language/typed-number.ts';
 import { numberOf, Path, Token, unfold, type Value, ValueMap } from '../language/values.ts';
 import { WORK_PER_SLICE } from '../traversal/budget.ts';
 import { boundsOf, ReadAhead } from '../traversal/demand.ts';
@@ -239,7 +241,9 @@ export const growingBarrier: Operator = async function* (input, { run, demand })
 const normalizeSacks = perBatch((all) => {
   const totals: number[] = [];
   for (const { origin, sack, bulk } of all) totals[origin] = (totals[origin] ?? 0) + numberOf(sack) * bulk;
-  return all.map((one) => one.withSack((numberOf(one.sack) * one.bulk) / (totals[one.origin] ?? 1)));
+  return all.map((one) =>
+    one.withSack(typed('Double', (numberOf(one.sack) * one.bulk) / (totals[one.origin] ?? 1))),
+  );
 });
 
 export const ORDER_STEPS: StepTable = {

@@ -4,7 +4,7 @@
  */
 import { Predicate } from '../language/predicate.ts';
 import { type Argument, allCalls, asPredicate, type Call, Traversal } from '../language/syntax.ts';
-import { keyOf, type Value } from '../language/values.ts';
+import { keyOf, plainValue, type Value } from '../language/values.ts';
 import type { Holding } from '../traversal/budget.ts';
 import {
   BATCH_SIZE,
@@ -80,8 +80,9 @@ function countOf([loops, is, ...more]: readonly Call[]): number | undefined {
   if (loops?.name !== 'loops' || loops.args.length > 0 || is?.name !== 'is' || more.length > 0)
     return undefined;
   const { name, operand } = asPredicate(is.args[0]);
-  if (!/^(eq|gte|gt)$/.test(name) || !Number.isInteger(operand) || Number(operand) < 1) return undefined;
-  return Number(operand) + (name === 'gt' ? 1 : 0);
+  const count = plainValue(operand);
+  if (!/^(eq|gte|gt)$/.test(name) || !Number.isInteger(count) || Number(count) < 1) return undefined;
+  return Number(count) + (name === 'gt' ? 1 : 0);
 }
 
 /** `filters`: the `has()` steps after the loop. Undefined if the values do not tell enough. */

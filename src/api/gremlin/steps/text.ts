@@ -43,11 +43,12 @@ function replace(text: string, [from, to]: readonly Argument[]): string {
   return joinTexts(text.split(from), to);
 }
 
-/** A null separator is white space. Empty parts are left out, as in TinkerPop. */
+/** A null separator is white space. As in TinkerPop, empty parts are left out, except at the end. */
 function split(text: string, [separator]: readonly Argument[]): Value {
   if (separator === '') checkValueSize(16 * text.length);
   const parts = separator === '' ? [...text] : text.split((separator as string | null) ?? /\s+/);
-  return parts.filter((part) => part !== '');
+  const keepsLast = separator !== null && parts.length > 1;
+  return parts.filter((part, at) => part !== '' || (keepsLast && at === parts.length - 1));
 }
 
 const concat = define('(String | Null)* | Child+', ({ args }, compiler) => {

@@ -5,7 +5,7 @@ import { type Assignment, type Edit, elementOf } from '../graph/edits.ts';
 import type { StaleElement } from '../graph/graph-writer.ts';
 import { changedAfterRead, WriteConflict } from '../graph/read-set.ts';
 import { type Argument, RECORDING, uses, WRITING } from '../language/syntax.ts';
-import { Element } from '../language/values.ts';
+import { Element, plainValue } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';
 import type { Batch, Frame, PerTraverser, Run } from '../traversal/flow.ts';
 
@@ -47,7 +47,7 @@ async function evaluate({ stages, input }: Update, batch: Batch, frame: Frame): 
       const owner = batch[at]?.value ?? null;
       if (owner instanceof Element)
         lateKey ??= assignments.find(
-          ({ name, value }) => keyNames.includes(name) && owner.item[name] !== value,
+          ({ name, value }) => keyNames.includes(name) && owner.item[name] !== plainValue(value),
         );
       const edit = writer.editor.setProperties(owner, assignments);
       edits.push(edit);

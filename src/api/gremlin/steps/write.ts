@@ -6,6 +6,7 @@ import { changedAfterRead } from '../graph/read-set.ts';
 import { Predicate } from '../language/predicate.ts';
 import { type Argument, allCalls, type Call, literal, token, uses, WRITING } from '../language/syntax.ts';
 import {
+  CardinalityValue,
   Edge,
   Element,
   keyOf,
@@ -75,16 +76,18 @@ function writing(run: Run, write: Write): Operator {
   return (input, frame) => writeAll(input, frame, write);
 }
 
-function assignmentOf([key, value]: readonly [Value, Value]): Assignment {
-  return { name: key === token('id') || key === token('label') ? textOf(key) : stringOf(key), value };
+/** `cardinality` applies unless the value has its own, as `list(5)` does. */
+function assignmentOf([key, value]: readonly [Value, Value], cardinality?: string): Assignment {
+  const name = key === token('id') || key === token('label') ? textOf(key) : stringOf(key);
+  const [own] = value instanceof CardinalityValue ? value.entries() : [];
+  return own ? { name, value: own[1], cardinality: textOf(own[0]) } : { name, value, cardinality };
 }
 
 /** Reads the evaluated arguments of one `property()`. */
 function assignmentsIn(args: Value[]): Assignment[] {
   const cardinality =
     args[0] instanceof Token && args[0].type === 'Cardinality' ? textOf(args.shift() ?? null) : undefined;
-  if (args[0] instanceof ValueMap)
-    return args[0].entries().map((entry) => ({ ...assignmentOf(entry), cardinality }));
+  if (args[0] instanceof ValueMap) return args[0].entries().map((entry) => assignmentOf(entry, cardinality));
   const pairs: Assignment[] = [];
   for (let at = 0; at < args.length; at += 2)
     pairs.push(assignmentOf([args[at] ?? null, args[at + 1] ?? null]));
@@ -211,11 +214,11 @@ function mapOf(value: Value | undefined): ValueMap {
   return value instanceof ValueMap ? value : fail('runtime', 'mergeV() and mergeE() take maps.');
 }
 
-function propertiesIn(map: ValueMap): Assignment[] {
+function propertiesIn(map: ValueMap, cardinality?: string): Assignment[] {
   return map
     .entries()
     .filter(([key]) => key !== token('OUT') && key !== token('IN'))
-    .map(assignmentOf);
+    .map((entry) => assignmentOf(entry, cardinality));
 }
 
 /** The elements that have all entries of `search`, and the given ends. */
@@ -255,6 +258,9 @@ const merge = modulated('(Map | Child | Null)?', ['option'], (step, compiler) =>
   const options = new Map<Argument | undefined, Projection>(
     modulatorsOf(step, 'option').map(([key, value]) => [key, compiler.value(value)]),
   );
+  /** The third argument of an `option()`. */
+  const cardinalityOf = (option: string): string | undefined =>
+    (modulatorsOf(step, 'option').findLast(([key]) => key === token(option))?.[2] as Token | undefined)?.name;
   run.graph.keepsIdentity = true;
   const args = [...step.args, ...modulatorsOf(step, 'option').flat()];
   const isRepeatable = isSelfContained(args);
@@ -271,18 +277,24 @@ const merge = modulated('(Map | Child | Null)?', ['option'], (step, compiler) =>
       return vertexEnd(end instanceof Vertex ? end : await run.graph.findOne(false, textOf(end)));
     };
     const search = mapOf((await searchFor([traverser], frame))[0]);
+    if (search.entries().some(([, value]) => value instanceof CardinalityValue))
+      fail('runtime', 'A cardinality belongs in option(onCreate) or option(onMatch).');
     const [source, sink] = [await endIn(search, 'OUT'), await endIn(search, 'IN')];
     const create = async (): Promise<Element> => {
       const created = mapOf(await option(token('onCreate')));
       if (created.entries().some(([key, value]) => keyOf(search.get(key) ?? value) !== keyOf(value)))
         fail('runtime', 'option(onCreate) cannot override values from merge() argument.');
+      const added = new ValueMap(created.entries().filter(([key]) => search.get(key) === undefined));
       const ends = isEdge
         ? ([
             vertexEnd(source ?? (await endIn(created, 'OUT'))),
             vertexEnd(sink ?? (await endIn(created, 'IN'))),
           ] as const)
         : undefined;
-      return run.writer.create([...propertiesIn(search), ...propertiesIn(created)], ends);
+      return run.writer.create(
+        [...propertiesIn(search), ...propertiesIn(added, cardinalityOf('onCreate'))],
+        ends,
+      );
     };
     // Equal merges take turns, because without an id their creates would not conflict. A nested write
     // could wait for the same lock.
@@ -292,7 +304,11 @@ const merge = modulated('(Map | Child | Null)?', ['option'], (step, compiler) =>
       return matches.length > 0 ? matches : create();
     });
     if (found instanceof Element) return [found];
-    const stages = [async ([match]: Batch) => [propertiesIn(mapOf(await option(token('onMatch'), match)))]];
+    const stages = [
+      async ([match]: Batch) => [
+        propertiesIn(mapOf(await option(token('onMatch'), match)), cardinalityOf('onMatch')),
+      ],
+    ];
     for (const element of options.has(token('onMatch')) ? found : [])
       await applyUpdate({ stages, isRepeatable, input: [] }, [traverser.at(element)], frame);
     return found;

@@ -1,7 +1,7 @@
 /** The deadline, the memory limit and the time slices of one request. */
 import type { Runtime } from '../../../runtime/index.ts';
 import { fail } from '../errors.ts';
-import { Edge, Property, type Value, weigh } from '../language/values.ts';
+import { Edge, Property, plainValue, type Value, weigh } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';
 
 /** Work is counted in bytes handled. After this much, a traversal lets other requests run. */
@@ -36,7 +36,8 @@ export class Budget {
   }
 
   /** Applies the client's timeout, if it gives one. */
-  requestTimeout(ms: unknown): void {
+  requestTimeout(requested: unknown): void {
+    const ms = plainValue(requested);
     if (typeof ms === 'number' && ms > 0) this.timeoutMs = Math.min(ms, LIMITS.requestedTimeoutMs);
   }
 

@@ -2,7 +2,7 @@
 import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
 import { type Argument, type Call, literal, Traversal, unknownMethod } from '../language/syntax.ts';
-import { Token } from '../language/values.ts';
+import { plainValue, Token } from '../language/values.ts';
 import { BRANCH_STEPS } from '../steps/branch.ts';
 import { DATE_STEPS } from '../steps/date.ts';
 import { FILTER_STEPS } from '../steps/filter.ts';
@@ -49,7 +49,7 @@ const STEPS = new Map(
 
 const MODULATORS = new Map([
   ['by', signatureOf('(String | Child | T | Column)? Order?')],
-  ['option', signatureOf('Any? (Child | Map | Null)')],
+  ['option', signatureOf('Any? (Child | Map | Null) | Merge Map Cardinality')],
   ['from', signatureOf('String | Child | Element')],
   ['to', signatureOf('String | Child | Element')],
   ['times', signatureOf('Number')],
@@ -77,13 +77,20 @@ function withDirection(call: Call): Call {
   return { ...call, name: first.name.toLowerCase() + call.name.slice(2), args: call.args.slice(1) };
 }
 
+/** The steps whose numbers are counts or settings. Other steps pass their numbers on, with their types. */
+const COUNTING = /^(limit|range|skip|next|tail|sample|barrier|times|timeLimit|coin|with|substring|dateAdd)$/;
+
+function withPlainNumbers(call: Call): Call {
+  return COUNTING.test(call.name) ? { ...call, args: call.args.map(plainValue) } : call;
+}
+
 /** Checks signatures and attaches each modulator to its step. */
 function stepsOf(calls: readonly Call[]): Step[] {
   const steps: Step[] = [];
   const misplaced = ({ name, position }: Call): never =>
     fail('compile', `${name}() has no step to modulate`, position);
   let leading: Call[] = [];
-  for (const call of calls.map(withDirection)) {
+  for (const call of calls.map(withDirection).map(withPlainNumbers)) {
     checkSignature(call, MODULATORS.get(call.name) ?? STEPS.get(call.name)?.signature ?? unknownMethod(call));
     const last = steps.findLast(({ name }) => name !== 'as');
     if (last && leading.length === 0 && accepts(last, call)) last.modulators.push(call);

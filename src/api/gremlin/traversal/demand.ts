@@ -1,6 +1,8 @@
 /** How the steps that need only some of their input tell the steps before them. */
+
 import { isNumeric } from '../../../base/index.ts';
 import { asPredicate, type Call, isLocal, isRecording, Traversal, WRITING } from '../language/syntax.ts';
+import { plainValue } from '../language/values.ts';
 import type { Step } from './step.ts';
 import type { Traverser } from './traverser.ts';
 
@@ -119,7 +121,7 @@ export function withBoundedCounts(steps: readonly Step[], isTest: boolean): Step
     const next = steps[at + 1];
     if (step.name !== 'count' || isLocal(step) || next?.name !== 'is') return step;
     const predicate = asPredicate(next.args[0]);
-    const operands = predicate.operands.flat();
+    const operands = predicate.operands.flat().map(plainValue);
     if (!operands.every(isNumeric) || steps.slice(0, at).some(hasEffects)) return step;
     const bound = operands.reduce<number>((max, one) => Math.max(max, Math.floor(Number(one)) + 1), 1);
     const isCountUsed = predicate.test(bound) && !(isTest && at + 2 === steps.length);

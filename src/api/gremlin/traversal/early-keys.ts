@@ -3,7 +3,7 @@
  * as in `coalesce(unfold(), addV()).property('pk', 'x')`, so the compiler copies them into the branches.
  */
 import { type Argument, type Call, Traversal } from '../language/syntax.ts';
-import { isScalar, Token } from '../language/values.ts';
+import { isScalar, plainValue, Token } from '../language/values.ts';
 
 const BRANCHING = /^(coalesce|choose|union|optional)$/;
 
@@ -35,7 +35,8 @@ export function withEarlyKeys(calls: readonly Call[], keyNames: readonly string[
   for (const call of calls) {
     const name = assignedName(call);
     const isKey = name === 'id' || (name !== 'label' && keyNames.some((key) => key === name));
-    if (isKey && isScalar(call.args.at(-1))) rewritten = [...assignAtCreation(rewritten, call, false)];
+    if (isKey && isScalar(plainValue(call.args.at(-1))))
+      rewritten = [...assignAtCreation(rewritten, call, false)];
     rewritten.push(call);
   }
   return rewritten;

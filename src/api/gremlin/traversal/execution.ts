@@ -48,8 +48,8 @@ export interface Query {
 export interface Results {
   readonly flow: Flow;
   readonly layout: Layout;
-  /** The results are counts, which statically typed clients expect as 64-bit integers. */
-  readonly isCount: boolean;
+  /** The elements among the results have only their ids and labels. */
+  readonly omitsProperties: boolean;
 }
 
 export class Execution {
@@ -194,11 +194,10 @@ export class Execution {
       profiler,
     });
     const flow = operator([[run.seed]], createFrame(run, [run.seed]));
-    const last = steps.findLast(({ name }) => !['by', 'next', 'toList'].includes(name))?.name;
     return {
       flow: profiler ? profile(flow, profiler, script ?? '') : flow,
       layout: graph.layout,
-      isCount: last === 'count' || last === 'groupCount',
+      omitsProperties: run.omitsProperties === true,
     };
   }
 }

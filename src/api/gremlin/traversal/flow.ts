@@ -37,6 +37,8 @@ export interface Run {
   hasWritten(): boolean;
   isReadOnly: boolean;
   keepsBulk: boolean;
+  /** The elements among the results have only their ids and labels. */
+  omitsProperties?: boolean;
   mergeSacks?: (a: Value, b: Value) => Value;
 }
 

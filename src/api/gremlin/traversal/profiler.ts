@@ -1,6 +1,6 @@
 /** Collects the metrics of `executionProfile()`. */
 import type { StoreOperation } from '../graph/graph.ts';
-import { fromJson } from '../graph/layout.ts';
+import { fromJson } from '../graph/type-tags.ts';
 import type { Value } from '../language/values.ts';
 import type { Flow, Operator, Run } from './flow.ts';
 

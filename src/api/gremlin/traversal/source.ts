@@ -25,6 +25,11 @@ const OPTIMIZATIONS = new Set([
   'RepeatUnrollStrategy',
 ]);
 
+function applyOption(run: Run, name: Argument | undefined, value: Argument | undefined): void {
+  if (name === 'evaluationTimeout' || name === 'scriptEvaluationTimeout') run.budget.requestTimeout(value);
+  if (name === 'materializeProperties') run.omitsProperties = value === 'tokens';
+}
+
 function applyStrategy(run: Run, { name, options }: Strategy): void {
   const list = (key: string) => unfold(literal(options.get(key) ?? []));
   if (name === 'PartitionStrategy') {
@@ -34,7 +39,8 @@ function applyStrategy(run: Run, { name, options }: Strategy): void {
   } else if (name === 'ProjectionStrategy') {
     for (const key of list('includeSystemProperties')) run.graph.layout.systemProperties.add(stringOf(key));
   } else if (name === 'ReadOnlyStrategy') run.isReadOnly = true;
-  else if (name === 'OptionsStrategy') run.budget.requestTimeout(options.get('evaluationTimeout'));
+  else if (name === 'OptionsStrategy')
+    for (const [key, value] of options.entries()) applyOption(run, key, value);
   else if (!OPTIMIZATIONS.has(name)) fail('compile', `The strategy '${name}' is not supported.`);
 }
 
@@ -61,9 +67,7 @@ const OPTIONS = new Map([
   option('withPath', '', (run) => {
     run.seed.tracksPath = true;
   }),
-  option('with', 'String Value?', (run, [name, value]) => {
-    if (name === 'evaluationTimeout' || name === 'scriptEvaluationTimeout') run.budget.requestTimeout(value);
-  }),
+  option('with', 'String Value?', (run, [name, value]) => applyOption(run, name, value)),
 ]);
 
 /** Applies the leading source calls and returns the steps after them. */

@@ -1,27 +1,29 @@
 /** Reads requests in GraphBinary 1.0. */
+
 import { numberOfInteger } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import {
   type Argument,
   type Call,
   createPredicate,
+  fromBytecode,
   isEnumType,
   literal,
   Strategy,
-  Traversal,
   token,
 } from '../language/syntax.ts';
+import { bigNumber, NANOS_PER_MS, timeOfNanos, typed } from '../language/typed-number.ts';
 import { setOf, textOf, type Value, ValueMap } from '../language/values.ts';
 import { TYPE, type TypeName, VERSION } from './binary-types.ts';
 import { checkDepth, plain, type Request } from './format.ts';
+import { NANOS_PER_SECOND } from './iso-times.ts';
 
 const TYPE_NAMES = new Map<number, TypeName>(
   Object.entries(TYPE).map(([name, code]) => [code, name as TypeName]),
 );
 
 /** Values that cost about as much memory as they have bytes. */
-const SCALAR =
-  /^(Int\d+|Date|Timestamp|Double|Float|Byte|Short|Boolean|Big\w+|OffsetDateTime|String|Class|UUID)$/;
+const SCALAR = /^(Int\d+|Date|Timestamp|Double|Float|Byte|Short|Boolean|\w+DateTime|Char|String|Class|UUID)$/;
 const SCALAR_CODES = new Set([...TYPE_NAMES].filter(([, name]) => SCALAR.test(name)).map(([code]) => code));
 
 /** Returns a reader that stands at the arguments. */
@@ -40,24 +42,25 @@ export function decodeBinary(body: Buffer, request: Request): void {
 
 const READERS: Partial<Record<TypeName, (reader: BinaryReader) => Argument>> = {
   Int32: (reader) => reader.int(),
-  Int64: (reader) => numberOfInteger(reader.take(8).readBigInt64BE()),
+  Int64: (reader) => typed('Int64', numberOfInteger(reader.int64())),
   Date: (reader) => reader.long(),
   Timestamp: (reader) => reader.long(),
-  Double: (reader) => reader.take(8).readDoubleBE(),
-  Float: (reader) => shortestDecimal(reader.take(4).readFloatBE()),
-  Byte: (reader) => reader.take(1).readInt8(),
-  Short: (reader) => reader.take(2).readInt16BE(),
+  Double: (reader) => typed('Double', reader.take(8).readDoubleBE()),
+  Float: (reader) => typed('Float', shortestDecimal(reader.take(4).readFloatBE())),
+  Byte: (reader) => typed('Byte', reader.take(1).readInt8()),
+  Short: (reader) => typed('Short', reader.take(2).readInt16BE()),
   Boolean: (reader) => reader.byte() !== 0,
-  BigInteger: (reader) => numberOfInteger(reader.bigInteger()),
-  BigDecimal(reader) {
-    const scale = reader.int();
-    const unscaled = reader.bigInteger();
-    return scale === 0 ? numberOfInteger(unscaled) : Number(`${unscaled}e${-scale}`);
-  },
-  OffsetDateTime: (reader) =>
-    Date.UTC(reader.int(), reader.byte() - 1, reader.byte()) +
-    Math.floor(reader.long() / 1e6) -
-    1_000 * reader.int(),
+  BigInteger: (reader) => bigNumber('BigInteger', { scale: 0, unscaled: reader.bigInteger() }),
+  BigDecimal: (reader) => bigNumber('BigDecimal', { scale: reader.int(), unscaled: reader.bigInteger() }),
+  OffsetDateTime: epochMs,
+  ZonedDateTime: epochMs,
+  Instant: (reader) => timeOfNanos('Instant', reader.int64() * NANOS_PER_SECOND + BigInt(reader.int())),
+  Duration: (reader) => timeOfNanos('Duration', reader.int64() * NANOS_PER_SECOND + BigInt(reader.int())),
+  LocalDate: (reader) => timeOfNanos('LocalDate', BigInt(dayMs(reader)) * NANOS_PER_MS),
+  LocalDateTime: (reader) =>
+    timeOfNanos('LocalDateTime', BigInt(dayMs(reader)) * NANOS_PER_MS + reader.int64()),
+  LocalTime: (reader) => timeOfNanos('LocalTime', reader.int64()),
+  Char: (reader) => reader.character(),
   String: (reader) => reader.string(),
   Class: (reader) => reader.string(),
   UUID: (reader) => reader.uuid(),
@@ -69,7 +72,7 @@ const READERS: Partial<Record<TypeName, (reader: BinaryReader) => Argument>> = {
   Strategy: (reader) => new Strategy(reader.string(), reader.map()),
   Bytecode(reader) {
     const steps = reader.repeated(() => reader.call());
-    return new Traversal([...reader.repeated(() => reader.call()), ...steps]);
+    return fromBytecode([...reader.repeated(() => reader.call()), ...steps]);
   },
   Binding: (reader) => reader.fields('sv')[0] ?? null,
   Vertex: (reader) => reader.request.reference(false, reader.fields('vsv')[0] ?? null),
@@ -79,6 +82,17 @@ const READERS: Partial<Record<TypeName, (reader: BinaryReader) => Argument>> = {
   Property: (reader) => reader.fields('svv')[0] ?? null,
   Lambda: () => fail('malformed', 'Lambdas are not supported.'),
 };
+
+/** Reads a year, a month and a day. */
+function dayMs(reader: BinaryReader): number {
+  const ms = new Date(0).setUTCFullYear(reader.int(), reader.byte() - 1, reader.byte());
+  return Number.isNaN(ms) ? fail('malformed', 'The date is out of range.') : ms;
+}
+
+/** Reads a day, its nanoseconds, and the seconds of a zone's offset. */
+function epochMs(reader: BinaryReader): number {
+  return dayMs(reader) + Math.floor(reader.long() / 1e6) - 1_000 * reader.int();
+}
 
 /** The float 0.4 is stored as 0.4, not as 0.4000000059604645. */
 function shortestDecimal(float: number): number {
@@ -120,8 +134,20 @@ class BinaryReader {
     return this.#bytes.readInt32BE(this.#skip(4));
   }
 
+  int64(): bigint {
+    return this.take(8).readBigInt64BE();
+  }
+
   long(): number {
-    return Number(this.take(8).readBigInt64BE());
+    return Number(this.int64());
+  }
+
+  /** One character in UTF-8, whose first byte begins with as many ones as it has bytes. */
+  character(): string {
+    const start = this.#position;
+    const ones = Math.clz32(~this.byte() << 24);
+    this.#skip(Math.min(3, Math.max(0, ones - 1)));
+    return this.#bytes.toString('utf8', start, this.#position);
   }
 
   bigInteger(): bigint {

@@ -41,9 +41,17 @@ export const TYPE = {
   Boolean: 0x27,
   TextP: 0x28,
   Strategy: 0x29,
+  Tree: 0x2b,
   Merge: 0x2e,
   DT: 0x2f,
+  Char: 0x80,
+  Duration: 0x81,
+  Instant: 0x83,
+  LocalDate: 0x84,
+  LocalDateTime: 0x85,
+  LocalTime: 0x86,
   OffsetDateTime: 0x88,
+  ZonedDateTime: 0x8d,
   Null: 0xfe,
 } as const;
 

@@ -1,6 +1,14 @@
 /** Writes responses in GraphBinary 1.0. */
-import { ByteWriter, integerOfNumber } from '../../../base/index.ts';
-import type { Layout } from '../graph/layout.ts';
+
+import { ByteWriter } from '../../../base/index.ts';
+import {
+  type AnyNumber,
+  decimalOf,
+  isTimeType,
+  numberType,
+  plainNumber,
+  TypedNumber,
+} from '../language/typed-number.ts';
 import {
   Edge,
   type Element,
@@ -8,16 +16,18 @@ import {
   Property,
   setOf,
   Token,
+  Tree,
   type Value,
   ValueMap,
   ValueSet,
   VertexProperty,
 } from '../language/values.ts';
 import { TYPE, type TypeName, VERSION } from './binary-types.ts';
-import { numberType, type Response } from './format.ts';
+import type { Page, Response } from './format.ts';
+import { dayOf, NANOS_PER_DAY, NANOS_PER_SECOND, splitNanos } from './iso-times.ts';
 
 export function encodeBinary({ id, code, message, attributes, page }: Response): Buffer {
-  const writer = new BinaryWriter(page?.layout);
+  const writer = new BinaryWriter(page);
   writer
     .u8(VERSION)
     .u8(id === null ? 1 : 0)
@@ -27,17 +37,17 @@ export function encodeBinary({ id, code, message, attributes, page }: Response):
   writer.type('List').u32be(page.rows.length);
   for (const { value, bulk } of page.rows) {
     if (page.asTraversers) writer.type('Traverser').long(Math.min(bulk, Number.MAX_SAFE_INTEGER));
-    writer.value(value, page.isCount);
+    writer.value(value);
   }
   return writer.finish();
 }
 
 class BinaryWriter extends ByteWriter {
-  readonly #layout: Layout | undefined;
+  readonly #page: Page | undefined;
 
-  constructor(layout: Layout | undefined) {
+  constructor(page: Page | undefined) {
     super(1_024);
-    this.#layout = layout;
+    this.#page = page;
   }
 
   type(name: TypeName): this {
@@ -53,20 +63,22 @@ class BinaryWriter extends ByteWriter {
     return this.u32be(Math.floor(value / 2 ** 32) >>> 0).u32be(value >>> 0);
   }
 
-  entries(entries: readonly (readonly [Value, Value])[], isCount = false): this {
+  entries(entries: readonly (readonly [Value, Value])[]): this {
     this.u32be(entries.length);
-    for (const [key, value] of entries) this.value(key).value(value, isCount);
+    for (const [key, value] of entries) this.value(key).value(value);
     return this;
   }
 
-  value(value: Value, isCount = false): this {
+  value(value: Value): this {
     if (value === null) return this.type('Null');
     if (typeof value === 'string') return this.type('String').text(value);
     if (typeof value === 'boolean') return this.type('Boolean').u8(Number(value));
-    if (typeof value === 'number' || typeof value === 'bigint') return this.#number(value, isCount);
+    if (typeof value === 'number' || typeof value === 'bigint' || value instanceof TypedNumber)
+      return this.#number(value);
     if (value instanceof Date) return this.type('Date').long(value.getTime());
     if (value instanceof Token) return this.type(value.type as TypeName).value(value.name);
-    if (value instanceof ValueMap) return this.type('Map').entries(value.entries(), isCount);
+    if (value instanceof Tree && this.#page?.hasTrees) return this.type('Tree').#tree(value);
+    if (value instanceof ValueMap) return this.type('Map').entries(value.entries());
     if (value instanceof Path) return this.type('Path').value(value.labels.map(setOf)).value(value.objects);
     if (Array.isArray(value)) {
       this.type(value instanceof ValueSet ? 'Set' : 'List').u32be(value.length);
@@ -81,25 +93,58 @@ class BinaryWriter extends ByteWriter {
     else if (value instanceof Edge)
       this.type('Edge').#identity(value).#identity(value.inV).#identity(value.outV).value(null);
     else this.type('Vertex').#identity(value);
-    return this.value(this.#layout?.properties(value) ?? null);
+    return this.value(this.#page?.layout?.properties(value) ?? null);
   }
 
   #identity({ id, label }: Element | VertexProperty): this {
     return this.value(id).text(label);
   }
 
-  #number(value: number | bigint, isCount: boolean): this {
-    const type = numberType(value, isCount);
+  #tree(tree: Tree): this {
+    const entries = tree.entries();
+    this.u32be(entries.length);
+    for (const [key, child] of entries) this.value(key).#tree(child as Tree);
+    return this;
+  }
+
+  #number(number: AnyNumber): this {
+    const type = numberType(number);
+    const double = Number(plainNumber(number));
     this.type(type);
-    const double = Number(value);
     if (type === 'Int32') return this.u32be(double >>> 0);
-    if (Number.isSafeInteger(double)) return this.long(double);
-    const bytes = Buffer.allocUnsafe(8);
-    const integer = type === 'Double' ? undefined : integerOfNumber(value);
-    if (integer === undefined) bytes.writeDoubleBE(double);
-    else bytes.writeBigUInt64BE(BigInt.asUintN(64, integer));
-    if (integer !== undefined && type === 'BigInteger')
-      this.u32be(9).u8(Number(BigInt.asUintN(8, integer >> 64n)));
+    if (type === 'Int64')
+      return Number.isSafeInteger(double) ? this.long(double) : this.#integer(decimalOf(number).unscaled, 8);
+    if (type === 'Byte' || type === 'Short') return this.#integer(BigInt(double), type === 'Byte' ? 1 : 2);
+    if (isTimeType(type)) return this.#time(number as TypedNumber);
+    if (type === 'BigInteger' || type === 'BigDecimal') {
+      const { unscaled, scale } = decimalOf(number);
+      if (type === 'BigDecimal') this.u32be(scale >>> 0);
+      const length = 1 + ((unscaled < 0n ? ~unscaled : unscaled).toString(2).length >> 3);
+      return this.u32be(length).#integer(unscaled, length);
+    }
+    const bytes = Buffer.allocUnsafe(type === 'Float' ? 4 : 8);
+    if (type === 'Float') bytes.writeFloatBE(double);
+    else bytes.writeDoubleBE(double);
     return this.raw(bytes);
+  }
+
+  /** In two's complement. */
+  #integer(integer: bigint, length: number): this {
+    const digits = BigInt.asUintN(8 * length, integer).toString(16);
+    return this.raw(Buffer.from(digits.padStart(2 * length, '0'), 'hex'));
+  }
+
+  #time(time: TypedNumber): this {
+    if (time.type === 'Instant' || time.type === 'Duration') {
+      const [seconds, nanos] = splitNanos(time, NANOS_PER_SECOND);
+      return this.#integer(seconds, 8).#integer(nanos, 4);
+    }
+    if (time.type !== 'LocalTime') {
+      const day = dayOf(time);
+      this.u32be(day.getUTCFullYear() >>> 0)
+        .u8(day.getUTCMonth() + 1)
+        .u8(day.getUTCDate());
+    }
+    return time.type === 'LocalDate' ? this : this.#integer(splitNanos(time, NANOS_PER_DAY)[1], 8);
   }
 }

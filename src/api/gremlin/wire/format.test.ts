@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { numberOfText } from '../../../base/index.ts';
 import { GremlinError } from '../errors.ts';
+import { Tree, ValueMap } from '../language/values.ts';
 import { decodeBinary } from './binary-reader.ts';
 import { TYPE, VERSION } from './binary-types.ts';
 import { encodeBinary } from './binary-writer.ts';
@@ -77,7 +78,7 @@ test.each([
   ['-9223372036854775809', 'gx:BigInteger'],
 ])('%s is read and written exactly, as %s', (digits, type) => {
   const value = numberOfText(digits);
-  const page = { rows: [{ value, bulk: 1 }], asTraversers: true, isCount: false };
+  const page = { rows: [{ value, bulk: 1 }], asTraversers: true };
   const response = { id: null, code: 200, message: '', attributes: {}, page };
   const decoded = (decode, bytes) => {
     const request = new Request();
@@ -95,4 +96,57 @@ test.each([
   const bytes = [...head, ...Buffer.from(hex, 'hex')];
   expect(decoded(decodeBinary, binaryRequest(bytes))).toBe(value);
   expect([...encodeBinary(response).subarray(-bytes.length)]).toEqual(bytes);
+});
+
+const pageOf = (value, more = {}) => ({
+  id: null,
+  code: 200,
+  message: '',
+  attributes: {},
+  page: { rows: [{ value, bulk: 1 }], asTraversers: true, ...more },
+});
+
+function argumentOf(decode, bytes) {
+  const request = new Request();
+  decode(Buffer.from(bytes), request);
+  return request.args.entries()[0][1];
+}
+
+test.each([
+  ['g:Int64', '5', '02000000000000000005'],
+  ['g:Double', '2', '07004000000000000000'],
+  ['g:Float', '0.4', '08003ecccccd'],
+  ['gx:Int16', '-2', '2600fffe'],
+  ['gx:Byte', '-4', '2400fc'],
+  ['gx:BigInteger', '-129', '230000000002ff7f'],
+  ['gx:BigDecimal', '1.50', '220000000002000000020096'],
+  ['gx:BigDecimal', '12345678901234567890.12', '2200000000020000000942ed123b0bd8203a14'],
+  ['gx:Instant', '"1969-12-31T23:59:59.000000001Z"', '8300ffffffffffffffff00000001'],
+  ['gx:LocalDate', '"2024-02-29"', '8400000007e8021d'],
+  ['gx:LocalDateTime', '"2024-02-29T00:00:01"', '8500000007e8021d000000003b9aca00'],
+  ['gx:LocalTime', '"00:00:01"', '8600000000003b9aca00'],
+  ['gx:Duration', '"PT-1.500S"', '8100fffffffffffffffe1dcd6500'],
+])('%s %s keeps its type and value in GraphSON and GraphBinary', (type, text, hex) => {
+  const json = `{"@type":"${type}","@value":${text}}`;
+  const value = argumentOf(decodeGraphson, jsonRequest(json));
+  expect(argumentOf(decodeBinary, binaryRequest(Buffer.from(hex, 'hex')))).toEqual(value);
+  expect(encodeGraphson(pageOf(value), 3)).toContain(json);
+  expect(encodeBinary(pageOf(value)).toString('hex').slice(-hex.length)).toBe(hex);
+});
+
+test('a tree is sent as one only to a client that reads trees', () => {
+  const tree = new Tree([['a', new Tree()]]);
+  const hexOf = (hasTrees) => encodeBinary(pageOf(tree, { hasTrees })).toString('hex');
+  expect(hexOf(true)).toMatch(/2b00000000010300000000016100000000$/);
+  expect(hexOf(false)).toMatch(/0a0000000001030000000001610a0000000000$/);
+});
+
+test('GraphSON 1 with types has Java classes in both directions', () => {
+  const args = '{"@class":"java.util.HashMap","x":["java.util.ArrayList",[["java.lang.Long",5],"a"]]}';
+  const request = `{"@class":"RequestMessage","requestId":["java.util.UUID","r"],"op":"eval","args":${args}}`;
+  const value = argumentOf(decodeGraphson, request);
+  expect(value).toMatchObject([{ type: 'Int64', value: 5 }, 'a']);
+  const encode = (result) => encodeGraphson(pageOf(result, { asTraversers: false }), 1);
+  expect(encode(value)).toContain('"data":["java.util.ArrayList",[["java.util.ArrayList",[5,"a"]]]]');
+  expect(() => encode(new ValueMap([['@class', 'java.io.File']]))).toThrow('cannot carry');
 });

@@ -1,5 +1,4 @@
 /** What the serialization formats have in common. */
-import { integerOfNumber, isSharedDouble } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import type { Layout } from '../graph/layout.ts';
 import { type Argument, literal } from '../language/syntax.ts';
@@ -40,10 +39,12 @@ export class Request {
 
 export interface Page {
   readonly rows: readonly { readonly value: Value; readonly bulk: number }[];
-  readonly layout: Layout;
+  /** Reads the properties of elements. Undefined if the client wants only ids and labels. */
+  readonly layout: Layout | undefined;
   /** Bytecode is answered with traversers; a script with plain values, each of bulk one. */
   readonly asTraversers: boolean;
-  readonly isCount: boolean;
+  /** Whether the client reads TinkerPop's tree type. Others get a tree as nested maps. */
+  readonly hasTrees: boolean;
 }
 
 export interface Response {
@@ -58,6 +59,7 @@ export interface Format {
   /** Reads only the id and the operation, at a cost that the arguments do not raise much. */
   decodeHead(body: Buffer, request: Request): void;
   decode(body: Buffer, request: Request): void;
+  /** A string is sent as a text message. */
   encode(response: Response): Buffer | string;
 }
 
@@ -69,16 +71,4 @@ export function checkDepth(depth: number): void {
 export function plain(argument: Argument): Argument {
   if (argument instanceof ValueMap) for (const [, value] of argument.entries()) plain(literal(value));
   return argument;
-}
-
-/** Stored numbers have no type, so a result gets the narrowest type that holds it. */
-export function numberType(
-  value: number | bigint,
-  isCount: boolean,
-): 'Int32' | 'Int64' | 'BigInteger' | 'Double' {
-  if (typeof value === 'number' && Number.isSafeInteger(value))
-    return (value | 0) === value && !isCount ? 'Int32' : 'Int64';
-  const integer = isSharedDouble(Number(value)) ? integerOfNumber(value) : undefined;
-  if (integer === undefined) return 'Double';
-  return BigInt.asIntN(64, integer) === integer ? 'Int64' : 'BigInteger';
 }

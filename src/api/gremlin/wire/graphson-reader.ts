@@ -1,4 +1,5 @@
 /** Reads requests in GraphSON 1, 2 and 3. */
+
 import {
   isJsonObject,
   isNumeric,
@@ -12,18 +13,31 @@ import {
   type Argument,
   type Call,
   createPredicate,
+  fromBytecode,
   isEnumType,
   literal,
   Strategy,
-  Traversal,
   token,
 } from '../language/syntax.ts';
+import { bigNumber, isTimeType, type NumberType, parseDecimal, typed } from '../language/typed-number.ts';
 import { setOf, type Value, ValueMap } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';
 import { checkDepth, plain, type Request } from './format.ts';
+import { parseTime } from './iso-times.ts';
+import { hasJavaClasses, withoutJavaClasses } from './java-classes.ts';
 import { countContainers, withoutArgs } from './json-outline.ts';
 
-const NUMBER_TYPE = /^(Int16|Int32|Int64|Byte|BigDecimal|BigInteger|Date|Timestamp)$/;
+const NUMBER_TYPES = new Map<string, NumberType>([
+  ['Byte', 'Byte'],
+  ['Int16', 'Short'],
+  ['Int32', 'Int32'],
+  ['Int64', 'Int64'],
+  ['Float', 'Float'],
+  ['Double', 'Double'],
+]);
+/** A BigInteger or BigDecimal after its type. It cannot match inside a string, where quotes are escaped. */
+const BIG_NUMBER =
+  /("(?:gx:|java\.math\.)Big(?:Integer|Decimal)"\s*,\s*(?:"@value"\s*:\s*)?)(-?\d[\d.eE+-]*)/g;
 
 type Field = Json | undefined;
 
@@ -58,14 +72,19 @@ export function decodeGraphson(body: Buffer, request: Request): void {
 function readEnvelope(body: Buffer, request: Request): Json {
   let json: Json;
   try {
-    json = parseWithLongs(body.toString());
+    json = parseWithLongs(withQuotedBigNumbers(body.toString()));
   } catch {
     fail('malformed', 'The request is not valid JSON.');
   }
-  const { requestId, op, args = {} } = fieldsOf(json);
+  const { requestId, op, args = {} } = fieldsOf(hasJavaClasses(body) ? withoutJavaClasses(json) : json);
   request.id = textIn(isJsonObject(requestId) ? requestId['@value'] : requestId);
   request.op = textIn(op);
   return args;
+}
+
+/** Keeps the parser from rounding them. */
+function withQuotedBigNumbers(text: string): string {
+  return text.includes('Big') ? text.replace(BIG_NUMBER, '$1"$2"') : text;
 }
 
 function pairsIn(json: Field): [Json, Json][] {
@@ -130,8 +149,9 @@ class GraphsonReader {
 
   #typed(qualified: string, json: Field): Argument {
     const type = qualified.slice(qualified.indexOf(':') + 1);
-    if (type === 'Float' || type === 'Double') return Number(numberIn(json));
-    if (NUMBER_TYPE.test(type)) return numberIn(json);
+    const numberType = NUMBER_TYPES.get(type);
+    if (numberType !== undefined) return typed(numberType, numberIn(json));
+    if (isTimeType(type)) return parseTime(type, textIn(json));
     if (isEnumType(type)) return token(`${type}.${textIn(json)}`);
     if (type.endsWith('Strategy'))
       return new Strategy(type, this.#map(Object.entries(fieldsOf(objectIn(json).conf ?? objectIn(json)))));
@@ -139,9 +159,19 @@ class GraphsonReader {
       case 'UUID':
       case 'Char':
         return textIn(json);
+      case 'BigInteger':
+      case 'BigDecimal':
+        return bigNumber(
+          type,
+          parseDecimal(isNumeric(json) ? String(json) : textIn(json)) ??
+            fail('malformed', 'Expected a number.'),
+        );
+      case 'Date':
+      case 'Timestamp':
+        return numberIn(json);
       case 'OffsetDateTime':
-      case 'Instant':
-        return numberIn(Date.parse(textIn(json)));
+      case 'ZonedDateTime':
+        return numberIn(Date.parse(textIn(json).replace(/\[[^[]*$/, '')));
       case 'List':
         return this.#list(json);
       case 'Set':
@@ -157,7 +187,7 @@ class GraphsonReader {
       case 'TextP':
         return this.#predicate(objectIn(json));
       case 'Bytecode':
-        return new Traversal([...this.#calls(objectIn(json).source), ...this.#calls(objectIn(json).step)]);
+        return fromBytecode([...this.#calls(objectIn(json).source), ...this.#calls(objectIn(json).step)]);
       case 'Lambda':
         return fail('malformed', 'Lambdas are not supported.');
       default:

@@ -1,10 +1,28 @@
 /** Writes responses as the service's untyped JSON, or as typed GraphSON 2 or 3. */
-import { type Json, type JsonObject, stringifyWithLongs } from '../../../base/index.ts';
+
+import {
+  type Json,
+  type JsonObject,
+  parseExact,
+  stringifyJson,
+  stringifyWithLongs,
+} from '../../../base/index.ts';
 import type { Layout } from '../graph/layout.ts';
 import {
+  type AnyNumber,
+  decimalOf,
+  decimalText,
+  isTimeType,
+  numberType,
+  plainNumber,
+  TypedNumber,
+} from '../language/typed-number.ts';
+import {
   Edge,
+  isWrapped,
   Path,
   Property,
+  plainValue,
   setOf,
   Token,
   Tree,
@@ -15,16 +33,18 @@ import {
   Vertex,
   VertexProperty,
 } from '../language/values.ts';
-import { numberType, type Page, type Response } from './format.ts';
+import type { Page, Response } from './format.ts';
+import { timeText } from './iso-times.ts';
+import { withJavaClasses } from './java-classes.ts';
 
 /** Adds `properties`, unless the owner has none. A vertex has a list under each key. */
 function withProperties(
   fields: JsonObject,
   owner: Value,
-  layout: Layout,
+  layout: Layout | undefined,
   write: (property: Property) => Json,
 ): JsonObject {
-  if (owner instanceof VertexProperty && owner.meta === undefined) return fields;
+  if (layout === undefined || (owner instanceof VertexProperty && owner.meta === undefined)) return fields;
   const properties: JsonObject = {};
   for (const [name, list] of layout.propertiesByName(owner)) {
     properties[name] = owner instanceof Vertex ? list.map(write) : write(list[0] as Property);
@@ -38,7 +58,7 @@ function endsOf({ inV, outV }: Edge): JsonObject {
 }
 
 /** Returns the function that converts a result to the service's JSON. */
-export function untypedWriter(layout: Layout): (value: Value) => Json {
+export function untypedWriter(layout: Layout | undefined): (value: Value) => Json {
   const member = (property: Property): Json =>
     property instanceof VertexProperty
       ? withProperties({ id: property.id, value: write(property.value) }, property, layout, member)
@@ -47,7 +67,7 @@ export function untypedWriter(layout: Layout): (value: Value) => Json {
   function write(value: Value): Json {
     if (typeof value === 'number' && !Number.isFinite(value)) return String(value);
     if (typeof value !== 'object' || value === null) return value as Json;
-    if (value instanceof Date) return value.getTime();
+    if (isWrapped(value)) return write(plainValue(value));
     if (value instanceof Vertex)
       return withProperties({ id: value.id, label: value.label, type: 'vertex' }, value, layout, member);
     if (value instanceof Edge)
@@ -75,20 +95,28 @@ export function untypedWriter(layout: Layout): (value: Value) => Json {
   return write;
 }
 
-const typed = (type: string, value: Json): Json => ({
-  '@type': `${type === 'BigInteger' ? 'gx' : 'g'}:${type}`,
-  '@value': value,
-});
+const typed = (type: string, value: Json): Json => ({ '@type': `g:${type}`, '@value': value });
 
-function typedWriter(layout: Layout, version: number): (value: Value, isCount?: boolean) => Json {
+function typedNumber(number: AnyNumber): Json {
+  const type = numberType(number);
+  const plain = plainNumber(number);
+  const extended = (value: Json): Json => ({
+    '@type': `gx:${type === 'Short' ? 'Int16' : type}`,
+    '@value': value,
+  });
+  if (isTimeType(type)) return extended(timeText(number as TypedNumber));
+  if (type === 'BigInteger' || type === 'BigDecimal')
+    return extended(parseExact(decimalText(decimalOf(number))));
+  if (type === 'Byte' || type === 'Short') return extended(Number(plain));
+  return typed(type, Number.isFinite(Number(plain)) ? (plain as Json) : String(plain));
+}
+
+function typedWriter({ layout, hasTrees }: Page, version: number): (value: Value) => Json {
   const member = (value: Value): Json => write(value);
 
-  function write(value: Value, isCount = false): Json {
-    if (typeof value === 'number' || typeof value === 'bigint')
-      return typed(
-        numberType(value, isCount),
-        Number.isFinite(Number(value)) ? (value as Json) : String(value),
-      );
+  function write(value: Value): Json {
+    if (typeof value === 'number' || typeof value === 'bigint' || value instanceof TypedNumber)
+      return typedNumber(value);
     if (typeof value !== 'object' || value === null) return value;
     if (value instanceof Date) return typed('Date', value.getTime());
     if (value instanceof Token) return typed(value.type, value.name);
@@ -106,10 +134,15 @@ function typedWriter(layout: Layout, version: number): (value: Value, isCount?: 
       const members = value.map(member);
       return version < 3 ? members : typed(value instanceof ValueSet ? 'Set' : 'List', members);
     }
+    if (value instanceof Tree && hasTrees)
+      return typed(
+        'Tree',
+        value.entries().map(([key, child]) => ({ key: write(key), value: write(child) })),
+      );
     if (value instanceof ValueMap) {
       const entries = value
         .entries()
-        .map(([key, child]) => [version < 3 ? textOf(key) : write(key), write(child, isCount)]);
+        .map(([key, child]) => [version < 3 ? textOf(key) : write(key), write(child)]);
       return version < 3 ? Object.fromEntries(entries) : typed('Map', entries.flat());
     }
     const fields = { id: value.id, label: value.label, ...(value instanceof Edge && endsOf(value)) };
@@ -118,23 +151,28 @@ function typedWriter(layout: Layout, version: number): (value: Value, isCount?: 
   return write;
 }
 
-function dataOf({ rows, layout, asTraversers, isCount }: Page, version: number): Json {
-  const write: (value: Value, isCount: boolean) => Json =
-    version < 3 && !asTraversers ? untypedWriter(layout) : typedWriter(layout, version);
+function dataOf(page: Page, version: number): Json {
+  const { rows, layout, asTraversers } = page;
+  const write = version < 3 && !asTraversers ? untypedWriter(layout) : typedWriter(page, version);
   const data = rows.map(({ value, bulk }) =>
-    asTraversers
-      ? typed('Traverser', { bulk: write(bulk, true), value: write(value, isCount) })
-      : write(value, isCount),
+    asTraversers ? typed('Traverser', { bulk: typed('Int64', bulk), value: write(value) }) : write(value),
   );
   return version < 3 ? data : typed('List', data);
 }
 
-export function encodeGraphson({ id, code, message, attributes, page }: Response, version: number): string {
+/** Version 1 is the untyped JSON with Java classes. */
+export function encodeGraphson(
+  { id, code, message, attributes, page }: Response,
+  version: 1 | 2 | 3,
+): string {
   const map = (fields: Response['attributes']): Json =>
     version < 3 ? fields : typed('Map', Object.entries(fields).flat());
-  return stringifyWithLongs({
+  const response = {
     requestId: id,
     status: { code, attributes: map(attributes), message },
     result: { data: page ? dataOf(page, version) : null, meta: map({}) },
-  });
+  };
+  // Only typed results have the digits of a BigDecimal, which take the slower function.
+  if (version === 3 || page?.asTraversers) return stringifyJson(response);
+  return stringifyWithLongs(version === 1 ? withJavaClasses(response) : response);
 }

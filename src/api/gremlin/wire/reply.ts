@@ -3,7 +3,7 @@ import { DatabaseError } from '../../../errors/index.ts';
 import type { Connection } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { ERROR_KINDS, GremlinError } from '../errors.ts';
-import { weigh } from '../language/values.ts';
+import { plainValue, weigh } from '../language/values.ts';
 import { TRAVERSER_BYTES, WORK_PER_SLICE } from '../traversal/budget.ts';
 import type { Execution, Results } from '../traversal/execution.ts';
 import type { Traverser } from '../traversal/traverser.ts';
@@ -72,13 +72,21 @@ export class Reply {
   }
 
   /** Sends full batches as 206, and the last batch as 200. */
-  async stream({ flow, layout, isCount }: Results, execution: Execution): Promise<void> {
+  async stream({ flow, layout, omitsProperties }: Results, execution: Execution): Promise<void> {
     const { budget } = execution;
     const asTraversers = this.request.op === 'bytecode';
-    const requested = this.request.args.get('batchSize');
+    const requested = plainValue(this.request.args.get('batchSize'));
     const batchSize = typeof requested === 'number' && requested >= 1 ? requested : DEFAULT_BATCH_SIZE;
     const rows: Traverser[] = [];
-    const takePage = (): Page => ({ rows: rows.splice(0), layout, asTraversers, isCount });
+    const isBare = omitsProperties || this.request.args.get('materializeProperties') === 'tokens';
+    // Of TinkerPop's drivers, only that for Java can read a tree.
+    const hasTrees = this.#connection.userAgent?.includes('Gremlin-Java.') === true;
+    const takePage = (): Page => ({
+      rows: rows.splice(0),
+      layout: isBare ? undefined : layout,
+      asTraversers,
+      hasTrees,
+    });
     let bytes = 0;
     for await (const batch of flow) {
       for (const traverser of batch) {

@@ -1,4 +1,5 @@
 /** One WebSocket connection: framing, SASL authentication and concurrent requests. */
+
 import { isWriteRegion } from '../../../account/index.ts';
 import { sameSecret } from '../../../base/index.ts';
 import type { ContainerPath } from '../../../engine/index.ts';
@@ -15,25 +16,44 @@ import { encodeBinary } from './binary-writer.ts';
 import { type Format, plain, Request } from './format.ts';
 import { decodeGraphson, decodeGraphsonHead } from './graphson-reader.ts';
 import { encodeGraphson } from './graphson-writer.ts';
+import { hasJavaClasses } from './java-classes.ts';
 import { Reply } from './reply.ts';
 
-const graphson = (version: 2 | 3): Format => ({
-  decodeHead: decodeGraphsonHead,
-  decode: decodeGraphson,
-  encode: (response) => encodeGraphson(response, version),
-});
+/**
+ * Like Gremlin Server, a session answers a binary message with a binary one: some Java serializers read no
+ * other. `application/json` is what web pages send, and they get text.
+ */
+function graphson(version: 1 | 2 | 3, framing: 'text' | 'binary'): Format {
+  return {
+    decodeHead: decodeGraphsonHead,
+    decode: decodeGraphson,
+    encode(response) {
+      const text = encodeGraphson(response, version);
+      return framing === 'text' ? text : Buffer.from(text);
+    },
+  };
+}
 
 /** The estimated heap cost of a request that waits for authentication, besides its bytes. */
 const WAITING_REQUEST_BYTES = 500;
-const SERVICE_FORMAT = graphson(2);
+const TEXT_FORMAT = graphson(2, 'text');
+const SERVICE_FORMAT = graphson(2, 'binary');
+const JAVA_FORMAT = graphson(1, 'binary');
+const GRAPHSON_3_FORMAT = graphson(3, 'binary');
 const BINARY_FORMAT: Format = { decodeHead: decodeBinaryHead, decode: decodeBinary, encode: encodeBinary };
 const FORMATS = new Map<string, Format>([
-  ['application/json', SERVICE_FORMAT],
+  ['application/json', TEXT_FORMAT],
   ['application/vnd.gremlin-v1.0+json', SERVICE_FORMAT],
   ['application/vnd.gremlin-v2.0+json', SERVICE_FORMAT],
-  ['application/vnd.gremlin-v3.0+json', graphson(3)],
+  ['application/vnd.gremlin-v3.0+json', GRAPHSON_3_FORMAT],
+  ['application/vnd.gremlin-v3.0+json;types=false', SERVICE_FORMAT],
   ['application/vnd.graphbinary-v1.0', BINARY_FORMAT],
 ]);
+
+function formatOf(mimeType: string, body: Buffer): Format | undefined {
+  const format = FORMATS.get(mimeType) ?? FORMATS.get(mimeType.split(';')[0] ?? '');
+  return format === SERVICE_FORMAT && hasJavaClasses(body) ? JAVA_FORMAT : format;
+}
 
 interface Waiting {
   readonly reply: Reply;
@@ -88,7 +108,7 @@ export class Session implements ConnectionHandler {
   }
 
   onData(data: Buffer, isText: boolean): void {
-    const reply = new Reply(this.#context, this.#connection, new Request(), SERVICE_FORMAT);
+    const reply = new Reply(this.#context, this.#connection, new Request(), TEXT_FORMAT);
     try {
       const body = this.#open(data, isText, reply);
       if (reply.request.op === 'authentication') this.#authenticate(reply, body);
@@ -109,11 +129,12 @@ export class Session implements ConnectionHandler {
   /** Sets the reply's format, and returns the message's body. */
   #open(data: Buffer, isText: boolean, reply: Reply): Buffer {
     const start = isText ? 0 : 1 + (data[0] ?? 0);
-    const mimeType = data.toString('latin1', 1, start).split(';')[0] ?? '';
-    const format = isText ? SERVICE_FORMAT : FORMATS.get(mimeType);
+    const mimeType = data.toString('latin1', 1, start);
     const body = data.subarray(start);
-    const isRefused = format === undefined || (this.#context.strict && format !== SERVICE_FORMAT);
-    reply.format = format ?? SERVICE_FORMAT;
+    const format = isText ? TEXT_FORMAT : formatOf(mimeType, body);
+    const isMissingInAzure = format === GRAPHSON_3_FORMAT || format === BINARY_FORMAT;
+    const isRefused = format === undefined || (this.#context.strict && isMissingInAzure);
+    reply.format = format ?? TEXT_FORMAT;
     if (this.#credentials !== undefined && !isRefused) reply.format.decode(body, reply.request);
     else reply.format.decodeHead(body, reply.request);
     if (format === undefined) fail('malformed', `Unsupported MIME type '${mimeType}'.`);

@@ -1,0 +1,85 @@
+// Apache TinkerPop from its Maven artifacts: Gremlin Server with an empty TinkerGraph, and the Java driver.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { cacheFolder, runStep } from './client-suite.mjs';
+import { freePorts } from './ports.mjs';
+import { requireProgram } from './requirements.mjs';
+
+const POM = fileURLToPath(new URL('../external/gremlin-server/pom.xml', import.meta.url));
+const COPY_LIBRARIES = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies';
+const SERIALIZERS = ['GraphSONMessageSerializerV3', 'GraphBinaryMessageSerializerV1'];
+
+/** Downloads the libraries unless they are there, and returns their class path. */
+export function installTinkerPop() {
+  requireProgram('java', "a JDK 17 or later, such as Debian's default-jdk-headless");
+  const folder = cacheFolder('tinkerpop');
+  const [libraries, installed] = [join(folder, 'lib'), join(folder, 'installed.xml')];
+  const wanted = readFileSync(POM, 'utf8');
+  if (!existsSync(installed) || readFileSync(installed, 'utf8') !== wanted) {
+    requireProgram('mvn', "Debian's maven");
+    rmSync(libraries, { recursive: true, force: true });
+    runStep(dirname(POM), 'mvn', '--batch-mode', '--quiet', COPY_LIBRARIES, `-DoutputDirectory=${libraries}`);
+    writeFileSync(installed, wanted);
+  }
+  return join(libraries, '*');
+}
+
+/** YAML includes JSON. */
+function writeSettings(folder, port) {
+  writeFileSync(
+    join(folder, 'graph.properties'),
+    'gremlin.graph=org.apache.tinkerpop.gremlin.tinkergraph.structure.TinkerGraph\n',
+  );
+  writeFileSync(join(folder, 'bind.groovy'), '[g: traversal().with(graph)]\n');
+  const plugins = {
+    'org.apache.tinkerpop.gremlin.jsr223.ScriptFileGremlinPlugin': { files: ['bind.groovy'] },
+  };
+  const settings = {
+    host: '127.0.0.1',
+    port,
+    maxContentLength: 4 << 20,
+    graphs: { graph: 'graph.properties' },
+    scriptEngines: { 'gremlin-lang': {}, 'gremlin-groovy': { plugins } },
+    serializers: SERIALIZERS.map((name) => ({ className: `org.apache.tinkerpop.gremlin.util.ser.${name}` })),
+  };
+  writeFileSync(join(folder, 'server.yaml'), JSON.stringify(settings));
+}
+
+/** Resolves once the server listens. Its scripts need `language: 'gremlin-lang'`. */
+export async function startGremlinServer() {
+  const classPath = installTinkerPop();
+  const folder = mkdtempSync(join(tmpdir(), 'orrery-gremlin-server-'));
+  const port = await freePorts();
+  writeSettings(folder, port);
+  const main = 'org.apache.tinkerpop.gremlin.server.GremlinServer';
+  // The server logs each failed request, with its stack.
+  const logs = ['defaultLogLevel=error', `log.${main}=info`].map((one) => `-Dorg.slf4j.simpleLogger.${one}`);
+  const child = spawn('java', ['-Xmx1g', ...logs, '-cp', classPath, main, 'server.yaml'], {
+    cwd: folder,
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  const exited = once(child, 'exit');
+  const kill = () => child.kill('SIGKILL');
+  process.once('exit', kill);
+  const stop = async () => {
+    kill();
+    await exited;
+    rmSync(folder, { recursive: true });
+  };
+  const lines = [];
+  const isListening = await new Promise((resolve) => {
+    const log = createInterface(child.stderr).on('close', () => resolve(false));
+    log.on('line', (line) => {
+      if (lines.length < 100) lines.push(line);
+      if (line.includes('Channel started at port')) resolve(true);
+    });
+  });
+  if (isListening) return { url: `ws://127.0.0.1:${port}/gremlin`, pid: child.pid, stop };
+  await stop();
+  throw new Error(`Gremlin Server did not start:\n${lines.join('\n')}`);
+}
