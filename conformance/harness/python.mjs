@@ -1,7 +1,10 @@
 // Runs Python tests. PYTHON names an interpreter other than Debian's or that on PATH.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { cacheFolder, runStep } from './client-suite.mjs';
 import { notRun } from './requirements.mjs';
 
 /** The first interpreter that has the module. Without one, the process ends with the way to install it. */
@@ -10,6 +13,18 @@ export function pythonWith(module, debianPackages) {
     process.env.PYTHON === undefined ? ['/usr/bin/python3', 'python3'] : [process.env.PYTHON];
   const python = candidates.find((name) => spawnSync(name, ['-c', `import ${module}`]).status === 0);
   return python ?? notRun(`Python cannot import ${module}: apt-get install ${debianPackages}`);
+}
+
+/** Installs the packages into the suite's virtual environment unless they are there. Returns its interpreter. */
+export function installRequirements(suite, url) {
+  const folder = cacheFolder(suite);
+  const [python, installed] = [join(folder, 'bin/python'), join(folder, 'installed.txt')];
+  const wanted = readFileSync(url, 'utf8');
+  if (existsSync(installed) && readFileSync(installed, 'utf8') === wanted) return python;
+  runStep(folder, pythonWith('ensurepip', 'python3-venv'), '-m', 'venv', '.');
+  runStep(folder, python, '-m', 'pip', 'install', '--quiet', '--requirement', fileURLToPath(url));
+  writeFileSync(installed, wanted);
+  return python;
 }
 
 /** Resolves with the exit code. */

@@ -3,6 +3,7 @@ import assert from 'node:assert';
 import gremlin from 'gremlin';
 import { connect, createGraph, submit } from '../../harness/gremlin.mjs';
 import { canonical, parseValue } from './notation.mjs';
+import { checkNumberTypes } from './number-types.mjs';
 
 /** Lambdas, the graph computer, and scenarios that TinkerPop itself does not run remotely. */
 const EXCLUDED =
@@ -16,7 +17,7 @@ const GRAPH_FILES = {
 };
 
 /** The items of one vertex and its outgoing edges. */
-function itemsOf({ id, label, properties = {}, outE = {} }, edgePrefix) {
+function itemsOf({ id, label, properties = {}, outE = {} }, edgePrefix, weightType) {
   const vertex = { id: `${id}`, label };
   for (const [key, list] of Object.entries(properties))
     vertex[key] = list.map((one) => ({ id: `${one.id}`, _value: one.value, _meta: one.properties }));
@@ -28,6 +29,7 @@ function itemsOf({ id, label, properties = {}, outE = {} }, edgePrefix) {
       _vertexId: vertex.id,
       _sink: `${edge.inV}`,
       ...edge.properties,
+      ...(Number.isInteger(edge.properties?.weight) && weightType && { '_type:weight': weightType }),
     })),
   );
   return [vertex, ...edges];
@@ -36,7 +38,8 @@ function itemsOf({ id, label, properties = {}, outE = {} }, edgePrefix) {
 /** Bulk-loads through the SQL API, in order. In the large graph, vertex and edge ids overlap. */
 async function load(container, text) {
   const vertices = text.split('\n').map((line) => JSON.parse(line, (_, value) => value?.['@value'] ?? value));
-  const items = vertices.flatMap((vertex) => itemsOf(vertex, vertices.length > 100 ? 'e' : ''));
+  const weightType = /"weight":\{"@type":"g:(Double|Float)"/.exec(text)?.[1];
+  const items = vertices.flatMap((vertex) => itemsOf(vertex, vertices.length > 100 ? 'e' : '', weightType));
   while (items.length > 0) {
     const operations = items
       .splice(0, 100)
@@ -71,6 +74,7 @@ function checkResults(text, results, elements) {
   else if (kind) assert.deepEqual(actual, expected, message);
 }
 
+/** Returns what it sent, unless the scenario expects an error. */
 async function runScenario(text, { client, elements: loaded }) {
   const block = (title) => new RegExp(`${title} of\\s*"""([^]*?)"""`).exec(text)?.[1].trim();
   if (!loaded) await submit(client, `g.V().drop(); ${block('initializer') ?? ''}`);
@@ -93,6 +97,7 @@ async function runScenario(text, { client, elements: loaded }) {
   checkResults(text, text.includes('iterated next') ? first : results, elements);
   for (const [, count, query] of text.matchAll(/should return (\d+) for count of "(.*)"/g))
     assert.equal((await submit(client, query.replaceAll('\\"', '"'), bindings)).length, Number(count), query);
+  return { script, bindings };
 }
 
 export async function judgeScenarios(server, features, files, check) {
@@ -111,9 +116,17 @@ export async function judgeScenarios(server, features, files, check) {
   );
   const included = scenarios.filter((text) => !EXCLUDED.test(text));
   console.log(`Excluded ${scenarios.length - included.length} of ${scenarios.length} scenarios.`);
-  for (const text of included)
-    await check('TinkerPop scenarios', text.split('\n')[0].trim(), () =>
-      runScenario(text, graphs[/Given the (\w+) graph/.exec(text)[1]]),
-    );
+  for (const text of included) {
+    const [title, graph] = [text.split('\n')[0].trim(), /Given the (\w+) graph/.exec(text)[1]];
+    let sent;
+    await check('TinkerPop scenarios', title, async () => {
+      sent = await runScenario(text, graphs[graph]);
+    });
+    const expected = [...text.matchAll(/^\s*\|.*\|\s*$/gm)].join().match(/d\[[-\d.]+\]\.[bsilfdmn]\b/g);
+    if (sent && expected && !/add[VE]\(|merge[VE]\(|property\(|drop\(/.test(sent.script))
+      await check('Of those that pass with numbers, with their types too', title, () =>
+        checkNumberTypes(server.apis.gremlin, graph, sent, expected),
+      );
+  }
   for (const { client } of Object.values(graphs)) await client.close();
 }

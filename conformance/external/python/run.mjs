@@ -1,23 +1,12 @@
 // The Python client, synchronous and asynchronous, in a virtual environment with requirements.txt.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { start } from '../../../dist/cli/library.js';
-import {
-  cacheFolder,
-  firstProgram,
-  runScenarios,
-  runStep,
-  suiteArguments,
-} from '../../harness/client-suite.mjs';
-import { pythonWith, runPython } from '../../harness/python.mjs';
+import { firstProgram, runScenarios, suiteArguments } from '../../harness/client-suite.mjs';
+import { installRequirements, pythonWith, runPython } from '../../harness/python.mjs';
 
 const pathOf = (name) => fileURLToPath(new URL(name, import.meta.url));
 const options = suiteArguments();
-const folder = cacheFolder('python');
-const python = join(folder, 'bin/python');
-
-install();
+const python = installRequirements('python', new URL('requirements.txt', import.meta.url));
 if (options.install) process.exit();
 if (options.isEverything && (options.on ?? 'default') === 'default') await runBasics();
 
@@ -27,15 +16,6 @@ await runScenarios(options, {
   commands: { sync: [...scenarios, 'sync'], async: [...scenarios, 'async'] },
   first: { command: [python, '-c', source], printed },
 });
-
-function install() {
-  const wanted = readFileSync(pathOf('requirements.txt'), 'utf8');
-  const installed = join(folder, 'installed.txt');
-  if (existsSync(installed) && readFileSync(installed, 'utf8') === wanted) return;
-  runStep(folder, pythonWith('ensurepip', 'python3-venv'), '-m', 'venv', '.');
-  runStep(folder, python, '-m', 'pip', 'install', '--quiet', '--requirement', pathOf('requirements.txt'));
-  writeFileSync(installed, wanted);
-}
 
 /** Under `--strict`, also with the version 3 that Debian ships. */
 async function runBasics() {
