@@ -7,6 +7,7 @@ import { TableError } from './errors.ts';
 import { ALWAYS, type Condition, compareText } from './filter.ts';
 import { FULL_ACCESS, type Grant, readOnly } from './grant.ts';
 import { header, type TableRequest } from './request.ts';
+import { isAmbiguous } from './tables.ts';
 
 const CLOCK_SKEW_MS_MAX = 15 * 60_000;
 /** From this version on, an account SAS also signs the encryption scope. */
@@ -21,6 +22,12 @@ export function authenticate(context: ApiContext, request: TableRequest): Grant 
   const isSas = authorization === undefined && request.query.has('sig');
   const key = isSas ? verifySas(context, request) : verifySharedKey(context, request, authorization ?? '');
   const grant = isSas ? grantOfSas(request, context.runtime.nowMs()) : FULL_ACCESS;
+  // The signature covers the name in lower case, so it does not say which of these tables it was made for.
+  if (grant.table !== undefined && isAmbiguous(context.engine, grant.table))
+    throw new TableError(
+      'AuthorizationFailure',
+      `Several tables differ from '${grant.table}' only in case, so a table SAS opens none of them.`,
+    );
   return key.isReadOnly ? readOnly(grant) : grant;
 }
 

@@ -1,5 +1,6 @@
 /** `POST /$batch`: one entity-group transaction, or one read. */
-import type { Item } from '../../engine/index.ts';
+
+import type { Item, ItemTransaction } from '../../engine/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
 import { idOf } from './entity.ts';
 import { errorResponse, hasCode, TableError } from './errors.ts';
@@ -15,6 +16,7 @@ import {
 import { ODataWriter } from './odata-writer.ts';
 import { readEntities } from './reads.ts';
 import { header, readRequest } from './request.ts';
+import { throughRoleChanges } from './role-changes.ts';
 import { writeScope } from './tables.ts';
 import { decide, readWrite, type Write, writeResponse } from './writes.ts';
 
@@ -81,13 +83,15 @@ async function runChangeset(exchange: Exchange, parts: readonly Part[]): Promise
     const scope = writeScope(first.exchange.request.table, first.key.partitionKey);
     exchange.meter.table = first.exchange.request.table;
     let stored: (Item | undefined)[] = [];
-    const { charge } = await exchange.context.engine.items.transact(scope, (transaction) => {
+    const { engine, runtime } = exchange.context;
+    const writeAll = (transaction: ItemTransaction): void => {
       stored = writes.map((write, at) => {
         index = at;
         const id = idOf(write.key.rowKey);
-        return transaction.write(id, decide(write, transaction.get(id)));
+        return transaction.write(id, decide(write, transaction.get(id), engine.account));
       });
-    });
+    };
+    const { charge } = await throughRoleChanges(runtime, () => engine.items.transact(scope, writeAll));
     exchange.meter.charge += charge;
     return writes.map((write, at) => embedResponse(writeResponse(write, stored[at]), at + 1));
   } catch (error) {

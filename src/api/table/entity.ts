@@ -30,7 +30,7 @@ export function propertyName(stored: string): string {
   return stored.startsWith(ESCAPE) ? stored.slice(1) : stored;
 }
 
-export function itemBody({ partitionKey, rowKey }: EntityKey, members: JsonObject): Buffer {
+export function itemBody({ partitionKey, rowKey }: EntityKey, members: Partial<JsonObject>): Buffer {
   return Buffer.from(JSON.stringify({ id: idOf(rowKey), $pk: partitionKey, $id: rowKey, ...members }));
 }
 

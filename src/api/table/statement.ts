@@ -113,7 +113,9 @@ async function runWrites({ engine, strict }: ApiContext, statement: Statement): 
   const writes = lines.map((line) => readWrite(kind, line, strict));
   const outcomes = await Promise.allSettled(
     writes.map(async (write) =>
-      engine.items.modify(targetOf(container, write.key), (current) => decide(write, current)),
+      engine.items.modify(targetOf(container, write.key), (current) =>
+        decide(write, current, engine.account),
+      ),
     ),
   );
   const rows: string[] = [];

@@ -34,6 +34,20 @@ function tableNames(engine: Engine): string[] {
   }
 }
 
+/** A cache: account states are immutable. */
+const ambiguousNames = new WeakMap<Engine['account'], ReadonlySet<string>>();
+
+/** Whether several tables have this name in lower case. */
+export function isAmbiguous(engine: Engine, lowerCaseName: string): boolean {
+  let ambiguous = ambiguousNames.get(engine.account);
+  if (ambiguous === undefined) {
+    const names = tableNames(engine).map((name) => name.toLowerCase());
+    ambiguous = new Set(names.sort().filter((name, at) => name === names[at - 1]));
+    ambiguousNames.set(engine.account, ambiguous);
+  }
+  return ambiguous.has(lowerCaseName);
+}
+
 export async function createTable({ context, request, grant, writer }: Exchange): Promise<HttpResponse> {
   authorizeDefinition(grant, 'acw');
   const id = readJsonBody(request.http).TableName;

@@ -1,15 +1,18 @@
 /** Insert, replace, merge and delete, alone or as operations of a transaction. */
+import { type AccountState, clusterVersionOf } from '../../account/index.ts';
 import type { Change, Item, ModifyTarget } from '../../engine/index.ts';
-import { programOfMerge } from '../../resource/index.ts';
+import { ownTtl, programOfMerge } from '../../resource/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
 import { isEdmValue } from './edm.ts';
-import { Entity, type EntityKey, entityEtag, idOf, itemBody, type Properties } from './entity.ts';
+import { Entity, type EntityKey, entityEtag, idOf, itemBody, type Properties, storedName } from './entity.ts';
 import { checkKey, PROPERTIES_MAX, readProperties } from './entity-reader.ts';
 import { TableError } from './errors.ts';
 import type { Exchange } from './exchange.ts';
+import { numberOf } from './filter.ts';
 import { authorizeEntities } from './grant.ts';
 import { entityLink } from './odata-writer.ts';
 import { header, readJsonBody } from './request.ts';
+import { throughRoleChanges } from './role-changes.ts';
 import { writeScope } from './tables.ts';
 
 export interface Write {
@@ -45,9 +48,18 @@ export function readWrite(exchange: Exchange): Write {
   return { exchange, kind, key, ifMatch, properties: readProperties(json, http.body, context.strict) };
 }
 
+/** The item's own `ttl`, if the write sets the entity's. A value that is no time to live removes it. */
+function ttlMember(properties: Properties, account: AccountState): { ttl?: number | undefined } {
+  const property = properties[storedName('ttl')];
+  // A node of an earlier version would change the property and leave the member.
+  if (property === undefined || clusterVersionOf(account) < 2) return {};
+  return { ttl: ownTtl({ ttl: Number(numberOf(property)) }) };
+}
+
 export function decide(
   { kind, key, properties, ifMatch }: Omit<Write, 'exchange'>,
   current: Item | undefined,
+  account: AccountState,
 ): Change {
   if (kind === 'insert' && current !== undefined) throw new TableError('EntityAlreadyExists');
   if (ifMatch !== undefined) {
@@ -56,11 +68,12 @@ export function decide(
       throw new TableError('UpdateConditionNotSatisfied');
   }
   if (kind === 'delete') return { kind };
-  if (kind !== 'merge') return { kind: 'put', body: itemBody(key, properties) };
-  const program = programOfMerge(Object.entries(properties));
-  if (current === undefined) return { kind: 'put', body: itemBody(key, properties), program };
+  const written = { ...properties, ...ttlMember(properties, account) };
+  if (kind !== 'merge') return { kind: 'put', body: itemBody(key, written) };
+  const program = programOfMerge(Object.entries(written));
+  if (current === undefined) return { kind: 'put', body: itemBody(key, written), program };
   const { _rid, _self, _etag, _attachments, _ts, ...members } = new Entity(current.body).item;
-  Object.assign(members, properties);
+  Object.assign(members, written);
   if (Object.values(members).filter(isEdmValue).length > PROPERTIES_MAX)
     throw new TableError('TooManyProperties');
   return { kind: 'put', body: itemBody(key, members), program };
@@ -87,7 +100,10 @@ export function targetOf(table: string, { partitionKey, rowKey }: EntityKey): Mo
 export async function writeEntity(exchange: Exchange): Promise<HttpResponse> {
   const write = readWrite(exchange);
   const target = targetOf(exchange.request.table, write.key);
-  const result = await exchange.context.engine.items.modify(target, (current) => decide(write, current));
+  const { engine, runtime } = exchange.context;
+  const result = await throughRoleChanges(runtime, () =>
+    engine.items.modify(target, (current) => decide(write, current, engine.account)),
+  );
   exchange.meter.charge += result.charge;
   return writeResponse(write, result);
 }
