@@ -15,7 +15,8 @@ import {
   stringifyJson,
   stringifyWithLongs,
 } from '../../../base/index.ts';
-import type { Change, Item } from '../../../engine/index.ts';
+import { parseSessionTokens } from '../../../causality/index.ts';
+import type { Change, Item, ItemResult, ResultHead } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit } from '../../../resource/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
@@ -40,6 +41,16 @@ export interface StaleElement {
   readonly element: Element;
   /** The stored item; undefined if the element was dropped. */
   readonly current: JsonObject | undefined;
+}
+
+/**
+ * Whether the vertex's birth names a write that its partition has applied. Every later birth then follows it,
+ * which hides the vertex's edges without a tombstone. An import may have no birth, or another account's.
+ */
+function hasLocalBirth({ item }: Element, { sessionToken, rangeId }: ResultHead): boolean {
+  const [, origin, n] = /^(\d+):(\d+)/.exec(String(item[BIRTH])) ?? [];
+  const applied = parseSessionTokens(sessionToken, [rangeId]);
+  return origin !== undefined && applied?.covers({ origin: Number(origin), n: Number(n) }) === true;
 }
 
 export class GraphWriter {
@@ -159,9 +170,10 @@ export class GraphWriter {
     const vertices = elements.filter((element) => element instanceof Vertex);
     const { path, reads } = this.#graph;
     const gone = new Set<Element>();
+    const withBirth = new Set<Element>();
     const ifUnchanged = (change: Change) => async (element: Element) => {
       const found = { isGone: false, isStale: false };
-      await this.#modify(element, (current) => {
+      const head = await this.#modify(element, (current) => {
         found.isGone = current === undefined;
         found.isStale =
           current !== undefined &&
@@ -170,6 +182,7 @@ export class GraphWriter {
       });
       if (found.isStale) throw changedAfterRead(element);
       if (found.isGone) gone.add(element);
+      if (change === KEEP && hasLocalBirth(element, head)) withBirth.add(element);
       if (change === DELETE) this.#graph.forget(element.key);
     };
     return this.#locks.hold({ purpose: 'write', path, keys: vertices.map(({ key }) => key) }, async () => {
@@ -185,7 +198,8 @@ export class GraphWriter {
       );
       const present = vertices.filter((vertex) => !gone.has(vertex));
       await this.#dropEdgesOf(present);
-      if (needsTombstones) await this.each(present, (vertex) => this.#writeTombstone(vertex));
+      const birthless = present.filter((vertex) => needsTombstones && !withBirth.has(vertex));
+      await this.each(birthless, (vertex) => this.#writeTombstone(vertex));
       await this.each(present, ifUnchanged(DELETE));
       for (const element of given) element.exists = false;
       for (const { key } of gone) this.#graph.forget(key);
@@ -245,7 +259,7 @@ export class GraphWriter {
     const copies = [...new Set(group.map(({ element }) => element))];
     const properties = [...new Set(group.flatMap(({ names }) => names))];
     let stale: StaleElement[] = [];
-    const body = await this.#modify(group[0].element, (current) => {
+    const { body } = await this.#modify(group[0].element, (current) => {
       const item = current && (parseWithLongs(current.body.toString()) as JsonObject);
       const isValid = item !== undefined && copies.every((element) => this.#readsHold(element, item));
       stale = isValid ? [] : copies.map((element) => ({ element, current: item }));
@@ -293,14 +307,14 @@ export class GraphWriter {
   async #modify(
     { id, partitionKey }: ItemKey,
     change: (current: Item | undefined) => Change,
-  ): Promise<Buffer | undefined> {
+  ): Promise<ItemResult> {
     try {
       const { steps, items, path } = this.#graph;
       const modify = () => items.modify({ path, id, partitionKey }, change);
       const result = await steps.write(modify, ({ status }) => status !== 304);
       this.#graph.charge += result.charge;
       if (result.status !== 304) this.hasWritten = true;
-      return result.body;
+      return result;
     } catch (error) {
       this.hasWritten = true;
       throw error;

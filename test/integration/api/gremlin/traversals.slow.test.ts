@@ -218,6 +218,26 @@ test.each(['A', 'B'])(
   },
 );
 
+test('only the drop of an imported vertex leaves a tombstone', async () => {
+  const [a, b] = [await towns('tombstones'), runner('tombstones', 'B')];
+  const { items } = endpoint('A').engine;
+  const target = { path: { database: 'db', container: 'tombstones' }, partitionKey: ['n'] };
+  for (const item of [{ id: 'plain' }, { id: 'foreign', _birth: '1:900000' }])
+    await regions.until(items.create({ ...target, body: Buffer.from(JSON.stringify({ ...item, pk: 'n' })) }));
+  await regions.run(2_000);
+  regions.isolate('A');
+  await b(
+    "g.V('b', 'plain', 'foreign').property('seen', 1).iterate(); g.V('b', 'plain', 'foreign').addE('stale').to(V('a'))",
+  );
+  await a("g.V('b', 'plain', 'foreign').drop()");
+  await a("g.inject('b', 'plain', 'foreign').addV().property(id, identity()).property('pk', 'n')");
+  regions.heal();
+  await regions.run(10_000);
+  for (const run of [a, b]) expect(await run("g.E().hasLabel('stale')")).toEqual([]);
+  const { rows } = await regions.until(items.scan({ path: target.path, order: {} }));
+  expect(rows.filter((row) => row.includes('"id":"dropped-'))).toHaveLength(2);
+});
+
 test('a vertex added after the expiry of another with its id gets no old edges', async () => {
   const partitionKey = { paths: ['/pk'], kind: 'Hash', version: 2 };
   const { resources } = endpoint('A').engine;
