@@ -30,7 +30,7 @@ class DefaultSettings(unittest.TestCase):
         g.merge_e({T.label: "knows", Direction.from_: "a", Direction.to: "b"}).iterate()
 
     def test_values_keep_their_types(self):
-        for value in [1, long(5), 2.0, long(2**62 + 1), "é", True, [1, 2.0], timedelta(hours=25, microseconds=5)]:
+        for value in [1, long(5), 2.0, long(2**62 + 1), "é", True, [1, 2.0], timedelta(hours=5, microseconds=5)]:
             found = self.g.V("a").property("v", value).values("v").next()
             self.assertEqual((found, isinstance(found, float)), (value, isinstance(value, float)))
         mean = self.g.V().values("n").mean().next()

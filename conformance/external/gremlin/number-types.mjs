@@ -25,7 +25,12 @@ export async function checkNumberTypes(url, graph, { script, bindings }, expecte
   ];
   const serializers = Object.fromEntries(Object.entries(SUFFIXES).map(noting));
   const reader = new gremlin.structure.io.GraphSON3Reader({ serializers });
-  const client = connect(url, graph, { mimeType: 'application/vnd.gremlin-v3.0+json', reader });
+  // A client that names itself as JavaScript gets plain numbers.
+  const client = connect(url, graph, {
+    mimeType: 'application/vnd.gremlin-v3.0+json',
+    reader,
+    enableUserAgentOnConnect: false,
+  });
   await submit(client, script, bindings).finally(() => client.close());
   const missing = expected.filter((one) => !found.has(notationOf(one.slice(2, -3), one.at(-1))));
   assert(missing.length === 0, `got ${[...found].slice(0, 8).join(' ')}, not ${missing.join(' ')}`);

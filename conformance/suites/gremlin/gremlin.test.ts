@@ -117,6 +117,11 @@ describe('the gremlin package', () => {
     await expect(g.V().label().sum().next()).rejects.toMatchObject({ statusCode: 597 });
   });
 
+  test('the driver gets plain numbers for the types that it cannot read', async () => {
+    const client = open({ mimeType: 'application/vnd.graphbinary-v1.0' });
+    expect(await submit(client, 'g.inject(1.50m, 2n, 3s)')).toEqual([1.5, 2, 3]);
+  });
+
   test('results arrive in batches', async () => {
     const sizes = [];
     for await (const part of open().stream('g.inject(all).unfold()', { all: [...Array(150).keys()] }))

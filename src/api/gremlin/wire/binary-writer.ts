@@ -73,11 +73,12 @@ class BinaryWriter extends ByteWriter {
     if (value === null) return this.type('Null');
     if (typeof value === 'string') return this.type('String').text(value);
     if (typeof value === 'boolean') return this.type('Boolean').u8(Number(value));
-    if (typeof value === 'number' || typeof value === 'bigint' || value instanceof TypedNumber)
-      return this.#number(value);
+    if (typeof value === 'number' || typeof value === 'bigint') return this.#number(value);
+    if (value instanceof TypedNumber)
+      return this.#number(this.#page?.driver.reads(value.type) ? value : value.value);
     if (value instanceof Date) return this.type('Date').long(value.getTime());
     if (value instanceof Token) return this.type(value.type as TypeName).value(value.name);
-    if (value instanceof Tree && this.#page?.hasTrees) return this.type('Tree').#tree(value);
+    if (value instanceof Tree && this.#page?.driver.readsTrees) return this.type('Tree').#tree(value);
     if (value instanceof ValueMap) return this.type('Map').entries(value.entries());
     if (value instanceof Path) return this.type('Path').value(value.labels.map(setOf)).value(value.objects);
     if (Array.isArray(value)) {

@@ -6,6 +6,7 @@ import { Tree, ValueMap } from '../language/values.ts';
 import { decodeBinary } from './binary-reader.ts';
 import { TYPE, VERSION } from './binary-types.ts';
 import { encodeBinary } from './binary-writer.ts';
+import { driverOf } from './driver.ts';
 import { Request } from './format.ts';
 import { decodeGraphson } from './graphson-reader.ts';
 import { encodeGraphson } from './graphson-writer.ts';
@@ -78,7 +79,7 @@ test.each([
   ['-9223372036854775809', 'gx:BigInteger'],
 ])('%s is read and written exactly, as %s', (digits, type) => {
   const value = numberOfText(digits);
-  const page = { rows: [{ value, bulk: 1 }], asTraversers: true };
+  const page = { rows: [{ value, bulk: 1 }], asTraversers: true, driver: driverOf() };
   const response = { id: null, code: 200, message: '', attributes: {}, page };
   const decoded = (decode, bytes) => {
     const request = new Request();
@@ -103,7 +104,7 @@ const pageOf = (value, more = {}) => ({
   code: 200,
   message: '',
   attributes: {},
-  page: { rows: [{ value, bulk: 1 }], asTraversers: true, ...more },
+  page: { rows: [{ value, bulk: 1 }], asTraversers: true, driver: driverOf(), ...more },
 });
 
 function argumentOf(decode, bytes) {
@@ -136,9 +137,21 @@ test.each([
 
 test('a tree is sent as one only to a client that reads trees', () => {
   const tree = new Tree([['a', new Tree()]]);
-  const hexOf = (hasTrees) => encodeBinary(pageOf(tree, { hasTrees })).toString('hex');
-  expect(hexOf(true)).toMatch(/2b00000000010300000000016100000000$/);
-  expect(hexOf(false)).toMatch(/0a0000000001030000000001610a0000000000$/);
+  const hexOf = (userAgent) => encodeBinary(pageOf(tree, { driver: driverOf(userAgent) })).toString('hex');
+  expect(hexOf('app Gremlin-Java.3.8.1 17')).toMatch(/2b00000000010300000000016100000000$/);
+  expect(hexOf('app Gremlin-Javascript.3.8.2 v20')).toMatch(/0a0000000001030000000001610a0000000000$/);
+});
+
+test.each([
+  ['app Gremlin-Javascript.3.8.2 v20', 'g:Double', 'g:Int32'],
+  ['Node.js/22', 'g:Double', 'g:Int32'],
+  ['app Gremlin-Python.3.8.2 3.11', 'gx:BigDecimal', 'g:Int32'],
+  ['app Gremlin-Java.3.8.1 17', 'gx:BigDecimal', 'gx:LocalTime'],
+])('the driver %s gets only the types that it reads', (userAgent, ...types) => {
+  const json = '[{"@type":"gx:BigDecimal","@value":1.5},{"@type":"gx:LocalTime","@value":"00:01"}]';
+  const page = pageOf(argumentOf(decodeGraphson, jsonRequest(json)), { driver: driverOf(userAgent) });
+  const [{ '@value': traverser }] = JSON.parse(encodeGraphson(page, 2)).result.data;
+  expect(traverser.value.map((number) => number['@type'])).toEqual(types);
 });
 
 test('GraphSON 1 with types has Java classes in both directions', () => {

@@ -1,9 +1,11 @@
 /** What the serialization formats have in common. */
+
 import { fail } from '../errors.ts';
 import type { Layout } from '../graph/layout.ts';
 import { type Argument, literal } from '../language/syntax.ts';
 import { Edge, type Element, textOf, type Value, ValueMap, Vertex } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';
+import type { Driver } from './driver.ts';
 
 /** The estimated heap cost of an empty map. */
 const CONTAINER_BYTES = 300;
@@ -43,8 +45,7 @@ export interface Page {
   readonly layout: Layout | undefined;
   /** Bytecode is answered with traversers; a script with plain values, each of bulk one. */
   readonly asTraversers: boolean;
-  /** Whether the client reads TinkerPop's tree type. Others get a tree as nested maps. */
-  readonly hasTrees: boolean;
+  readonly driver: Driver;
 }
 
 export interface Response {

@@ -111,12 +111,12 @@ function typedNumber(number: AnyNumber): Json {
   return typed(type, Number.isFinite(Number(plain)) ? (plain as Json) : String(plain));
 }
 
-function typedWriter({ layout, hasTrees }: Page, version: number): (value: Value) => Json {
+function typedWriter({ layout, driver }: Page, version: number): (value: Value) => Json {
   const member = (value: Value): Json => write(value);
 
   function write(value: Value): Json {
-    if (typeof value === 'number' || typeof value === 'bigint' || value instanceof TypedNumber)
-      return typedNumber(value);
+    if (typeof value === 'number' || typeof value === 'bigint') return typedNumber(value);
+    if (value instanceof TypedNumber) return typedNumber(driver.reads(value.type) ? value : value.value);
     if (typeof value !== 'object' || value === null) return value;
     if (value instanceof Date) return typed('Date', value.getTime());
     if (value instanceof Token) return typed(value.type, value.name);
@@ -134,7 +134,7 @@ function typedWriter({ layout, hasTrees }: Page, version: number): (value: Value
       const members = value.map(member);
       return version < 3 ? members : typed(value instanceof ValueSet ? 'Set' : 'List', members);
     }
-    if (value instanceof Tree && hasTrees)
+    if (value instanceof Tree && driver.readsTrees)
       return typed(
         'Tree',
         value.entries().map(([key, child]) => ({ key: write(key), value: write(child) })),

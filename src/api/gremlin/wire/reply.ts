@@ -1,4 +1,5 @@
 /** The responses to one request, with the service's status attributes. */
+
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Connection } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
@@ -7,6 +8,7 @@ import { plainValue, weigh } from '../language/values.ts';
 import { TRAVERSER_BYTES, WORK_PER_SLICE } from '../traversal/budget.ts';
 import type { Execution, Results } from '../traversal/execution.ts';
 import type { Traverser } from '../traversal/traverser.ts';
+import { driverOf } from './driver.ts';
 import type { Format, Page, Request, Response } from './format.ts';
 
 const DEFAULT_BATCH_SIZE = 64;
@@ -79,13 +81,12 @@ export class Reply {
     const batchSize = typeof requested === 'number' && requested >= 1 ? requested : DEFAULT_BATCH_SIZE;
     const rows: Traverser[] = [];
     const isBare = omitsProperties || this.request.args.get('materializeProperties') === 'tokens';
-    // Of TinkerPop's drivers, only that for Java can read a tree.
-    const hasTrees = this.#connection.userAgent?.includes('Gremlin-Java.') === true;
+    const driver = driverOf(this.#connection.userAgent);
     const takePage = (): Page => ({
       rows: rows.splice(0),
       layout: isBare ? undefined : layout,
       asTraversers,
-      hasTrees,
+      driver,
     });
     let bytes = 0;
     for await (const batch of flow) {

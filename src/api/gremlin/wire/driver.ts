@@ -1,0 +1,22 @@
+/** What a client can read. A driver fails on a type that it lacks, and that for Node.js ends its process. */
+import { isTimeType, type NumberType } from '../language/typed-number.ts';
+
+export interface Driver {
+  /** If not, a tree is sent as nested maps. */
+  readonly readsTrees: boolean;
+  /** If not, a `TypedNumber` is sent as its plain number. */
+  reads(type: NumberType): boolean;
+}
+
+const JAVA: Driver = { readsTrees: true, reads: () => true };
+const JAVASCRIPT: Driver = { readsTrees: false, reads: () => false };
+/** Python, .NET and Go. */
+const OTHER: Driver = { readsTrees: false, reads: (type) => !isTimeType(type) || type === 'Duration' };
+const UNNAMED: Driver = { readsTrees: false, reads: () => true };
+
+/** The driver for JavaScript sends the user agent of its platform, if that has one. */
+export function driverOf(userAgent = ''): Driver {
+  if (userAgent.includes('Gremlin-Java.')) return JAVA;
+  if (/Gremlin-Javascript\.|^(Mozilla|Node\.js|Deno|Bun)\//.test(userAgent)) return JAVASCRIPT;
+  return /Gremlin[-.]/.test(userAgent) ? OTHER : UNNAMED;
+}
