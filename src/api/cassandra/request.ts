@@ -70,6 +70,8 @@ export interface Request {
   readonly arrivedMs: number;
 }
 
+export const nowMsOf = ({ node }: Request): number => Math.floor(node.context.runtime.nowMs());
+
 /** A result column or a bind marker. */
 export interface ColumnSpec {
   readonly name: string;

@@ -1,8 +1,27 @@
 /** Parses CREATE, ALTER and DROP. */
 import { refuse } from '../errors.ts';
 import { parseName, parseOrdering, parseType } from './parse-term.ts';
-import type { ColumnSyntax, Definition } from './syntax.ts';
+import type { ColumnSyntax, CqlStatement, Definition } from './syntax.ts';
 import type { Tokens } from './tokens.ts';
+
+/** Parses a statement with IF EXISTS on a view, function, aggregate or trigger. Undefined for any other. */
+export function parseAbsent(tokens: Tokens, kind: Definition['kind']): CqlStatement | undefined {
+  const accepts = (...object: string[]) => tokens.accept(...object, 'if', 'exists');
+  if (kind !== 'create' && accepts('materialized', 'view')) {
+    const target = tokens.qualifiedName();
+    if (kind === 'alter') tokens.expect('with').separated(() => parseOption(tokens), 'and');
+    return { kind: 'absent', target };
+  }
+  if (kind !== 'drop') return undefined;
+  if (accepts('trigger')) {
+    tokens.name();
+    return { kind: 'absent', target: tokens.expect('on').qualifiedName() };
+  }
+  if (!accepts('function') && !accepts('aggregate')) return undefined;
+  const target = tokens.qualifiedName();
+  if (tokens.accept('(')) tokens.until(')', parseType);
+  return { kind: 'absent', target };
+}
 
 /** Parses what follows the statement's first keyword. */
 export function parseDefinition(tokens: Tokens, kind: Definition['kind']): Definition {
@@ -99,7 +118,7 @@ function parseAlteration(tokens: Tokens, definition: Definition): void {
     tokens.fail();
 }
 
-function parseOptions(tokens: Tokens, definition: Definition): void {
+function parseOption(tokens: Tokens): [name: string, value: string | Record<string, string>] {
   const constant = () =>
     ['symbol', 'end'].includes(tokens.peek().kind) ? tokens.fail() : tokens.take().text;
   const entry = (): [string, string] => {
@@ -107,6 +126,11 @@ function parseOptions(tokens: Tokens, definition: Definition): void {
     tokens.expect(':');
     return [key, constant()];
   };
+  const name = tokens.name();
+  return [name, tokens.expect('=').accept('{') ? Object.fromEntries(tokens.until('}', entry)) : constant()];
+}
+
+function parseOptions(tokens: Tokens, definition: Definition): void {
   tokens.expect('with').separated(() => {
     if (
       definition.kind === 'create' &&
@@ -120,9 +144,8 @@ function parseOptions(tokens: Tokens, definition: Definition): void {
       definition.order = tokens.until(')', parseOrdering);
       return;
     }
-    const name = tokens.name();
+    const [name, value] = parseOption(tokens);
     if (definition.options.has(name)) tokens.fail(`Multiple definition for property '${name}'`);
-    const value = tokens.expect('=').accept('{') ? Object.fromEntries(tokens.until('}', entry)) : constant();
     definition.options.set(name, value);
   }, 'and');
 }

@@ -1,6 +1,6 @@
 /** A recursive descent parser for CQL 3.4. */
 import { refuse } from '../errors.ts';
-import { parseDefinition } from './parse-definition.ts';
+import { parseAbsent, parseDefinition } from './parse-definition.ts';
 import { parseName, parseOperand, parseOrdering, parseRelation, parseTerm } from './parse-term.ts';
 import type {
   Assignment,
@@ -38,7 +38,7 @@ function parseStatement(tokens: Tokens): CqlStatement {
     return { kind: 'truncate', table: tokens.qualifiedName() };
   }
   const kind = tokens.oneOf('create', 'alter', 'drop');
-  return kind === undefined ? parseModification(tokens) : parseDefinition(tokens, kind);
+  return kind === undefined ? parseModification(tokens) : (parseAbsent(tokens, kind) ?? parseDefinition(tokens, kind));
 }
 
 const parseWhere = (tokens: Tokens): Relation[] => tokens.expect('where').separated(parseRelation, 'and');

@@ -158,5 +158,7 @@ export type CqlStatement =
   | Batch
   | Definition
   | Describe
+  /** DROP or ALTER with IF EXISTS, of a kind of object that Orrery does not have. */
+  | { readonly kind: 'absent'; readonly target: QualifiedName }
   | { readonly kind: 'use'; readonly keyspace: string }
   | { readonly kind: 'truncate'; readonly table: QualifiedName };

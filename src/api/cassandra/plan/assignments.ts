@@ -43,11 +43,14 @@ export interface ColumnWrite {
   /** Undefined leaves the column as it is. */
   readonly value: Evaluate<Json | undefined>;
   readonly apply: Apply;
+  /** Whether `apply` may refuse this value. */
+  readonly mayRefuse?: ((value: Json) => boolean) | undefined;
 }
 
-interface Operation {
+interface Operation extends Pick<ColumnWrite, 'apply' | 'mayRefuse'> {
   readonly receiver: ColumnSpec;
-  readonly apply: Apply;
+  /** Refuses a bad subscript before anything is written. */
+  readonly checkKey?: Evaluate;
 }
 
 export function cellOf({ time, expiry, request }: Edit, value: Json): Cell {
@@ -165,7 +168,7 @@ function columnOperation(column: Column, assignment: Assignment): Operation {
         `Cannot set the value of counter column ${name} ` +
           `(counters can only be incremented/decremented, not set)`,
       );
-    return on(incrementOf(column, operator === 'add' ? 1n : -1n));
+    return { ...on(incrementOf(column, operator === 'add' ? 1n : -1n)), mayRefuse: (value) => value === null };
   }
   if (operator === 'set' || operator === 'delete') return on(setterOf(column));
   if (!isCollection(type))
@@ -193,10 +196,9 @@ function elementOperation(column: Column, keyTerm: Term, isDeletion: boolean, sc
     const [key] = cells[index] ?? refuse(`List index ${index} out of bound, list has size ${cells.length}`);
     putElement(edit, column, key, value);
   };
-  return {
-    receiver: { name: `value(${name})`, type: partOf(type, -1) },
-    apply: type.kind === 'list' ? setByIndex : setByKey,
-  };
+  const receiver = { name: `value(${name})`, type: partOf(type, -1) };
+  if (type.kind === 'list') return { receiver, apply: setByIndex, mayRefuse: () => true };
+  return { receiver, apply: setByKey, checkKey: subscript };
 }
 
 function operationOf(column: Column, assignment: Assignment, scope: Scope): Operation {
@@ -237,7 +239,13 @@ export function compileAssignments(assignments: readonly Assignment[], scope: Sc
     if (wasReplaced.get(column) || (replaces && wasReplaced.has(column)))
       refuse(`Multiple incompatible setting of column ${column.name}`);
     wasReplaced.set(column, replaces);
-    const { receiver, apply } = operationOf(column, assignment, scope);
-    return { column, apply, value: compileOptional(assignment.value, receiver, scope) };
+    const { receiver, apply, mayRefuse, checkKey } = operationOf(column, assignment, scope);
+    const evaluate = compileOptional(assignment.value, receiver, scope);
+    const value = (request: Request) => {
+      const bound = evaluate(request);
+      if (bound !== undefined) checkKey?.(request);
+      return bound;
+    };
+    return { column, apply, mayRefuse, value };
   });
 }

@@ -1,6 +1,7 @@
 /** The built-in scalar functions and casts. */
 import type { Json } from '../../../base/index.ts';
 import { CqlError, refuse } from '../errors.ts';
+import { nowMsOf } from '../request.ts';
 import { castNumber, floatOf, isFloating, isText, negate, roundDecimal } from '../types/arithmetic.ts';
 import { type CqlType, isCollection, isNumeric, nativeType, partOf, TYPES } from '../types/cql-type.ts';
 import { fromJson, parseJson, toJson } from '../types/json.ts';
@@ -115,7 +116,8 @@ export function builtinOf(name: string, receiver: CqlType | undefined): Builtin 
     return blobConversion(name) ?? FUNCTIONS.get(plainName(name)) ?? refuse(`Unknown function '${name}'`);
   const returns =
     receiver ?? refuse('fromJson() cannot be used in the selection clause of a SELECT statement');
-  const overload = unary(text, returns, (json) => fromJson(returns, parseJson(json as string)));
+  const overload: Overload = {
+ parameters: [text], returns, apply: ([json], request) => fromJson(returns, parseJson(json as string), nowMsOf(request)) };
   return () => [withFunctionFailure(name, `execution of 'system.${name}[text]'`, overload)];
 }
 

@@ -10,7 +10,7 @@ import {
 } from '../../../resource/index.ts';
 import type { Modification, Relation, Term } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
-import type { Request } from '../request.ts';
+import { nowMsOf, type Request } from '../request.ts';
 import type { Condition } from '../rows/conditions.ts';
 import { itemKeyOf, STATIC_ID } from '../rows/keys.ts';
 import type { Mutation } from '../rows/mutations.ts';
@@ -19,7 +19,7 @@ import { TTL_MAX } from '../schema/options.ts';
 import { type Column, namesOf, type Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { fromJson, namedMembers, parseJson } from '../types/json.ts';
-import { serialize } from '../types/values.ts';
+import { serialize, sizeOf } from '../types/values.ts';
 import { type ColumnWrite, cellOf, compileAssignments, setterOf } from './assignments.ts';
 import { checkKeyCount, combinationsOf, slicesOf } from './key-ranges.ts';
 import { compileRestriction, predicateOf, type Restriction } from './restriction.ts';
@@ -45,6 +45,8 @@ interface Bound {
 type Bind = (request: Request, writes: readonly ColumnWrite[]) => Bound;
 
 const RESERVED_TIMESTAMP = String(-(2n ** 63n));
+/** Smaller values exceed the limit of a row only if the row is almost full already. */
+const LARGE_VALUE_BYTES = 64 << 10;
 
 const isStatic = ({ kind }: Column) => kind === 'static';
 
@@ -243,7 +245,7 @@ function compileJsonInsert(
   const mutations = (request: Request) => {
     const json = parseJson(String(evaluate(request))) ?? refuse('Got null for INSERT JSON values');
     const members = namedMembers(json, names);
-    const valueIn = (column: Column) => fromJson(column.type, members[columns.indexOf(column)]);
+    const valueIn = (column: Column) => fromJson(column.type, members[columns.indexOf(column)], nowMsOf(request));
     const keyPart = (column: Column) =>
       valueIn(column) ?? refuse(`Invalid null value in condition for column ${column.name}`);
     const writes = columns
@@ -287,7 +289,12 @@ function rowMutation(
       );
     }
   };
-  return { table, key, timestamp, condition, apply };
+  const mayBeRefused = () =>
+    values.some(
+      (value, index) => value !== undefined && (writes[index]?.mayRefuse?.(value) || sizeOf(value) > LARGE_VALUE_BYTES),
+    );
+  const writesStatics = writes.some(({ column }) => isStatic(column));
+  return { table, key, timestamp, condition, writesStatics, mayBeRefused, apply };
 }
 
 function rangeDeletion(

@@ -5,6 +5,7 @@ import type { Request, Rows } from '../request.ts';
 import type { Row } from '../rows/row.ts';
 import type { Verdict } from '../rows/row-reader.ts';
 import type { RowTranscoder } from '../rows/row-transcoder.ts';
+import { sizeOf } from '../types/values.ts';
 import type { Accumulator } from './aggregates.ts';
 import type { Selection } from './selection.ts';
 
@@ -35,15 +36,6 @@ function parsePosition(state: Buffer): Position {
     /^(\d{1,15}) (\d{1,15}) (\w+) (.+)$/s.exec(state.toString()) ?? [];
   if (_pk === undefined) throw new CqlError('protocol', 'Invalid value for the paging state');
   return { _pk, id, total: Number(total), inPartition: Number(inPartition) };
-}
-
-/** An estimate of the memory that a value takes. */
-function sizeOf(value: Json): number {
-  if (typeof value === 'string') return 16 + value.length;
-  if (typeof value !== 'object' || value === null) return 8;
-  let size = 32;
-  for (const part of Array.isArray(value) ? value : Object.values(value)) size += sizeOf(part);
-  return size;
 }
 
 function checkUnpagedSize(bytes: number): void {

@@ -4,7 +4,7 @@ import type { Batch, BatchType, CqlStatement } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { type ColumnSpec, type Request, type Result, VOID } from '../request.ts';
 import { commitMutations, type Mutation, truncate } from '../rows/mutations.ts';
-import { type Catalog, checkModifiable } from '../schema/catalog.ts';
+import { type Catalog, checkModifiable, qualifyingKeyspace } from '../schema/catalog.ts';
 import { define } from '../schema/define.ts';
 import type { Table } from '../schema/table.ts';
 import { compileChangeFeed, isChangeFeed } from './change-feed.ts';
@@ -31,7 +31,7 @@ export interface Plan {
   run(request: Request): Promise<Result>;
 }
 
-/** `keyspace` applies to names that have none. */
+/** `keyspace` qualifies the names that the statement does not qualify itself. */
 export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace: string | undefined): Plan {
   const variables: ColumnSpec[] = [];
   switch (statement.kind) {
@@ -66,6 +66,9 @@ export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace:
       checkModifiable(table.keyspace.name);
       return { variables, table, run: (request) => truncate(request, table) };
     }
+    case 'absent':
+      qualifyingKeyspace(statement.target.keyspace ?? keyspace);
+      return { variables, run: async () => VOID };
     case 'use': {
       const { name } = catalog.keyspace(statement.keyspace);
       const run: Plan['run'] = async ({ session }) => {

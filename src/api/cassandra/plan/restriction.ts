@@ -90,18 +90,19 @@ export function compileRestriction(relation: Relation, scope: Scope, isCondition
   const receiver = receiverOf(relation, columns, left.type);
   let operands: Evaluate<Json[]>;
   if (operator === 'in' && right.kind !== 'list') {
-    const list = compileValue(
-      right,
-      { name: `in(${receiver.name})`, type: { kind: 'list', parts: [receiver.type] } },
-      scope,
-    );
+    const name = form === 'tuple' ? `in${receiver.name}` : `in(${receiver.name})`;
+    const list = compileValue(right, { name, type: { kind: 'list', parts: [receiver.type] } }, scope);
     operands = (request) =>
       (list(request) as Json[] | null) ?? refuse(`Invalid null value for column ${namesOf(columns)}`);
   } else {
     const terms = operator === 'in' && right.kind === 'list' ? right.items : [right];
     if (form === 'tuple') for (const term of terms) checkTupleSize(term, columns.length, operator);
     const skipsUnset = isCondition && (operator === 'in' || operator.startsWith('contains'));
-    const values = terms.map((term) => (skipsUnset ? compileOptional : compileValue)(term, receiver, scope));
+    const values = terms.map((term) =>
+      form === 'tuple' && term.kind === 'tuple'
+        ? compileColumnValues(term.items, columns, scope)
+        : (skipsUnset ? compileOptional : compileValue)(term, receiver, scope),
+    );
     operands = (request) => values.map((value) => value(request)).filter((value) => value !== undefined);
   }
   const marker = right.kind === 'marker' ? right.index : undefined;
@@ -121,6 +122,12 @@ export function compileRestriction(relation: Relation, scope: Scope, isCondition
   return form === 'tuple' && columns.length === 1 && columns[0].kind === 'clustering'
     ? unwrapped(restriction)
     : restriction;
+}
+
+/** The right side of `(a, b) > (?, ?)`. Each bind marker has the name of its column. */
+function compileColumnValues(terms: readonly Term[], columns: readonly Column[], scope: Scope): Evaluate {
+  const values = terms.map((term, index) => compileValue(term, columns[index] as Column, scope));
+  return (request) => values.map((value) => value(request));
 }
 
 function checkTupleSize(term: Term, size: number, operator: Operator): void {
@@ -178,17 +185,18 @@ export function predicateOf(
   const { operator, left, operandType: type } = restriction;
   if (operator.startsWith('contains') && operands.includes(null))
     refuse(`Invalid comparison with null for operator "${operator.toUpperCase()}"`);
+  // An empty collection that is not frozen is the same as null.
+  const isEmpty = (value: Json) => type.isMultiCell && (value as Json[] | null)?.length === 0;
   if (isBound(restriction)) {
     const bound = operands[0] ?? refuse(`Invalid comparison with null for operator "${operator}"`);
+    if (isEmpty(bound)) refuse(`Invalid comparison with an empty ${type.kind} for operator "${operator}"`);
     return (row) => {
-      const value = left.evaluate(request, row) ?? (type.isMultiCell && isCollection(type) ? [] : null);
+      const value = left.evaluate(request, row);
       if (value === null) return false;
       const order = compareValues(type, value, bound);
       return order === 0 ? operator.endsWith('=') : order > 0 === isLowerBound(restriction);
     };
   }
-  // An empty collection that is not frozen is the same as null.
-  const isEmpty = (value: Json) => type.isMultiCell && (value as Json[] | null)?.length === 0;
   const keyOf = (value: Json) => sortKey(type, analyze && typeof value === 'string' ? analyze(value) : value);
   const keys = new Set(operands.map((value) => keyOf(isEmpty(value) ? null : value)));
   const matches = (value: Json) => keys.has(keyOf(value));

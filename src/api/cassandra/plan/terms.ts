@@ -4,7 +4,7 @@ import { jsonInteger } from '../../../resource/index.ts';
 import type { Term, TermOf } from '../cql/syntax.ts';
 import { termText } from '../cql/term-text.ts';
 import { refuse } from '../errors.ts';
-import type { ColumnSpec, Request } from '../request.ts';
+import { type ColumnSpec, nowMsOf, type Request } from '../request.ts';
 import { partitionKeyOf, tokenOf } from '../rows/keys.ts';
 import { columnValue, type Row } from '../rows/row.ts';
 import { type Column, resolveType, type Table } from '../schema/table.ts';
@@ -24,6 +24,7 @@ import {
   compareValues,
   type Entry,
   elementKey,
+  isNow,
   parseValue,
   readValue,
   serialize,
@@ -212,7 +213,7 @@ export function compileSubscript(key: Term, { name, type }: ColumnSpec, scope: S
   const receiver =
     type.kind === 'list'
       ? { name: `idx(${name})`, type: TYPES.int }
-      : { name: `key(${name})`, type: partOf(type, 0) };
+      : { name: `${type.kind === 'map' ? 'key' : 'value'}(${name})`, type: partOf(type, 0) };
   const evaluate = compileValue(key, receiver, { table: scope.table, variables: scope.variables });
   return (request) => evaluate(request) ?? refuse(`Invalid null value for ${type.kind} element access`);
 }
@@ -288,6 +289,7 @@ function compileLiteral(term: Term, receiver: ColumnSpec, scope: Scope): Evaluat
   if (term.kind === 'constant') {
     if (!type.scalar?.forms.includes(term.form))
       refuse(`Invalid ${term.form.toUpperCase()} constant (${term.text}) for "${name}" of type ${type.kind}`);
+    if (isNow(type, term.text)) return nowMsOf;
     const value = parseValue(type, term.text);
     return () => value;
   }

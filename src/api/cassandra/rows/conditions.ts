@@ -22,6 +22,8 @@ export interface Guarded {
   readonly table: Table;
   readonly key: ItemKey;
   readonly condition?: Condition | undefined;
+  /** Whether the statement assigns or deletes a static column. */
+  readonly writesStatics?: boolean;
 }
 
 /** The live items that failed conditions have tested. */
@@ -56,7 +58,18 @@ export class Conditions {
     if (this.#statements.every(({ key, condition }) => condition?.holds(writer, key.id) ?? true))
       return undefined;
     const ids = [...this.#tested.keys()].filter((id) => id !== STATIC_ID).sort();
-    return { items: ids.flatMap((id) => writer.live(id) ?? []), statics: writer.live(STATIC_ID) };
+    return { items: ids.flatMap((id) => writer.live(id) ?? []), statics: this.#reportedStatics(writer) };
+  }
+
+  /** Unless a statement writes a static column, Cassandra reports only those that a condition compares. */
+  #reportedStatics(writer: PartitionWriter): ItemKey | undefined {
+    const item = writer.live(STATIC_ID);
+    if (item === undefined || this.#statements.some(({ writesStatics }) => writesStatics)) return item;
+    const compared = this.#statements.flatMap(({ condition }) => condition?.columns ?? []);
+    const statics = this.#statements[0].table.columns.filter(({ kind }) => kind === 'static');
+    const reported = { ...item };
+    for (const column of statics) if (!compared.includes(column)) delete reported[column.property];
+    return statics.some(({ property }) => property in reported) ? reported : undefined;
   }
 
   /** The `[applied]` column and, after a failure, the current values. */
@@ -81,10 +94,10 @@ export class Conditions {
     { items, statics }: Failure,
     columns: readonly Column[],
   ): Promise<Row[]> {
-    if (items.length > 0 || !this.#tested.has(STATIC_ID)) return items.map((item) => ({ item, statics }));
+    if (items.length > 0) return items.map((item) => ({ item, statics }));
     // Conditions on static columns alone report the partition's first row, which is read only if it can show.
     const staticsSuffice = statics !== undefined && columns.every(({ kind }) => kind === 'static');
-    const needsFirstRow = this.#tested.size === 1 && !staticsSuffice;
+    const needsFirstRow = this.#tested.size === 1 && this.#tested.has(STATIC_ID) && !staticsSuffice;
     const item = (needsFirstRow ? await firstRowOf(request, this.#statements[0]) : undefined) ?? statics;
     return item ? [{ item, statics }] : [];
   }

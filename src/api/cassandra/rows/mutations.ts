@@ -20,6 +20,8 @@ export interface Mutation extends Guarded {
   /** From USING TIMESTAMP. */
   readonly timestamp: CellTime | undefined;
   readonly deletedSlices?: readonly Slice[];
+  /** Whether the stored row may make it invalid, as a short list does an index, or it may exceed a row's size. */
+  mayBeRefused?(): boolean;
   apply(writer: PartitionWriter, time: CellTime): void;
 }
 
@@ -104,15 +106,33 @@ export async function commitMutations(
     if (conditions) result = await conditions.outcome(request, failure, batch !== undefined);
     if (!failure) await sweepAll(request, group);
   };
+  if (groups.length > 1) await rehearse(request, groups, request.options.timestamp ?? now);
   const isJoint = batch === 'logged' && groups.length > 1;
   const separate = isJoint ? await commitByShard(request, groups, request.options.timestamp ?? now) : groups;
-  for (let start = 0; start < separate.length; start += CONCURRENT_PARTITIONS)
-    await Promise.all(separate.slice(start, start + CONCURRENT_PARTITIONS).map(commit));
+  await forEachPartition(separate, commit);
   return result;
 }
 
 function apply(writer: PartitionWriter, group: Group<Mutation>, time: CellTime): void {
   for (const mutation of group) mutation.apply(writer, mutation.timestamp ?? time);
+}
+
+/** Applies doubtful mutations without writing, so that their refusal comes before any partition commits. */
+async function rehearse(request: Request, groups: readonly Group<Mutation>[], time: CellTime): Promise<void> {
+  const doubtful = groups.filter((group) => group.some((mutation) => mutation.mayBeRefused?.()));
+  await forEachPartition(doubtful, async (group) => {
+    const { charge } = await request.node.context.engine.items.transact(scopeOf(group), (transaction) => {
+      const writer = new PartitionWriter(group[0].table, transaction, request.nowSeconds);
+      apply(writer, group, time);
+      writer.check();
+    });
+    request.charge += charge;
+  });
+}
+
+async function forEachPartition<T>(groups: readonly T[], run: (group: T) => Promise<void>): Promise<void> {
+  for (let start = 0; start < groups.length; start += CONCURRENT_PARTITIONS)
+    await Promise.all(groups.slice(start, start + CONCURRENT_PARTITIONS).map(run));
 }
 
 /** Commits the partitions of each shard together. Returns those that are left to commit one by one. */

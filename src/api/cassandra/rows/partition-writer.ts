@@ -85,17 +85,26 @@ export class PartitionWriter {
     return row;
   }
 
+  /** Refuses what `flush` would refuse, and writes nothing. */
+  check(): void {
+    for (const row of this.#edited.values()) this.#encode(row);
+  }
+
   /** Writes the edited rows to the transaction. */
   flush(): void {
     for (const [id, row] of this.#edited) {
       const { ttl, isUnindexed } = retentionOf(row, this.#nowSeconds);
-      const body = Buffer.from(JSON.stringify(encodeRow(row)));
-      if (body.length > ITEM_BYTES_MAX)
-        refuse(
-          `A row of ${this.#table.name} would take ${body.length} bytes as stored, ` +
-            `and the maximum is ${ITEM_BYTES_MAX}`,
-        );
-      this.#transaction.write(id, { kind: 'put', body, ttl, isUnindexed });
+      this.#transaction.write(id, { kind: 'put', body: this.#encode(row), ttl, isUnindexed });
     }
+  }
+
+  #encode(row: CellRow): Buffer {
+    const body = Buffer.from(JSON.stringify(encodeRow(row)));
+    if (body.length > ITEM_BYTES_MAX)
+      refuse(
+        `A row of ${this.#table.name} would take ${body.length} bytes as stored, ` +
+          `and the maximum is ${ITEM_BYTES_MAX}`,
+      );
+    return body;
   }
 }

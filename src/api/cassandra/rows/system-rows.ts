@@ -6,8 +6,8 @@ import type { Request } from '../request.ts';
 import { tableIdOf, uuidOfText } from '../schema/catalog.ts';
 import { indexTarget } from '../schema/describe.ts';
 import { ATTACHED_CLASS } from '../schema/indexes.ts';
-import { tableOptions } from '../schema/options.ts';
 import type { Column, Keyspace, Table } from '../schema/table.ts';
+import { tableOptions } from '../schema/table-options.ts';
 import { SCALARS } from '../types/native.ts';
 import { collectionOf } from '../types/values.ts';
 import { afterPrefix, type ItemKey, itemKeyOf, rowIdOf, type Slice, tokenOf } from './keys.ts';
@@ -65,7 +65,7 @@ function recordsOf({ name, keyspace: { isVirtual = false } }: Table, request: Re
   return [...catalog.keyspaces.values()]
     .filter((keyspace) => (keyspace.isVirtual ?? false) === isVirtual)
     .flatMap((keyspace) =>
-      keyspaceRecords(name, keyspace).map((record) => ({ keyspace_name: keyspace.name, ...record })),
+      keyspaceRecords(name, keyspace, request).map((record) => ({ keyspace_name: keyspace.name, ...record })),
     );
 }
 
@@ -127,7 +127,7 @@ function peerRecords(request: Request): JsonObject[] {
   });
 }
 
-function keyspaceRecords(name: string, { stored, tables }: Keyspace): JsonObject[] {
+function keyspaceRecords(name: string, { stored, tables }: Keyspace, request: Request): JsonObject[] {
   if (name === 'keyspaces')
     return [{ durable_writes: stored.durableWrites, replication: stored.replication }];
   if (name === 'types')
@@ -137,20 +137,20 @@ function keyspaceRecords(name: string, { stored, tables }: Keyspace): JsonObject
       field_types: type.fields.map((field) => typeText(field.type)),
     }));
   return [...tables.values()].flatMap((table) =>
-    tableRecords(name, table).map((record) => ({ table_name: table.name, ...record })),
+    tableRecords(name, table, request.node.context.strict).map((record) => ({ table_name: table.name, ...record })),
   );
 }
 
-function tableRecords(name: string, table: Table): JsonObject[] {
+function tableRecords(name: string, table: Table, isStrict: boolean): JsonObject[] {
   const { stored, keyspace } = table;
   switch (name) {
     case 'tables': {
       const flags = table.hasCounters ? ['compound', 'counter'] : ['compound'];
       return [
         {
-          ...tableOptions(stored.options),
-          additional_write_policy: '99p',
-          read_repair: 'BLOCKING',
+          dclocal_read_repair_chance: 0,
+          read_repair_chance: 0,
+          ...tableOptions(stored.options, isStrict),
           extensions: {},
           flags,
           id: tableIdOf(table),

@@ -22,11 +22,13 @@ export class Catalog {
   readonly account: AccountState;
   readonly keyspaces: Map<string, Keyspace>;
   readonly version: string;
+  readonly isStrict: boolean;
   /** The text of each definition, by the JSON of its target, keyspace and name. */
   readonly #definitions = new Map<string, string>();
 
   constructor(account: AccountState, isStrict = false) {
     this.account = account;
+    this.isStrict = isStrict;
     this.keyspaces = new Map(isStrict ? STRICT_SYSTEM_KEYSPACES : SYSTEM_KEYSPACES);
     const byRid = new Map<string, Keyspace>();
     for (const { id: name, rid, model } of Object.values(account.databases)) {
@@ -61,9 +63,7 @@ export class Catalog {
   }
 
   keyspace(name: string | undefined): Keyspace {
-    if (name === undefined)
-      refuse('No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename');
-    return this.keyspaces.get(name) ?? refuse(`Keyspace '${name}' does not exist`);
+    return this.keyspaces.get(qualifyingKeyspace(name)) ?? refuse(`Keyspace '${name}' does not exist`);
   }
 
   table({ keyspace, name }: QualifiedName, current: string | undefined): Table {
@@ -80,6 +80,11 @@ export class Catalog {
     }
     return changes;
   }
+}
+
+/** Refuses a name that neither the statement nor the connection puts in a keyspace. */
+export function qualifyingKeyspace(name: string | undefined): string {
+  return name ?? refuse('No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename');
 }
 
 export function checkModifiable(keyspace: string): void {

@@ -4,15 +4,20 @@ import type { Describe } from '../cql/syntax.ts';
 import { typeText } from '../cql/term-text.ts';
 import { quoteName, quoteString } from '../cql/tokens.ts';
 import { refuse } from '../errors.ts';
-import { containsType } from '../types/cql-type.ts';
-import { compareText } from '../types/values.ts';
+import { containsType, TYPES } from '../types/cql-type.ts';
+import { compareText, formatValue } from '../types/values.ts';
 import { type Catalog, tableIdOf } from './catalog.ts';
 import { ATTACHED_CLASS } from './indexes.ts';
-import { tableOptions } from './options.ts';
 import type { StoredIndex, StoredType } from './stored.ts';
-import { type Keyspace, namesOf, resolveType, type Table } from './table.ts';
+import { type Column, type Keyspace, namesOf, resolveType, type Table } from './table.ts';
+import { tableOptions } from './table-options.ts';
 
 type Description = [keyspace: string, type: string, name: string, statement: string];
+
+interface Style {
+  readonly hasInternals: boolean;
+  readonly isStrict: boolean;
+}
 
 const COLUMNS = ['keyspace_name', 'type', 'name', 'create_statement'];
 
@@ -23,8 +28,9 @@ export function describe(
   current: string | undefined,
 ): { names: string[]; rows: string[][] } {
   const { object, isFull, hasInternals } = statement;
+  const style = { hasInternals, isStrict: catalog.isStrict };
   const all = byName(catalog.keyspaces.values());
-  const statementsOf = (keyspace: Keyspace) => describeKeyspace(keyspace, hasInternals);
+  const statementsOf = (keyspace: Keyspace) => describeKeyspace(keyspace, style);
   const quoted = ([keyspace, type, name, text]: Description) => [
     quoteName(keyspace),
     type,
@@ -51,18 +57,19 @@ function describeOne(
   { object, target, isOnly, hasInternals }: Describe,
   current: string | undefined,
 ): Description[] {
+  const style = { hasInternals, isStrict: catalog.isStrict };
   const namesKeyspace =
     object === undefined &&
     !target?.keyspace &&
     (current === undefined || catalog.keyspaces.has(target?.name ?? ''));
   if (target === undefined || object === 'keyspace' || namesKeyspace) {
-    const statements = describeKeyspace(catalog.keyspace(target?.name ?? current), hasInternals);
+    const statements = describeKeyspace(catalog.keyspace(target?.name ?? current), style);
     return isOnly ? statements.slice(0, 1) : statements;
   }
   const keyspace = catalog.keyspace(target.keyspace ?? current);
   const table = keyspace.tables.get(target.name);
-  if (table && (object ?? 'table') === 'table') return describeTable(table, hasInternals);
-  const found = describeKeyspace(keyspace, hasInternals).find(
+  if (table && (object ?? 'table') === 'table') return describeTable(table, style);
+  const found = describeKeyspace(keyspace, style).find(
     ([, type, name]) => name === target.name && type === (object ?? type),
   );
   const subject = object === undefined ? '' : `${object.charAt(0).toUpperCase()}${object.slice(1)} `;
@@ -76,7 +83,7 @@ function literalOf(value: Json): string {
     .join(', ')}}`;
 }
 
-function describeKeyspace(keyspace: Keyspace, hasInternals: boolean): Description[] {
+function describeKeyspace(keyspace: Keyspace, style: Style): Description[] {
   const { name, stored, tables } = keyspace;
   const { replication, durableWrites } = stored;
   const options = `replication = ${literalOf(replication)} AND durable_writes = ${durableWrites}`;
@@ -86,7 +93,7 @@ function describeKeyspace(keyspace: Keyspace, hasInternals: boolean): Descriptio
   return [
     [name, 'keyspace', name, `CREATE KEYSPACE ${quoteName(name)} WITH ${options};`],
     ...types.map((type) => describeType(name, type)),
-    ...byName(tables.values()).flatMap((table) => describeTable(table, hasInternals)),
+    ...byName(tables.values()).flatMap((table) => describeTable(table, style)),
   ];
 }
 
@@ -116,15 +123,17 @@ function indexStatement(index: StoredIndex, table: string): string {
   return `CREATE CUSTOM ${definition} USING '${ATTACHED_CLASS}'${options};`;
 }
 
-function describeTable(table: Table, hasInternals: boolean): Description[] {
+function describeTable(table: Table, { hasInternals, isStrict }: Style): Description[] {
   const { keyspace, name, columns, partitionKey, clustering, primaryKey, stored } = table;
   const qualified = `${quoteName(keyspace.name)}.${quoteName(name)}`;
-  const lines = columns.map(
+  // Among the static and among the regular columns, those with a cell for each element come last.
+  const rankOf = ({ kind, isKey, type }: Column) => (isKey ? 0 : (kind === 'static' ? 1 : 3) + Number(type.isMultiCell === true));
+  const lines = columns.toSorted((a, b) => rankOf(a) - rankOf(b)).map(
     (column) => `${quoteName(column.name)} ${column.typeText}${column.kind === 'static' ? ' static' : ''}`,
   );
   const key = [partitionKey.length > 1 ? `(${namesOf(partitionKey)})` : namesOf(partitionKey)];
-  const options = Object.entries(tableOptions(stored.options)).map(
-    ([option, value]) => `${option} = ${literalOf(value)}`,
+  const options = Object.entries(tableOptions(stored.options, isStrict)).map(
+    ([option, value]) => `${option} = ${option.endsWith('_chance') ? formatValue(TYPES.double, value) : literalOf(value)}`,
   );
   if (clustering.length > 0) {
     key.push(namesOf(clustering));

@@ -1,41 +1,16 @@
 /** The options of WITH clauses. Tuning options are stored and shown, but have no effect. */
-import type { JsonObject } from '../../../base/index.ts';
 import { checkThroughput, type Throughput } from '../../../resource/index.ts';
 import type { Options } from '../cql/syntax.ts';
 import { CqlError } from '../errors.ts';
 import type { StoredKeyspace, StoredOptions } from './stored.ts';
+import { TABLE_DEFAULTS } from './table-options.ts';
 
 export const TTL_MAX = 630_720_000;
 
-const TABLE_DEFAULTS = new Map<string, number | string | boolean | Record<string, string>>([
-  ['bloom_filter_fp_chance', 0.01],
-  ['caching', { keys: 'ALL', rows_per_partition: 'NONE' }],
-  ['cdc', false],
-  ['comment', ''],
-  ['compaction', { class: 'org.apache.cassandra.db.compaction.SizeTieredCompactionStrategy' }],
-  ['compression', { enabled: 'false' }],
-  ['crc_check_chance', 1],
-  ['dclocal_read_repair_chance', 0],
-  ['default_time_to_live', 0],
-  ['gc_grace_seconds', 864_000],
-  ['max_index_interval', 2048],
-  ['memtable_flush_period_in_ms', 0],
-  ['min_index_interval', 128],
-  ['read_repair_chance', 0],
-  ['speculative_retry', '99PERCENTILE'],
-]);
 const MANUAL = 'cosmosdb_provisioned_throughput';
 const AUTOSCALE = 'cosmosdb_autoscale_max_throughput';
-/** Accepted and not stored; some come from schemas that later Cassandra versions describe. */
-const IGNORED = [
-  'additional_write_policy',
-  'allow_auto_snapshot',
-  'extensions',
-  'id',
-  'incremental_backups',
-  'memtable',
-  'read_repair',
-];
+/** Accepted and not stored, because the output of DESCRIBE has them. */
+const IGNORED = ['extensions', 'id'];
 
 function misconfigured(message: string): never {
   throw new CqlError('configuration', message);
@@ -71,7 +46,7 @@ export function setTableOptions(stored: StoredOptions, options: Options): void {
   );
   for (const [name, value] of options) {
     const type = typeof TABLE_DEFAULTS.get(name);
-    if (type === 'undefined') continue;
+    if (type === 'undefined' || IGNORED.includes(name)) continue;
     if (
       (type === 'object') !== (typeof value === 'object') ||
       (type === 'number' && !isValidNumber(name, Number(value)))
@@ -79,16 +54,6 @@ export function setTableOptions(stored: StoredOptions, options: Options): void {
       misconfigured(`Invalid value ${JSON.stringify(value)} for '${name}'`);
     stored[name] = value;
   }
-}
-
-/** All options of a table, with their defaults. */
-export function tableOptions(stored: StoredOptions): JsonObject {
-  const entries = [...TABLE_DEFAULTS].map(([name, fallback]) => {
-    const value = stored[name] ?? fallback;
-    if (typeof fallback === 'boolean') return [name, value === 'true'];
-    return [name, typeof fallback === 'number' ? Number(value) : value];
-  });
-  return Object.fromEntries(entries);
 }
 
 /** Validates the given options and stores them. Every region holds every keyspace, whatever they say. */

@@ -21,7 +21,8 @@ function keyOf(...clustering: string[]): string {
 
 const COLUMNS = `${keyOf('table_name', 'column_name')}, clustering_order text, column_name_bytes blob,
   kind text, position int, type text`;
-const LATER_OPTIONS = `${OPTIONS}, additional_write_policy text, read_repair text`;
+const LATER_OPTIONS = `${OPTIONS}, additional_write_policy text, allow_auto_snapshot boolean,
+  incremental_backups boolean, memtable text, read_repair text`;
 const VIRTUAL_SCHEMA = 'system_virtual_schema';
 
 /** `system.local` has no ports: behind a proxy or a port mapping they would lead drivers astray. */

@@ -3,7 +3,7 @@ import { LosslessNumber, parse } from 'lossless-json';
 import type { Json } from '../../../base/index.ts';
 import { refuse } from '../errors.ts';
 import { type CqlType, isNumeric, isSequence, partOf } from './cql-type.ts';
-import { collectionOf, type Entry, formatValue, parseValue } from './values.ts';
+import { collectionOf, type Entry, formatValue, isNow, parseValue } from './values.ts';
 
 export function toJson(type: CqlType, value: Json = null): string {
   if (value === null) return 'null';
@@ -69,8 +69,9 @@ export function namedMembers(json: unknown, names: readonly string[]): unknown[]
 }
 
 /** Converts a result of `parseJson`. Every type also accepts its value as a string. */
-export function fromJson(type: CqlType, json: unknown = null): Json {
-  if (json === null) return null;
+export function fromJson(type: CqlType, json: unknown, nowMs: number): Json {
+  if (json === null || json === undefined) return null;
+  if (typeof json === 'string' && isNow(type, json)) return nowMs;
   if (type.scalar !== undefined) {
     const isNumber = json instanceof LosslessNumber && (isNumeric(type) || type.kind === 'timestamp');
     const fits =
@@ -78,7 +79,7 @@ export function fromJson(type: CqlType, json: unknown = null): Json {
     return fits ? parseValue(type, String(json)) : refuse(`Error decoding JSON value: expected ${type.kind}`);
   }
   const parsed = typeof json === 'string' ? parseJson(json) : json;
-  const part = (index: number, value: unknown) => fromJson(partOf(type, index), value);
+  const part = (index: number, value: unknown) => fromJson(partOf(type, index), value, nowMs);
   if (type.kind === 'map')
     return collectionOf(
       type,

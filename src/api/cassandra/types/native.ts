@@ -91,6 +91,12 @@ function addressHex(address: string): string {
   return head.padEnd(32 - tail.length, '0') + tail;
 }
 
+/** An IPv6 address of the form `::ffff:a.b.c.d` stands for the IPv4 address that it ends in. */
+function unmapped(address: string): string {
+  const [, ipv4] = /^0{20}f{4}(.{8})$/.exec(addressHex(address)) ?? [];
+  return ipv4 === undefined ? address : Buffer.from(ipv4, 'hex').join('.');
+}
+
 /** An IPv6 address with all eight groups. */
 function uncompressed(address: string): string {
   const groups = addressHex(address).match(/.{4}/g) ?? [];
@@ -100,14 +106,20 @@ function uncompressed(address: string): string {
 const inet: Scalar<string> = {
   id: 0x10,
   forms: ['string'],
-  parse: parseAddress,
+  parse(text) {
+ const address = parseAddress(text);
+ return address && unmapped(address);
+ },
   read(bytes) {
     if (bytes.length === 16) return parseAddress(bytes.toString('hex').replace(/.{4}(?!$)/g, '$&:'));
     return bytes.length === 4 ? bytes.join('.') : undefined;
   },
   write: (out, value) => out.text(addressHex(value), 'hex'),
   sortKey: (value) => bytesKey(addressHex(value)),
-  format: (value) => (value.includes(':') ? uncompressed(value) : value),
+  format(value) {
+ const address = unmapped(value);
+ return address.includes(':') ? uncompressed(address) : address;
+ },
 };
 
 export const SCALARS = {

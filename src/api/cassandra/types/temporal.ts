@@ -4,13 +4,15 @@ import { refuse } from '../errors.ts';
 import { Reader } from './bytes.ts';
 import { fixedInteger, type Numeric } from './numbers.ts';
 import { hexOf, type Scalar } from './scalar.ts';
+import { instantIn } from './time-zones.ts';
 
 export const DAY_MS = 86_400_000;
 const EPOCH_DAY = 2 ** 31;
 const long = fixedInteger(0x02, 8);
 const LOCAL_TIME = /([-+]?\d{4,6}-\d\d?-\d\d?)(?:[ T](\d\d?:\d\d?)(:\d\d?(?:\.\d+)?)?)?/;
-const ZONE = /Z|UTC|GMT|([-+])(\d\d):?(\d\d)?/;
-const TIMESTAMP = new RegExp(`^${LOCAL_TIME.source} ?(?:${ZONE.source})?$`);
+const OFFSET = / ?(?:Z|UTC|GMT)?(?:([-+])(\d\d):?(\d\d)?)?/;
+const ZONE_NAME = / ([A-Z][\w/+-]{1,40})/;
+const TIMESTAMP = new RegExp(`^${LOCAL_TIME.source}(?:${OFFSET.source}|${ZONE_NAME.source})$`);
 
 function parseDay(text: string): number | undefined {
   const [, year = Number.NaN, month = 0, day] =
@@ -37,13 +39,15 @@ export const timestamp: Scalar<Numeric> = {
   id: 0x0b,
   forms: ['integer', 'string'],
   parse(text) {
+    if (text === '') return text;
     const match = TIMESTAMP.exec(text);
     if (match === null) return long.parse(text);
-    const [, dayText = '', clock = '0:0', seconds = ':0', sign, hours = 0, minutes = 0] = match;
+    const [, dayText = '', clock = '0:0', seconds = ':0', sign, hours = 0, minutes = 0, zone] = match;
     const [day, nanoseconds] = [parseDay(dayText), parseClock(clock + seconds)];
     if (day === undefined || nanoseconds === undefined) return undefined;
     const offsetMs = (sign === '-' ? -60_000 : 60_000) * (Number(hours) * 60 + Number(minutes));
-    return day * DAY_MS + Math.floor(nanoseconds / 1e6) - offsetMs;
+    const localMs = day * DAY_MS + Math.floor(nanoseconds / 1e6);
+    return zone === undefined ? localMs - offsetMs : instantIn(zone, localMs);
   },
   format: (value) => isoText(value)?.replace('T', ' ') ?? String(value),
 };

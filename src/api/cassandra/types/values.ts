@@ -123,6 +123,9 @@ export function formatValue({ scalar }: CqlType, value: Json): string {
   return value === '' ? '' : (scalar?.format?.(value) ?? String(value));
 }
 
+/** Whether the text stands for the current time, which `parseValue` cannot know. */
+export const isNow = ({ kind }: CqlType, text: string): boolean => kind === 'timestamp' && /^now$/i.test(text);
+
 /** The value of a native type that the text spells. */
 export function parseValue({ scalar, kind }: CqlType, text: string): Json {
   const value = scalar?.parse(text);
@@ -130,4 +133,13 @@ export function parseValue({ scalar, kind }: CqlType, text: string): Json {
   return refuse(
     `Unable to make ${kind} from '${text.slice(0, 100)}'${scalar?.advice ? `: ${scalar.advice}` : ''}`,
   );
+}
+
+/** An estimate of the memory that a value takes. */
+export function sizeOf(value: Json): number {
+  if (typeof value === 'string') return 16 + value.length;
+  if (typeof value !== 'object' || value === null) return 8;
+  let size = 32;
+  for (const part of Array.isArray(value) ? value : Object.values(value)) size += sizeOf(part);
+  return size;
 }
