@@ -20,6 +20,14 @@ function setUpByLanguage({ certificatePath, endpoint }: RunningServer): Record<s
   };
 }
 
+/** Each region's data center and Cassandra port, if there is a choice. */
+function cassandraRegions({ regions }: RunningServer): string | undefined {
+  const ports = regions.flatMap(({ name, apis }) =>
+    apis.cassandra ? [`${name} :${apis.cassandra.contactPoint.split(':').at(-1)}`] : [],
+  );
+  return ports.length > 1 ? ports.join(', ') : undefined;
+}
+
 /** The block below the ready line: how to connect, and where things are. */
 export function welcomeLines(server: RunningServer, options: StartOptions): string[] {
   const key = options.key === WELL_KNOWN_KEY ? options.key : '<key>';
@@ -32,6 +40,7 @@ export function welcomeLines(server: RunningServer, options: StartOptions): stri
       cassandra &&
       `${cassandra.contactPoint}, data center "${cassandra.localDataCenter}", ` +
         `user ${cassandra.username}, the account key as password${cassandra.tls ? ', over TLS' : ''}`,
+    'CQL regions': cassandraRegions(server),
     Gremlin: gremlin && `${gremlin}, user /dbs/DATABASE/colls/GRAPH, the account key as password`,
     Table: table,
     Regions: server.regions.map(({ name, endpoint }) => `${name} :${new URL(endpoint).port}`).join(', '),

@@ -125,7 +125,7 @@ export class CqlNode implements Node {
       session,
       options,
       values,
-      nowSeconds: Math.floor(this.context.runtime.nowMs() / 1000),
+      nowSeconds: options.nowSeconds ?? Math.floor(this.context.runtime.nowMs() / 1000),
       steps: new RequestSteps(this.context.runtime),
       charge: 0,
       examined: 0,

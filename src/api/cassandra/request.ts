@@ -34,11 +34,13 @@ export interface Session {
   /** The address that the client connected to. */
   readonly host: string;
   readonly port: number;
-  /** The port follows the first region. */
+  /** Whether that is the global port, which follows the first region through failovers. */
   readonly isGlobal: boolean;
   keyspace: string | undefined;
   isReadOnly: boolean;
   isClosed: boolean;
+  /** The DRIVER_NAME of STARTUP. */
+  driverName?: string | undefined;
 }
 
 export interface QueryOptions {
@@ -51,6 +53,8 @@ export interface QueryOptions {
   /** The caller reads the rows, so none may be encoded. */
   readonly needsValues?: boolean;
   readonly timestamp?: CellTime | undefined;
+  /** Unix seconds that replace the clock in deciding what has expired, and when new cells do. */
+  readonly nowSeconds?: number | undefined;
 }
 
 export interface Request {

@@ -38,7 +38,9 @@ function parseStatement(tokens: Tokens): CqlStatement {
     return { kind: 'truncate', table: tokens.qualifiedName() };
   }
   const kind = tokens.oneOf('create', 'alter', 'drop');
-  return kind === undefined ? parseModification(tokens) : (parseAbsent(tokens, kind) ?? parseDefinition(tokens, kind));
+  return kind === undefined
+    ? parseModification(tokens)
+    : (parseAbsent(tokens, kind) ?? parseDefinition(tokens, kind));
 }
 
 const parseWhere = (tokens: Tokens): Relation[] => tokens.expect('where').separated(parseRelation, 'and');

@@ -168,7 +168,10 @@ function columnOperation(column: Column, assignment: Assignment): Operation {
         `Cannot set the value of counter column ${name} ` +
           `(counters can only be incremented/decremented, not set)`,
       );
-    return { ...on(incrementOf(column, operator === 'add' ? 1n : -1n)), mayRefuse: (value) => value === null };
+    return {
+      ...on(incrementOf(column, operator === 'add' ? 1n : -1n)),
+      mayRefuse: (value) => value === null,
+    };
   }
   if (operator === 'set' || operator === 'delete') return on(setterOf(column));
   if (!isCollection(type))

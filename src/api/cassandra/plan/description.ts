@@ -3,7 +3,7 @@ import type { Json } from '../../../base/index.ts';
 import type { Describe } from '../cql/syntax.ts';
 import { CqlError, refuse } from '../errors.ts';
 import type { ColumnSpec, Request, Rows } from '../request.ts';
-import { rangeOwners } from '../rows/system-rows.ts';
+import { rangeOwners } from '../rows/topology.ts';
 import type { Catalog } from '../schema/catalog.ts';
 import { describe } from '../schema/describe.ts';
 import { type CqlType, TYPES } from '../types/cql-type.ts';

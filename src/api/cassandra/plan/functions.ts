@@ -117,7 +117,10 @@ export function builtinOf(name: string, receiver: CqlType | undefined): Builtin 
   const returns =
     receiver ?? refuse('fromJson() cannot be used in the selection clause of a SELECT statement');
   const overload: Overload = {
- parameters: [text], returns, apply: ([json], request) => fromJson(returns, parseJson(json as string), nowMsOf(request)) };
+    parameters: [text],
+    returns,
+    apply: ([json], request) => fromJson(returns, parseJson(json as string), nowMsOf(request)),
+  };
   return () => [withFunctionFailure(name, `execution of 'system.${name}[text]'`, overload)];
 }
 

@@ -245,7 +245,8 @@ function compileJsonInsert(
   const mutations = (request: Request) => {
     const json = parseJson(String(evaluate(request))) ?? refuse('Got null for INSERT JSON values');
     const members = namedMembers(json, names);
-    const valueIn = (column: Column) => fromJson(column.type, members[columns.indexOf(column)], nowMsOf(request));
+    const valueIn = (column: Column) =>
+      fromJson(column.type, members[columns.indexOf(column)], nowMsOf(request));
     const keyPart = (column: Column) =>
       valueIn(column) ?? refuse(`Invalid null value in condition for column ${column.name}`);
     const writes = columns
@@ -291,7 +292,8 @@ function rowMutation(
   };
   const mayBeRefused = () =>
     values.some(
-      (value, index) => value !== undefined && (writes[index]?.mayRefuse?.(value) || sizeOf(value) > LARGE_VALUE_BYTES),
+      (value, index) =>
+        value !== undefined && (writes[index]?.mayRefuse?.(value) || sizeOf(value) > LARGE_VALUE_BYTES),
     );
   const writesStatics = writes.some(({ column }) => isStatic(column));
   return { table, key, timestamp, condition, writesStatics, mayBeRefused, apply };

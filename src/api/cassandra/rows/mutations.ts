@@ -88,7 +88,7 @@ export async function commitMutations(
     const conditions = isConditional ? new Conditions(group) : undefined;
     let failure: Failure | undefined;
     const body = (transaction: ItemTransaction) => {
-      const writer = new PartitionWriter(table, transaction, request.nowSeconds);
+      const writer = new PartitionWriter(table, transaction, request);
       failure = conditions?.check(writer);
       if (failure) return;
       // A write that depends on what it read must beat it, whatever the clocks say.
@@ -122,7 +122,7 @@ async function rehearse(request: Request, groups: readonly Group<Mutation>[], ti
   const doubtful = groups.filter((group) => group.some((mutation) => mutation.mayBeRefused?.()));
   await forEachPartition(doubtful, async (group) => {
     const { charge } = await request.node.context.engine.items.transact(scopeOf(group), (transaction) => {
-      const writer = new PartitionWriter(group[0].table, transaction, request.nowSeconds);
+      const writer = new PartitionWriter(group[0].table, transaction, request);
       apply(writer, group, time);
       writer.check();
     });
@@ -154,8 +154,8 @@ async function commitByShard(
       if (ofShard.length === 1) return ofShard;
       const [first] = ofShard;
       const { keyspace, name } = first[0].table;
-      // The parts of one commit have the same schema, and the same table to pay for them.
-      const lane = `${node.catalog.version} ${keyspace.name}.${name} ${shardOf(first)}`;
+      // The parts of one commit have the same schema, the same table to pay for them, and the same clock.
+      const lane = `${node.catalog.version} ${keyspace.name}.${name} ${shardOf(first)} ${request.options.nowSeconds}`;
       const partitions = ofShard.map(([mutation]) => partitionOf(mutation));
       const submit = () => commits.submit(lane, { request, groups: ofShard, time, partitions });
       if (!(await request.steps.write(submit, (isCommitted) => isCommitted))) return ofShard;
@@ -191,7 +191,7 @@ async function commitJointly(parts: readonly BatchPart[]): Promise<boolean> {
     areRowsValid = false;
     for (const [index, ofPartition] of writes.entries()) {
       const [{ table }] = ofPartition[0].group;
-      const writer = new PartitionWriter(table, transactions[index] as ItemTransaction, request.nowSeconds);
+      const writer = new PartitionWriter(table, transactions[index] as ItemTransaction, request);
       for (const { group, time } of ofPartition) apply(writer, group, time);
       writer.flush();
     }
@@ -223,7 +223,7 @@ function sweep(request: Request, table: Table, key: string, slice: Slice): Promi
       const items = bodies.map(parseItem).filter((item) => !metadataOf(item).empty);
       if (items.length === 0) return true;
       await transact(request, table, key, (transaction) => {
-        const writer = new PartitionWriter(table, transaction, request.nowSeconds);
+        const writer = new PartitionWriter(table, transaction, request);
         for (const item of items) writer.edit(decodeRow(item).key as ItemKey);
         writer.flush();
       });

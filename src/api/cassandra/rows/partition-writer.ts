@@ -15,6 +15,7 @@ import {
   setsOf,
 } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
+import { nowMsOf, type Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
 import { liveItem, parseItem, type Row, rangeDeletionOf, removeDroppedColumns } from './row.ts';
@@ -24,13 +25,17 @@ export class PartitionWriter {
   readonly #table: Table;
   readonly #transaction: ItemTransaction;
   readonly #nowSeconds: number;
+  /** Never ahead of the clock, so that a client's `now_in_seconds` removes no cell that others still see. */
+  readonly #retentionSeconds: number;
   readonly #stored = new Map<string, ItemKey | undefined>();
   readonly #edited = new Map<string, CellRow>();
 
-  constructor(table: Table, transaction: ItemTransaction, nowSeconds: number) {
+  constructor(table: Table, transaction: ItemTransaction, request: Request) {
     this.#table = table;
     this.#transaction = transaction;
+    const { nowSeconds } = request;
     this.#nowSeconds = table.expiryTime(nowSeconds);
+    this.#retentionSeconds = table.expiryTime(Math.min(nowSeconds, Math.floor(nowMsOf(request) / 1000)));
   }
 
   #load(id: string): ItemKey | undefined {
@@ -79,7 +84,7 @@ export class PartitionWriter {
     const item = this.#load(key.id);
     const row = item === undefined ? emptyRow(key) : decodeRow(item);
     deleteCells(row, this.#rangeDeletion(key.id));
-    purgeCells(row, this.#nowSeconds - GRACE_SECONDS);
+    purgeCells(row, this.#retentionSeconds - GRACE_SECONDS);
     removeDroppedColumns(this.#table, row);
     this.#edited.set(key.id, row);
     return row;
@@ -93,7 +98,7 @@ export class PartitionWriter {
   /** Writes the edited rows to the transaction. */
   flush(): void {
     for (const [id, row] of this.#edited) {
-      const { ttl, isUnindexed } = retentionOf(row, this.#nowSeconds);
+      const { ttl, isUnindexed } = retentionOf(row, this.#retentionSeconds);
       this.#transaction.write(id, { kind: 'put', body: this.#encode(row), ttl, isUnindexed });
     }
   }

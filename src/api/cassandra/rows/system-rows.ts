@@ -1,17 +1,16 @@
 /** The contents of the system tables. */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
 import { typeText } from '../cql/term-text.ts';
-import { releaseOf } from '../release.ts';
 import type { Request } from '../request.ts';
-import { tableIdOf, uuidOfText } from '../schema/catalog.ts';
+import { tableIdOf } from '../schema/catalog.ts';
 import { indexTarget } from '../schema/describe.ts';
 import { ATTACHED_CLASS } from '../schema/indexes.ts';
 import type { Column, Keyspace, Table } from '../schema/table.ts';
 import { tableOptions } from '../schema/table-options.ts';
-import { SCALARS } from '../types/native.ts';
 import { collectionOf } from '../types/values.ts';
-import { afterPrefix, type ItemKey, itemKeyOf, rowIdOf, type Slice, tokenOf } from './keys.ts';
+import { afterPrefix, type ItemKey, itemKeyOf, rowIdOf, type Slice } from './keys.ts';
 import { sizeEstimate } from './size-estimates.ts';
+import { localRecord, peerRecords, shownReplication } from './topology.ts';
 
 /** The keys that a query selects. Rows that are costly to compute are left out unless they are among them. */
 interface Selected {
@@ -60,7 +59,7 @@ async function estimateRecords(
 function recordsOf({ name, keyspace: { isVirtual = false } }: Table, request: Request): JsonObject[] {
   const { catalog } = request.node;
   if (name === 'local') return [localRecord(request)];
-  if (name === 'peers' || name === 'peers_v2') return peerRecords(request);
+  if (name === 'peers' || name === 'peers_v2') return peerRecords(request, name);
   if (name === 'roles') return [{ role: catalog.account.id, can_login: true, is_superuser: true }];
   return [...catalog.keyspaces.values()]
     .filter((keyspace) => (keyspace.isVirtual ?? false) === isVirtual)
@@ -69,67 +68,9 @@ function recordsOf({ name, keyspace: { isVirtual = false } }: Table, request: Re
     );
 }
 
-/** For each node's token, the addresses of the nodes that hold its range: all of them. */
-export function rangeOwners(request: Request): { key: string; value: Json[] }[] {
-  const nodes = [localRecord(request), ...peerRecords(request)];
-  const value = nodes.map((node) => node.rpc_address as string);
-  return nodes.flatMap(({ tokens }) => (tokens as string[]).map((key) => ({ key, value })));
-}
-
-const addressOf = (host: string) => SCALARS.inet.parse(host.replace(/[[\]]/g, ''));
-
-function nodeRecord({ node: { catalog, context } }: Request, region: string, address: string): JsonObject {
-  return {
-    data_center: region,
-    host_id: uuidOfText(`${catalog.account.id}/${region}`),
-    rack: 'rack1',
-    release_version: releaseOf(context.strict).version,
-    rpc_address: address,
-    schema_version: catalog.version,
-    tokens: [String(tokenOf(region))],
-  };
-}
-
-function localRecord(request: Request): JsonObject {
-  const { engine, strict } = request.node.context;
-  const address = addressOf(request.session.host) ?? '127.0.0.1';
-  // A driver ignores a node that leaves its data center, so the global port keeps one name through failovers.
-  const region = (request.session.isGlobal && engine.account.foundingRegions[0]) || engine.region;
-  return {
-    ...nodeRecord(request, region, address),
-    key: 'local',
-    bootstrapped: 'COMPLETED',
-    broadcast_address: address,
-    listen_address: address,
-    cluster_name: engine.account.id,
-    cql_version: releaseOf(strict).cqlVersion,
-    native_protocol_version: '4',
-    partitioner: 'org.apache.cassandra.dht.Murmur3Partitioner',
-  };
-}
-
-/**
- * Some drivers dial peers at the contact point's port, so only regions with that port are listed. `peers_v2`
- * lists no more, or a driver's default policy would send writes to read regions of a development server.
- */
-function peerRecords(request: Request): JsonObject[] {
-  const {
-    session,
-    node: { context },
-  } = request;
-  if (session.isGlobal) return [];
-  return context.addresses(session).flatMap(({ name, host, port }) => {
-    const peer = addressOf(host);
-    const isPeer = name !== context.engine.region && port === session.port && host !== session.host;
-    if (!isPeer || peer === undefined) return [];
-    const address = { peer, peer_port: port, native_address: peer, native_port: port };
-    return [{ ...address, ...nodeRecord(request, name, peer) }];
-  });
-}
-
 function keyspaceRecords(name: string, { stored, tables }: Keyspace, request: Request): JsonObject[] {
   if (name === 'keyspaces')
-    return [{ durable_writes: stored.durableWrites, replication: stored.replication }];
+    return [{ durable_writes: stored.durableWrites, replication: shownReplication(stored, request) }];
   if (name === 'types')
     return stored.types.map((type) => ({
       type_name: type.name,
@@ -137,7 +78,10 @@ function keyspaceRecords(name: string, { stored, tables }: Keyspace, request: Re
       field_types: type.fields.map((field) => typeText(field.type)),
     }));
   return [...tables.values()].flatMap((table) =>
-    tableRecords(name, table, request.node.context.strict).map((record) => ({ table_name: table.name, ...record })),
+    tableRecords(name, table, request.node.context.strict).map((record) => ({
+      table_name: table.name,
+      ...record,
+    })),
   );
 }
 

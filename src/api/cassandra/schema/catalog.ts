@@ -84,7 +84,9 @@ export class Catalog {
 
 /** Refuses a name that neither the statement nor the connection puts in a keyspace. */
 export function qualifyingKeyspace(name: string | undefined): string {
-  return name ?? refuse('No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename');
+  return (
+    name ?? refuse('No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename')
+  );
 }
 
 export function checkModifiable(keyspace: string): void {

@@ -127,13 +127,17 @@ function describeTable(table: Table, { hasInternals, isStrict }: Style): Descrip
   const { keyspace, name, columns, partitionKey, clustering, primaryKey, stored } = table;
   const qualified = `${quoteName(keyspace.name)}.${quoteName(name)}`;
   // Among the static and among the regular columns, those with a cell for each element come last.
-  const rankOf = ({ kind, isKey, type }: Column) => (isKey ? 0 : (kind === 'static' ? 1 : 3) + Number(type.isMultiCell === true));
-  const lines = columns.toSorted((a, b) => rankOf(a) - rankOf(b)).map(
-    (column) => `${quoteName(column.name)} ${column.typeText}${column.kind === 'static' ? ' static' : ''}`,
-  );
+  const rankOf = ({ kind, isKey, type }: Column) =>
+    isKey ? 0 : (kind === 'static' ? 1 : 3) + Number(type.isMultiCell === true);
+  const lines = columns
+    .toSorted((a, b) => rankOf(a) - rankOf(b))
+    .map(
+      (column) => `${quoteName(column.name)} ${column.typeText}${column.kind === 'static' ? ' static' : ''}`,
+    );
   const key = [partitionKey.length > 1 ? `(${namesOf(partitionKey)})` : namesOf(partitionKey)];
   const options = Object.entries(tableOptions(stored.options, isStrict)).map(
-    ([option, value]) => `${option} = ${option.endsWith('_chance') ? formatValue(TYPES.double, value) : literalOf(value)}`,
+    ([option, value]) =>
+      `${option} = ${option.endsWith('_chance') ? formatValue(TYPES.double, value) : literalOf(value)}`,
   );
   if (clustering.length > 0) {
     key.push(namesOf(clustering));

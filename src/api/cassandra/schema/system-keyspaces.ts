@@ -25,9 +25,10 @@ const LATER_OPTIONS = `${OPTIONS}, additional_write_policy text, allow_auto_snap
   incremental_backups boolean, memtable text, read_repair text`;
 const VIRTUAL_SCHEMA = 'system_virtual_schema';
 
-/** `system.local` has no ports: behind a proxy or a port mapping they would lead drivers astray. */
-const definitionsWith = (options: string) => [
-  `system.local (key text PRIMARY KEY, ${NODE}, bootstrapped text, broadcast_address inet, cluster_name text,
+const LATER_NODE = `${NODE}, broadcast_port int, listen_port int, rpc_port int`;
+
+const definitionsWith = (localNode: string, options: string) => [
+  `system.local (key text PRIMARY KEY, ${localNode}, bootstrapped text, broadcast_address inet, cluster_name text,
     cql_version text, gossip_generation int, listen_address inet, native_protocol_version text,
     partitioner text, thrift_version text, truncated_at map<uuid, blob>)`,
   `system.peers (peer inet PRIMARY KEY, ${NODE}, preferred_ip inet)`,
@@ -84,6 +85,6 @@ function build(definitions: readonly string[]): ReadonlyMap<string, Keyspace> {
   return keyspaces;
 }
 
-export const SYSTEM_KEYSPACES = build([...definitionsWith(LATER_OPTIONS), ...LATER_DEFINITIONS]);
+export const SYSTEM_KEYSPACES = build([...definitionsWith(LATER_NODE, LATER_OPTIONS), ...LATER_DEFINITIONS]);
 /** Azure has those of Cassandra 3.11. */
-export const STRICT_SYSTEM_KEYSPACES = build(definitionsWith(OPTIONS));
+export const STRICT_SYSTEM_KEYSPACES = build(definitionsWith(NODE, OPTIONS));

@@ -65,7 +65,12 @@ function compactionOf({ class: name = 'SizeTieredCompactionStrategy', ...rest }:
 
 /** Also reads the names of settings that Cassandra 5 no longer accepts. */
 function compressionOf(settings: Settings): Settings {
-  const { sstable_compression: formerName, chunk_length_kb: formerLength = '16', enabled, ...rest } = settings;
+  const {
+    sstable_compression: formerName,
+    chunk_length_kb: formerLength = '16',
+    enabled,
+    ...rest
+  } = settings;
   const name = rest.class ?? formerName;
   if (!name || enabled?.toLowerCase() === 'false') return { enabled: 'false' };
   return sorted({ chunk_length_in_kb: formerLength, ...rest, class: qualified(COMPRESSION, name) });

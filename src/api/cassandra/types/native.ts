@@ -107,9 +107,9 @@ const inet: Scalar<string> = {
   id: 0x10,
   forms: ['string'],
   parse(text) {
- const address = parseAddress(text);
- return address && unmapped(address);
- },
+    const address = parseAddress(text);
+    return address && unmapped(address);
+  },
   read(bytes) {
     if (bytes.length === 16) return parseAddress(bytes.toString('hex').replace(/.{4}(?!$)/g, '$&:'));
     return bytes.length === 4 ? bytes.join('.') : undefined;
@@ -117,9 +117,9 @@ const inet: Scalar<string> = {
   write: (out, value) => out.text(addressHex(value), 'hex'),
   sortKey: (value) => bytesKey(addressHex(value)),
   format(value) {
- const address = unmapped(value);
- return address.includes(':') ? uncompressed(address) : address;
- },
+    const address = unmapped(value);
+    return address.includes(':') ? uncompressed(address) : address;
+  },
 };
 
 export const SCALARS = {

@@ -117,7 +117,7 @@ function checkedDuration(parts: bigint[]): Numeric[] {
 const toZigzag = (value: bigint) => (value << 1n) ^ (value >> 63n);
 const fromZigzag = (value: bigint) => (value >> 1n) ^ -(value & 1n);
 
-/** Months, days and nanoseconds. Before protocol version 5 it is a custom type. */
+/** Months, days and nanoseconds. Its `id` is that of a custom type, as before protocol version 5. */
 export const duration: Scalar<Numeric[]> = {
   id: 0,
   forms: ['duration', 'string'],

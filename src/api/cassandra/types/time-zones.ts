@@ -32,7 +32,8 @@ function formatOf(name: string): Intl.DateTimeFormat | undefined {
   if (timeZone === undefined) return undefined;
   const key = timeZone.toLowerCase();
   try {
-    if (!formats.has(key)) formats.set(key, new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' }));
+    if (!formats.has(key))
+      formats.set(key, new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' }));
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
   }
@@ -40,7 +41,8 @@ function formatOf(name: string): Intl.DateTimeFormat | undefined {
 }
 
 function offsetMsAt(format: Intl.DateTimeFormat, ms: number): number {
-  const [, sign, hours = 0, minutes = 0, seconds = 0] = /GMT([-+])(\d+):(\d+)(?::(\d+))?/.exec(format.format(ms)) ?? [];
+  const [, sign, hours = 0, minutes = 0, seconds = 0] =
+    /GMT([-+])(\d+):(\d+)(?::(\d+))?/.exec(format.format(ms)) ?? [];
   return (sign === '-' ? -1000 : 1000) * (Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds));
 }
 
@@ -50,7 +52,8 @@ function offsetMsAt(format: Intl.DateTimeFormat, ms: number): number {
  */
 export function instantIn(zone: string, localMs: number): number | undefined {
   const format = formatOf(zone);
-  if (format === undefined || Number.isNaN(new Date(Math.abs(localMs) + 2 * DAY_MS).getTime())) return undefined;
+  if (format === undefined || Number.isNaN(new Date(Math.abs(localMs) + 2 * DAY_MS).getTime()))
+    return undefined;
   const [before, after] = [offsetMsAt(format, localMs - DAY_MS), offsetMsAt(format, localMs + DAY_MS)];
   const offsetMs = [before, after].find((offset) => offsetMsAt(format, localMs - offset) === offset);
   return localMs - (offsetMs ?? before);

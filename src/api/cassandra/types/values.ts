@@ -124,7 +124,8 @@ export function formatValue({ scalar }: CqlType, value: Json): string {
 }
 
 /** Whether the text stands for the current time, which `parseValue` cannot know. */
-export const isNow = ({ kind }: CqlType, text: string): boolean => kind === 'timestamp' && /^now$/i.test(text);
+export const isNow = ({ kind }: CqlType, text: string): boolean =>
+  kind === 'timestamp' && /^now$/i.test(text);
 
 /** The value of a native type that the text spells. */
 export function parseValue({ scalar, kind }: CqlType, text: string): Json {

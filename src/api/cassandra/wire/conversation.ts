@@ -11,7 +11,14 @@ import { releaseOf } from '../release.ts';
 import type { Request, Result, Session } from '../request.ts';
 import { noteIfSlow } from '../slow-report.ts';
 import type { Reader, Writer } from '../types/bytes.ts';
-import { bindValues, readParameters, readStatement, violation } from './requests.ts';
+import {
+  bindValues,
+  type Parameters,
+  readParameters,
+  readPreparedKeyspace,
+  readStatement,
+  violation,
+} from './requests.ts';
 import { type Attempt, writePrepared, writeResult } from './responses.ts';
 
 export const OPCODES = {
@@ -35,17 +42,26 @@ export const OPCODES = {
 export interface Response {
   readonly opcode: number;
   readonly charge?: number;
-  write?(out: Writer, version: number): void;
+  write?(out: Writer): void;
+}
+
+export interface Message {
+  readonly opcode: number;
+  readonly version: number;
+  readonly body: Reader;
+  /** Filled in as the body is decoded. */
+  readonly attempt: Attempt;
 }
 
 const BATCH_TYPES = ['logged', 'unlogged', 'counter'] as const;
 const EVENT_TYPES = ['TOPOLOGY_CHANGE', 'STATUS_CHANGE', 'SCHEMA_CHANGE'];
 
 function supported(isStrict: boolean): Response {
+  const { cqlVersion, protocolVersion } = releaseOf(isStrict);
   const options = Object.entries({
-    CQL_VERSION: [releaseOf(isStrict).cqlVersion],
+    CQL_VERSION: [cqlVersion],
     COMPRESSION: ['lz4'],
-    PROTOCOL_VERSIONS: ['3/v3', '4/v4'],
+    PROTOCOL_VERSIONS: [3, 4, 5].filter((one) => one <= protocolVersion).map((one) => `${one}/v${one}`),
   });
   const write = (out: Writer) => {
     out.short(options.length);
@@ -78,6 +94,10 @@ export class Conversation {
     this.#sendEvent = sendEvent;
   }
 
+  get isStarted(): boolean {
+    return this.#isStarted;
+  }
+
   get isAuthenticated(): boolean {
     return this.#key !== undefined;
   }
@@ -87,8 +107,8 @@ export class Conversation {
     this.#unsubscribe?.();
   }
 
-  /** Fills in `attempt` as the request is decoded. */
-  respond(opcode: number, body: Reader, attempt: Attempt): Response | Promise<Response> {
+  respond(message: Message): Response | Promise<Response> {
+    const { opcode, version, body } = message;
     if (opcode === OPCODES.options) return supported(this.#node.context.strict);
     if (!this.#isStarted)
       return opcode === OPCODES.startup
@@ -103,17 +123,18 @@ export class Conversation {
     if (this.isEnding && opcode !== OPCODES.query && opcode !== OPCODES.register) throw ending();
     switch (opcode) {
       case OPCODES.query:
-      case OPCODES.execute: {
-        const plan = this.#readPlan(body, opcode === OPCODES.execute);
-        if (this.isEnding && !plan.readsTopology) throw ending();
-        return this.#execute(plan, body, attempt);
-      }
+      case OPCODES.execute:
+        return this.#execute(message);
       case OPCODES.prepare: {
-        const { id, plan } = this.#node.prepare(readStatement(body), this.#session.keyspace);
-        return { opcode: OPCODES.result, write: (out, version) => writePrepared(out, id, plan, version) };
+        const text = readStatement(body);
+        const { id, plan } = this.#node.prepare(
+          text,
+          readPreparedKeyspace(body, version) ?? this.#session.keyspace,
+        );
+        return { opcode: OPCODES.result, write: (out) => writePrepared(out, id, plan, version) };
       }
       case OPCODES.batch:
-        return this.#batch(body, attempt);
+        return this.#batch(message);
       case OPCODES.register:
         return this.#register(body);
       default:
@@ -128,6 +149,7 @@ export class Conversation {
     if (compression !== '' && compression !== 'lz4')
       violation(`Unknown compression algorithm: ${compression}`);
     this.isCompressed = compression !== '';
+    this.#session.driverName = options.get('DRIVER_NAME');
     this.#isStarted = true;
     return {
       opcode: OPCODES.authenticate,
@@ -159,14 +181,17 @@ export class Conversation {
     return { opcode: OPCODES.ready };
   }
 
-  #readPlan(body: Reader, isPrepared: boolean): Plan {
-    return isPrepared
-      ? this.#node.planOf(body.raw(body.short()))
-      : this.#node.compile(readStatement(body), this.#session.keyspace);
+  #planOf(source: Buffer | string, { keyspace = this.#session.keyspace }: Parameters): Plan {
+    return typeof source === 'string' ? this.#node.compile(source, keyspace) : this.#node.planOf(source);
   }
 
-  #execute(plan: Plan, body: Reader, attempt: Attempt): Promise<Response> {
-    const parameters = readParameters(body);
+  #execute({ opcode, version, body, attempt }: Message): Promise<Response> {
+    const isPrepared = opcode === OPCODES.execute;
+    const source = readSource(body, isPrepared);
+    const metadataId = isPrepared && version >= 5 ? body.raw(body.short()) : undefined;
+    const parameters = readParameters(body, version);
+    const plan = this.#planOf(source, parameters);
+    if (this.isEnding && !plan.readsTopology) throw ending();
     attempt.consistency = parameters.consistency;
     attempt.writeType = plan.isRead ? undefined : 'SIMPLE';
     const request = this.#node.request(
@@ -175,19 +200,29 @@ export class Conversation {
       parameters,
       bindValues(plan.variables, parameters),
     );
-    return resultOf(request, [plan], plan.run(request));
+    // The columns of a conditional write depend on its outcome, so the client stores none.
+    const known = metadataId &&
+      plan.columns && { id: metadataId, isSkipped: parameters.skipsMetadata === true };
+    return resultOf(request, [plan], plan.run(request), (out, result) =>
+      writeResult(out, result, version, known),
+    );
   }
 
-  #batch(body: Reader, attempt: Attempt): Promise<Response> {
+  #batch({ version, body, attempt }: Message): Promise<Response> {
     const type = BATCH_TYPES[body.byte()] ?? violation('Invalid BATCH message type');
-    const statements = body.list(() => {
-      const plan = this.#readPlan(body, body.byte() === 1);
+    const entries = body.list(() => ({
+      source: readSource(body, body.byte() === 1),
+      values: body.list(() => body.value()),
+    }));
+    const parameters = readParameters(body, version);
+    const statements = entries.map(({ source, values }) => {
+      const plan = this.#planOf(source, parameters);
       const { variables, mutations } = plan;
       if (mutations === undefined)
         refuse('Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.');
-      return { plan, mutations, values: bindValues(variables, { values: body.list(() => body.value()) }) };
+      return { plan, mutations, values: bindValues(variables, { values }) };
     });
-    const request = this.#node.request({}, this.#session, readParameters(body), []);
+    const request = this.#node.request({}, this.#session, parameters, []);
     attempt.consistency = request.options.consistency;
     attempt.writeType = 'UNLOGGED_BATCH';
     const running = runBatch(
@@ -199,19 +234,26 @@ export class Conversation {
             mutations({ ...request, values }),
       ),
     );
-    return resultOf(
-      request,
-      statements.map(({ plan }) => plan),
-      running,
-    );
+    const plans = statements.map(({ plan }) => plan);
+    return resultOf(request, plans, running, (out, result) => writeResult(out, result, version));
   }
 }
 
-function resultOf(request: Request, plans: readonly Plan[], running: Promise<Result>): Promise<Response> {
+/** The id of a prepared statement, or the text of another. */
+function readSource(body: Reader, isPrepared: boolean): Buffer | string {
+  return isPrepared ? body.raw(body.short()) : readStatement(body);
+}
+
+function resultOf(
+  request: Request,
+  plans: readonly Plan[],
+  running: Promise<Result>,
+  write: (out: Writer, result: Result) => void,
+): Promise<Response> {
   return running.then(
     (result): Response => {
       noteIfSlow(request, plans, result);
-      return { opcode: OPCODES.result, charge: request.charge, write: (out) => writeResult(out, result) };
+      return { opcode: OPCODES.result, charge: request.charge, write: (out) => write(out, result) };
     },
     (error: unknown) => {
       noteIfSlow(request, plans, undefined);

@@ -1,22 +1,24 @@
-/** Framing and backpressure of the native protocol, versions 3 and 4. */
+/** One connection of the native protocol, versions 3 to 5: its frames, backpressure and closing. */
 import type { Cancel, Connection, ConnectionHandler } from '../../../runtime/index.ts';
 import { CQL_SETUP_MS } from '../../protocol/index.ts';
 import type { CqlNode } from '../cql-node.ts';
 import { CqlError } from '../errors.ts';
+import { releaseOf } from '../release.ts';
 import { Reader, Writer } from '../types/bytes.ts';
 import { Conversation, OPCODES, type Response } from './conversation.ts';
 import { FrameBatch } from './frame-batch.ts';
+import { FrameReader, HEADER_BYTES, SEGMENTED_VERSION } from './frame-reader.ts';
 import { compress, decompress } from './lz4.ts';
 import { violation } from './requests.ts';
 import { type Attempt, toCqlError, writeError } from './responses.ts';
+import { toSegments } from './segments.ts';
 
-const HEADER_BYTES = 9;
 const RESPONSE = 0x80;
 const FLAGS = { compressed: 0x01, payload: 0x04 };
 const EVENT_STREAM = -1;
 const BODY_BYTES_MAX = { anonymous: 64 << 10, authenticated: 16 << 20 };
 const IN_FLIGHT_MAX = { count: 256, bytes: 32 << 20 };
-/** Each frame says whether it is compressed, and a shorter body gains too little. */
+/** Each frame or segment says whether it is compressed, and a shorter one gains too little. */
 const COMPRESSED_BYTES_MIN = 512;
 /** Time for a driver to read the last response of its set-up. */
 const LAST_RESPONSE_MS = 250;
@@ -29,13 +31,9 @@ export class CqlConnection implements ConnectionHandler {
   readonly #node: CqlNode;
   readonly #connection: Connection;
   readonly #conversation: Conversation;
+  readonly #input: FrameReader;
   readonly #output: FrameBatch;
   readonly #inFlight = { count: 0, bytes: 0 };
-  #chunks: Buffer[] = [];
-  #buffered = 0;
-  /** How many bytes the next frame is known to need. */
-  #needed = 1;
-  #version = 4;
   #isPaused = false;
   #isClosed = false;
   /** Until when the driver may be setting up its control connection; undefined before REGISTER. */
@@ -47,6 +45,7 @@ export class CqlConnection implements ConnectionHandler {
   constructor(node: CqlNode, connection: Connection) {
     this.#node = node;
     this.#connection = connection;
+    this.#input = new FrameReader(releaseOf(node.context.strict).protocolVersion);
     this.#output = new FrameBatch(connection);
     const { host, port } = connection;
     const own = node.context.addresses(connection).find(({ name }) => name === node.context.engine.region);
@@ -62,8 +61,7 @@ export class CqlConnection implements ConnectionHandler {
   }
 
   onData(data: Buffer): void {
-    this.#chunks.push(data);
-    this.#buffered += data.length;
+    if (!this.#isClosed) this.#input.push(data);
     this.#serveBuffered();
   }
 
@@ -113,9 +111,11 @@ export class CqlConnection implements ConnectionHandler {
   }
 
   #serveBuffered(): void {
-    while (!this.#isClosed && !this.#isFull && this.#buffered >= this.#needed) {
+    while (!this.#isClosed && !this.#isFull) {
       const frame = this.#takeFrame();
-      if (frame !== undefined) void this.#serve(frame);
+      if (frame === undefined) break;
+      void this.#serve(frame);
+      if (this.#conversation.isStarted) this.#input.start(this.#conversation.isCompressed);
     }
     if (this.#isPaused === this.#isFull) return;
     this.#isPaused = this.#isFull;
@@ -124,48 +124,24 @@ export class CqlConnection implements ConnectionHandler {
   }
 
   #takeFrame(): Buffer | undefined {
-    const data = this.#chunks.length === 1 ? (this.#chunks[0] as Buffer) : Buffer.concat(this.#chunks);
-    this.#chunks = [data];
-    const version = data.readUInt8(0);
-    // Versions 1 and 2 have a shorter header, with a stream id of one byte.
-    this.#needed = version < 3 ? HEADER_BYTES - 1 : HEADER_BYTES;
-    if (data.length < this.#needed) return undefined;
-    const stream = version < 3 ? data.readInt8(2) : data.readInt16BE(2);
-    if (version !== 3 && version !== 4)
-      return this.#abort(
-        stream,
-        `Invalid or unsupported protocol version (${version}); ` +
-          'the lowest supported version is 3 and the greatest is 4',
-      );
-    this.#version = version;
-    const length = data.readUInt32BE(5);
-    const limit = this.#bodyBytesMax;
-    if (length > limit)
-      return this.#abort(
-        stream,
-        `Request is too big: length ${length} exceeds maximum allowed length ${limit}`,
-      );
-    this.#needed += length;
-    if (data.length < this.#needed) return undefined;
-    const frame = data.subarray(0, this.#needed);
-    this.#buffered -= frame.length;
-    this.#chunks = this.#buffered === 0 ? [] : [data.subarray(frame.length)];
-    this.#needed = 1;
-    return frame;
+    try {
+      return this.#input.next(this.#bodyBytesMax);
+    } catch (error) {
+      if (!(error instanceof CqlError)) throw error;
+      return this.#abort(error);
+    }
   }
 
-  /** After a bad header the next frame cannot be found, so the connection ends. */
-  #abort(stream: number, message: string): undefined {
-    void this.#sendError(stream, new CqlError('protocol', message), {
-      consistency: undefined,
-      writeType: undefined,
-    });
+  /** After a bad header or segment the next frame cannot be found, so the connection ends. */
+  #abort(error: CqlError): undefined {
+    void this.#sendError(this.#input.stream, error, { consistency: undefined, writeType: undefined });
     this.#isClosed = true;
     this.#output.flush();
     this.#connection.close();
   }
 
   async #serve(frame: Buffer): Promise<void> {
+    const version = frame.readUInt8(0);
     const flags = frame.readUInt8(1);
     const stream = frame.readInt16BE(2);
     const opcode = frame.readUInt8(4);
@@ -174,14 +150,15 @@ export class CqlConnection implements ConnectionHandler {
     let bytes = 0;
     let written: Promise<void>;
     try {
-      const body = new Reader(this.#bodyOf(frame, flags));
+      const body = new Reader(this.#bodyOf(frame, flags, version));
       bytes = body.remaining;
       this.#inFlight.bytes += bytes;
       if (flags & FLAGS.payload) body.list(() => [body.string(), body.value()]);
       if (opcode === OPCODES.register && this.#conversation.isAuthenticated) this.#noteRegister();
-      const response = await this.#conversation.respond(opcode, body, attempt);
+      const response = await this.#conversation.respond({ opcode, version, body, attempt });
       if (response.opcode === OPCODES.authSuccess) this.#connection.signIn?.();
       written = this.#send(stream, response);
+      if (response.opcode === OPCODES.authenticate && version >= SEGMENTED_VERSION) this.#sendSegments();
     } catch (error) {
       written = this.#sendError(stream, toCqlError(error, attempt, this.#node.context), attempt);
     }
@@ -192,9 +169,15 @@ export class CqlConnection implements ConnectionHandler {
     if (this.#isPaused) this.#serveBuffered();
   }
 
-  #bodyOf(frame: Buffer, flags: number): Buffer {
+  /** The response to STARTUP is the last frame outside a segment. */
+  #sendSegments(): void {
+    const compressedBytesMin = this.#conversation.isCompressed ? COMPRESSED_BYTES_MIN : undefined;
+    this.#output.wrapWith((frames) => toSegments(frames, compressedBytesMin));
+  }
+
+  #bodyOf(frame: Buffer, flags: number, version: number): Buffer {
     const body = frame.subarray(HEADER_BYTES);
-    if ((flags & FLAGS.compressed) === 0) return body;
+    if ((flags & FLAGS.compressed) === 0 || version >= SEGMENTED_VERSION) return body;
     if (!this.#conversation.isCompressed)
       violation('The frame is compressed, but no compression was negotiated');
     return body.length === 0 ? body : decompress(body, this.#bodyBytesMax);
@@ -205,18 +188,22 @@ export class CqlConnection implements ConnectionHandler {
   }
 
   #send(stream: number, { opcode, charge, write }: Response): Promise<void> {
-    const hasCharge = charge !== undefined && this.#version >= 4;
+    const { version } = this.#input;
+    const hasCharge = charge !== undefined && version >= 4;
     const out = scratch
       .clear()
-      .byte(RESPONSE | this.#version)
+      .byte(RESPONSE | version)
       .byte(hasCharge ? FLAGS.payload : 0)
       .short(stream)
       .byte(opcode);
     const start = out.begin();
     if (hasCharge) out.raw(CHARGE_PREFIX).float(Math.round(charge * 100) / 100, 8);
-    write?.(out, this.#version);
+    write?.(out);
     const frame = out.end(start).take();
-    const isWorthIt = this.#conversation.isCompressed && frame.length >= HEADER_BYTES + COMPRESSED_BYTES_MIN;
+    const isWorthIt =
+      this.#conversation.isCompressed &&
+      version < SEGMENTED_VERSION &&
+      frame.length >= HEADER_BYTES + COMPRESSED_BYTES_MIN;
     return this.#output.add(isWorthIt ? compressed(frame) : frame);
   }
 }

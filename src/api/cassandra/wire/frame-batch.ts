@@ -1,6 +1,6 @@
 import type { Connection } from '../../../runtime/index.ts';
 
-/** Joining longer frames would cost more in copying than it saves in system calls. */
+/** Joining longer frames would cost more in copying than it saves in system calls. It also fits a segment. */
 const JOINED_BYTES_MAX = 32 << 10;
 
 /** Joins the responses that are ready together, such as those of one group commit, into one write. */
@@ -10,6 +10,7 @@ export class FrameBatch {
   #bytes = 0;
   #hasRoom = true;
   #written: Promise<void> | undefined;
+  #wrap: ((frames: Buffer) => Buffer) | undefined;
 
   constructor(connection: Connection) {
     this.#connection = connection;
@@ -29,12 +30,18 @@ export class FrameBatch {
     return this.#written;
   }
 
+  /** Applies `wrap` to each write of the frames that are added from now on. */
+  wrapWith(wrap: (frames: Buffer) => Buffer): void {
+    this.flush();
+    this.#wrap = wrap;
+  }
+
   flush(): void {
     const [first, second] = this.#frames;
     if (first === undefined) return;
     const data = second === undefined ? first : Buffer.concat(this.#frames, this.#bytes);
     this.#frames = [];
     this.#bytes = 0;
-    this.#hasRoom = this.#connection.write(data);
+    this.#hasRoom = this.#connection.write(this.#wrap?.(data) ?? data);
   }
 }

@@ -1,4 +1,4 @@
-/** Compressed frame bodies: the length of the original as an [int], then one LZ4 block. */
+/** LZ4 blocks. Before protocol version 5, a compressed body is the original's length as an [int], then a block. */
 import { violation } from './requests.ts';
 
 const PREFIX_BYTES = 4;
@@ -23,6 +23,8 @@ function copy(from: Buffer, start: number, length: number, to: Buffer, at: numbe
   if (length > LOOP_BYTES_MAX) from.copy(to, at, start, start + length);
   else for (let index = 0; index < length; index++) to[at + index] = from[start + index] as number;
 }
+
+export const compressBlock = (data: Buffer): Buffer => compress(data).subarray(PREFIX_BYTES);
 
 export function compress(data: Buffer): Buffer {
   const out = Buffer.allocUnsafe(PREFIX_BYTES + data.length + Math.ceil(data.length / 255) + 16);
@@ -62,15 +64,21 @@ export function compress(data: Buffer): Buffer {
   return out.subarray(0, written);
 }
 
+const damaged = (): never => violation('The body is not a valid LZ4 block');
+
 /** @throws CqlError `protocol` unless the block is valid and has its stated length, at most `bytesMax`. */
 export function decompress(body: Buffer, bytesMax: number): Buffer {
-  const damaged = (): never => violation('The body is not a valid LZ4 block');
   const size = body.length < PREFIX_BYTES ? damaged() : body.readUInt32BE(0);
   if (size > bytesMax)
     violation(`Request is too big: length ${size} exceeds maximum allowed length ${bytesMax}`);
+  return decompressBlock(body.subarray(PREFIX_BYTES), size);
+}
+
+/** @throws CqlError `protocol` unless the block is valid and gives `size` bytes. */
+export function decompressBlock(body: Buffer, size: number): Buffer {
   if (size > EXPANSION_MAX * body.length) damaged();
   const out = Buffer.allocUnsafe(size);
-  let at = PREFIX_BYTES;
+  let at = 0;
   let written = 0;
   const readByte = (): number => body[at++] ?? damaged();
   const readLength = (nibble: number): number => {

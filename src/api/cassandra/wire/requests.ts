@@ -1,4 +1,4 @@
-/** Decodes the bodies of QUERY, EXECUTE and BATCH. */
+/** Decodes the bodies of QUERY, PREPARE, EXECUTE and BATCH. */
 import { isUtf8 } from 'node:buffer';
 import { cellTimeOf, jsonInteger } from '../../../resource/index.ts';
 import { CqlError, refuse } from '../errors.ts';
@@ -12,9 +12,24 @@ export interface Parameters extends QueryOptions {
   readonly values: readonly RawValue[];
   /** The names of the values, if they are not positional. */
   readonly names?: readonly string[] | undefined;
+  /** Replaces the connection's keyspace for this request. */
+  readonly keyspace?: string | undefined;
+  /** The client has the result's columns from PREPARE. */
+  readonly skipsMetadata?: boolean;
 }
 
-const FLAGS = { values: 0x01, pageSize: 0x04, pagingState: 0x08, serial: 0x10, timestamp: 0x20, names: 0x40 };
+const FLAGS = {
+  values: 0x01,
+  skipMetadata: 0x02,
+  pageSize: 0x04,
+  pagingState: 0x08,
+  serial: 0x10,
+  timestamp: 0x20,
+  names: 0x40,
+  keyspace: 0x80,
+  nowSeconds: 0x100,
+};
+const PREPARE_FLAGS = { keyspace: 0x01 };
 
 export function violation(message: string): never {
   throw new CqlError('protocol', message);
@@ -30,9 +45,14 @@ function readLevel(reader: Reader) {
   return CONSISTENCY_LEVELS[code] ?? violation(`Unknown code ${code} for a consistency level`);
 }
 
-export function readParameters(reader: Reader): Parameters {
+/** What follows the text in PREPARE. */
+export function readPreparedKeyspace(reader: Reader, version: number): string | undefined {
+  return version >= 5 && reader.int() & PREPARE_FLAGS.keyspace ? reader.string() : undefined;
+}
+
+export function readParameters(reader: Reader, version: number): Parameters {
   const consistency = readLevel(reader);
-  const flags = reader.byte();
+  const flags = version >= 5 ? reader.int() : reader.byte() & ~FLAGS.keyspace;
   const names: string[] | undefined = flags & FLAGS.names ? [] : undefined;
   const readOne = () => {
     names?.push(reader.string());
@@ -45,8 +65,23 @@ export function readParameters(reader: Reader): Parameters {
     refuse('Invalid consistency for conditional update. Must be one of SERIAL or LOCAL_SERIAL');
   const timestamp =
     flags & FLAGS.timestamp ? cellTimeOf(jsonInteger(reader.raw(8).readBigInt64BE())) : undefined;
+  const keyspace = flags & FLAGS.keyspace ? reader.string() : undefined;
+  const nowSeconds = flags & FLAGS.nowSeconds ? reader.int() : undefined;
+  if (nowSeconds !== undefined && nowSeconds < 0)
+    refuse(`now_in_seconds must not be negative: ${nowSeconds}`);
+  const skipsMetadata = (flags & FLAGS.skipMetadata) !== 0;
   const isPaged = pageSize > 0 && pageSize < 2 ** 31 - 1;
-  return { consistency, values, names, pageSize: isPaged ? pageSize : undefined, pagingState, timestamp };
+  return {
+    consistency,
+    values,
+    names,
+    pageSize: isPaged ? pageSize : undefined,
+    pagingState,
+    timestamp,
+    keyspace,
+    nowSeconds,
+    skipsMetadata,
+  };
 }
 
 /** Decodes the values by the types of their bind markers. */

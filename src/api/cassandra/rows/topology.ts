@@ -1,0 +1,100 @@
+/** The regions as drivers see them: each is a data center with one node, which holds all data. */
+import { servingRegions } from '../../../account/index.ts';
+import type { Json, JsonObject } from '../../../base/index.ts';
+import { releaseOf } from '../release.ts';
+import type { Request } from '../request.ts';
+import { uuidOfText } from '../schema/catalog.ts';
+import type { StoredKeyspace } from '../schema/stored.ts';
+import { SCALARS } from '../types/native.ts';
+import { tokenOf } from './keys.ts';
+
+/** Shown for a cluster's global port, whose number the serving node is not told. No driver dials it. */
+const USUAL_PORT = 10350;
+
+const addressOf = (host: string) => SCALARS.inet.parse(host.replace(/[[\]]/g, ''));
+
+/** A driver ignores a node that leaves its data center, so the global port keeps one name through failovers. */
+function localDataCenter({ session, node }: Request): string {
+  const { account, region } = node.context.engine;
+  return (session.isGlobal && account.foundingRegions[0]) || region;
+}
+
+/**
+ * Only the Java drivers tell nodes apart by port and keep to one data center unless asked. By default gocql
+ * takes turns among all nodes, and cqlsh among all at its address: they would write to read regions.
+ */
+function choosesDataCenter({ session, node }: Request): boolean {
+  return !node.context.strict && /\bjava\b/i.test(session.driverName ?? '');
+}
+
+function nodeRecord({ node: { catalog, context } }: Request, region: string, address: string): JsonObject {
+  return {
+    data_center: region,
+    host_id: uuidOfText(`${catalog.account.id}/${region}`),
+    rack: 'rack1',
+    release_version: releaseOf(context.strict).version,
+    rpc_address: address,
+    schema_version: catalog.version,
+    tokens: [String(tokenOf(region))],
+  };
+}
+
+export function localRecord(request: Request): JsonObject {
+  const { engine, strict } = request.node.context;
+  const { cqlVersion, protocolVersion } = releaseOf(strict);
+  const address = addressOf(request.session.host) ?? '127.0.0.1';
+  const port = request.session.port || USUAL_PORT;
+  return {
+    ...nodeRecord(request, localDataCenter(request), address),
+    key: 'local',
+    bootstrapped: 'COMPLETED',
+    broadcast_address: address,
+    broadcast_port: port,
+    listen_address: address,
+    listen_port: port,
+    rpc_port: port,
+    cluster_name: engine.account.id,
+    cql_version: cqlVersion,
+    native_protocol_version: String(protocolVersion),
+    partitioner: 'org.apache.cassandra.dht.Murmur3Partitioner',
+  };
+}
+
+/**
+ * A driver that chooses a data center finds every other region in `peers_v2`. Other drivers may dial peers at
+ * the contact point's port, so they find only the regions with that port and an address of their own.
+ */
+export function peerRecords(request: Request, table: 'peers' | 'peers_v2'): JsonObject[] {
+  const { session, node } = request;
+  const listsAll = table === 'peers_v2' && choosesDataCenter(request);
+  const local = localDataCenter(request);
+  return node.context.addresses(session).flatMap(({ name, host, port }) => {
+    const peer = addressOf(host);
+    const isListed = listsAll || (!session.isGlobal && port === session.port && host !== session.host);
+    if (name === local || !isListed || peer === undefined) return [];
+    const address = { peer, peer_port: port, native_address: peer, native_port: port };
+    return [{ ...address, ...nodeRecord(request, name, peer) }];
+  });
+}
+
+const listedNodes = (request: Request) => [localRecord(request), ...peerRecords(request, 'peers_v2')];
+
+/** For each node's token, the addresses of the nodes that hold its range: all of them. */
+export function rangeOwners(request: Request): { key: string; value: Json[] }[] {
+  const nodes = listedNodes(request);
+  const value = nodes.map((node) => node.rpc_address as string);
+  return nodes.flatMap(({ tokens }) => (tokens as string[]).map((key) => ({ key, value })));
+}
+
+/**
+ * Drivers find a keyspace's replicas by this map. With NetworkTopologyStrategy it names each data center,
+ * whichever ones the user named. The Java drivers warn of a data center in which they know no node.
+ */
+export function shownReplication({ replication }: StoredKeyspace, request: Request): JsonObject {
+  const { class: strategy } = replication;
+  if (!strategy?.endsWith('.NetworkTopologyStrategy')) return replication;
+  const names = choosesDataCenter(request)
+    ? listedNodes(request).map((node) => node.data_center)
+    : [localDataCenter(request), ...servingRegions(request.node.catalog.account).map(({ name }) => name)];
+  return { ...Object.fromEntries(names.map((name) => [name, '1'])), class: strategy };
+}
