@@ -47,13 +47,15 @@ function mixK32(k: number): number {
   return Math.imul(rotl32(Math.imul(k, 0xcc9e2d51), 15), 0x1b873593);
 }
 
-/** The x64 128-bit variant; `seed` fills both halves of the state, as in the reference. */
-export function murmur3x64Hash128(bytes: Uint8Array, seed = 0): Hash128 {
+/**
+ * The x64 128-bit variant; `seed` fills both halves of the state, as in the reference. Bytes beyond `length`
+ * replace the zeros that pad the last block.
+ */
+export function murmur3x64Hash128(bytes: Uint8Array, seed = 0, length = bytes.length): Hash128 {
   let h1Low = seed | 0;
   let h1 = 0;
   let h2Low = h1Low;
   let h2 = 0;
-  const length = bytes.length;
   // A short last block is padded with zeros, which do not change the state. So the tail needs no code of its
   // own, except that the state is not mixed again after it.
   for (let i = 0; i < length; i += 16) {

@@ -4,7 +4,8 @@ import { ANY_ELEMENT, type Filter, type FilterValue } from '../../../resource/in
 import { quoteName } from '../cql/tokens.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
-import { hashOf, partitionKeyOf } from '../rows/keys.ts';
+import { partitionKeyOf } from '../rows/keys.ts';
+import { positionOf } from '../rows/ring.ts';
 import type { Row } from '../rows/row.ts';
 import type { Access } from '../rows/row-reader.ts';
 import { analyzerOf } from '../schema/indexes.ts';
@@ -12,7 +13,7 @@ import type { StoredIndex } from '../schema/stored.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { isText } from '../types/arithmetic.ts';
 import { isCollection } from '../types/cql-type.ts';
-import { combinationsOf, hashRangeOf, slicesOf } from './key-ranges.ts';
+import { combinationsOf, ringRangeOf, slicesOf } from './key-ranges.ts';
 import {
   filterOperands,
   isBound,
@@ -158,7 +159,7 @@ export function compileAccess(
   const testedColumns = tested.flatMap(({ columns }) => columns);
   const ranged = indexedBounds(table, unserved);
   return (request) => {
-    const hashes = hashRangeOf(tokens, request);
+    const ring = ringRangeOf(table, tokens, request);
     const tests: ((row: Row) => boolean)[] = tested.map((each) =>
       predicateOf(
         each,
@@ -169,13 +170,13 @@ export function compileAccess(
     );
     if (tokens.length > 0)
       tests.push(({ item }) => {
-        const hash = hashOf(item._pk);
-        return hash >= hashes.min && hash < hashes.max;
+        const position = positionOf(item);
+        return position >= ring.min && position < ring.max;
       });
     return {
       partitions:
         partition && combinationsOf(partition, request).map((values) => partitionKeyOf(table, values)),
-      hashes,
+      ring,
       slices: slicesOf(table, combinationsOf(prefix, request), bounds, request),
       filter: allOf(indexed.map((each) => indexFilter(each, request))),
       narrowing: allOf(ranged.flatMap((each) => rangeFilter(each, request))),

@@ -1,4 +1,4 @@
-/** Finds the aggregating SELECTs that secondary indexes can answer without the rows. */
+/** Finds the aggregating SELECTs that need no order of rows, or that indexes can answer without the rows. */
 import type { Select, Term } from '../cql/syntax.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { isFloating } from '../types/arithmetic.ts';
@@ -6,7 +6,6 @@ import { AGGREGATE_NAMES } from './aggregates.ts';
 import type { Selection } from './selection.ts';
 import type { Where } from './where.ts';
 
-/** Indexes give rows in insertion order, not in token order, so the result must not depend on the order. */
 function isOrderFree(term: Term, table: Table): boolean {
   if (term.kind !== 'call' || !AGGREGATE_NAMES.includes(term.name)) return false;
   const [argument] = term.items;
@@ -15,6 +14,13 @@ function isOrderFree(term: Term, table: Table): boolean {
   const { type } = table.column(argument.name);
   // Floating-point sums round differently, and of equal decimals such as 1.0 and 1.00 the first wins.
   return term.name === 'sum' || term.name === 'avg' ? !isFloating(type) : type.kind !== 'decimal';
+}
+
+/** Whether the statement aggregates whole partitions to a result that is the same in any order of them. */
+export function needsNoOrder(table: Table, select: Select, where: Where): boolean {
+  if (where.partition || where.tokens.length > 0) return false;
+  if (select.isDistinct || select.partitionLimit || select.groupBy.length > 0) return false;
+  return select.selectors.length > 0 && select.selectors.every(({ term }) => isOrderFree(term, table));
 }
 
 /**
@@ -33,9 +39,8 @@ export function coveredColumns(
   // No index shows which rows had cells only in dropped columns. Such a row passes no filter on a value.
   const hasValueFilter = where.all.some(({ columns }) => columns.some(({ isKey }) => !isKey));
   if (droppedProperties.length > 0 && !hasValueFilter) return undefined;
-  if (where.partition || where.tokens.length > 0) return undefined;
-  if (select.isDistinct || select.partitionLimit || select.groupBy.length > 0) return undefined;
-  if (!select.selectors.every(({ term }) => isOrderFree(term, table))) return undefined;
+  // Indexes give rows in insertion order.
+  if (!needsNoOrder(table, select, where)) return undefined;
   const columns = [...new Set([...selection.columns, ...where.all.flatMap((each) => each.columns)])];
   const isCovered = ({ name, type }: Column) => type.scalar && indexes.some(({ column }) => column === name);
   return columns.every(isCovered) ? columns : undefined;

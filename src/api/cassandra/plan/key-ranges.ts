@@ -1,15 +1,14 @@
-/** Turns bound restrictions into keys, slices of ids and ranges of hashes. */
+/** Turns bound restrictions into keys, slices of ids and ranges of the ring. */
 import type { Json } from '../../../base/index.ts';
-import type { EpkRange } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
-import { afterPrefix, hashOfToken, rowIdOf, type Slice } from '../rows/keys.ts';
+import { afterPrefix, rowIdOf, type Slice } from '../rows/keys.ts';
+import { positionOfToken, type RingRange, TOKEN_MIN, wholeRing } from '../rows/ring.ts';
 import type { Table } from '../schema/table.ts';
 import { collectionOf, compareText } from '../types/values.ts';
 import { isLowerBound, type Restriction, requiredOperands } from './restriction.ts';
 
 const COMBINATIONS_MAX = 10_000;
-const TOKEN_MIN = -(2n ** 63n);
 
 /** The distinct values of a restriction's columns, in ascending order. */
 function tuplesOf(restriction: Restriction, request: Request): Json[][] {
@@ -80,15 +79,16 @@ export function slicesOf(
   return all.sort((a, b) => compareText(a.from, b.from));
 }
 
-export function hashRangeOf(tokens: readonly Restriction[], request: Request): EpkRange {
-  const range = { min: '', max: 'FF' };
+export function ringRangeOf(table: Table, tokens: readonly Restriction[], request: Request): RingRange {
+  const range = { ...wholeRing(table) };
   for (const restriction of tokens) {
     const { operator } = restriction;
     const token = BigInt(requiredOperands(restriction, request)[0] as string);
-    if (operator[0] !== '<') range.min = hashOfToken(operator === '>' ? token + 1n : token);
+    if (operator[0] !== '<') range.min = positionOfToken(table, operator === '>' ? token + 1n : token);
     // As an upper bound, the least token stands for the end of the ring.
     const isRingEnd = operator[0] === '<' && token === TOKEN_MIN;
-    if (operator[0] !== '>' && !isRingEnd) range.max = hashOfToken(operator === '<' ? token : token + 1n);
+    if (operator[0] !== '>' && !isRingEnd)
+      range.max = positionOfToken(table, operator === '<' ? token : token + 1n);
   }
   return range;
 }

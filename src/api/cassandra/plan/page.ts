@@ -3,7 +3,7 @@ import type { Json } from '../../../base/index.ts';
 import { CqlError, refuse } from '../errors.ts';
 import type { Request, Rows } from '../request.ts';
 import type { Row } from '../rows/row.ts';
-import type { Verdict } from '../rows/row-reader.ts';
+import type { RowAddress, Verdict } from '../rows/row-reader.ts';
 import type { RowTranscoder } from '../rows/row-transcoder.ts';
 import { sizeOf } from '../types/values.ts';
 import type { Accumulator } from './aggregates.ts';
@@ -11,8 +11,7 @@ import type { Selection } from './selection.ts';
 
 /** The last row read, and how many results were returned in all and from its partition. */
 interface Position {
-  _pk: string;
-  id: string;
+  last: RowAddress;
   total: number;
   inPartition: number;
 }
@@ -31,11 +30,16 @@ const PAGE_BYTES = 16 << 20;
 const UNPAGED_BYTES_MAX = 128 << 20;
 const NO_ROW: Row = { item: { id: '', _pk: '' } };
 
+/** The state starts with `@` and the partition's `_token` if the table has a token index. */
 function parsePosition(state: Buffer): Position {
-  const [, total, inPartition, id = '', _pk] =
-    /^(\d{1,15}) (\d{1,15}) (\w+) (.+)$/s.exec(state.toString()) ?? [];
+  const [, _token, total, inPartition, id = '', _pk] =
+    /^(?:@(\w+) )?(\d{1,15}) (\d{1,15}) (\w+) (.+)$/s.exec(state.toString()) ?? [];
   if (_pk === undefined) throw new CqlError('protocol', 'Invalid value for the paging state');
-  return { _pk, id, total: Number(total), inPartition: Number(inPartition) };
+  return { last: { _pk, _token, id }, total: Number(total), inPartition: Number(inPartition) };
+}
+
+function pagingStateOf({ last: { _pk, _token, id }, total, inPartition }: Position): Buffer {
+  return Buffer.from(`${_token === undefined ? '' : `@${_token} `}${total} ${inPartition} ${id} ${_pk}`);
 }
 
 function checkUnpagedSize(bytes: number): void {
@@ -44,7 +48,7 @@ function checkUnpagedSize(bytes: number): void {
 
 export class Page {
   /** Where the previous page ended. */
-  readonly after: Position | undefined;
+  readonly after: RowAddress | undefined;
   readonly #request: Request;
   readonly #rules: PageRules;
   readonly #size: number;
@@ -58,11 +62,12 @@ export class Page {
 
   constructor(request: Request, rules: PageRules) {
     const { pagingState, pageSize = Number.POSITIVE_INFINITY } = request.options;
-    this.after = pagingState && parsePosition(pagingState);
+    const start = pagingState && parsePosition(pagingState);
+    this.after = start?.last;
     this.#request = request;
     this.#rules = rules;
     this.#size = pageSize;
-    this.#position = { _pk: '', id: '', total: 0, inPartition: 0, ...this.after };
+    this.#position = start ?? { last: NO_ROW.item, total: 0, inPartition: 0 };
     this.#isOneGroup = rules.groupKey === undefined && rules.selection.aggregates.length > 0;
   }
 
@@ -78,11 +83,10 @@ export class Page {
     const key = this.#isOneGroup ? '' : groupKey?.(this.#request, row);
     const startsResult = key === undefined || key !== this.#group?.key;
     const counts = startsResult || this.#isOneGroup;
-    const inPartition = (row.item._pk === position._pk ? position.inPartition : 0) + Number(counts);
+    const inPartition = (row.item._pk === position.last._pk ? position.inPartition : 0) + Number(counts);
     if (inPartition > partitionLimit) return 'next partition';
     if (startsResult && !this.#startResult()) return 'stop';
-    position._pk = row.item._pk;
-    position.id = row.item.id;
+    position.last = row.item;
     position.inPartition = inPartition;
     if (key !== undefined) {
       this.#accumulate(key, row);
@@ -137,11 +141,11 @@ export class Page {
   finish(): Rows {
     if (this.#isOneGroup) this.#openGroup('', NO_ROW);
     this.#closeGroup();
-    const { total, inPartition, id, _pk } = this.#position;
+    const { total } = this.#position;
     // Cassandra gives every full page a paging state, and some applications page until one is short.
     const isFull = this.#rows.length >= this.#size && total < this.#rules.limit && !this.#isOneGroup;
     const continues = this.#hasMore || (isFull && !this.#request.options.avoidsEmptyPage);
-    const pagingState = continues ? Buffer.from(`${total} ${inPartition} ${id} ${_pk}`) : undefined;
+    const pagingState = continues ? pagingStateOf(this.#position) : undefined;
     return { kind: 'rows', columns: this.#rules.selection.specs, rows: this.#rows, pagingState };
   }
 }

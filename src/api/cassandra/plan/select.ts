@@ -13,7 +13,7 @@ import type { Column, Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { compareText } from '../types/values.ts';
 import { type BoundAccess, compileAccess, suggestedIndex } from './access.ts';
-import { coveredColumns } from './covered-columns.ts';
+import { coveredColumns, needsNoOrder } from './covered-columns.ts';
 import { compileNearest, type NearestRows } from './nearest.ts';
 import { Page, type PageRules } from './page.ts';
 import { compileSelection, type Selection } from './selection.ts';
@@ -35,6 +35,7 @@ export function compileSelect(select: Select, scope: Scope) {
     ? () => 1
     : compileLimit(select.partitionLimit, '[per_partition_limit]', scope);
   const covered = coveredColumns(table, select, selection, where);
+  const isUnordered = needsNoOrder(table, select, where);
   const isAggregated = selection.aggregates.length > 0 && !selection.readsCells;
   // Groups, and the merge of ordered partitions, compare the clustering columns.
   const keyColumns = groupKey ? table.clustering : [];
@@ -56,6 +57,7 @@ export function compileSelect(select: Select, scope: Scope) {
     };
     await new RowReader(table, request, access, {
       isReversed,
+      isUnordered,
       expected: page.expected,
       after: page.after,
       transcoder: rules.transcoder,

@@ -5,7 +5,8 @@ import type { Term, TermOf } from '../cql/syntax.ts';
 import { termText } from '../cql/term-text.ts';
 import { refuse } from '../errors.ts';
 import { type ColumnSpec, nowMsOf, type Request } from '../request.ts';
-import { partitionKeyOf, tokenOf } from '../rows/keys.ts';
+import { partitionKeyOf } from '../rows/keys.ts';
+import { hashToken, murmur3Token } from '../rows/ring.ts';
 import { columnValue, type Row } from '../rows/row.ts';
 import { type Column, resolveType, type Table } from '../schema/table.ts';
 import { isInstant, isText, negate, operationOf } from '../types/arithmetic.ts';
@@ -466,7 +467,11 @@ function tokenFunctionOf(table: Table): Overload {
     parameters: table.partitionKey.map(({ type }) => type),
     returns: TYPES.bigint,
     takesNull: true,
-    apply: (values) => (values.includes(null) ? null : jsonInteger(tokenOf(partitionKeyOf(table, values)))),
+    apply(values) {
+      if (values.includes(null)) return null;
+      const key = partitionKeyOf(table, values);
+      return jsonInteger(table.stored.hasTokenIndex ? murmur3Token(table, values) : hashToken(key));
+    },
   };
 }
 

@@ -1,11 +1,11 @@
 /** The conditions of a lightweight transaction, and the rows that it returns. */
-import { pointRange } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request, Rows } from '../request.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
-import { afterPrefix, hashOf, type ItemKey, rowIdOf, STATIC_ID } from './keys.ts';
+import { afterPrefix, type ItemKey, rowIdOf, STATIC_ID } from './keys.ts';
 import type { PartitionWriter } from './partition-writer.ts';
+import { wholeRing } from './ring.ts';
 import { columnValue, type Row } from './row.ts';
 import { RowReader } from './row-reader.ts';
 
@@ -109,7 +109,7 @@ async function firstRowOf(request: Request, { table, key }: Guarded): Promise<It
   const from = rowIdOf(table, []);
   const access = {
     partitions: [key._pk],
-    hashes: pointRange(hashOf(key._pk)),
+    ring: wholeRing(table),
     slices: [{ from, to: afterPrefix(from) }],
     filter: undefined,
     withStaticRows: false,

@@ -1,23 +1,16 @@
-/** How primary keys become partition keys, item ids and tokens. */
+/** How primary keys become partition keys and item ids. */
 import type { Json, JsonObject } from '../../../base/index.ts';
-import {
-  effectivePartitionKey,
-  MODEL_ID_BYTES_MAX,
-  type PartitionKeyDefinition,
-} from '../../../resource/index.ts';
+import { MODEL_ID_BYTES_MAX } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import { type Column, namesOf, type Table } from '../schema/table.ts';
 import { invertKey } from '../types/scalar.ts';
 import { sortKey } from '../types/values.ts';
+import { storedPosition, TOKEN_PROPERTY } from './ring.ts';
 
 /** The item with a partition's static columns and range tombstones. It sorts before all rows. */
 export const STATIC_ID = 'partition';
 const ROW_PREFIX = 'r';
-const HASHED: PartitionKeyDefinition = { paths: ['/_pk'], kind: 'Hash', version: 2 };
 const PARTITION_KEY_BYTES_MAX = 2048;
-const TOKEN_BIAS = 2n ** 63n;
-/** An effective partition key has 126 bits, of which a token is the first 64. */
-const TOKEN_SHIFT = 62n;
 
 /** Item ids from `from` (inclusive) to `to` (exclusive). */
 export interface Slice {
@@ -62,7 +55,7 @@ export function rowIdOf({ clustering }: Table, values: readonly Json[]): string 
 }
 
 /** The leading properties of an item. */
-export type ItemKey = JsonObject & { readonly id: string; readonly _pk: string };
+export type ItemKey = JsonObject & { readonly id: string; readonly _pk: string; readonly _token?: string };
 
 /** The key of a row or, without clustering values, of the static item. */
 export function itemKeyOf(table: Table, partition: readonly Json[], clustering?: readonly Json[]): ItemKey {
@@ -75,18 +68,9 @@ export function itemKeyOf(table: Table, partition: readonly Json[], clustering?:
       `Key length of the clustering key (${namesOf(table.clustering)}) is ${(key.id.length - 1) >> 1} ` +
         `bytes as stored, and the maximum is ${(MODEL_ID_BYTES_MAX - 1) >> 1}`,
     );
+  if (table.stored.hasTokenIndex)
+    Object.assign(key, { [TOKEN_PROPERTY]: storedPosition(table, partition, key._pk) });
   for (const [index, value] of [...partition, ...(clustering ?? [])].entries())
     key[(table.primaryKey[index] as Column).property] = value;
   return key;
-}
-
-export const hashOf = (partitionKey: string): string => effectivePartitionKey(HASHED, [partitionKey]);
-
-export function tokenOf(partitionKey: string): bigint {
-  return (BigInt(`0x${hashOf(partitionKey)}`) >> TOKEN_SHIFT) - TOKEN_BIAS;
-}
-
-/** The least hash that has this token. */
-export function hashOfToken(token: bigint): string {
-  return ((token + TOKEN_BIAS) << TOKEN_SHIFT).toString(16).toUpperCase().padStart(32, '0');
 }

@@ -1,29 +1,24 @@
 /** Reads rows in CQL's order: partitions by token or as listed, and their rows in clustering order. */
 
 import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
-import {
-  type CellTime,
-  type EpkRange,
-  type Filter,
-  NEVER_DELETED,
-  pointRange,
-} from '../../../resource/index.ts';
+import { type CellTime, type Filter, NEVER_DELETED } from '../../../resource/index.ts';
 import { scanPages } from '../../protocol/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { compareText } from '../types/values.ts';
 import { readContextOf } from './consistency.ts';
-import { afterPrefix, hashOf, type ItemKey, type Slice, STATIC_ID } from './keys.ts';
+import { afterPrefix, type ItemKey, type Slice, STATIC_ID } from './keys.ts';
+import { type Placed, positionAfter, positionOf, type RingRange, TOKEN_PROPERTY } from './ring.ts';
 import { columnExtractor, hasDeadCells, liveItem, parseItem, type Row, rangeDeletionOf } from './row.ts';
 import { type RowTranscoder, SkimmedItem } from './row-transcoder.ts';
 import { systemItems } from './system-rows.ts';
 
 /** The rows to read. The slices apply only to listed partitions of user tables. */
 export interface Access {
-  /** Undefined for all partitions with a hash in `hashes`. */
+  /** Undefined for all partitions with a position in `ring`. */
   readonly partitions: readonly string[] | undefined;
-  readonly hashes: EpkRange;
+  readonly ring: RingRange;
   /** Disjoint and ascending. */
   readonly slices: readonly Slice[];
   /** A condition that a secondary index serves. */
@@ -34,12 +29,16 @@ export interface Access {
   readonly withStaticRows: boolean;
 }
 
+export type RowAddress = Placed & { readonly id: string };
+
 export interface ReadOptions {
   readonly isReversed: boolean;
+  /** The visitor takes all partitions of the table in one page, and in any order. */
+  readonly isUnordered?: boolean;
   /** How many rows the visitor is likely to take. */
   readonly expected: number;
   /** The last row of the previous page. */
-  readonly after: Pick<ItemKey, 'id' | '_pk'> | undefined;
+  readonly after: RowAddress | undefined;
   /** If set, the visitor gets skimmed items where possible, which only this transcoder can encode. */
   readonly transcoder?: RowTranscoder | undefined;
   readonly visit: (row: Row) => Verdict;
@@ -55,6 +54,12 @@ export interface Screen {
 
 export type Verdict = 'next row' | 'next partition' | 'stop';
 
+/** A stored item. With a `body`, `item` has only the columns of the screen. */
+interface Loaded {
+  readonly item: ItemKey;
+  readonly body: Buffer | undefined;
+}
+
 interface OpenPartition {
   readonly key: string;
   readonly staticItem: ItemKey | undefined;
@@ -63,6 +68,8 @@ interface OpenPartition {
 }
 
 const BATCH_MAX = 1000;
+/** The token index lists a partition's rows out of order. A partition with more than this is read by key. */
+const SORTED_PARTITION_MAX = { count: 32, bytes: 4 << 20 };
 /** A page of up to so many rows reads all matches of an index only if they are few, or sparse. */
 const FEW_ROWS_MAX = 250;
 const FEW_MATCHES = 32;
@@ -117,9 +124,16 @@ export class RowReader {
   async read(): Promise<void> {
     const { partitions } = this.#access;
     const { after } = this.#options;
-    if (this.#table.keyspace.isSystem)
-      this.#offerUnordered(await systemItems(this.#table, this.#request, this.#access), []);
-    else if (partitions !== undefined) {
+    // Such a state comes from before the table was created again, when its partitions had another order.
+    if (after !== undefined && (after._token === undefined) === (this.#table.stored.hasTokenIndex === true))
+      refuse('The paging state belongs to another table');
+    if (this.#table.keyspace.isSystem) {
+      const items = await systemItems(this.#table, this.#request, this.#access);
+      this.#offerUnordered(
+        items.map((item) => ({ item, body: undefined })),
+        [],
+      );
+    } else if (partitions !== undefined) {
       const start = after === undefined ? 0 : partitions.indexOf(after._pk);
       if (start < 0) refuse('The paging state belongs to another query');
       for (const key of partitions.slice(start)) if (!this.#isStopped) await this.#readPartition(key);
@@ -232,27 +246,38 @@ export class RowReader {
     return rows.map((body) => this.#parse(body));
   }
 
-  /** `take` also gets the body if the item has only the columns of the screen. */
+  /** `take` gets the items of each page, which are decoded as it asks for them, and returns whether to go on. */
   #scan(
     scope: Partial<ScanRequest>,
-    take: (item: ItemKey, body: Buffer | undefined, bytes: number) => boolean,
+    take: (bodies: readonly Buffer[], load: (body: Buffer) => Loaded) => boolean | Promise<boolean>,
   ): Promise<void> {
     const { expected, screen } = this.#options;
     const itemCountMax = Math.min(BATCH_MAX, expected);
     const fields = screen && columnExtractor(this.#table, screen.columns);
+    const load = (body: Buffer): Loaded => {
+      const part = fields?.read(body) as ItemKey | undefined;
+      return part === undefined || part.id === STATIC_ID
+        ? { item: this.#parse(body), body: undefined }
+        : { item: part, body };
+    };
     return scanTable(
       this.#request,
       { path: this.#table.path, itemCountMax, ...scope, ...this.#context },
       (bodies) => {
         if (this.#request.session.isClosed) refuse('The connection has closed');
         fields?.expect(bodies);
-        return bodies.every((body) => {
-          const part = fields?.read(body) as ItemKey | undefined;
-          const isWhole = part === undefined || part.id === STATIC_ID;
-          const item = isWhole ? this.#parse(body) : part;
-          return take(item, isWhole ? undefined : body, body.length) && this.#spend(item);
-        });
+        return take(bodies, load);
       },
+    );
+  }
+
+  /** Like `#scan`, item by item. */
+  #scanItems(scope: Partial<ScanRequest>, take: (loaded: Loaded, bytes: number) => boolean): Promise<void> {
+    return this.#scan(scope, (bodies, load) =>
+      bodies.every((body) => {
+        const loaded = load(body);
+        return take(loaded, body.length) && this.#spend(loaded.item);
+      }),
     );
   }
 
@@ -280,19 +305,33 @@ export class RowReader {
     for (const item of items) this.#offer(item);
     for (const slice of arePoints ? [] : slices) {
       if (this.#verdict !== 'next row') return;
-      await this.#scan({ partitionKey, order: idRangeOf(slice, this.#options.isReversed) }, (item, body) =>
-        this.#offer(item, body),
+      await this.#scanItems(
+        { partitionKey, order: idRangeOf(slice, this.#options.isReversed) },
+        ({ item, body }) => this.#offer(item, body),
       );
     }
   }
 
   async #readAll(): Promise<void> {
-    const { after } = this.#options;
-    const { max } = this.#access.hashes;
+    const { after, isUnordered } = this.#options;
+    const { ring } = this.#access;
     if (after !== undefined) await this.#readPartition(after._pk);
-    const min = after === undefined ? this.#access.hashes.min : pointRange(hashOf(after._pk)).max;
-    if (this.#isStopped || min >= max) return;
-    await this.#scan({ epkRange: { min, max }, order: {} }, (item, body) => {
+    const range = { min: after === undefined ? ring.min : positionAfter(after), max: ring.max };
+    if (this.#isStopped || range.min >= range.max) return;
+    if (!this.#table.stored.hasTokenIndex) return this.#readByHash({ epkRange: range });
+    // A scan that competes with an index must end at a position from which the index can go on.
+    if (isUnordered && after === undefined && this.#rowsLeft === Number.POSITIVE_INFINITY)
+      return this.#readByHash({});
+    while (!this.#isStopped) {
+      const large = await this.#readSmallPartitions(range);
+      if (large === undefined) return;
+      await this.#readPartition(large._pk);
+      range.min = positionAfter(large);
+    }
+  }
+
+  #readByHash(scope: Pick<ScanRequest, 'epkRange'>): Promise<void> {
+    return this.#scanItems({ ...scope, order: {} }, ({ item, body }) => {
       if (item._pk !== this.#partition?.key)
         this.#openPartition(item._pk, item.id === STATIC_ID ? item : undefined);
       this.#offer(item, body);
@@ -300,38 +339,83 @@ export class RowReader {
     });
   }
 
+  /** Reads through the token index, up to the first partition that is too large to sort, and returns that. */
+  async #readSmallPartitions({ min, max }: RingRange): Promise<Placed | undefined> {
+    const path = [TOKEN_PROPERTY];
+    const filter: Filter = {
+      kind: 'range',
+      path,
+      from: { value: min, isInclusive: true },
+      to: { value: max, isInclusive: false },
+    };
+    const hasOneRow = this.#table.clustering.length === 0;
+    // The items of the last partition so far, which the next page may continue.
+    let open: Loaded[] = [];
+    let openBytes = 0;
+    let large: Placed | undefined;
+    const size = hasOneRow ? {} : { itemCountMax: SORTED_PARTITION_MAX.count + 1 };
+    await this.#scan({ filter, order: [{ path }], ...size }, async (bodies, load) => {
+      const complete: Loaded[] = [];
+      for (const body of bodies) {
+        const loaded = load(body);
+        if (loaded.item._pk !== open[0]?.item._pk) {
+          complete.push(...open.splice(0));
+          openBytes = 0;
+        }
+        (hasOneRow ? complete : open).push(loaded);
+        openBytes += body.length;
+        if (open.length <= SORTED_PARTITION_MAX.count && openBytes <= SORTED_PARTITION_MAX.bytes) continue;
+        large = loaded.item;
+        open = [];
+        break;
+      }
+      await this.#offerFromIndex(complete);
+      return large === undefined && !this.#isStopped;
+    });
+    if (!this.#isStopped) await this.#offerFromIndex(open);
+    return this.#isStopped ? undefined : large;
+  }
+
   /** Returns false, having visited nothing, if there are too many matches. */
   async #readByIndex(filter: Filter, countMax = INDEX_MATCHES_MAX.count): Promise<boolean> {
-    const items: ItemKey[] = [];
-    const bodies = new Map<ItemKey, Buffer>();
+    const matches: Loaded[] = [];
     let total = 0;
-    const fits = () => items.length <= countMax && total <= INDEX_MATCHES_MAX.bytes;
-    await this.#scan({ filter, itemCountMax: Math.min(BATCH_MAX, countMax + 1) }, (item, body, bytes) => {
-      items.push(item);
-      if (body !== undefined) bodies.set(item, body);
+    const fits = () => matches.length <= countMax && total <= INDEX_MATCHES_MAX.bytes;
+    await this.#scanItems({ filter, itemCountMax: Math.min(BATCH_MAX, countMax + 1) }, (loaded, bytes) => {
+      matches.push(loaded);
       total += bytes;
       return fits();
     });
-    if (!fits()) return false;
-    const partitions = this.#table.clustering.length === 0 ? [] : [...new Set(items.map(({ _pk }) => _pk))];
-    const keys = partitions.map((key) => ({ partitionKey: [key], id: STATIC_ID }));
-    this.#offerUnordered(items, keys.length === 0 ? [] : await this.#lookUp(keys), bodies);
-    return true;
+    if (fits()) await this.#offerFromIndex(matches);
+    return fits();
   }
 
-  #offerUnordered(items: ItemKey[], staticItems: ItemKey[], bodies?: ReadonlyMap<ItemKey, Buffer>): void {
+  /** No index lists a static item that has only range tombstones, so each partition's is looked up. */
+  async #offerFromIndex(items: readonly Loaded[]): Promise<void> {
+    const partitions =
+      this.#table.clustering.length === 0 ? [] : [...new Set(items.map(({ item }) => item._pk))];
+    const keys = partitions.map((key) => ({ partitionKey: [key], id: STATIC_ID }));
+    this.#offerUnordered(items, keys.length === 0 ? [] : await this.#lookUp(keys));
+  }
+
+  #offerUnordered(items: readonly Loaded[], staticItems: readonly ItemKey[]): void {
     const { after, isReversed } = this.#options;
     const statics = new Map(staticItems.map((item) => [item._pk, item]));
-    const positionOf = ({ _pk, id }: Pick<ItemKey, 'id' | '_pk'>) => hashOf(_pk) + id;
+    const placeOf = (address: RowAddress) => positionOf(address) + address.id;
     const compare = (a: string, b: string) => (isReversed ? compareText(b, a) : compareText(a, b));
-    const start = after && positionOf(after);
+    const start = after && placeOf(after);
     const sorted = items
-      .map((item) => ({ item, position: positionOf(item) }))
-      .sort((a, b) => compare(a.position, b.position));
-    for (const { item, position } of sorted) {
-      if (start !== undefined && compare(position, start) <= 0) continue;
+      .map((loaded) => ({ loaded, place: placeOf(loaded.item) }))
+      .sort((a, b) => compare(a.place, b.place));
+    for (const {
+      loaded: { item, body },
+      place,
+    } of sorted) {
+      if (this.#isStopped) return;
+      if (start !== undefined && compare(place, start) <= 0) continue;
       if (item._pk !== this.#partition?.key) this.#openPartition(item._pk, statics.get(item._pk));
-      this.#offer(item, bodies?.get(item));
+      this.#offer(item, body);
+      this.#spend(item);
     }
   }
 }

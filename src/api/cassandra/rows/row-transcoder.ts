@@ -5,6 +5,7 @@ import { Writer } from '../types/bytes.ts';
 import { type CqlType, isCollection, partOf } from '../types/cql-type.ts';
 import { writeValue } from '../types/values.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
+import { TOKEN_PROPERTY } from './ring.ts';
 import { columnValue, type Row } from './row.ts';
 
 const QUOTE = 0x22;
@@ -20,6 +21,7 @@ const SHORT_BYTES = 96;
 const ID = Buffer.from('{"id":"');
 const STATIC = Buffer.from(`{"id":"${STATIC_ID}"`);
 const PARTITION_KEY = Buffer.from(',"_pk":"');
+const TOKEN = Buffer.from(`,"${TOKEN_PROPERTY}":"`);
 const METADATA = Buffer.from('"_cql":{');
 const MARKER = Buffer.from('"marker":');
 const EMPTY = Buffer.from('"empty":');
@@ -43,6 +45,15 @@ export class SkimmedItem {
     this._pk = partitionKey;
     this.#body = body;
     this.#spans = spans;
+  }
+
+  /** Read on demand, because most queries need it of one row at most. It follows the partition key. */
+  get _token(): string | undefined {
+    const body = this.#body;
+    const keyEnd = endOfString(body, ID.length + this.id.length + PARTITION_KEY.length);
+    if (!spells(body, keyEnd, TOKEN)) return undefined;
+    const from = keyEnd + TOKEN.length;
+    return body.toString('latin1', from, body.indexOf(QUOTE, from));
   }
 
   /** These are static, since the names of columns become properties of the instance. */

@@ -13,6 +13,7 @@ import {
 } from '../../../resource/index.ts';
 import type { Column, Table } from '../schema/table.ts';
 import type { ItemKey } from './keys.ts';
+import { TOKEN_PROPERTY } from './ring.ts';
 
 export interface Row {
   /** In a partition that has only static values, this is the static item. */
@@ -27,7 +28,7 @@ export const parseItem = (body: Buffer): ItemKey => JSON.parse(body.toString());
 /** Reads an item's key, these columns, and what `hasDeadCells` and `liveItem` need if it has none. */
 export function columnExtractor({ stored }: Table, columns: readonly Column[]): FieldExtractor {
   const own = columns.filter(({ kind }) => kind !== 'static').map(({ property }) => property);
-  const names = new Set(['id', '_pk', ...own, ...stored.droppedProperties]);
+  const names = new Set(['id', '_pk', TOKEN_PROPERTY, ...own, ...stored.droppedProperties]);
   const metadata = ['empty', 'firstExpiry', 'deleted', 'marker'].map((name) => ['_cql', name]);
   return new FieldExtractor([...Array.from(names, (name) => [name]), ...metadata]);
 }

@@ -3,10 +3,9 @@ import type { JsonObject } from '../../../base/index.ts';
 import { pointRange } from '../../../resource/index.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
-import { hashOf, tokenOf } from './keys.ts';
+import { hashOf, hashToken, TOKEN_MAX, TOKEN_MIN } from './ring.ts';
 import { parseItem } from './row.ts';
 
-const TOKENS = { first: -(2n ** 63n), last: 2n ** 63n - 1n };
 const SAMPLE = { pages: 64, pageSize: 16 };
 
 /** One estimate for the whole ring, since every node holds all of it. Deleted rows count until purged. */
@@ -18,14 +17,14 @@ export async function sizeEstimate(table: Table, request: Request): Promise<Json
     keyspace_name: table.keyspace.name,
     table_name: table.name,
     range_type: 'primary',
-    range_start: String(TOKENS.first),
-    range_end: String(TOKENS.last),
+    range_start: String(TOKEN_MIN),
+    range_end: String(TOKEN_MAX),
     mean_partition_size: count === 0 ? 0 : Math.round(itemBytes / count),
     partitions_count: count,
   };
 }
 
-/** Counts the first partitions in token order, and extrapolates from the share of the ring that they span. */
+/** Counts the first partitions in the store's order, and extrapolates from their share of all hashes. */
 async function countPartitions({ path }: Table, request: Request): Promise<number> {
   const keys = new Set<string>();
   let last: string | undefined;
@@ -45,6 +44,6 @@ async function countPartitions({ path }: Table, request: Request): Promise<numbe
     }
     if (result.continuation === undefined) return keys.size;
   }
-  const share = Number(tokenOf(last as string) - TOKENS.first) / Number(TOKENS.last - TOKENS.first);
+  const share = Number(hashToken(last as string) - TOKEN_MIN) / Number(TOKEN_MAX - TOKEN_MIN);
   return Math.round(keys.size / share);
 }

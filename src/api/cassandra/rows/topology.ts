@@ -6,7 +6,7 @@ import type { Request } from '../request.ts';
 import { uuidOfText } from '../schema/catalog.ts';
 import type { StoredKeyspace } from '../schema/stored.ts';
 import { SCALARS } from '../types/native.ts';
-import { tokenOf } from './keys.ts';
+import { hashToken } from './ring.ts';
 
 /** Shown for a cluster's global port, whose number the serving node is not told. No driver dials it. */
 const USUAL_PORT = 10350;
@@ -35,7 +35,7 @@ function nodeRecord({ node: { catalog, context } }: Request, region: string, add
     release_version: releaseOf(context.strict).version,
     rpc_address: address,
     schema_version: catalog.version,
-    tokens: [String(tokenOf(region))],
+    tokens: [String(hashToken(region))],
   };
 }
 

@@ -1,11 +1,13 @@
 /** Runs CREATE, ALTER and DROP. A keyspace is a database and a table is a container. */
+import { clusterVersionOf } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { containerBody } from '../../../resource/index.ts';
 import type { Definition } from '../cql/syntax.ts';
 import { CqlError, refuse } from '../errors.ts';
-import { containsType, nativeType } from '../types/cql-type.ts';
+import { TOKEN_PROPERTY } from '../rows/ring.ts';
+import { type CqlType, containsType, nativeType } from '../types/cql-type.ts';
 import { Catalog, checkModifiable, type SchemaChange, tableOfIndex } from './catalog.ts';
 import { newIndex } from './indexes.ts';
 import { setKeyspaceOptions, throughputOf } from './options.ts';
@@ -14,6 +16,8 @@ import { type Keyspace, resolveType, Table } from './table.ts';
 import { alterTable, checkName, checkTable, newTable } from './table-changes.ts';
 
 const CHANGES = { create: 'CREATED', alter: 'UPDATED', drop: 'DROPPED' };
+/** The cluster version whose nodes all write `_token`. */
+const TOKEN_INDEX_VERSION = 2;
 const ATTEMPTS_MAX = 20;
 const RACES = ['PreconditionFailed', 'Conflict', 'NotFound'];
 
@@ -154,6 +158,7 @@ function containerOf(keyspace: Keyspace, name: string, stored: StoredTable) {
   // Aggregates from indexes must find the rows with expired cells. Only rows with a TTL have this entry.
   if (properties.size > 0 && table.clustering.length === 0)
     includedPaths.push({ path: '/_cql/firstExpiry/*' });
+  if (stored.hasTokenIndex) includedPaths.push({ path: `/${TOKEN_PROPERTY}/?` });
   return {
     model: { ...modelOf(stored), mergeRule: 'cells' } as const,
     indexingPolicy: { indexingMode: 'consistent', includedPaths, excludedPaths: [{ path: '/*' }] },
@@ -176,12 +181,26 @@ function saveTable(
   );
 }
 
+/** The schema of a table that is about to be created, with a token index if it can have one. */
+function withTokenIndex({ account }: Engine, { stored, partitionKey }: Table): StoredTable {
+  // Inside a frozen value, 1.0 and 1.00 name one partition here, but have two tokens.
+  const hasNestedDecimal = partitionKey.some(
+    ({ type }) => !type.scalar && containsType(type, ({ kind }) => kind === 'decimal'),
+  );
+  const isPossible = clusterVersionOf(account) >= TOKEN_INDEX_VERSION && !hasNestedDecimal;
+  return isPossible ? { ...stored, hasTokenIndex: true } : stored;
+}
+
 async function defineTable(engine: Engine, definition: Definition, keyspace: Keyspace): Promise<unknown> {
   const { resources } = engine;
   const { name } = definition.target;
   const table = keyspace.tables.get(name);
   if (table === undefined) {
-    const { model, indexingPolicy } = containerOf(keyspace, name, newTable(definition));
+    const { model, indexingPolicy } = containerOf(
+      keyspace,
+      name,
+      withTokenIndex(engine, new Table(keyspace, name, newTable(definition))),
+    );
     const body = {
       id: name,
       partitionKey: { paths: ['/_pk'], kind: 'Hash', version: 2 },
@@ -245,11 +264,23 @@ function defineType(engine: Engine, definition: Definition, keyspace: Keyspace):
     if (used.some((type) => containsType(type, ({ udt }) => udt?.name === name)))
       refuse(`Cannot drop user type ${keyspace.name}.${name} as it is still used by a table or type`);
   } else changeFields(stored.types.find((type) => type.name === name) as StoredType, definition);
+  if (definition.added.length > 0) checkTokensStay(keyspace, stored, name);
   // Every type and table must still be valid afterwards.
   const changed = { ...keyspace, stored };
   for (const type of stored.types) frozenType(type, changed);
   for (const table of keyspace.tables.values()) checkTable(new Table(changed, table.name, table.stored));
   return saveKeyspace(engine, keyspace.name, stored);
+}
+
+/** A further field would change the bytes of a partition key, and with them its token. */
+function checkTokensStay(keyspace: Keyspace, changed: StoredKeyspace, name: string): void {
+  const fieldCount = changed.types.find((type) => type.name === name)?.fields.length;
+  const grows = ({ udt, parts }: CqlType) => udt?.name === name && parts.length !== fieldCount;
+  for (const table of keyspace.tables.values())
+    if (table.stored.hasTokenIndex && table.partitionKey.some(({ type }) => containsType(type, grows)))
+      refuse(
+        `Cannot add new field to type ${keyspace.name}.${name} as it is used in the partition key of ${table.name}`,
+      );
 }
 
 function changeFields(
