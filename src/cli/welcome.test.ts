@@ -1,6 +1,20 @@
 import { expect, test } from 'vitest';
 import { welcomeLines } from './welcome.ts';
 
+test('with several regions, a line has the Cassandra port of each', () => {
+  const regionAt = (name, port) => ({
+    name,
+    endpoint: 'http://[::1]:1/',
+    apis: { cassandra: { contactPoint: `[::1]:${port}` } },
+  });
+  const server = {
+    endpoint: 'http://[::1]:8081/',
+    apis: {},
+    regions: [regionAt('A', 10360), regionAt('B', 10370)],
+  };
+  expect(welcomeLines(server, {})).toContain('  CQL regions  A :10360, B :10370');
+});
+
 test('each language has one line that names the certificate', () => {
   const server = {
     endpoint: 'http://127.0.0.1:8081/',

@@ -1,10 +1,21 @@
 /** Damaged messages for the real APIs of a simulated region. No API may report a fault of its own. */
 import { deflateSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
+import { ByteQueue } from '../../src/api/cassandra/wire/byte-queue.ts';
 import { compress } from '../../src/api/cassandra/wire/lz4.ts';
+import { takeSegment, toSegments } from '../../src/api/cassandra/wire/segments.ts';
 import { TYPE } from '../../src/api/gremlin/wire/binary-types.ts';
 import { KEYS, openApiDeployment, USER } from '../kit/api-deployment.ts';
-import { CREATE_KEYSPACE, cqlRows, errorCodeOf, frame, queryFrame, sized } from '../kit/cql-client.ts';
+import {
+  CREATE_KEYSPACE,
+  cqlRows,
+  errorCodeOf,
+  frame,
+  inVersion5,
+  queryFrame,
+  sized,
+  startupFrame,
+} from '../kit/cql-client.ts';
 import { createGraph, gremlinClient } from '../kit/gremlin-client.ts';
 import { bytesOf } from '../kit/hybrid-rows.ts';
 import { connectMongo, messageOf, replyOf } from '../kit/mongo-client.ts';
@@ -158,6 +169,64 @@ test.each([false, true])('CQL frames, signed in: %s', async (isSignedIn) => {
       const response = await until(connection.receive());
       expect(errorCodeOf(response), 'a server error').not.toBe(0);
       return errorCodeOf(response) === undefined;
+    },
+  });
+});
+
+test.each([
+  { isSignedIn: false, compression: '' },
+  { isSignedIn: true, compression: '' },
+  { isSignedIn: true, compression: 'lz4' },
+])('CQL segments: %o', async ({ isSignedIn, compression }) => {
+  const { endpoint, until } = await open('cassandra');
+  for (const text of [CREATE_KEYSPACE, 'CREATE TABLE ks.t (k int PRIMARY KEY, d duration)'])
+    await until(cqlRows(endpoint, text));
+  const wrapped = (data) => toSegments(data, compression ? 0 : undefined);
+  const unwrapped = (data) => {
+    const input = new ByteQueue();
+    input.push(data);
+    return takeSegment(input, compression !== '', Number.POSITIVE_INFINITY);
+  };
+  const connect = async () => {
+    const opened = endpoint.connect();
+    await opened.request(inVersion5(startupFrame({ COMPRESSION: compression })));
+    if (isSignedIn)
+      await opened.request(wrapped(inVersion5(frame(0x0f, sized(4, `\0${USER}\0${KEYS.primary}`)))));
+    return opened;
+  };
+  let connection = await until(connect());
+  const select = sized(4, 'SELECT * FROM t WHERE k = 1');
+  const keyspaceAndNow = bytesOf('0006 00000180 0002 6b73 00000009');
+  const prepare = frame(9, select, bytesOf('00000001 0002 6b73'));
+  const ids = unwrapped(await until(connection.request(wrapped(inVersion5(prepare))))).subarray(13, 49);
+  const insert = sized(4, 'INSERT INTO t (k, d) VALUES (1, 1d) USING TTL 5');
+  const frames = [
+    ...[frame(5), prepare, frame(7, select, keyspaceAndNow), frame(0x0a, ids, bytesOf('0006 00000002'))],
+    frame(0x0d, Buffer.of(0, 0, 1, 0), insert, Buffer.of(0, 0), keyspaceAndNow),
+  ].map(inVersion5);
+  await fuzz({
+    inputs: 2_000,
+    samples: frames,
+    async feed(input, mutator) {
+      if (connection.isClosed) connection = await until(connect());
+      const whole = Buffer.concat([input], Math.max(9, input.length));
+      whole.writeUInt32BE(whole.length - 9, 5);
+      for (const chunk of mutator.chunks(wrapped(whole))) connection.send(chunk);
+      const code = errorCodeOf(unwrapped(await until(connection.receive())));
+      expect(code, 'a server error').not.toBe(0);
+      return code === undefined;
+    },
+  });
+  // Damage to the segments themselves. Each input has a connection of its own, since it may end within a segment.
+  await fuzz({
+    inputs: 1_000,
+    samples: frames.map(wrapped),
+    async feed(input, mutator) {
+      const own = await until(connect());
+      for (const chunk of mutator.chunks(input)) own.send(chunk);
+      const isAccepted = !own.isClosed;
+      own.close();
+      return isAccepted;
     },
   });
 });

@@ -16,7 +16,8 @@ export interface ApiEndpoint {
   readonly region: string;
   readonly engine: Region['engine'];
   nowMs(): number;
-  connect(): MemoryConnection;
+  /** `port` is the one that the client has dialed. */
+  connect(port?: number): MemoryConnection;
   handle(request: HttpRequest): Promise<HttpResponse>;
   runStatement(statement: Statement): Promise<StatementResult>;
 }
@@ -50,7 +51,7 @@ export async function openApiDeployment(
       region: name,
       engine: region.engine,
       nowMs: () => region.runtime.nowMs(),
-      connect: () => new MemoryConnection((connection) => apis.accept(api, connection)),
+      connect: (port) => new MemoryConnection((connection) => apis.accept(api, connection), port),
       handle: async (request) => apis.handle(api, request),
       runStatement: (statement) => apis.runStatement(api, statement),
     };

@@ -27,9 +27,17 @@ export function queryFrame(text: string, values: Uint8Array[] = []): Buffer {
 /** Undefined unless the response is an ERROR. */
 export const errorCodeOf = (response: Buffer) => (response[4] === 0 ? response.readInt32BE(9) : undefined);
 
-export async function signIn(endpoint: ApiEndpoint, key = KEYS.primary) {
+export function startupFrame(options: Record<string, string> = {}): Buffer {
+  const entries = Object.entries({ CQL_VERSION: '3.0.0', ...options });
+  return frame(1, Buffer.of(0, entries.length), ...entries.flat().map((text) => sized(2, text)));
+}
+
+/** The frame with the version byte of protocol 5. */
+export const inVersion5 = (data: Buffer) => Buffer.from(data).fill(5, 0, 1);
+
+export async function signIn(endpoint: ApiEndpoint, key = KEYS.primary, options?: Record<string, string>) {
   const connection = endpoint.connect();
-  await connection.request(frame(1, Buffer.of(0, 1), sized(2, 'CQL_VERSION'), sized(2, '3.0.0')));
+  await connection.request(startupFrame(options));
   await connection.request(frame(0x0f, sized(4, `\0${USER}\0${key}`)));
   return connection;
 }

@@ -10,11 +10,11 @@ export class MemoryConnection {
   readonly #received: Buffer[] = [];
   readonly #readers: ((data: Buffer | undefined) => void)[] = [];
 
-  constructor(accept: AcceptConnection) {
+  constructor(accept: AcceptConnection, port = 1) {
     this.#handler = accept({
       secure: false,
       host: 'localhost',
-      port: 1,
+      port,
       peer: 'client:1',
       write: (data) => {
         const reader = this.#readers.shift();

@@ -32,8 +32,8 @@ class DriverTest(unittest.TestCase):
         cls.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy'}")
         cls.session.set_keyspace("ks")
 
-    def test_negotiates_version_4(self):
-        self.assertEqual(self.session.cluster.protocol_version, 4)
+    def test_negotiates_version_5(self):
+        self.assertEqual(self.session.cluster.protocol_version, 5)
 
     def test_types_as_literals_and_as_bound_values(self):
         samples = {

@@ -1,6 +1,6 @@
 // The Java clients: Cosmos in direct and gateway mode, Spring Data Cosmos, and Table. pom.xml pins them.
 // JAVA_MODES=direct selects one mode.
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import {
@@ -10,9 +10,9 @@ import {
   runStep,
   suiteArguments,
 } from '../../harness/client-suite.mjs';
+import { mavenLibraries } from '../../harness/maven.mjs';
 import { requireProgram } from '../../harness/requirements.mjs';
 
-const COPY_LIBRARIES = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies';
 const MULTI_WRITE = ['concurrency', 'search', 'paging', 'changes', 'processors', 'spring', 'outage'];
 const DEPLOYMENTS = {
   default: { options: {}, scenarios: ['first', 'table', 'trust', ...MULTI_WRITE] },
@@ -34,7 +34,7 @@ const classPath = [classes, join(libraries, '*')].join(delimiter);
 const TRUST = [`-Djavax.net.ssl.trustStore=${trustStore}`, '-Djavax.net.ssl.trustStorePassword=changeit'];
 
 requireProgram('javac', "a JDK 17 or later, such as Debian's default-jdk-headless");
-install();
+mavenLibraries('java');
 if (options.install) process.exit();
 const { source, printed } = firstProgram('java', 'System.getenv("COSMOS_ENDPOINT")');
 compile(source);
@@ -73,16 +73,6 @@ function java(settings, ...argv) {
   const quiet = ['-DCOSMOS.DISABLE_IMDS_ACCESS=true', '-Dorg.slf4j.simpleLogger.defaultLogLevel=off'];
   const quick = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
   return ['java', ...quiet, ...quick, ...settings, '-cp', classPath, ...argv];
-}
-
-function install() {
-  const wanted = readFileSync(join(sources, 'pom.xml'), 'utf8');
-  const installed = join(folder, 'installed.xml');
-  if (existsSync(installed) && readFileSync(installed, 'utf8') === wanted) return;
-  requireProgram('mvn', "Debian's maven");
-  rmSync(libraries, { recursive: true, force: true });
-  runStep(sources, 'mvn', '--batch-mode', '--quiet', COPY_LIBRARIES, `-DoutputDirectory=${libraries}`);
-  writeFileSync(installed, wanted);
 }
 
 function compile(firstSource) {

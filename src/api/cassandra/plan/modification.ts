@@ -118,7 +118,10 @@ function bindCondition(tests: 'exists' | 'not exists' | Restriction[], request: 
   const predicates = tests.map((test) => predicateOf(test, test.operands(request), request));
   return {
     kind: 'IF conditions',
-    columns: tests.flatMap(({ columns }) => columns),
+    // A failed condition reports the static columns last.
+    columns: tests
+      .flatMap(({ columns }) => columns)
+      .sort((a, b) => Number(isStatic(a)) - Number(isStatic(b))),
     holds: (writer, id) => predicates.every((holds) => holds(writer.row(id))),
   };
 }

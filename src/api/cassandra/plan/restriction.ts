@@ -69,6 +69,7 @@ function receiverOf(
       : refuse(`Cannot use CONTAINS on non-collection column ${name}`);
   if (left.kind === 'call') return { name: 'partition key token', type };
   if (left.kind === 'tuple') return { name: `(${columns.map((column) => column.name).join()})`, type };
+  if (left.kind === 'field') return { name: `${name}.${left.name}`, type };
   return { name: left.kind === 'element' ? `value(${name})` : name, type };
 }
 

@@ -1,4 +1,5 @@
 /** The conditions of a lightweight transaction, and the rows that it returns. */
+import { decodeRow, metadataOf } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request, Rows } from '../request.ts';
 import type { Column, Table } from '../schema/table.ts';
@@ -98,12 +99,18 @@ export class Conditions {
     // Conditions on static columns alone report the partition's first row, which is read only if it can show.
     const staticsSuffice = statics !== undefined && columns.every(({ kind }) => kind === 'static');
     const needsFirstRow = this.#tested.size === 1 && this.#tested.has(STATIC_ID) && !staticsSuffice;
-    const item = (needsFirstRow ? await firstRowOf(request, this.#statements[0]) : undefined) ?? statics;
+    const item = (needsFirstRow ? await firstRowOf(request, this.#statements) : undefined) ?? statics;
     return item ? [{ item, statics }] : [];
   }
 }
 
-async function firstRowOf(request: Request, { table, key }: Guarded): Promise<ItemKey | undefined> {
+/** Unless a statement names a row, Cassandra reads no regular column, and sees only the rows that INSERT wrote. */
+async function firstRowOf(
+  request: Request,
+  statements: readonly [Guarded, ...Guarded[]],
+): Promise<ItemKey | undefined> {
+  const [{ table, key }] = statements;
+  const seesValues = statements.some((statement) => statement.key.id !== STATIC_ID);
   // The request's own level is that of a write, and can be invalid for a read.
   const read: Request = { ...request, options: { ...request.options, consistency: 'LOCAL_ONE' } };
   const from = rowIdOf(table, []);
@@ -120,7 +127,8 @@ async function firstRowOf(request: Request, { table, key }: Guarded): Promise<It
     expected: 1,
     after: undefined,
     visit({ item }) {
-      first = item;
+      if (!seesValues && !metadataOf(item).marker) return 'next row';
+      first = seesValues ? item : (decodeRow(item).key as ItemKey);
       return 'stop';
     },
   }).read();

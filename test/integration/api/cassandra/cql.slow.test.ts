@@ -84,7 +84,8 @@ describe('bad input', () => {
 
   test('frames may arrive in pieces; an oversized one ends its connection', async () => {
     const connection = await connect();
-    for (const byte of frame(0x0a, sized(2, 'unknown id'))) connection.send(Buffer.of(byte));
+    for (const byte of frame(0x0a, sized(2, 'unknown id'), Buffer.of(0, 6, 0)))
+      connection.send(Buffer.of(byte));
     expect(errorCodeOf(await connection.receive())).toBe(0x2500);
     expect(await codeOf(connection, queryFrame(`SELECT ${'['.repeat(50_000)}`))).toBe(0x2000);
     expect(await codeOf(connection, Buffer.of(4, 0, 0, 1, 7, 127, 0, 0, 0))).toBe(0x0a);
