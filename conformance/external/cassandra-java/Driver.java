@@ -22,7 +22,8 @@ public class Driver {
     root.addHandler(new StreamHandler() {
       @Override
       public void publish(LogRecord record) {
-        if (record.getLevel().intValue() >= Level.WARNING.intValue()) warnings.add(record.getMessage());
+        boolean isOfDriver = record.getLoggerName().startsWith("com.datastax");
+        if (isOfDriver && record.getLevel().intValue() >= Level.WARNING.intValue()) warnings.add(record.getMessage());
       }
     });
     switch (arguments[0]) {

@@ -37,6 +37,8 @@ public class SpringData {
       }
       QueryOptions inShop = QueryOptions.builder().keyspace(CqlIdentifier.fromCql("shop")).build();
       CassandraAdminTemplate template = new CassandraAdminTemplate(plain);
+      // Spring prepares only a statement's text, without its keyspace.
+      template.setUsePreparedStatements(false);
       Suite.check(template.select(Query.empty().queryOptions(inShop), Order.class).size(), 5);
       template.getCqlOperations().execute("TRUNCATE shop.orders");
       Suite.check(template.select(Query.empty().queryOptions(inShop), Order.class), List.of());

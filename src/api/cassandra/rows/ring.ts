@@ -1,5 +1,5 @@
 /**
- * The order of a table's partitions (decision 191). A partition's *position* is a text that sorts as its token
+ * The order of a table's partitions (decision 195). A partition's *position* is a text that sorts as its token
  * does. With a token index, the token is Cassandra's and each item stores its position as `_token`. In a table
  * without one, the position is the effective partition key, and the token is the start of that.
  */
