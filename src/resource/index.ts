@@ -41,6 +41,7 @@ export {
   NEVER_DELETED,
   purgeCells,
   putCell,
+  type RangeTombstone,
   ROW_MARKER,
   retentionOf,
   setsOf,

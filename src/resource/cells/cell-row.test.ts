@@ -25,7 +25,12 @@ const edit = fc.oneof(
   ),
   fc.constantFrom(-1, 1, 2).map((at) => (row) => deleteCells(row, at)),
   fc
-    .record({ from: fc.constantFrom('a', 'b'), to: fc.constantFrom('c', 'd'), time })
+    .record({
+      from: fc.constantFrom('a', 'b'),
+      to: fc.constantFrom('c', 'd'),
+      time,
+      writtenAt: fc.constantFrom(undefined, 1, 2),
+    })
     .map((range) => (row) => deleteRange(row, range)),
 );
 const rowOf = (edits) => {

@@ -7,7 +7,7 @@ export type CellTime = number | bigint;
 export const NEVER_DELETED = Number.NEGATIVE_INFINITY;
 /** The name of the cell that makes a row exist even if it has no values. */
 export const ROW_MARKER = '';
-/** How long a tombstone is kept. */
+/** How long a tombstone is kept, unless its table says otherwise. */
 export const GRACE_SECONDS = 864_000;
 
 export interface Cell {
@@ -35,6 +35,8 @@ export interface RangeTombstone {
   readonly from: string;
   readonly to: string;
   readonly time: CellTime;
+  /** Unix seconds of the deletion. Absent before cluster version 2. */
+  readonly writtenAt?: number | undefined;
 }
 
 export interface CellRow extends CellSet {
@@ -87,8 +89,9 @@ export function deleteCells(set: CellGroup | CellRow, time: CellTime): void {
 
 /** Adds a range tombstone. Only those that no other covers are kept. */
 export function deleteRange(row: CellRow, range: RangeTombstone): void {
-  const covers = (a: RangeTombstone, b: RangeTombstone) =>
-    a.time >= b.time && a.from <= b.from && a.to >= b.to;
+  const isAsLate = (a: RangeTombstone, b: RangeTombstone) =>
+    a.time === b.time ? (a.writtenAt ?? 0) >= (b.writtenAt ?? 0) : a.time > b.time;
+  const covers = (a: RangeTombstone, b: RangeTombstone) => isAsLate(a, b) && a.from <= b.from && a.to >= b.to;
   if (row.ranges.some((other) => covers(other, range))) return;
   const kept = row.ranges.filter((other) => !covers(range, other));
   const next = kept.findIndex(({ from, to }) => (from === range.from ? to > range.to : from > range.from));
@@ -103,7 +106,7 @@ export function joinRows(a: CellRow, b: CellRow): CellRow {
     for (const [name, group] of row.groups) absorb(groupOf(joined, name, group.shape), group);
   }
   joined.ranges = a.ranges;
-  const textOf = ({ from, to, time }: RangeTombstone) => `${from}/${to}/${time}`;
+  const textOf = ({ from, to, time, writtenAt }: RangeTombstone) => `${from}/${to}/${time}/${writtenAt}`;
   const known = new Set(a.ranges.map(textOf));
   for (const range of b.ranges) if (!known.has(textOf(range))) deleteRange(joined, range);
   return joined;
@@ -126,7 +129,11 @@ export function purgeCells(row: CellRow, seconds: number): void {
 }
 
 /** How a row written at `nowSeconds` is stored: its time to live, and whether queries skip it. */
-export function retentionOf(row: CellRow, nowSeconds: number): { ttl: number; isUnindexed: boolean } {
+export function retentionOf(
+  row: CellRow,
+  nowSeconds: number,
+  graceSeconds = GRACE_SECONDS,
+): { ttl: number; isUnindexed: boolean } {
   let remaining = 0;
   for (const { cells } of setsOf(row)) {
     for (const { value, expiry } of cells.values()) {
@@ -139,5 +146,5 @@ export function retentionOf(row: CellRow, nowSeconds: number): { ttl: number; is
   // Rows that a range tombstone covers may still be stored, and would reappear without it.
   if (row.ranges.length > 0) return { ttl: -1, isUnindexed };
   const isTombstone = isUnindexed || row.deletedAt !== NEVER_DELETED;
-  return { ttl: Math.max(remaining, isTombstone ? GRACE_SECONDS : 0), isUnindexed };
+  return { ttl: Math.max(remaining, isTombstone ? graceSeconds : 0), isUnindexed };
 }

@@ -30,7 +30,7 @@ export interface RowMetadata {
   deleted?: StoredTime;
   cells?: StoredCell[];
   groups?: [name: string, shape: CellGroup['shape'], deleted: StoredTime | null, cells: StoredCell[]][];
-  ranges?: [from: string, to: string, time: StoredTime][];
+  ranges?: [from: string, to: string, time: StoredTime, writtenAt?: number][];
 }
 
 const storeTime = (time: CellTime): StoredTime => (typeof time === 'bigint' ? String(time) : time);
@@ -95,7 +95,9 @@ function summarize(row: CellRow, metadata: RowMetadata): void {
   if (isEmpty) metadata.empty = true;
   if (row.deletedAt !== NEVER_DELETED) metadata.deleted = storeTime(row.deletedAt);
   if (row.ranges.length > 0)
-    metadata.ranges = row.ranges.map(({ from, to, time }) => [from, to, storeTime(time)]);
+    metadata.ranges = row.ranges.map(({ from, to, time, writtenAt }) =>
+      writtenAt === undefined ? [from, to, storeTime(time)] : [from, to, storeTime(time), writtenAt],
+    );
 }
 
 function storeCell(metadata: RowMetadata, name: string, cell: Cell, isShown: boolean): StoredCell {
@@ -136,7 +138,12 @@ export function decodeRow(item: JsonObject): CellRow {
   const row = emptyRow({});
   row.deletedAt = cellTimeOf(metadata.deleted ?? NEVER_DELETED);
   if (metadata.ranges)
-    row.ranges = metadata.ranges.map(([from, to, time]) => ({ from, to, time: cellTimeOf(time) }));
+    row.ranges = metadata.ranges.map(([from, to, time, writtenAt]) => ({
+      from,
+      to,
+      time: cellTimeOf(time),
+      writtenAt,
+    }));
   for (const [name, shape, deleted, stored] of metadata.groups ?? []) {
     const cells = new Map<string, Cell>();
     const values = item[name] as Json[];

@@ -1,4 +1,5 @@
 /** Compiles INSERT, UPDATE and DELETE to mutations. */
+import { clusterVersionOf } from '../../../account/index.ts';
 import type { Json } from '../../../base/index.ts';
 import {
   type CellTime,
@@ -44,6 +45,8 @@ interface Bound {
 
 type Bind = (request: Request, writes: readonly ColumnWrite[]) => Bound;
 
+/** The cluster version whose nodes all keep the `writtenAt` of a range tombstone. */
+const DATED_RANGES_VERSION = 2;
 const RESERVED_TIMESTAMP = String(-(2n ** 63n));
 /** Smaller values exceed the limit of a row only if the row is almost full already. */
 const LARGE_VALUE_BYTES = 64 << 10;
@@ -309,11 +312,13 @@ function rangeDeletion(
   { prefix, bounds }: Where,
 ): Mutation {
   const key = itemKeyOf(table, partition);
+  const isDated = clusterVersionOf(request.node.context.engine.account) >= DATED_RANGES_VERSION;
+  const writtenAt = isDated ? Math.floor(nowMsOf(request) / 1000) : undefined;
   const deletedSlices = slicesOf(table, prefixes, bounds, request);
   const apply: Mutation['apply'] = (writer, time) => {
     const row = writer.edit(key);
     if (prefix.length === 0 && bounds.length === 0) deleteCells(row, time);
-    for (const { from, to } of deletedSlices) deleteRange(row, { from, to, time });
+    for (const { from, to } of deletedSlices) deleteRange(row, { from, to, time, writtenAt });
   };
   return { table, key, timestamp, condition, deletedSlices, apply };
 }

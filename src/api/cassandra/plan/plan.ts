@@ -3,7 +3,8 @@
 import type { Batch, BatchType, CqlStatement } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { type ColumnSpec, type Request, type Result, VOID } from '../request.ts';
-import { commitMutations, type Mutation, truncate } from '../rows/mutations.ts';
+import { commitMutations, type Mutation } from '../rows/mutations.ts';
+import { truncate } from '../rows/truncation.ts';
 import { type Catalog, checkModifiable, qualifyingKeyspace } from '../schema/catalog.ts';
 import { define } from '../schema/define.ts';
 import type { Table } from '../schema/table.ts';

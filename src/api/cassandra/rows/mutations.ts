@@ -2,18 +2,17 @@
 import { assert } from '../../../base/index.ts';
 import { type ItemTransaction, shardFor } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { type CellTime, decodeRow, metadataOf } from '../../../resource/index.ts';
+import type { CellTime } from '../../../resource/index.ts';
 import type { BatchType } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { type Node, type Request, type Result, VOID } from '../request.ts';
-import type { Table } from '../schema/table.ts';
 import { Conditions, type Failure, type Guarded } from './conditions.ts';
 import { checkWriteLevel } from './consistency.ts';
-import type { ItemKey, Slice } from './keys.ts';
+import type { Slice } from './keys.ts';
 import { PartitionWriter } from './partition-writer.ts';
-import { parseItem } from './row.ts';
-import { idRangeOf, scanTable } from './row-reader.ts';
+import { sweepRanges } from './range-sweep.ts';
 import { SharedCommits, type SharedWrite } from './shared-commits.ts';
+import { type Group, groupBy, transact } from './transactions.ts';
 
 /** What one statement does to one row or partition. */
 export interface Mutation extends Guarded {
@@ -24,8 +23,6 @@ export interface Mutation extends Guarded {
   mayBeRefused?(): boolean;
   apply(writer: PartitionWriter, time: CellTime): void;
 }
-
-type Group<T> = [T, ...T[]];
 
 /** What a logged batch writes in one shard. */
 interface BatchPart extends SharedWrite {
@@ -39,29 +36,8 @@ const REFUSALS = [400, 404, 413];
 const CONCURRENT_PARTITIONS = 128;
 /** Clients fill the microseconds of a timestamp with a counter, so theirs can lag by this much. */
 const CLOCK_RESOLUTION = 1000;
-
-function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Group<T>[] {
-  if (items.length === 1) return [items as Group<T>];
-  const groups = new Map<string, Group<T>>();
-  for (const item of items) {
-    const group = groups.get(keyOf(item));
-    if (group) group.push(item);
-    else groups.set(keyOf(item), [item]);
-  }
-  return [...groups.values()];
-}
-
-async function transact(
-  request: Request,
-  { path }: Table,
-  key: string,
-  body: (transaction: ItemTransaction) => void,
-  isSerial = false,
-): Promise<void> {
-  const scope = { path, partitionKey: [key], isSerial };
-  const { charge } = await request.steps.write(() => request.node.context.engine.items.transact(scope, body));
-  request.charge += charge;
-}
+/** In microseconds. A timestamp further ahead comes from no skewed clock: a client chose it in order to win. */
+const CLOCK_SKEW_MAX = 86_400e6;
 
 export const partitionOf = ({ table, key }: Mutation): string =>
   `${table.keyspace.name}.${table.name}.${key._pk}`;
@@ -91,12 +67,13 @@ export async function commitMutations(
       const writer = new PartitionWriter(table, transaction, request);
       failure = conditions?.check(writer);
       if (failure) return;
-      // A write that depends on what it read must beat it, whatever the clocks say.
+      // A write that depends on what it read must beat it, even if the writers' clocks differ.
       const time =
         isConditional || table.hasCounters
           ? writer.timeAfter(
               group.map((mutation) => mutation.key.id),
               now - CLOCK_RESOLUTION,
+              table.hasCounters ? Number.POSITIVE_INFINITY : now + CLOCK_SKEW_MAX,
             )
           : (request.options.timestamp ?? now);
       apply(writer, group, time);
@@ -210,38 +187,7 @@ async function commitJointly(parts: readonly BatchPart[]): Promise<boolean> {
 }
 
 async function sweepAll(request: Request, group: Group<Mutation>): Promise<void> {
-  for (const { table, key, deletedSlices = [] } of group)
-    for (const slice of deletedSlices) await sweep(request, table, key._pk, slice);
-}
-
-/** Applies a new range tombstone to the stored rows, which frees their space and hides them from SQL. */
-function sweep(request: Request, table: Table, key: string, slice: Slice): Promise<void> {
-  return scanTable(
-    request,
-    { path: table.path, partitionKey: [key], order: idRangeOf(slice) },
-    async (bodies) => {
-      const items = bodies.map(parseItem).filter((item) => !metadataOf(item).empty);
-      if (items.length === 0) return true;
-      await transact(request, table, key, (transaction) => {
-        const writer = new PartitionWriter(table, transaction, request);
-        for (const item of items) writer.edit(decodeRow(item).key as ItemKey);
-        writer.flush();
-      });
-      return true;
-    },
-  );
-}
-
-/** Deletes every item, tombstones included. Descending order removes rows before their range tombstones. */
-export async function truncate(request: Request, table: Table): Promise<Result> {
-  await scanTable(request, { path: table.path, order: { isDescending: true } }, async (bodies) => {
-    const deletions = groupBy(bodies.map(parseItem), ({ _pk }) => _pk).map((items) =>
-      transact(request, table, items[0]._pk, (transaction) => {
-        for (const { id } of items) transaction.write(id, { kind: 'delete' });
-      }),
-    );
-    await Promise.all(deletions);
-    return true;
-  });
-  return VOID;
+  const [{ table, key }] = group;
+  const slices = group.flatMap(({ deletedSlices = [] }) => deletedSlices);
+  if (slices.length > 0) await sweepRanges(request, table, key, slices);
 }

@@ -7,10 +7,10 @@ import {
   deleteCells,
   emptyRow,
   encodeRow,
-  GRACE_SECONDS,
   ITEM_BYTES_MAX,
   jsonInteger,
   purgeCells,
+  type RangeTombstone,
   retentionOf,
   setsOf,
 } from '../../../resource/index.ts';
@@ -62,8 +62,8 @@ export class PartitionWriter {
     return item && { item, statics };
   }
 
-  /** A timestamp of at least `floor` that beats everything in these items. */
-  timeAfter(ids: readonly string[], floor: CellTime): CellTime {
+  /** A timestamp above `floor` that beats every timestamp in these items, up to `ceiling`. */
+  timeAfter(ids: readonly string[], floor: CellTime, ceiling: CellTime): CellTime {
     let latest = floor;
     for (const id of new Set([STATIC_ID, ...ids])) {
       const item = this.#load(id);
@@ -72,7 +72,8 @@ export class PartitionWriter {
         deletedAt,
         ...[...cells.values()].map(({ time }) => time),
       ]);
-      for (const time of [this.#rangeDeletion(id), ...times]) if (time > latest) latest = time;
+      for (const time of [this.#rangeDeletion(id), ...times])
+        if (time > latest && time <= ceiling) latest = time;
     }
     return cellTimeOf(jsonInteger(BigInt(latest) + 1n));
   }
@@ -84,10 +85,18 @@ export class PartitionWriter {
     const item = this.#load(key.id);
     const row = item === undefined ? emptyRow(key) : decodeRow(item);
     deleteCells(row, this.#rangeDeletion(key.id));
-    purgeCells(row, this.#retentionSeconds - GRACE_SECONDS);
+    purgeCells(row, this.#retentionSeconds - this.#table.graceSeconds);
     removeDroppedColumns(this.#table, row);
     this.#edited.set(key.id, row);
     return row;
+  }
+
+  /** The partition's range tombstones that are older than the table's grace period. */
+  expiredRanges(): RangeTombstone[] {
+    const item = this.#load(STATIC_ID);
+    const limit = this.#retentionSeconds - this.#table.graceSeconds;
+    const ranges = this.#edited.get(STATIC_ID)?.ranges ?? (item ? decodeRow(item).ranges : []);
+    return ranges.filter(({ time, writtenAt = Number(time) / 1e6 }) => writtenAt <= limit);
   }
 
   /** Refuses what `flush` would refuse, and writes nothing. */
@@ -98,7 +107,7 @@ export class PartitionWriter {
   /** Writes the edited rows to the transaction. */
   flush(): void {
     for (const [id, row] of this.#edited) {
-      const { ttl, isUnindexed } = retentionOf(row, this.#retentionSeconds);
+      const { ttl, isUnindexed } = retentionOf(row, this.#retentionSeconds, this.#table.graceSeconds);
       this.#transaction.write(id, { kind: 'put', body: this.#encode(row), ttl, isUnindexed });
     }
   }

@@ -1,5 +1,6 @@
 /** Keyspaces and tables with their types resolved. */
 import type { ContainerPath } from '../../../engine/index.ts';
+import { GRACE_SECONDS } from '../../../resource/index.ts';
 import type { TypeSyntax } from '../cql/syntax.ts';
 import { typeText } from '../cql/term-text.ts';
 import { quoteName } from '../cql/tokens.ts';
@@ -24,6 +25,8 @@ export interface Column extends Readonly<Omit<StoredColumn, 'type'>> {
   readonly isKey: boolean;
 }
 
+/** Even with `gc_grace_seconds = 0`, a tombstone must outlast a write that was already on its way. */
+const GRACE_SECONDS_MIN = 5;
 /** Types that refer to each other could otherwise expand exponentially, or for ever. */
 const TYPE_NODES_MAX = 1000;
 
@@ -114,6 +117,8 @@ export class Table {
   readonly primaryKey: readonly Column[];
   readonly hasCounters: boolean;
   readonly defaultTtl: number;
+  /** How long tombstones are kept. */
+  readonly graceSeconds: number;
 
   constructor(keyspace: Keyspace, name: string, stored: StoredTable) {
     this.keyspace = keyspace;
@@ -135,8 +140,9 @@ export class Table {
     this.primaryKey = [...this.partitionKey, ...this.clustering];
     this.columns = [...this.primaryKey, ...ofKind('static', false), ...ofKind('regular', false)];
     this.hasCounters = this.columns.some(({ type }) => type.kind === 'counter');
-    const { default_time_to_live: ttl = 0 } = stored.options;
+    const { default_time_to_live: ttl = 0, gc_grace_seconds: grace = GRACE_SECONDS } = stored.options;
     this.defaultTtl = Number(ttl);
+    this.graceSeconds = Math.max(GRACE_SECONDS_MIN, Number(grace));
   }
 
   /** The time by which this table's cells expire, in Unix seconds. */

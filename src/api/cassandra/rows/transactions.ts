@@ -1,0 +1,30 @@
+/** What writes, sweeps and truncation share. */
+import type { ItemTransaction } from '../../../engine/index.ts';
+import type { Request } from '../request.ts';
+import type { Table } from '../schema/table.ts';
+
+export type Group<T> = [T, ...T[]];
+
+export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Group<T>[] {
+  if (items.length === 1) return [items as Group<T>];
+  const groups = new Map<string, Group<T>>();
+  for (const item of items) {
+    const group = groups.get(keyOf(item));
+    if (group) group.push(item);
+    else groups.set(keyOf(item), [item]);
+  }
+  return [...groups.values()];
+}
+
+/** One transaction on one partition, as a step of the request. */
+export async function transact(
+  request: Request,
+  { path }: Table,
+  key: string,
+  body: (transaction: ItemTransaction) => void,
+  isSerial = false,
+): Promise<void> {
+  const scope = { path, partitionKey: [key], isSerial };
+  const { charge } = await request.steps.write(() => request.node.context.engine.items.transact(scope, body));
+  request.charge += charge;
+}

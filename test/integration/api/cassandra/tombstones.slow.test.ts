@@ -1,0 +1,94 @@
+import { afterAll, expect, test, vi } from 'vitest';
+import { openApiDeployment } from '../../../kit/api-deployment.ts';
+import { CREATE_KEYSPACE, cqlRows } from '../../../kit/cql-client.ts';
+
+const { regions, endpoint } = await openApiDeployment('cassandra', { regions: ['A', 'B'] });
+const run = (text, region = 'A') => regions.until(cqlRows(endpoint(region), text));
+const range = (length) => Array.from({ length }, (_, n) => n);
+await run(CREATE_KEYSPACE);
+afterAll(async () => {
+  await regions.close();
+  expect(regions.failures).toEqual([]);
+});
+
+async function storedItems(container, region = 'A') {
+  const scan = { path: { database: 'ks', container }, order: {}, itemCountMax: 1000 };
+  const { rows } = await regions.until(endpoint(region).engine.items.scan(scan));
+  return rows.map((body) => JSON.parse(body.toString()));
+}
+
+test('the head of a queue is cheap again after gc_grace_seconds', async () => {
+  await run('CREATE TABLE queue (k int, n int, v int, PRIMARY KEY (k, n)) WITH gc_grace_seconds = 1');
+  await run(`UPDATE queue SET v = 1 WHERE k = 1 AND n IN (${range(500)})`);
+  const head = () =>
+    regions.until(
+      endpoint('A').runStatement({
+        database: 'ks',
+        container: '',
+        text: 'SELECT n FROM queue WHERE k = 1 LIMIT 1',
+      }),
+    );
+  const before = await head();
+  await run(`DELETE FROM queue WHERE k = 1 AND n IN (${range(499)})`);
+  expect((await head()).charge).toBeGreaterThan(2 * before.charge);
+  await regions.run(15_000);
+  const after = await head();
+  expect(after.rows).toEqual([{ n: 499 }]);
+  expect(after.charge).toBeLessThanOrEqual(before.charge);
+});
+
+test('a short grace period revives nothing that a cut-off region wrote before the deletion', async () => {
+  await run('CREATE TABLE brief (k int PRIMARY KEY, v int) WITH gc_grace_seconds = 0');
+  await run('INSERT INTO brief (k, v) VALUES (1, 1)');
+  await regions.run(1000);
+  regions.isolate('A');
+  await run('UPDATE brief SET v = 2 WHERE k = 1', 'B');
+  await regions.run(1000);
+  await run('DELETE FROM brief WHERE k = 1');
+  await regions.run(60_000);
+  regions.heal();
+  await regions.run(15_000);
+  for (const region of ['A', 'B']) expect(await run('SELECT * FROM brief', region)).toEqual([]);
+});
+
+test('a range delete removes the range tombstones that are past their grace period, and their rows stay deleted', async () => {
+  await run('CREATE TABLE ranged (k int, a int, b int, PRIMARY KEY (k, a, b)) WITH gc_grace_seconds = 100');
+  const rangeCount = async (region?) => (await storedItems('ranged', region))[0]._cql.ranges.length;
+  await regions.run(1000);
+  regions.isolate('A');
+  await run('INSERT INTO ranged (k, a, b) VALUES (1, 0, 0) USING TIMESTAMP 1', 'B');
+  for (const a of range(6)) await run(`DELETE FROM ranged USING TIMESTAMP 5 WHERE k = 1 AND a = ${a}`);
+  await run('INSERT INTO ranged (k, a, b) VALUES (1, 1, 1)');
+  regions.heal();
+  expect(await rangeCount()).toBe(6);
+  await regions.run(101_000);
+  for (const a of [10, 11]) await run(`DELETE FROM ranged WHERE k = 1 AND a = ${a}`);
+  await regions.run(1000);
+  for (const region of ['A', 'B']) {
+    expect(await rangeCount(region)).toBe(2);
+    expect(await run('SELECT a, b FROM ranged', region)).toEqual([[1, 1]]);
+  }
+});
+
+test('a conditional write beats a timestamp from a clock that is ahead', async () => {
+  await run('CREATE TABLE skewed (k int PRIMARY KEY, v int)');
+  await run(
+    `INSERT INTO skewed (k, v) VALUES (1, 1) USING TIMESTAMP ${Math.round(endpoint('A').nowMs() + 3_600_000)}000`,
+  );
+  await run('UPDATE skewed SET v = 2 WHERE k = 1 IF v = 1');
+  expect(await run('SELECT v FROM skewed')).toEqual([[2]]);
+});
+
+test('TRUNCATE removes the items of all partitions and ranges in one commit', async () => {
+  await run(
+    'CREATE TABLE emptied (k int, c int, v int, PRIMARY KEY (k, c)) WITH cosmosdb_provisioned_throughput = 20000',
+  );
+  await run(`UPDATE emptied SET v = 1 WHERE k IN (${range(400)}) AND c IN (1, 2, 3)`);
+  await run('DELETE FROM emptied WHERE k = 1 AND c > 2');
+  const { items } = endpoint('A').engine;
+  const [joint, single] = [vi.spyOn(items, 'transactMany'), vi.spyOn(items, 'transact')];
+  await run('TRUNCATE emptied');
+  expect([joint.mock.calls.length, single.mock.calls.length]).toEqual([1, 0]);
+  await regions.run(2000);
+  for (const region of ['A', 'B']) expect(await storedItems('emptied', region)).toEqual([]);
+});
