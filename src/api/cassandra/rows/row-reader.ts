@@ -322,10 +322,14 @@ export class RowReader {
     // A scan that competes with an index must end at a position from which the index can go on.
     if (isUnordered && after === undefined && this.#rowsLeft === Number.POSITIVE_INFINITY)
       return this.#readByHash({});
-    while (!this.#isStopped) {
-      const large = await this.#readSmallPartitions(range);
+    for (let countMax = SORTED_PARTITION_MAX.count; !this.#isStopped; ) {
+      const large = await this.#readSmallPartitions(range, countMax);
       if (large === undefined) return;
+      const { examined } = this.#request;
       await this.#readPartition(large._pk);
+      // A large partition suggests that the next one is large too. Then the index only has to name it.
+      const wasSmall = this.#verdict === 'next row' && this.#request.examined - examined <= SORTED_PARTITION_MAX.count;
+      countMax = wasSmall ? SORTED_PARTITION_MAX.count : 0;
       range.min = positionAfter(large);
     }
   }
@@ -340,7 +344,7 @@ export class RowReader {
   }
 
   /** Reads through the token index, up to the first partition that is too large to sort, and returns that. */
-  async #readSmallPartitions({ min, max }: RingRange): Promise<Placed | undefined> {
+  async #readSmallPartitions({ min, max }: RingRange, countMax: number): Promise<Placed | undefined> {
     const path = [TOKEN_PROPERTY];
     const filter: Filter = {
       kind: 'range',
@@ -353,7 +357,7 @@ export class RowReader {
     let open: Loaded[] = [];
     let openBytes = 0;
     let large: Placed | undefined;
-    const size = hasOneRow ? {} : { itemCountMax: SORTED_PARTITION_MAX.count + 1 };
+    const size = hasOneRow ? {} : { itemCountMax: countMax + 1 };
     await this.#scan({ filter, order: [{ path }], ...size }, async (bodies, load) => {
       const complete: Loaded[] = [];
       for (const body of bodies) {
@@ -364,7 +368,7 @@ export class RowReader {
         }
         (hasOneRow ? complete : open).push(loaded);
         openBytes += body.length;
-        if (open.length <= SORTED_PARTITION_MAX.count && openBytes <= SORTED_PARTITION_MAX.bytes) continue;
+        if (open.length <= countMax && openBytes <= SORTED_PARTITION_MAX.bytes) continue;
         large = loaded.item;
         open = [];
         break;

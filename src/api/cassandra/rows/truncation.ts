@@ -8,8 +8,8 @@ import type { ItemKey } from './keys.ts';
 import { scanTable } from './row-reader.ts';
 import { groupBy } from './transactions.ts';
 
-/** The most items of one transaction, during which the region serves no other request. */
-const COMMITTED_ITEMS_MAX = 25_000;
+/** The most items of one transaction. Its process serves nothing else meanwhile, and must keep its lease. */
+const COMMITTED_ITEMS_MAX = 5_000;
 
 /** Descending order removes rows before the range tombstones that hide them. */
 export async function truncate(request: Request, table: Table): Promise<Result> {
@@ -18,7 +18,7 @@ export async function truncate(request: Request, table: Table): Promise<Result> 
   const found: ItemKey[] = [];
   const deleteByShard = (keys: readonly ItemKey[]) => {
     const container = request.node.context.engine.resources.containerOf(path);
-    const parts = groupBy(keys, ({ _pk }) => String(shardFor(container, { path, partitionKey: [_pk] })));
+    const parts = groupBy(keys, ({ _pk }) => String(shardFor(container, { partitionKey: [_pk] })));
     return Promise.all(parts.map((part) => deleteTogether(request, table, part)));
   };
   await scanTable(request, { path, order: { isDescending: true } }, async (bodies) => {
