@@ -12,7 +12,7 @@ import type { Table } from '../schema/table.ts';
 import { type ItemKey, type Slice, STATIC_ID } from './keys.ts';
 import { PartitionWriter } from './partition-writer.ts';
 import { parseItem } from './row.ts';
-import { idRangeOf, scanTable } from './row-reader.ts';
+import { idRangeOf, scanTable } from './table-scan.ts';
 import { transact } from './transactions.ts';
 
 /** Each new range tombstone removes up to so many old ones, so that a backlog shrinks at a bounded cost. */
@@ -49,7 +49,7 @@ const isSame = (a: RangeTombstone, b: RangeTombstone): boolean =>
   a.from === b.from && a.to === b.to && a.time === b.time && a.writtenAt === b.writtenAt;
 
 /** Frees the space of covered rows, and hides them from SQL. Skips rows that already have a tombstone of `time`. */
-function sweep(
+async function sweep(
   request: Request,
   table: Table,
   key: string,
@@ -60,7 +60,7 @@ function sweep(
     const { empty, deleted = NEVER_DELETED } = metadataOf(item);
     return !empty && cellTimeOf(deleted) < time;
   };
-  return scanTable(
+  await scanTable(
     request,
     { path: table.path, partitionKey: [key], order: idRangeOf(slice) },
     async (bodies) => {

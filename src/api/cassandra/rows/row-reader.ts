@@ -2,7 +2,6 @@
 
 import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
 import { type CellTime, type Filter, NEVER_DELETED } from '../../../resource/index.ts';
-import { scanPages } from '../../protocol/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
 import type { Column, Table } from '../schema/table.ts';
@@ -13,6 +12,7 @@ import { type Placed, positionAfter, positionOf, type RingRange, TOKEN_PROPERTY 
 import { columnExtractor, hasDeadCells, liveItem, parseItem, type Row, rangeDeletionOf } from './row.ts';
 import { type RowTranscoder, SkimmedItem } from './row-transcoder.ts';
 import { systemItems } from './system-rows.ts';
+import { BATCH_MAX, firstPartitions, idRangeOf, scanTable } from './table-scan.ts';
 
 /** The rows to read. The slices apply only to listed partitions of user tables. */
 export interface Access {
@@ -67,7 +67,6 @@ interface OpenPartition {
   hasRows: boolean;
 }
 
-const BATCH_MAX = 1000;
 /** The token index lists a partition's rows out of order. A partition with more than this is read by key. */
 const SORTED_PARTITION_MAX = { count: 32, bytes: 4 << 20 };
 /** A page of up to so many rows reads all matches of an index only if they are few, or sparse. */
@@ -75,26 +74,6 @@ const FEW_ROWS_MAX = 250;
 const FEW_MATCHES = 32;
 /** Index matches are sorted in memory. With more than this, the table is scanned instead. */
 const INDEX_MATCHES_MAX = { count: 20_000, bytes: 32 << 20 };
-
-/** Scans a table page by page until `take` returns false. */
-export async function scanTable(
-  request: Request,
-  scan: ScanRequest,
-  take: (bodies: readonly Buffer[]) => boolean | Promise<boolean>,
-): Promise<void> {
-  const nextSize = (size = BATCH_MAX): number => Math.min(BATCH_MAX, 4 * size);
-  const { steps, node } = request;
-  const { items } = node.context.engine;
-  const reads = {
-    scan: (one: ScanRequest) => (steps.hasEffect ? steps.read(() => items.scan(one)) : items.scan(one)),
-  };
-  const pages = scanPages(reads, scan, { payer: request, nextSize });
-  for await (const { rows } of pages) if (!(await take(rows))) return;
-}
-
-export function idRangeOf({ from, to }: Slice, isDescending = false) {
-  return { from: { value: from, isInclusive: true }, to: { value: to, isInclusive: false }, isDescending };
-}
 
 /** One pass over a table. */
 export class RowReader {
@@ -250,7 +229,7 @@ export class RowReader {
   #scan(
     scope: Partial<ScanRequest>,
     take: (bodies: readonly Buffer[], load: (body: Buffer) => Loaded) => boolean | Promise<boolean>,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const { expected, screen } = this.#options;
     const itemCountMax = Math.min(BATCH_MAX, expected);
     const fields = screen && columnExtractor(this.#table, screen.columns);
@@ -272,8 +251,11 @@ export class RowReader {
   }
 
   /** Like `#scan`, item by item. */
-  #scanItems(scope: Partial<ScanRequest>, take: (loaded: Loaded, bytes: number) => boolean): Promise<void> {
-    return this.#scan(scope, (bodies, load) =>
+  async #scanItems(
+    scope: Partial<ScanRequest>,
+    take: (loaded: Loaded, bytes: number) => boolean,
+  ): Promise<void> {
+    await this.#scan(scope, (bodies, load) =>
       bodies.every((body) => {
         const loaded = load(body);
         return take(loaded, body.length) && this.#spend(loaded.item);
@@ -328,7 +310,8 @@ export class RowReader {
       const { examined } = this.#request;
       await this.#readPartition(large._pk);
       // A large partition suggests that the next one is large too. Then the index only has to name it.
-      const wasSmall = this.#verdict === 'next row' && this.#request.examined - examined <= SORTED_PARTITION_MAX.count;
+      const wasSmall =
+        this.#verdict === 'next row' && this.#request.examined - examined <= SORTED_PARTITION_MAX.count;
       countMax = wasSmall ? SORTED_PARTITION_MAX.count : 0;
       range.min = positionAfter(large);
     }
@@ -358,7 +341,7 @@ export class RowReader {
     let openBytes = 0;
     let large: Placed | undefined;
     const size = hasOneRow ? {} : { itemCountMax: countMax + 1 };
-    await this.#scan({ filter, order: [{ path }], ...size }, async (bodies, load) => {
+    const isIndexed = await this.#scan({ filter, order: [{ path }], ...size }, async (bodies, load) => {
       const complete: Loaded[] = [];
       for (const body of bodies) {
         const loaded = load(body);
@@ -376,8 +359,17 @@ export class RowReader {
       await this.#offerFromIndex(complete);
       return large === undefined && !this.#isStopped;
     });
-    if (!this.#isStopped) await this.#offerFromIndex(open);
+    if (!isIndexed) await this.#readWithoutIndex({ min, max });
+    else if (!this.#isStopped) await this.#offerFromIndex(open);
     return this.#isStopped ? undefined : large;
+  }
+
+  async #readWithoutIndex(range: RingRange): Promise<void> {
+    const partitions = await firstPartitions(this.#request, this.#table, range);
+    for (const { _pk } of partitions) if (!this.#isStopped) await this.#readPartition(_pk);
+    const last = partitions.at(-1);
+    if (last !== undefined && !this.#isStopped)
+      await this.#readWithoutIndex({ ...range, min: positionAfter(last) });
   }
 
   /** Returns false, having visited nothing, if there are too many matches. */

@@ -5,7 +5,7 @@ import { DatabaseError } from '../../../errors/index.ts';
 import { type Request, type Result, VOID } from '../request.ts';
 import type { Table } from '../schema/table.ts';
 import type { ItemKey } from './keys.ts';
-import { scanTable } from './row-reader.ts';
+import { scanTable } from './table-scan.ts';
 import { groupBy } from './transactions.ts';
 
 /** The most items of one transaction. Its process serves nothing else meanwhile, and must keep its lease. */

@@ -81,6 +81,23 @@ test('a scan gives small, large, static and partly deleted partitions in order, 
   expect(await run('SELECT count(*) FROM wide')).toEqual([[363]]);
 });
 
+test('scans keep their order after a NoSQL client has dropped the token index, and while it is built again', async () => {
+  const selects = ['SELECT * FROM wide', 'SELECT k, c FROM wide WHERE token(k) > 0'];
+  const expected = [await run(selects[0]), await run(selects[1])];
+  const { resources } = endpoint('A').engine;
+  const path = { database: 'ks', container: 'wide' };
+  const indexingPolicy = { includedPaths: [], excludedPaths: [{ path: '/*' }] };
+  await regions.until(
+    resources.replaceContainer(path, {
+      ...containerBody(resources.containerOf(path).definition),
+      indexingPolicy,
+    }),
+  );
+  expect([await run(selects[0]), await run(selects[1])]).toEqual(expected);
+  await run('DROP INDEX wide_v_idx');
+  expect([await run(selects[0]), await run(selects[1])]).toEqual(expected);
+});
+
 test('a range of tokens costs what it holds, not what the table does', async () => {
   await run('CREATE TABLE many (k int PRIMARY KEY, v int)');
   await run(`UPDATE many SET v = 1 WHERE k IN (${range(1000)})`);
