@@ -26,7 +26,9 @@ export async function scanInKeyOrder(scope: KeyOrderScope, page: ScanPage): Prom
   return last?.key;
 }
 
-/** Tombstones and filtered items would make a small page cost many reads of the store. */
+/**
+ * After the first batch. Tombstones and filtered items would make a small page cost many reads of the store.
+ */
 const BATCH_SIZE_MIN = 16;
 
 async function* batchesOf(scope: KeyOrderScope, page: ScanPage): AsyncGenerator<KeyedText[]> {
@@ -36,7 +38,7 @@ async function* batchesOf(scope: KeyOrderScope, page: ScanPage): AsyncGenerator<
   for (const { record, partition } of reverse ? scope.parts.toReversed() : scope.parts) {
     if (record.range.max <= from || record.range.min >= to) continue;
     const batchSize = Math.max(BATCH_SIZE_MIN, page.batchSize);
-    yield* scope.host.scanKeys(partition, { from, to, reverse, batchSize });
+    yield* scope.host.scanKeys(partition, { from, to, reverse, batchSize, firstBatchSize: page.batchSize });
   }
 }
 

@@ -17,6 +17,8 @@ export interface KeyScan {
   readonly reverse: boolean;
   /** How many records to read from the store at a time. */
   readonly batchSize: number;
+  /** The size of the first batch, if that is likely to suffice. */
+  readonly firstBatchSize?: number;
 }
 
 export interface KeyedText {
@@ -31,7 +33,7 @@ export async function* scanKeys(
   store: Store,
   scan: KeyScan,
 ): AsyncGenerator<KeyedText[]> {
-  const { from, to, reverse, batchSize } = scan;
+  const { from, to, reverse, firstBatchSize = scan.batchSize } = scan;
   partition.demandOpen();
   const compare = (a: { key: ItemKey }, b: { key: ItemKey }) =>
     (reverse ? -1 : 1) * compareForOrder(a.key, b.key);
@@ -52,7 +54,7 @@ export async function* scanKeys(
   const range = { from: stateKey(number, from), to: stateKey(number, to), reverse };
   const cursor = snapshot.scan(range);
   // A separate function: the generator's own locals would outlive the batch, and reach V8's old generation.
-  const readBatch = async (): Promise<{ rows: KeyedText[]; isLast: boolean }> => {
+  const readBatch = async (batchSize: number): Promise<{ rows: KeyedText[]; isLast: boolean }> => {
     const records = (await cursor.next(batchSize)).map(([key, state]) => ({ key: keyText(key), state }));
     const last = records[batchSize - 1];
     const current = shadowed.size === 0 ? records : records.filter(({ key }) => !shadowed.has(key));
@@ -69,8 +71,8 @@ export async function* scanKeys(
   };
   try {
     await partition.settled(partition.applied.lsn);
-    for (;;) {
-      const { rows, isLast } = await readBatch();
+    for (let size = firstBatchSize; ; size = scan.batchSize) {
+      const { rows, isLast } = await readBatch(size);
       yield rows;
       if (isLast) return;
     }
