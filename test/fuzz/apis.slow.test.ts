@@ -217,7 +217,8 @@ test.each([
       return code === undefined;
     },
   });
-  // Damage to the segments themselves. Each input has a connection of its own, since it may end within a segment.
+  // Damage to the segments themselves. Each input has a connection of its own, since it may end within a
+  // segment.
   await fuzz({
     inputs: 1_000,
     samples: frames.map(wrapped),

@@ -104,7 +104,10 @@ export class Conditions {
   }
 }
 
-/** Unless a statement names a row, Cassandra reads no regular column, and sees only the rows that INSERT wrote. */
+/**
+ * Unless a statement names a row, Cassandra reads no regular column, and sees only the rows that INSERT
+ * wrote.
+ */
 async function firstRowOf(
   request: Request,
   statements: readonly [Guarded, ...Guarded[]],

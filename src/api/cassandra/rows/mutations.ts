@@ -19,7 +19,7 @@ export interface Mutation extends Guarded {
   /** From USING TIMESTAMP. */
   readonly timestamp: CellTime | undefined;
   readonly deletedSlices?: readonly Slice[];
-  /** Whether the stored row may make it invalid, as a short list does an index, or it may exceed a row's size. */
+  /** Whether `apply` may refuse it, as for an index beyond a stored list, or its row may become too large. */
   mayBeRefused?(): boolean;
   apply(writer: PartitionWriter, time: CellTime): void;
 }
@@ -36,7 +36,9 @@ const REFUSALS = [400, 404, 413];
 const CONCURRENT_PARTITIONS = 128;
 /** Clients fill the microseconds of a timestamp with a counter, so theirs can lag by this much. */
 const CLOCK_RESOLUTION = 1000;
-/** In microseconds. A timestamp further ahead comes from no skewed clock: a client chose it in order to win. */
+/**
+ * In microseconds. A timestamp further ahead comes from no skewed clock: a client chose it in order to win.
+ */
 const CLOCK_SKEW_MAX = 86_400e6;
 
 export const partitionOf = ({ table, key }: Mutation): string =>
@@ -132,7 +134,13 @@ async function commitByShard(
       const [first] = ofShard;
       const { keyspace, name } = first[0].table;
       // The parts of one commit have the same schema, the same table to pay for them, and the same clock.
-      const lane = `${node.catalog.version} ${keyspace.name}.${name} ${shardOf(first)} ${request.options.nowSeconds}`;
+      const lane = [
+        node.catalog.version,
+        keyspace.name,
+        name,
+        shardOf(first),
+        request.options.nowSeconds,
+      ].join();
       const partitions = ofShard.map(([mutation]) => partitionOf(mutation));
       const submit = () => commits.submit(lane, { request, groups: ofShard, time, partitions });
       if (!(await request.steps.write(submit, (isCommitted) => isCommitted))) return ofShard;

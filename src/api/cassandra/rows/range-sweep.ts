@@ -1,4 +1,6 @@
-/** Applies range tombstones to the stored rows, and removes the tombstones once their grace period is over. */
+/**
+ * Applies range tombstones to the stored rows, and removes the tombstones once their grace period is over.
+ */
 import {
   type CellTime,
   cellTimeOf,
@@ -48,7 +50,10 @@ export async function sweepRanges(
 const isSame = (a: RangeTombstone, b: RangeTombstone): boolean =>
   a.from === b.from && a.to === b.to && a.time === b.time && a.writtenAt === b.writtenAt;
 
-/** Frees the space of covered rows, and hides them from SQL. Skips rows that already have a tombstone of `time`. */
+/**
+ * Frees the space of covered rows, and hides them from SQL. Skips rows that already have a tombstone of
+ * `time`.
+ */
 async function sweep(
   request: Request,
   table: Table,

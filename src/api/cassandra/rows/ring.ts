@@ -1,7 +1,7 @@
 /**
- * The order of a table's partitions (decision 195). A partition's *position* is a text that sorts as its token
- * does. With a token index, the token is Cassandra's and each item stores its position as `_token`. In a table
- * without one, the position is the effective partition key, and the token is the start of that.
+ * The order of a table's partitions (decision 195). A partition's *position* is a text that sorts as its
+ * token does. With a token index, the token is Cassandra's and each item stores its position as `_token`. In
+ * a table without one, the position is the effective partition key, and the token is the start of that.
  */
 import { type Json, murmur3x64Hash128 } from '../../../base/index.ts';
 import { effectivePartitionKey, type PartitionKeyDefinition } from '../../../resource/index.ts';
@@ -76,7 +76,10 @@ function composite(parts: readonly Buffer[]): Buffer {
   return out.finish();
 }
 
-/** Cassandra reads the bytes of the last, short block as signed, so each negative one inverts the rest of its word. */
+/**
+ * Cassandra reads the bytes of the last, short block as signed, so each negative one inverts the rest of its
+ * word.
+ */
 function withSignedTail(bytes: Buffer): Buffer {
   const tail = bytes.length - (bytes.length % BLOCK_BYTES);
   const padded = Buffer.concat([bytes], tail + BLOCK_BYTES);

@@ -225,7 +225,9 @@ export class RowReader {
     return rows.map((body) => this.#parse(body));
   }
 
-  /** `take` gets the items of each page, which are decoded as it asks for them, and returns whether to go on. */
+  /**
+   * `take` gets the items of each page, which are decoded as it asks for them, and returns whether to go on.
+   */
   #scan(
     scope: Partial<ScanRequest>,
     take: (bodies: readonly Buffer[], load: (body: Buffer) => Loaded) => boolean | Promise<boolean>,
@@ -304,7 +306,8 @@ export class RowReader {
     // A scan that competes with an index must end at a position from which the index can go on.
     if (isUnordered && after === undefined && this.#rowsLeft === Number.POSITIVE_INFINITY)
       return this.#readByHash({});
-    for (let countMax = SORTED_PARTITION_MAX.count; !this.#isStopped; ) {
+    const needsFew = this.#options.expected < SORTED_PARTITION_MAX.count;
+    for (let countMax = needsFew ? 0 : SORTED_PARTITION_MAX.count; !this.#isStopped; ) {
       const large = await this.#readSmallPartitions(range, countMax);
       if (large === undefined) return;
       const { examined } = this.#request;

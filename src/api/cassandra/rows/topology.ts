@@ -13,7 +13,9 @@ const USUAL_PORT = 10350;
 
 const addressOf = (host: string) => SCALARS.inet.parse(host.replace(/[[\]]/g, ''));
 
-/** A driver ignores a node that leaves its data center, so the global port keeps one name through failovers. */
+/**
+ * A driver ignores a node that leaves its data center, so the global port keeps one name through failovers.
+ */
 function localDataCenter({ session, node }: Request): string {
   const { account, region } = node.context.engine;
   return (session.isGlobal && account.foundingRegions[0]) || region;

@@ -279,7 +279,8 @@ function checkTokensStay(keyspace: Keyspace, changed: StoredKeyspace, name: stri
   for (const table of keyspace.tables.values())
     if (table.stored.hasTokenIndex && table.partitionKey.some(({ type }) => containsType(type, grows)))
       refuse(
-        `Cannot add new field to type ${keyspace.name}.${name} as it is used in the partition key of ${table.name}`,
+        `Cannot add new field to type ${keyspace.name}.${name} ` +
+          `as it is used in the partition key of ${table.name}`,
       );
 }
 

@@ -1,4 +1,6 @@
-/** The options of WITH clauses. Those that tune Cassandra's storage are stored and shown, but have no effect. */
+/**
+ * The options of WITH clauses. Those that tune Cassandra's storage are stored and shown, but have no effect.
+ */
 import { checkThroughput, type Throughput } from '../../../resource/index.ts';
 import type { Options } from '../cql/syntax.ts';
 import { CqlError } from '../errors.ts';

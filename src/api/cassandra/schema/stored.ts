@@ -39,7 +39,9 @@ export interface StoredTable {
   indexes: StoredIndex[];
   /** Unix seconds. Cells that lived then do not expire, until `default_time_to_live` is set again. */
   ttlDisabledAt?: number;
-  /** Set when the table is created, from cluster version 2 on: its tokens are Cassandra's. See `rows/ring.ts`. */
+  /**
+   * Set when the table is created, from cluster version 2 on: its tokens are Cassandra's. See `rows/ring.ts`.
+   */
   hasTokenIndex?: true;
   /** WITH COMPACT STORAGE. */
   isCompact?: true;

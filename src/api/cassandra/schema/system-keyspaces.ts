@@ -28,9 +28,9 @@ const VIRTUAL_SCHEMA = 'system_virtual_schema';
 const LATER_NODE = `${NODE}, broadcast_port int, listen_port int, rpc_port int`;
 
 const definitionsWith = (localNode: string, options: string) => [
-  `system.local (key text PRIMARY KEY, ${localNode}, bootstrapped text, broadcast_address inet, cluster_name text,
-    cql_version text, gossip_generation int, listen_address inet, native_protocol_version text,
-    partitioner text, thrift_version text, truncated_at map<uuid, blob>)`,
+  `system.local (key text PRIMARY KEY, ${localNode}, bootstrapped text, broadcast_address inet,
+    cluster_name text, cql_version text, gossip_generation int, listen_address inet,
+    native_protocol_version text, partitioner text, thrift_version text, truncated_at map<uuid, blob>)`,
   `system.peers (peer inet PRIMARY KEY, ${NODE}, preferred_ip inet)`,
   `system.size_estimates (${keyOf('table_name', 'range_start', 'range_end')}, mean_partition_size bigint,
     partitions_count bigint)`,

@@ -1,4 +1,7 @@
-/** LZ4 blocks. Before protocol version 5, a compressed body is the original's length as an [int], then a block. */
+/**
+ * LZ4 blocks. Before protocol version 5, a compressed body is the original's length as an [int], then a
+ * block.
+ */
 import { violation } from './requests.ts';
 
 const PREFIX_BYTES = 4;

@@ -52,7 +52,9 @@ export function takeSegment(input: ByteQueue, isCompressed: boolean, bytesMax: n
 const payloadCrc = (payload: Buffer): number =>
   payload.length === 0 ? CRC32.initial : crc32(payload, CRC32.initial);
 
-/** `frames` is one frame, or several that fit one segment. LZ4 is tried on payloads of `compressedBytesMin`. */
+/**
+ * `frames` is one frame, or several that fit one segment. LZ4 is tried on payloads of `compressedBytesMin`.
+ */
 export function toSegments(frames: Buffer, compressedBytesMin: number | undefined): Buffer {
   const isSelfContained = frames.length <= PAYLOAD_BYTES_MAX;
   if (isSelfContained) return segmentOf(frames, true, compressedBytesMin);
