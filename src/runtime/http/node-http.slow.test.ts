@@ -1,6 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { Agent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
+import { connect as connectHttp2 } from 'node:http2';
 import { Agent as TlsAgent, request as tlsRequest } from 'node:https';
 import { connect, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -595,4 +596,20 @@ test.each([
   expect(socket.alpnProtocol).toBe(chosen);
   socket.write('GET / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n');
   expect((await socket.toArray()).join('')).toMatch(/^HTTP\/1.1 200/);
+});
+
+test.each(['plain', 'TLS'])('an HTTP/2 request over %s is told to use HTTP/1.1', async (kind) => {
+  const { port } = await listen();
+  const createConnection = () =>
+    kind === 'plain'
+      ? connect(port, '127.0.0.1')
+      : tlsConnect({ port, host: 'localhost', ca: authority.cert, ALPNProtocols: ['h2'] });
+  const session = connectHttp2('http://localhost', { createConnection });
+  const ended = once(session, 'error');
+  // The server's settings arrive while the connection stays open for a request.
+  await Promise.race([once(session, 'remoteSettings'), ended]);
+  expect(session.destroyed).toBe(false);
+  const request = session.request({ ':path': '/' });
+  await Promise.all([once(request, 'error'), ended]);
+  expect(request.rstCode).toBe(13);
 });

@@ -17,6 +17,7 @@ import { checkCertificate, renewingTlsServer } from '../tls/listener-tls.ts';
 import { handleAnonymous } from './anonymous-requests.ts';
 import type { HttpListener, HttpListenOptions, HttpRefusal, HttpRequest, HttpResponse } from './http.ts';
 import { isBodiless, KEEP_ALIVE_MS, ResponseWriter } from './http-response-writer.ts';
+import { isHttp2Preface, refuseHttp2 } from './http2-refusal.ts';
 import { Pipeline } from './pipeline.ts';
 import { PlainConnections } from './plain-connections.ts';
 import { SecondConnections } from './second-connections.ts';
@@ -129,7 +130,7 @@ class NodeHttpListener {
     this.#greeting.delete(peerOf(socket));
     this.#watchForAbandonment(socket);
     // node:http would let a client that has sent nothing yet delay `close`.
-    if (fastPath === false || secondProtocol !== undefined) this.#greet(socket);
+    if (fastPath === false || secondProtocol !== undefined || !socket.alpnProtocol) this.#greet(socket);
     else this.#accept(socket);
   }
 
@@ -205,6 +206,9 @@ class NodeHttpListener {
       socket.unshift(chunk);
       if (chunk[0] === TLS_HANDSHAKE && this.#tls !== undefined && !('encrypted' in socket)) {
         this.#tls[chunk.includes(ALPN_HTTP1) ? 'withAlpn' : 'withoutAlpn']().emit('connection', socket);
+      } else if (isHttp2Preface(chunk)) {
+        // The socket stays among the greeting ones, so that `close` ends it.
+        refuseHttp2(socket);
       } else {
         forget();
         socket.off('close', forget);
