@@ -31,7 +31,7 @@ const FIRST_PARTITION = 2;
  * @throws DatabaseError `BadRequest` if the plan is invalid.
  */
 export function initialAccountState(plan: AccountPlan): AccountState {
-  assert(CONSISTENCY_LEVELS.includes(plan.consistency.level), 'consistency levels are known words');
+  assert(CONSISTENCY_LEVELS.includes(plan.consistency.level), 'the consistency level is a known one');
   if (plan.id === '' || plan.id === 'localhost') {
     throw new DatabaseError('BadRequest', `An account cannot be called '${plan.id}'.`);
   }

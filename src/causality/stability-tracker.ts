@@ -52,10 +52,7 @@ export class StabilityTracker {
   readonly #rows = new Map<Origin, Row>();
 
   constructor(options: { self: Origin; membership: Membership }) {
-    assert(
-      options.membership.origins.includes(options.self),
-      'a region keeps track of its own partition sets',
-    );
+    assert(options.membership.origins.includes(options.self), 'the tracking region is a member');
     this.#self = options.self;
     this.#membership = options.membership;
     this.#openRows();

@@ -119,7 +119,8 @@ export class VersionVector {
       const origin = reader.uint();
       if (origin < 1 || origin > ORIGIN_MAX) throw new RangeError(`a vector names origin ${origin}`);
       const n = reader.uint();
-      if (!Number.isSafeInteger(n)) throw new RangeError('a vector names a write beyond all numbers');
+      if (!Number.isSafeInteger(n))
+        throw new RangeError('a counter of a version vector is not a safe integer');
       vector.advance(origin, n);
     }
     return vector;

@@ -18,15 +18,15 @@ const ABSENCE_MS = 30_000;
 /** A handover must have been due for this long. */
 const SETTLE_MS = 1_000;
 /**
- * How long a shard must be vacant before a node claims it. The best prepared node (the *heir*) goes first,
- * but it may be dead or unable to reach the log. A node that has just started gives the others time to start
- * too.
+ * How long a shard must be vacant before a node claims it. The best prepared node (the *successor*) goes
+ * first, but it may be dead or unable to reach the log. A node that has just started gives the others time to
+ * start too.
  */
 const CLAIM_AFTER_MS = {
-  heir: 0,
+  successor: 0,
   warm: 1_000,
   loading: 2_000,
-  coldHeir: 3_000,
+  coldSuccessor: 3_000,
   cold: 4_500,
   starting: 10_000,
 };
@@ -146,21 +146,22 @@ export class ShardBalancer implements ShardPolicy {
       // In a new region, the first node to open its shards must not claim and seed those of all others.
       const [planned = address] = this.#holders(number);
       const yields = !shard.isWarm && planned !== address && this.#liveNodes().has(planned);
-      if (!yields && this.#heirOf(number, available) === address) return vacantMs >= CLAIM_AFTER_MS.heir;
+      if (!yields && this.#successorOf(number, available) === address)
+        return vacantMs >= CLAIM_AFTER_MS.successor;
       return vacantMs >= CLAIM_AFTER_MS[shard.isWarm ? 'warm' : 'loading'];
     }
     if (runtime.monotonicMs() - this.#startedAtMs < CLAIM_AFTER_MS.starting) return false;
     const survivors = available.map((node) => node.address);
     this.#fallback = renewed(this.#fallback, survivors, this.#groups);
-    const isHeir = this.#fallback.holders[number]?.[0] === address;
-    return vacantMs >= CLAIM_AFTER_MS[isHeir ? 'coldHeir' : 'cold'];
+    const isSuccessor = this.#fallback.holders[number]?.[0] === address;
+    return vacantMs >= CLAIM_AFTER_MS[isSuccessor ? 'coldSuccessor' : 'cold'];
   }
 
   /**
    * The preferred successor: a warm node before one that is loading, then the planned leader before the
    * standby.
    */
-  #heirOf(shard: number, nodes: readonly Member[]): string | undefined {
+  #successorOf(shard: number, nodes: readonly Member[]): string | undefined {
     const firstOf = (state: 'warm' | 'held') => {
       const found = nodes
         .filter(({ holdings }) => holdings?.[state].includes(shard) && this.#reaches(holdings, shard))

@@ -33,7 +33,7 @@ export async function reportRisk(options: FailoverRiskOptions, region: string): 
   };
   // At Strong a successor has every acknowledged write.
   if (consistency.level !== 'Strong') {
-    const [lost, heir, ...metrics] = await Promise.all([
+    const [lost, successorStatus, ...metrics] = await Promise.all([
       observer.status(region),
       observer.status(successor),
       ...servingRegions(directory.state).map(({ name }) => observer.metrics(name)),
@@ -44,7 +44,7 @@ export async function reportRisk(options: FailoverRiskOptions, region: string): 
       .find(({ length }) => length > 0);
     const writes = exposure?.reduce((sum, one) => sum + one.writes, 0) ?? 0;
     const windowMs = exposure === undefined ? null : Math.max(...exposure.map((one) => one.windowMs));
-    const positions = heir?.partitions.map((one) => [
+    const positions = successorStatus?.partitions.map((one) => [
       `${one.container} ${one.pkRangeId}`,
       writesOf(origin, one),
     ]);

@@ -416,9 +416,9 @@ export class RegionChanges {
       // A wiped write region does not know its own writes until it has caught up.
       const isWhole = source?.isServing === true || region !== directory.state.regions[0]?.name;
       if (source !== undefined && source.revision >= revision && source.isSettled && isWhole) {
-        const heirs = into().filter((name) => name !== region);
-        const whole = (await this.#ask(heirs)).filter((heir) => hasAllOf(heir, source));
-        if (whole.length > 0 && (isOver || whole.length === heirs.length)) return true;
+        const successors = into().filter((name) => name !== region);
+        const whole = (await this.#ask(successors)).filter((successor) => hasAllOf(successor, source));
+        if (whole.length > 0 && (isOver || whole.length === successors.length)) return true;
       }
       if (isOver) return false;
       await this.#pause();

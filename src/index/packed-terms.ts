@@ -56,7 +56,7 @@ const scratch = Buffer.alloc(TERM_LENGTH_MAX);
  * Copies a term. A slice would keep its whole parent string alive in V8, and take twice as long to compare.
  */
 function standalone(term: TermText): TermText {
-  assert(term.length <= scratch.length, 'blocks are read by terms of 1,024 bytes at the most');
+  assert(term.length <= scratch.length, 'a term has at most 1,024 bytes');
   return scratch.toString('latin1', 0, scratch.write(term, 'latin1'));
 }
 

@@ -158,7 +158,7 @@ export class GroupCommit {
 
   #checkOpen(): void {
     if (this.#failure !== undefined) throw this.#failure.reason;
-    assert(this.#finished === undefined, 'a closed log takes nothing');
+    assert(this.#finished === undefined, 'a closed log accepts no records');
   }
 
   #enqueue(work: Work): void {

@@ -64,7 +64,7 @@ export class MemoryMedium {
         shelf.entries.splice(0, count);
         shelf.head += count;
       } else if (kind === FrameKind.entry) {
-        assert(lsn === shelf.head + shelf.entries.length, 'entries of a partition follow on each other');
+        assert(lsn === shelf.head + shelf.entries.length, 'the LSNs of a partition have no gaps');
         for (const payload of payloads ?? []) shelf.entries.push(payload);
         this.#shelves.set(partition, shelf);
       }

@@ -45,7 +45,10 @@ export function applyWrite(state: ItemState, operation: Write): ItemState {
     'a priority is a finite number',
   );
   const grave = state.tombstones.find((mark) => mark.incarnation === incarnation);
-  assert(!grave?.deletes.some((dot) => context.covers(dot)), 'nobody writes to an incarnation they saw end');
+  assert(
+    !grave?.deletes.some((dot) => context.covers(dot)),
+    'a put does not follow a delete of its incarnation',
+  );
   // A put to a deleted incarnation still supersedes the puts that it has seen. Otherwise those would survive
   // only in the regions that received the delete first.
   if (!isPatch(operation)) return applyWhole(state, operation, grave !== undefined);

@@ -341,7 +341,7 @@ export function parseItem(body: Uint8Array): JsonObject {
 export function etagOf({ dot, time, patch, body }: StoredPut): string {
   if (patch?.merged === undefined) return formatEtag({ origin: dot.origin, n: dot.n, time });
   const etag = etagWithin(body);
-  assert(etag !== undefined, 'what was merged says its version');
+  assert(etag !== undefined, 'a merged body contains its etag');
   return etag;
 }
 

@@ -3,7 +3,7 @@
  * that opens, configures and ends partitions takes the class itself. Replication has `ReplicatedPartition`.
  */
 
-import type { Origin, VersionVector } from '../causality/index.ts';
+import type { VersionVector } from '../causality/index.ts';
 import type { Indexer } from '../index/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 import type { Incarnation, StoredPut } from '../merge/index.ts';
@@ -12,24 +12,24 @@ import type { DirtyItem, DirtyItems } from './cache/dirty-item.ts';
 import type { HeldItem, PartitionCache } from './cache/item-cache.ts';
 import type { Positions } from './changes/positions.ts';
 import type { PartitionHistory } from './checkpoint/partition-history.ts';
-import type { Change } from './codec/entry.ts';
 import type { ItemKey } from './codec/item-key.ts';
 import type { Position } from './codec/record.ts';
 import type { CollectionHorizon, Horizon } from './gc/horizon.ts';
 import type { UnsettledItems } from './gc/unsettled-items.ts';
 import type { IndexRuns } from './indexing/index-runs.ts';
-import type { VectorViews } from './indexing/vector-views.ts';
+import type { PartitionIndexes } from './indexing/partition-indexes.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
 import type { DueItems } from './ttl/due-items.ts';
 import type { ExpiryRule } from './ttl/expiry.ts';
 import type { UniqueKeyChanges } from './unique/key-changes.ts';
 import type { AppliedPosition } from './write/applied-position.ts';
-import type { Delivery } from './write/delivery.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
+import type { LocalWrites } from './write/local-writes.ts';
 import type { ReplayRules } from './write/put-operation.ts';
 import type { RetryTable } from './write/retry-table.ts';
 import type { Rollback } from './write/rollback.ts';
-import type { CommitPoint, ItemDraft, Transaction, TransactionHost } from './write/transaction.ts';
+import type { Sequencer } from './write/sequencer.ts';
+import type { CommitPoint, Transaction } from './write/transaction.ts';
 import type { UniqueIndex } from './write/unique-index.ts';
 import type { Waiting } from './write/waiters.ts';
 
@@ -55,8 +55,7 @@ export interface PartitionReader
   readonly indexer: Indexer;
   /** The runs of the index in the store. */
   readonly index: IndexRuns;
-  /** Undefined if the policy has no vector index. */
-  readonly vectors: VectorViews | undefined;
+  readonly indexes: Pick<PartitionIndexes, 'vectors'>;
   /** Undefined if the container has no unique keys. */
   readonly unique: UniqueIndex | undefined;
   /** The items that have merge state besides their visible version. */
@@ -83,7 +82,7 @@ export interface PartitionReader
 }
 
 /** For the writes that originate in this region. */
-export interface PartitionWriter extends PartitionReader, Pick<TransactionHost, 'commitPoint'> {
+export interface PartitionWriter extends PartitionReader {
   readonly modelKeys: UniqueKeyChanges;
   /**
    * Atomically calls `decide` with the visible item and applies the intent that it returns. Resolves when the
@@ -93,33 +92,15 @@ export interface PartitionWriter extends PartitionReader, Pick<TransactionHost, 
   /** Begins a transaction on one logical partition. One that is never committed needs no clean-up. */
   begin(epk: EffectivePartitionKey, at?: CommitPoint): Transaction;
   readonly keepsHistory: boolean;
-  /**
-   * Computes the next entry's changes without applying them.
-   * @throws DatabaseError if the write is refused.
-   */
-  changesOf(logicalPartitions: readonly (readonly ItemDraft[])[], stamp: CommitPoint['stamp']): Change[];
-  /**
-   * Applies and logs entries that were validated in this synchronous step. Resolves when they are durable.
-   */
-  commitEntries(entries: readonly Delivery[]): Promise<void>;
-  /**
-   * Removes items permanently in one entry; see merge's Expiry. Returns undefined, and does nothing, if their
-   * conflicts make the entry too large.
-   */
-  expire(keys: readonly ItemKey[]): Promise<void> | undefined;
+  readonly writes: Pick<LocalWrites, 'commitPoint' | 'changesOf' | 'expire' | 'reportVisibility'>;
+  readonly sequencer: Pick<Sequencer, 'commit'>;
 }
 
 /** For the background jobs that maintain the store: flushing, compaction and garbage collection. */
-export interface FlushablePartition extends PartitionReader, Pick<PartitionWriter, 'begin' | 'expire'> {
+export interface FlushablePartition extends PartitionReader, Pick<PartitionWriter, 'begin' | 'writes'> {
   readonly dirty: PartitionReader['dirty'] & Pick<DirtyItems, 'feed'>;
   readonly horizon: CollectionHorizon;
   readonly replay: ReplayRules;
-  /**
-   * Logs a notice for a batch of the items that a unique key has hidden or revealed, so that the all-versions
-   * feed reports them. Undefined if there are none. A standby logs none: its origin is not `isOurs`.
-   * @throws DatabaseError if this region may not write now.
-   */
-  reportVisibility(isOurs: (origin: Origin) => boolean): Promise<void> | undefined;
   /** Reports that the store is now at `position`. `flushedItem` follows for each item of the batch. */
   flushedUpTo(position: Position): void;
   /** Reports that the store now holds this version of an item, which came from `dirty.feed`. */

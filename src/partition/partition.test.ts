@@ -164,7 +164,7 @@ test('what a dropped partition had waiting for the store takes no room from the 
   await node.put('a', { text: 'x'.repeat(2 << 20) });
   // Nothing has been fed yet: the batch waits for more.
   expect(node.host.memory().dirtyBytes).toBeGreaterThan(2 << 20);
-  await node.host.drop(NUMBER);
+  await node.host.lifecycle.drop(NUMBER);
   expect(node.host.backpressure()).toBeUndefined();
 });
 
@@ -484,7 +484,7 @@ describe('two regions', () => {
     await two.pull(one);
     await two.put('a', { v: 2 });
     const [, late] = await two.partition.read(1, 1 << 20);
-    await expect(three.partition.receive([late ?? Buffer.alloc(0)])).rejects.toThrow('causal delivery');
+    await expect(three.partition.receive([late ?? Buffer.alloc(0)])).rejects.toThrow('I6');
   });
 
   test('received entries are skipped when they come again', async () => {
@@ -504,7 +504,7 @@ describe('the end of a partition', () => {
     const { partition } = node;
     const waiting = partition.covering(new VersionVector([[2, 1]]))?.promise;
     const failed = expect(waiting).rejects.toThrow('Owner resource does not exist');
-    await node.host.drop(NUMBER);
+    await node.host.lifecycle.drop(NUMBER);
     await failed;
     await expect(node.put('b', { v: 1 })).rejects.toThrow('Owner resource does not exist');
     await expect(partition.receive([])).rejects.toThrow('Owner resource does not exist');

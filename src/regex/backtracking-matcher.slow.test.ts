@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { randomSource } from '../../test/kit/array-source.ts';
 import { finish } from '../base/index.ts';
 import { BacktrackingMatcher } from './backtracking-matcher.ts';
-import { compileBacktracking } from './tried-program.ts';
+import { compileBacktracking } from './backtracking-program.ts';
 
 const LETTERS = ['a', 'b', 'x', 'y', 'c', '1', ' ', '\n', 'ß', '😀', 'B'];
 

@@ -2,13 +2,13 @@
 
 import type { RE2JS } from 're2js';
 import { BacktrackingMatcher } from './backtracking-matcher.ts';
+import { type BacktrackingPattern, compileBacktracking } from './backtracking-program.ts';
 import { NfaSearch } from './nfa-search.ts';
 import { compileOutline, isOutline } from './outlines.ts';
 import { estimatedSize, workOfClasses } from './pattern-size.ts';
 import { InvalidPattern, UnknownConstruct } from './pattern-tree.ts';
 import { refusePattern, translatePattern } from './pcre-pattern.ts';
 import { re2 } from './re2.ts';
-import { type BacktrackingPattern, compileBacktracking } from './tried-program.ts';
 
 export interface PatternLimits {
   /** The longest pattern, in characters. A longer one would take too long to parse. */

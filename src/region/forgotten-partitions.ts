@@ -17,5 +17,5 @@ export function dropForgotten(host: PartitionHost, state: AccountState): Promise
     for (const { number } of [...partitions, ...growing]) serving.add(number);
     for (const number of numbersOf(container)) kept.add(number);
   }
-  return host.forgetOthers(serving, (number) => kept.has(number) || number >= next.partition);
+  return host.lifecycle.forgetOthers(serving, (number) => kept.has(number) || number >= next.partition);
 }

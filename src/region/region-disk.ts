@@ -5,7 +5,7 @@ import { STORE_FORMAT } from '../partition/index.ts';
 import { type Disk, type Runtime, retryWhenFull } from '../runtime/index.ts';
 import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../store/index.ts';
 import { originOf } from './account-facts.ts';
-import type { LocalRegionOptions } from './local-region.ts';
+import type { LocalRegionOptions } from './local-region-options.ts';
 import { DiskReserve } from './storage/disk-reserve.ts';
 import { DiskSpace } from './storage/disk-space.ts';
 import { demandKnownLog, type LogIdentity, noteKnownLog } from './storage/known-logs.ts';

@@ -6,45 +6,22 @@
 import {
   type AccountChange,
   type AccountState,
-  type ContainerRecord,
   demandWriteRole,
   hubOf,
   isSealed,
   shownRole,
   takesWrites,
 } from '../account/index.ts';
-import { assert } from '../base/index.ts';
 import { HybridClock, type Origin } from '../causality/index.ts';
-import {
-  createEngine,
-  createForwarder,
-  type Engine,
-  type EngineParts,
-  type Forwarder,
-  rangeGone,
-  serveForwarding,
-} from '../engine/index.ts';
+import { createEngine, type Engine, type EngineParts, rangeGone } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { PartitionHost, type PartitionReader, type PartitionTable } from '../partition/index.ts';
-import { Levels, type Replication, startReplication } from '../replication/index.ts';
-import type { NetworkListener, Runtime } from '../runtime/index.ts';
-import {
-  boundReached,
-  endsItemsOf,
-  levelDemand,
-  membersOf,
-  neighboursOf,
-  originOf,
-  peersOf,
-} from './account-facts.ts';
+import { Levels } from '../replication/index.ts';
+import type { Runtime } from '../runtime/index.ts';
+import { boundReached, endsItemsOf, levelDemand, originOf, peersOf } from './account-facts.ts';
 import { dropForgotten } from './forgotten-partitions.ts';
-import { ExpiryRounds } from './jobs/expiry-rounds.ts';
-import { FormerNames } from './jobs/former-names.ts';
-import { Merges } from './jobs/merges.ts';
-import { RANGE_BYTES_MAX, Splits } from './jobs/splits.ts';
-import { partitionsOfPart } from './joint-parts.ts';
+import { RegionJobs } from './jobs/region-jobs.ts';
 import { partitionStatuses } from './partition-status.ts';
-import { PeerExposure } from './peer-exposure.ts';
 import { isWriting, owesDecisions } from './pending-work.ts';
 import { INTERPRETERS } from './protocols.ts';
 import { RegionClock } from './region-clock.ts';
@@ -56,16 +33,14 @@ import type {
   RegionMemory,
   RegionOptions,
 } from './region-interface.ts';
-import { StabilityTable } from './stability-table.ts';
+import { RegionPeers } from './region-peers.ts';
 import { RegionStorage } from './storage/region-storage.ts';
 import { Takeover } from './takeover.ts';
 
 const MEMORY_DEFAULT: RegionMemory = { cacheBytesMax: 64 << 20, dirtyBytesMax: 48 << 20 };
-const COLLECT_EVERY_MS = 1000;
 const SESSION_TIMEOUT_MS = 1000;
 /** Share of the operation timeout after which a session wait ends, so that 404/1002 comes before 408. */
 const SESSION_DEADLINE_SHARE = 0.98;
-const FORWARD_TIMEOUT_MS = 2000;
 /** Backpressure gives up before the timeout, which would leave the write's outcome unknown. */
 const BACKPRESSURE_SHARE = 0.8;
 const OPERATION_TIMEOUT_MS = 5000;
@@ -86,25 +61,14 @@ class RegionNode implements Region {
   readonly #options: RegionOptions;
   readonly #host: PartitionHost;
   readonly #parts: EngineParts;
-  readonly #forwarder: Forwarder;
-  readonly #splits: Splits;
-  readonly #merges: Merges;
-  readonly #formerNames: FormerNames;
-  readonly #expiryRounds: ExpiryRounds;
-  readonly #book: StabilityTable;
+  readonly #peers: RegionPeers;
+  readonly #jobs: RegionJobs;
   readonly #levels: Levels;
   readonly #takeover: Takeover;
   readonly #clock: RegionClock;
-  readonly #exposure: PeerExposure;
   readonly #hybridClock: HybridClock;
   readonly runtime: Runtime;
   readonly #removals: (() => void)[] = [];
-  #neighbours: ReadonlySet<string>;
-  #replication: Replication | undefined;
-  #forwardListener: NetworkListener | undefined;
-  #cancelCollection: () => void = () => undefined;
-  /** The round of garbage collection in progress. */
-  #collecting: Promise<void> | undefined;
   #isAdmitted: boolean;
   #isPaused = false;
   #isStopped = false;
@@ -117,23 +81,19 @@ class RegionNode implements Region {
     this.runtime = this.#clock.runtime;
     const { runtime } = this;
     this.#hybridClock = new HybridClock(runtime, undefined, storage?.skews.note);
-    this.#exposure = new PeerExposure(runtime);
     this.name = region;
     this.origin = originOf(directory.state, region);
     this.storage = storage;
     this.#host = this.#createHost();
-    const isAdmitted = () => this.#isAdmitted && this.#replication !== undefined;
+    const isAdmitted = () => this.#isAdmitted && this.#peers.replication !== undefined;
     this.#takeover = new Takeover({ ...options, origin: this.origin, host: this.#host, isAdmitted });
     this.#levels = this.#createLevels();
     void log.failed.then((reason) => {
       if (!this.#isStopped) onFailed(reason);
     });
-    this.#forwarder = createForwarder({
-      runtime,
-      network: options.network,
-      addressOf: (name) => options.addressesOf(name)?.forwarding,
-      timeoutMs: FORWARD_TIMEOUT_MS,
-    });
+    const { origin } = this;
+    const [host, levels, clock] = [this.#host, this.#levels, this.#clock];
+    this.#peers = new RegionPeers(options, { origin, host, levels, clock, storage });
     this.#parts = createEngine({
       ...options,
       runtime,
@@ -141,11 +101,11 @@ class RegionNode implements Region {
       origin: this.origin,
       directory,
       host: this.#host,
-      forwarder: this.#forwarder,
+      forwarder: this.#peers.forwarder,
       gate: this.#levels,
       operationTimeoutMs: options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS,
       decidesConflicts: (partition) => this.#decidesConflicts(partition),
-      peersOf: ({ number }) => peersOf(directory.state, this.origin, this.#replication, number),
+      peersOf: ({ number }) => peersOf(directory.state, this.origin, this.#peers.replication, number),
       onFailed: (reason) => {
         if (!this.#isStopped) onFailed(reason);
       },
@@ -156,18 +116,12 @@ class RegionNode implements Region {
       readyToWrite: () => this.#takeover.advance()?.then(() => this.#clock.checking) ?? this.#clock.checking,
       backpressureTimeoutMs: (options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS) * BACKPRESSURE_SHARE,
     });
-    this.#expiryRounds = new ExpiryRounds({
-      ...options,
-      host: this.#host,
-      isAdmitted: () => isAdmitted() && this.#takeover.allowsWrites,
-      isClockConfirmed: () => this.#clock.peers.isConfirmed,
+    this.#jobs = new RegionJobs(options, {
+      ...{ origin, host, clock, parts: this.#parts, peers: this.#peers },
+      mayWrite: () => isAdmitted() && this.#takeover.allowsWrites,
+      isServing: () => this.#isAdmitted && !this.#isPaused,
+      collect: () => this.collect(),
     });
-    this.#splits = this.#createSplits();
-    const vectorOf = (number: number) => this.#host.get(number)?.vector;
-    this.#merges = new Merges({ directory, origin: this.origin, vectorOf });
-    this.#formerNames = this.#createFormerNames();
-    this.#book = new StabilityTable(this.origin, directory.state);
-    this.#neighbours = neighboursOf(directory.state, region);
   }
 
   #createHost(): PartitionHost {
@@ -208,31 +162,6 @@ class RegionNode implements Region {
     });
   }
 
-  #createSplits(): Splits {
-    const { directory, region, rangeBytesMax, onFailed, settings, moves } = this.#options;
-    return new Splits({
-      settings,
-      moves,
-      runtime: this.runtime,
-      directory,
-      region,
-      origin: this.origin,
-      prepare: (container) => this.#parts.prepareSplits(container),
-      bytesOf: (number) => this.#host.get(number)?.applied.itemBytes,
-      hasItems: (number, range) => this.#host.hasItems(number, range),
-      silenceMs: (name) => this.#silenceMs(name),
-      rangeBytesMax: rangeBytesMax ?? RANGE_BYTES_MAX,
-      onFailed,
-    });
-  }
-
-  #createFormerNames(): FormerNames {
-    const { directory, storage } = this.#options;
-    const [isDiskFull, isStopped] = [() => storage?.space?.isFull === true, () => this.#isStopped];
-    const { runtime, origin } = this;
-    return new FormerNames({ runtime, directory, origin, host: this.#host, isDiskFull, isStopped });
-  }
-
   get engine(): Engine {
     return this.#parts.engine;
   }
@@ -242,105 +171,44 @@ class RegionNode implements Region {
   }
 
   get addresses(): RegionAddresses {
-    assert(this.#replication !== undefined && this.#forwardListener !== undefined, 'the region is open');
-    return { replication: this.#replication.address, forwarding: this.#forwardListener.address };
+    return this.#peers.addresses;
   }
 
   async open(): Promise<void> {
-    const { directory, network, listenAddresses } = this.#options;
+    const { directory } = this.#options;
     try {
       const { runtime, origin } = this;
-      const replication = () => this.#replication;
+      const replication = () => this.#peers.replication;
       const committedIn = (number: number) => this.#levels.commits.committedVector(number);
       const stableIn = this.#stableIn;
       this.storage?.open({ runtime, origin, host: this.#host, stableIn, committedIn, replication });
       // Subscribe first, so as not to miss a container that is created or deleted while the others open.
       this.#removals.push(directory.onChange((...args) => this.#accountChanged(...args)));
       // Not earlier: until a partition is dropped, peers keep reporting their positions in it.
-      this.#removals.push(this.#host.onDropped((number) => this.#book.forget(number)));
+      this.#removals.push(this.#host.onDropped((number) => this.#peers.stability.forget(number)));
       const cleared = dropForgotten(this.#host, directory.state);
       this.storage?.joinMoves(this.#parts, cleared);
       await cleared;
       for (const record of Object.values(directory.state.containers)) await this.#parts.open(record);
       if (directory.state.regions.length > 1) this.#clock.beginCheck();
-      this.#replication = await this.#startReplication();
-      // Listen last: forwarded reads need the leases and commit points that replication maintains.
-      this.#forwardListener = await serveForwarding(
-        network,
-        listenAddresses.forwarding,
-        this.#parts.localItems,
-        this.#parts.serveForwarded,
-      );
+      await this.#peers.open(this.#parts);
     } catch (error) {
       await this.abandon();
       throw error;
     }
-    this.#scheduleCollection();
-    this.#expiryRounds.look();
+    this.#jobs.start();
     void this.#takeover.advance();
-  }
-
-  #startReplication(): Promise<Replication> {
-    const { runtime, network, directory, region, listenAddresses, addressesOf, onFailed } = this.#options;
-    return startReplication({
-      runtime,
-      network,
-      account: directory.state.id,
-      epoch: () => directory.state.epoch,
-      self: { region, origin: this.origin },
-      listenAddress: listenAddresses.replication,
-      members: () => membersOf(directory.state, addressesOf),
-      partitionsOf: (part) => partitionsOfPart(directory.state, this.#host, part),
-      neighbours: () => this.#neighbours,
-      retired: () => directory.state.retiredOrigins,
-      table: this.#host,
-      levels: this.#levels,
-      clocks: this.#clock.peers,
-      onReport: (partition, origin, vector) =>
-        this.#book.observe(partition, origin, directory.state.epoch, vector.clone()),
-      seeding: this.storage,
-      onFailure: this.storage?.onFailure ?? onFailed,
-    });
   }
 
   #accountChanged(state: AccountState, previous: AccountState, change: AccountChange): void {
     const areRegionsChanged = state.regions !== previous.regions || state.epoch !== previous.epoch;
     if (state.consistency !== previous.consistency || state.quorum !== previous.quorum || areRegionsChanged) {
-      if (this.#levels.configure()) this.#replication?.restart('the consistency level changed');
-      this.#expiryRounds.look();
+      if (this.#levels.configure()) this.#peers.replication?.restart('the consistency level changed');
+      this.#jobs.expiry.look();
     }
-    if (
-      state.topology !== previous.topology ||
-      state.consistency !== previous.consistency ||
-      areRegionsChanged
-    ) {
-      this.#neighbours = neighboursOf(state, this.name);
-      this.#replication?.membersChanged();
-    }
-    if (state.epoch !== previous.epoch) {
-      this.#book.membershipChanged(state);
-      this.#replication?.membersChanged();
-    }
+    this.#peers.accountChanged(state, previous);
     void this.#takeover.advance();
-    void this.#attempt(this.#formerNames.look(change.containers?.put ?? []));
-    for (const record of change.containers?.put ?? []) void this.#attempt(this.#openContainer(record));
-    for (const rid of change.containers?.removed ?? []) {
-      const record = previous.containers[rid];
-      if (record !== undefined) void this.#attempt(this.#parts.drop(record));
-    }
-  }
-
-  async #openContainer(record: ContainerRecord): Promise<void> {
-    await this.#parts.open(record);
-    await Promise.all([this.#splits.look(), this.#merges.look()]);
-  }
-
-  async #attempt(work: Promise<void>): Promise<void> {
-    try {
-      await work;
-    } catch (error) {
-      if (!this.#isStopped) this.#options.onFailed(error);
-    }
+    this.#jobs.containersChanged(change, previous);
   }
 
   /**
@@ -364,46 +232,24 @@ class RegionNode implements Region {
    */
   #decidesConflicts(partition: PartitionReader): boolean {
     // While the region opens, replication does not yet track which of its writes the peers lack.
-    if (this.#replication === undefined || this.#clock.checking !== undefined) return false;
+    if (this.#peers.replication === undefined || this.#clock.checking !== undefined) return false;
     const { state } = this.#options.directory;
     if (hubOf(state).region !== this.name || !this.#isAdmitted || !takesWrites(state, this.name))
       return false;
     if (originOf(state, this.name) !== this.origin || !this.#takeover.allowsWrites) return false;
     // In the first epoch there has been no other hub, and this one has had no other origin.
     if (state.epoch === 1) return true;
-    return this.#book.hasHeardAll(partition.number, partition.vector);
+    return this.#peers.stability.hasHeardAll(partition.number, partition.vector);
   }
 
-  #scheduleCollection(): void {
-    this.#cancelCollection = this.#options.runtime.after(COLLECT_EVERY_MS, () => {
-      this.#exposure.sample(this.#replication);
-      const news = this.#clock.news();
-      if (news !== undefined) this.#options.warn?.(`region ${this.name}: ${news}`);
-      // The peers' latest reports may have allowed this region to resolve conflicts.
-      this.#parts.decideConflicts();
-      void this.#attempt(this.#splits.tick());
-      void this.#attempt(this.#merges.look());
-      void this.#attempt(this.#formerNames.tick());
-      if (this.#isAdmitted && !this.#isPaused) void this.#attempt(this.#parts.probe());
-      // A round can be long after a region returns, so nothing else waits for it.
-      this.#collecting ??= this.#attempt(this.collect()).finally(() => {
-        this.#collecting = undefined;
-      });
-      this.#scheduleCollection();
-    });
-  }
-
-  #silenceMs(region: string): number | undefined {
-    return this.#replication?.status().peers.find((peer) => peer.region === region)?.lastHeardMs;
-  }
-
-  readonly #stableIn = (partition: PartitionReader) => this.#book.stable(partition.number, partition.vector);
+  readonly #stableIn = (partition: PartitionReader) =>
+    this.#peers.stability.stable(partition.number, partition.vector);
 
   collect(): Promise<void> {
     const isOurs = (origin: Origin) =>
       this.#takeover.allowsWrites && endsItemsOf(this.#options.directory.state, this.name, origin);
     // The directory may already list a new region that has reported nothing yet.
-    return this.#host.collect(this.#stableIn, isOurs, () => this.#book.members);
+    return this.#host.collect(this.#stableIn, isOurs, () => this.#peers.stability.members);
   }
 
   status(): NodeStatus {
@@ -415,14 +261,14 @@ class RegionNode implements Region {
       role: shownRole(directory.state, this.name),
       revision: directory.state.revision,
       isSettled: !isWriting(this.#host, this.origin),
-      isIdle: this.#replication?.isIdle() === true && !this.#parts.isDeciding() && !isOwing,
+      isIdle: this.#peers.replication?.isIdle() === true && !this.#parts.isDeciding() && !isOwing,
       sources: directory.state.regions.flatMap(({ name }) =>
-        this.#replication?.isConnected(name) ? name : [],
+        this.#peers.replication?.isConnected(name) ? name : [],
       ),
       partitions: partitionStatuses(
         directory.state,
         this.#host,
-        this.#replication,
+        this.#peers.replication,
         this.#levels.leases.status(),
       ),
       storage: this.storage?.status(),
@@ -437,8 +283,8 @@ class RegionNode implements Region {
       region: this.name,
       operations: this.#parts.meter.snapshot(),
       usage: this.#parts.usage(),
-      peers: this.#replication?.status().peers ?? [],
-      exposure: this.#exposure.sample(this.#replication),
+      peers: this.#peers.replication?.status().peers ?? [],
+      exposure: this.#peers.sampleExposure(),
       lease: this.#levels.leases.areNeeded ? this.#levels.leases.status() : undefined,
       quorum: isStrong ? { epoch: quorum.epoch, size: quorum.origins.length } : undefined,
       clockCorrectionMs: this.#clock.peers.correctionMs,
@@ -456,44 +302,40 @@ class RegionNode implements Region {
 
   pause(): void {
     this.#isPaused = true;
-    this.#replication?.pause();
+    this.#peers.replication?.pause();
   }
 
   resume(): void {
     this.#isPaused = false;
-    this.#replication?.resume();
+    this.#peers.replication?.resume();
   }
 
   membersChanged(): void {
-    this.#replication?.membersChanged();
+    this.#peers.replication?.membersChanged();
   }
 
   async close(): Promise<void> {
     await this.#stop();
-    await this.#replication?.close();
+    await this.#peers.replication?.close();
     await this.#host.close();
     await this.storage?.close();
   }
 
   async abandon(): Promise<void> {
     await this.#stop();
-    this.#replication?.abandon();
+    this.#peers.replication?.abandon();
     await this.#host.abandon();
     await this.storage?.settled();
   }
 
   async #stop(): Promise<void> {
     this.#isStopped = true;
-    this.#cancelCollection();
     for (const remove of this.#removals) remove();
     this.#clock.endCheck();
     this.storage?.stop();
-    this.#splits.stop();
-    this.#merges.stop();
+    this.#jobs.stop();
     this.#takeover.stop();
-    this.#expiryRounds.stop();
     this.#parts.stop();
-    this.#forwarder.close();
-    await this.#forwardListener?.close();
+    await this.#peers.stopForwarding();
   }
 }

@@ -225,7 +225,7 @@ function boundV1(hash: number): string {
 }
 
 function bound(definition: PartitionKeyDefinition, index: number, count: number): string {
-  assert(index > 0 && index < count, 'inner bounds only');
+  assert(index > 0 && index < count, 'a bound lies inside the key space');
   if (definition.version === 1) return boundV1(Math.floor((0xffffffff * index) / count));
   const keyMax = (1n << 126n) - 1n;
   return ((keyMax * BigInt(index)) / BigInt(count)).toString(16).toUpperCase().padStart(V2_HEX_LENGTH, '0');

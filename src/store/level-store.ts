@@ -246,7 +246,7 @@ class LevelStore implements Store {
     };
     return {
       set: (key, value) => {
-        assert(batch !== undefined, 'a batch that has ended takes nothing');
+        assert(batch !== undefined, 'a finished batch accepts no writes');
         assert(key.length > 0, 'keys have at least one byte');
         assert(key[0] !== 0xff || compareBytes(key, RESERVED) < 0, 'keys sort below the reserved ones');
         if (value === undefined) batch.del(key);

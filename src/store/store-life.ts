@@ -42,7 +42,7 @@ export class StoreLife {
 
   leave(): void {
     this.#users -= 1;
-    assert(this.#users >= 0, 'only who entered leaves');
+    assert(this.#users >= 0, 'each leave() follows an enter()');
     if (this.#users === 0) for (const resolve of this.#onUnused.splice(0)) resolve();
   }
 

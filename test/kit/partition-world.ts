@@ -68,7 +68,7 @@ export class PartitionWorld {
       await this.start();
     } else if (choice === 2) {
       this.indexer = this.#indexers[random(this.#indexers.length)] ?? this.indexer;
-      this.host.setIndexer(this.partition, this.indexer);
+      this.host.lifecycle.setIndexer(this.partition, this.indexer);
     } else if (choice < 6 && items.size > 0) {
       const id = [...items.keys()][random(items.size)] as string;
       items.delete(id);

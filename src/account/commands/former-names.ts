@@ -148,10 +148,12 @@ function reported(
   const writes = { ...name.writes };
   const ids = [...(name.reported?.[report.origin] ?? [])];
   for (const [id, entries] of Object.entries(report.writes)) {
-    const heir = partitions.find((one) => isAmong([id], one) && owesReport(name, report.origin, one));
-    if (heir === undefined) continue;
+    const descendant = partitions.find((one) => isAmong([id], one) && owesReport(name, report.origin, one));
+    if (descendant === undefined) continue;
     const isCounted = ([origin]: (typeof entries)[number]) =>
-      origin === report.origin || !name.writers.includes(origin) || isAmong(name.unwritten?.[origin], heir);
+      origin === report.origin ||
+      !name.writers.includes(origin) ||
+      isAmong(name.unwritten?.[origin], descendant);
     const vector = new VersionVector(writes[id] ?? []);
     vector.join(new VersionVector(entries.filter(isCounted)));
     writes[id] = [...vector.entries()];

@@ -85,7 +85,7 @@ export function withChanges(state: AccountState, changes: readonly AccountChange
     return copy;
   };
   for (const change of changes) {
-    assert(change.revision === next.revision + 1, 'changes follow each other without gaps');
+    assert(change.revision === next.revision + 1, 'the revisions of changes have no gaps');
     next = {
       ...next,
       ...change.fields,

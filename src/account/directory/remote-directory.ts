@@ -176,7 +176,7 @@ export function connectDirectory(options: ConnectOptions): Promise<Directory> {
     frames.receive(
       (kind, body) => {
         if (directory !== undefined) return directory.receive(kind, body);
-        assert(kind === KIND_STATE_PART, 'the state comes before everything else');
+        assert(kind === KIND_STATE_PART, 'the first frame holds the account state');
         const { text, isLast } = body as StatePart;
         parts.push(text);
         if (!isLast) return;

@@ -67,7 +67,7 @@ export class Gossip {
    * itself.
    */
   #registrar: Contact | undefined;
-  #heir: Contact | undefined;
+  #successor: Contact | undefined;
   #own: { readonly text: string; readonly member: Member } | undefined;
   #serial = 0;
   /** The serial of the newest record of this node that its registrar has. */
@@ -258,9 +258,9 @@ export class Gossip {
     if (precedes(lowest.acting)) this.#list = undefined;
     const isVacant = lowest.acting === undefined && this.#list === undefined;
     const isOwnTurn = isVacant && this.#candidacy === 'ready' && !precedes(lowest.ready);
-    const heir = isVacant && !isOwnTurn ? lowest.ready : undefined;
-    if (heir !== undefined && heir !== this.#heir) this.#call(heir);
-    this.#heir = heir;
+    const successor = isVacant && !isOwnTurn ? lowest.ready : undefined;
+    if (successor !== undefined && successor !== this.#successor) this.#call(successor);
+    this.#successor = successor;
     this.#registrar = lowest.acting;
     if (isOwnTurn) this.#promote();
   }
@@ -281,7 +281,7 @@ export class Gossip {
     const { member } = contact;
     if (isLive(contact) !== this.#copies.isListed(member.address)) return true;
     if (this.#list === undefined) {
-      if (this.#copies.has(region)) return contact === this.#heir || this.#copies.awaits(member);
+      if (this.#copies.has(region)) return contact === this.#successor || this.#copies.awaits(member);
       return this.#firstCalls?.includes(member.address) ?? true;
     }
     if (member.region === region) return true;

@@ -16,6 +16,6 @@ export async function openPartitions(
   const partitions = new RegionPartitions(host, origin, directory);
   const containers = new Containers(directory, partitions);
   const numbers = records.flatMap((record) => record.partitions.map(({ number }) => number));
-  await host.forgetOthers(new Set(numbers), () => true);
+  await host.lifecycle.forgetOthers(new Set(numbers), () => true);
   for (const record of records) await partitions.openAll(record, () => containers.policiesNow(record));
 }

@@ -113,26 +113,26 @@ export class RegionPartitions {
     { parent, number }: { readonly parent: PartitionNumber; readonly number: PartitionNumber },
     indexer: Indexer,
   ): Promise<Partition> {
-    const heirs = container.partitions
+    const splitChildren = container.partitions
       .filter(({ ancestors }) => ancestors?.includes(parent) === true)
-      .map((record) => this.#heirOf(container, record, indexer));
+      .map((record) => this.#splitChildOf(container, record, indexer));
     const succeeding = Promise.resolve(this.#opening.get(parent)).then(() =>
-      this.#host.succeed(parent, heirs),
+      this.#host.lifecycle.succeed(parent, splitChildren),
     );
-    for (const heir of heirs) {
+    for (const splitChild of splitChildren) {
       const opening = succeeding.then(() => {
-        const partition = this.#host.get(heir.number);
+        const partition = this.#host.get(splitChild.number);
         if (partition === undefined) throw this.#absent(container);
         return partition;
       });
-      void this.#note(heir.number, opening);
+      void this.#note(splitChild.number, opening);
     }
     const asked = this.#opening.get(number);
-    assert(asked !== undefined, 'who is asked for is among the heirs');
+    assert(asked !== undefined, 'the requested partition is a child of the parent');
     return asked;
   }
 
-  #heirOf(container: ContainerRecord, record: PartitionRecord, indexer: Indexer): SplitChild {
+  #splitChildOf(container: ContainerRecord, record: PartitionRecord, indexer: Indexer): SplitChild {
     const rules = { ...rulesOf(this.#directory, container, record), descent: descentOf(record) };
     return { number: record.number, origin: this.#origin, indexer, rules };
   }
@@ -148,7 +148,7 @@ export class RegionPartitions {
       const mayGrow = () =>
         number !== undefined && this.#host.get(number) !== undefined && this.#isBeingSplit(container, parent);
       for (const child of children) {
-        if (mayGrow()) await this.#host.grow(this.#heirOf(container, child, indexer));
+        if (mayGrow()) await this.#host.lifecycle.grow(this.#splitChildOf(container, child, indexer));
       }
       if (mayGrow()) ready.push(parent);
     }
@@ -163,13 +163,13 @@ export class RegionPartitions {
   ): Promise<Partition> {
     const container = this.#directory.state.containers[containerRid];
     assert(container !== undefined, 'deleting a container ends its move');
-    return this.#host.grow(this.#heirOf(container, copy, indexerOf(container)));
+    return this.#host.lifecycle.grow(this.#splitChildOf(container, copy, indexerOf(container)));
   }
 
   /** Closes a partition that has moved away; at once, unless it is still opening. */
   async retire(number: PartitionNumber): Promise<void> {
     if (this.#opening.has(number)) await this.#opening.get(number);
-    this.#host.retire(number, rangeGone());
+    this.#host.lifecycle.retire(number, rangeGone());
   }
 
   #isBeingSplit(container: ContainerRecord, parent: string): boolean {
@@ -191,10 +191,10 @@ export class RegionPartitions {
       try {
         const partition = await this.#obtain(container, record, policiesNow().indexer);
         if (isWanted() !== true) continue;
-        this.#host.setIndexer(partition, policiesNow().indexer);
+        this.#host.lifecycle.setIndexer(partition, policiesNow().indexer);
         partition.keepsHistory = policiesNow().keepsHistory;
         const { defaultTtl, ttlPath } = policiesNow();
-        await this.#host.setDefaultTtl(partition, defaultTtl, ttlPath);
+        await this.#host.lifecycle.setDefaultTtl(partition, defaultTtl, ttlPath);
         await partition.modelKeys.declare(this.#now(container)?.definition.model?.uniqueKeys);
       } catch (error) {
         if (isWanted() === true) throw error;
@@ -213,7 +213,7 @@ export class RegionPartitions {
   async dropAll(container: ContainerRecord): Promise<void> {
     const numbers = [...numbersOf(container)];
     for (const number of numbers) await this.#opening.get(number)?.catch(() => undefined);
-    await this.#host.drop(...numbers);
+    await this.#host.lifecycle.drop(...numbers);
   }
 }
 

@@ -12,7 +12,7 @@ export function latestRow(
   lsn: number,
   isWrapped = false,
 ): Buffer {
-  assert(body.at(-1) === END, 'the text of an item ends with the item');
+  assert(body.at(-1) === END, 'the text of an item ends with its closing brace');
   const item = [body.subarray(0, -1), Buffer.from(`,"_lsn":${lsn}}`)];
   if (!isWrapped) return Buffer.concat(item);
   const metadata = `,"metadata":{"lsn":${lsn},"crts":${Math.floor(unixMs(time) / 1000)}}}`;

@@ -114,7 +114,7 @@ export async function runMergeProcedure(
     return { kind: 'failed', reason: outcome.reason };
   }
   transaction.settle(key, [loser.dot]);
-  const { origin, n, time } = partition.commitPoint().stamp;
+  const { origin, n, time } = partition.writes.commitPoint().stamp;
   const entry = { dot: { origin, n }, time };
   try {
     const { puts } = await transaction.commit();

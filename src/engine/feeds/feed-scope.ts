@@ -98,10 +98,10 @@ function partitionsOf(
   rangeId: string,
   request: Following,
 ): readonly PartitionRecord[] {
-  const heirs = servesFormerRanges(request)
+  const successors = servesFormerRanges(request)
     ? record.partitions.filter((one) => formerRangesOf(one).includes(rangeId))
     : [];
-  return heirs.length > 0 ? heirs : rangeById(record, rangeId).partitions;
+  return successors.length > 0 ? successors : rangeById(record, rangeId).partitions;
 }
 
 /**

@@ -118,7 +118,8 @@ async function takeAwayExpired(
   if (expired.length === 0) return;
   if (isSealed(directory.state, partition.number)) throw rangeGone();
   // Items with large conflicts may not fit into one entry together, so fall back to one entry each.
-  await (partition.expire(expired) ?? Promise.all(expired.map((key) => partition.expire([key]))));
+  await (partition.writes.expire(expired) ??
+    Promise.all(expired.map((key) => partition.writes.expire([key]))));
 }
 
 /** The keys of one snapshot, in chunks. One cursor serves all, because each first gathers every number. */

@@ -211,7 +211,7 @@ describe('queries of a merged range', () => {
   test.each([
     ['the upper part is merged with more', 0, 1],
     ['the lower part is', 1, 0],
-  ])('give each row once when only some heirs are asked with bounds: %s', async (_, begun, merged) => {
+  ])('give each row once when only some descendants are asked with bounds: %s', async (_, begun, merged) => {
     const homes = await fill();
     await merge(begun);
     const query = 'SELECT DISTINCT VALUE c.n % 40 FROM c';

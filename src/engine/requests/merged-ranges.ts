@@ -103,7 +103,7 @@ export class MergedRanges {
     const answering = { container, answered, known, positions: new Map() };
     const tokens = new Set([...answered].flatMap(([id, token]) => this.#tokensFor(id, token, answering)));
     const translated = { ...head, sessionToken: [...tokens].join(',') };
-    const [holder] = heirsOf(container, head.rangeId);
+    const [holder] = descendantsOf(container, head.rangeId);
     if (holder?.listing === undefined) return translated;
     const { id, partitions } = rangeById(container, holder.listing.id);
     const lsn = partitions.reduce((sum, one) => sum + this.#positionOf(one, answering).total(), 0);
@@ -120,12 +120,12 @@ export class MergedRanges {
   /** The client's tokens for the token of one partition, which may have been split since. */
   #tokensFor(partitionId: string, token: string, answering: TokenTranslation): string[] {
     const { container } = answering;
-    const heirs = heirsOf(container, partitionId);
+    const descendants = descendantsOf(container, partitionId);
     // Another region served the request, and knows of a split that this one does not.
-    if (heirs.length === 0) return [token];
-    return heirs.map((heir) => {
-      const range = rangeById(container, rangeIdOf(heir));
-      const isTouched = heir.listing !== undefined || mergeOf(container, range.id) !== undefined;
+    if (descendants.length === 0) return [token];
+    return descendants.map((descendant) => {
+      const range = rangeById(container, rangeIdOf(descendant));
+      const isTouched = descendant.listing !== undefined || mergeOf(container, range.id) !== undefined;
       return isTouched ? this.#tokenOf(range, answering) : token;
     });
   }
@@ -167,7 +167,7 @@ export class MergedRanges {
 }
 
 /** The partition with this id, or its descendants. */
-function heirsOf({ partitions }: ContainerRecord, partitionId: string): PartitionRecord[] {
+function descendantsOf({ partitions }: ContainerRecord, partitionId: string): PartitionRecord[] {
   return partitions.filter(({ id, parents }) => id === partitionId || parents.includes(partitionId));
 }
 

@@ -37,7 +37,10 @@ export class PostingMerge {
     const cursors = this.#lacking;
     this.#lacking = [];
     for (const cursor of cursors) {
-      assert(cursor.wanted === undefined || cursor.term === undefined, 'a supplied cursor goes on');
+      assert(
+        cursor.wanted === undefined || cursor.term === undefined,
+        'a cursor that needs a block has no current entry',
+      );
       this.#place(cursor);
     }
   }

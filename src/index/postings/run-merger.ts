@@ -72,7 +72,7 @@ export class RunMerger {
   /** With a `range`, the block's other entries are ignored. */
   supply(block: Buffer, range?: TermRange): void {
     const head = this.#lacking.shift();
-    assert(head !== undefined, 'only a block that lacks is supplied');
+    assert(head !== undefined, 'only a requested block is supplied');
     head.blocksLeft--;
     head.entry.open(block, range);
     this.#front.unshift(head);
@@ -126,7 +126,7 @@ export class RunMerger {
 
   #add(signed: SignedNumber): void {
     const last = this.#count === 0 ? undefined : this.#numbers[this.#count - 1];
-    assert(last !== signed, 'a term is given to an item once, and taken away once');
+    assert(last !== signed, 'additions and removals of a posting alternate');
     if (last === -1 - signed) this.#count--;
     else {
       if (this.#count === PART_NUMBERS) this.#flush();
@@ -137,7 +137,7 @@ export class RunMerger {
   #flush(): void {
     if (this.#count === 0) return;
     const isSound = !this.#isOldest || !this.#mayHaveRemovals || !hasRemovals(this.#numbers, 0, this.#count);
-    assert(isSound, 'nothing is taken away that was never given');
+    assert(isSound, 'the oldest run has no removals');
     this.#builder.add(this.#term, this.#numbers, this.#count);
     this.#count = 0;
   }

@@ -181,7 +181,7 @@ export function sumEqual(sorted: SignedNumber[]): SignedNumber[] {
     for (; i < sorted.length && numberIn(sorted[i] as number) === number; i++) {
       sum += (sorted[i] as number) < 0 ? -1 : 1;
     }
-    assert(sum >= -1 && sum <= 1, 'a term is given to an item once, and taken away once');
+    assert(sum >= -1 && sum <= 1, 'additions and removals of a posting alternate');
     if (sum !== 0) sorted[length++] = sum < 0 ? -1 - number : number;
   }
   sorted.length = length;

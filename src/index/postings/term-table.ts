@@ -41,7 +41,7 @@ export class TermTable {
     const known =
       this.#crowded.size === 0 ? undefined : this.#crowded.get(list.bytes.toString('latin1', from, to));
     if (known !== undefined) return known;
-    assert(to - from <= TERM_LENGTH_MAX, 'blocks are read by terms of 1,024 bytes at the most');
+    assert(to - from <= TERM_LENGTH_MAX, 'a term has at most 1,024 bytes');
     const number = this.terms.count;
     this.terms.addBytes(list.bytes, from, to);
     this.#place(hash, number);

@@ -102,7 +102,7 @@ export class VectorGraph {
 
   /** Hides the slot from searches. It must not be reused until `repair` has returned it. */
   remove(slot: Slot): void {
-    assert(this.#states[slot] === 1, 'only what is there is removed');
+    assert(this.#states[slot] === 1, 'only a live vector is removed');
     this.#states[slot] = 2;
     this.#live--;
     this.#removed++;
@@ -305,7 +305,7 @@ export class VectorGraph {
   #linkList(slot: Slot, level: number): { list: Int32Array; offset: number } {
     if (level === 0) return { list: this.#lowest, offset: slot * (LINKS_LOWEST + 1) };
     const list = this.#upper.get(slot)?.[level - 1];
-    assert(list !== undefined, 'links lead only to vectors that stand on that level');
+    assert(list !== undefined, 'a link leads to a vector of its own level');
     return { list, offset: 0 };
   }
 

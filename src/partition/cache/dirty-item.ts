@@ -59,7 +59,7 @@ export class DirtyItem {
   }
 
   get form(): HeldItem | PackedItem {
-    assert(this.#form !== undefined, 'whoever keeps a dirty item has it from a list');
+    assert(this.#form !== undefined, 'a released dirty item is not read');
     return this.#form;
   }
 
@@ -213,7 +213,7 @@ export class DirtyItems {
   flushed(given: DirtyItem): void {
     const { key } = given;
     const newest = this.#items.get(key);
-    assert(newest?.feeding === given, 'an item is dirty until it is fed');
+    assert(newest?.feeding === given, 'a flushed item was part of the running flush');
     this.#feeding--;
     if (newest === given) {
       this.#items.delete(key);

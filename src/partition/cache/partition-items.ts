@@ -210,7 +210,7 @@ export class PartitionItems {
     const { lsn } = this.#options.applied;
     for (const [key, isLosing] of this.unique.judge(suspects)) {
       const item = this.lookup(key);
-      assert(item !== undefined, 'what claims a unique value is there');
+      assert(item !== undefined, 'the claimant of a unique value exists');
       if (isSuppressed(item) === isLosing) continue;
       const visible = isLosing ? undefined : visiblePut(item.state);
       const keepsHistory = this.#options.keepsHistory();

@@ -285,7 +285,7 @@ export function decodeEntry(bytes: Uint8Array): Entry {
 /** Decoding invalid bytes can throw many kinds of error; callers need to handle only this one. */
 function damaged(error: unknown): LogDamagedError {
   if (error instanceof LogDamagedError) return error;
-  return new LogDamagedError('log entry makes no sense', { cause: error });
+  return new LogDamagedError('a log entry cannot be decoded', { cause: error });
 }
 
 function readEntry(bytes: Uint8Array): Entry {

@@ -410,7 +410,7 @@ async function isSettled(partition: FlushablePartition, position: Position): Pro
 function takeFeed(partition: FlushablePartition): FlushBatch {
   const changes = partition.dirty.feed();
   const position = partition.applied.copy();
-  assert(position.lsn >= partition.flushed.lsn, 'the store never goes back');
+  assert(position.lsn >= partition.flushed.lsn, 'the flushed position only rises');
   const claims = partition.unique?.takeChanges();
   const retries = partition.retries.takeChanges();
   const { indexer, horizon } = partition;

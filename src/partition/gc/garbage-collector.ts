@@ -198,7 +198,7 @@ export class GarbageCollector {
       const group = keys.slice(place, place + size);
       const due = group.filter(isDueNow);
       if (due.length > 0) {
-        const ending = partition.expire(due);
+        const ending = partition.writes.expire(due);
         // Fewer items fit if they have large conflicts. One that does not fit alone stays, but is hidden.
         if (ending === undefined && size > 1) {
           size >>= 1;
@@ -215,9 +215,9 @@ export class GarbageCollector {
 async function reportVisibility(partition: FlushablePartition, isOurs: Stability['isOurs']): Promise<void> {
   try {
     for (
-      let durable = partition.reportVisibility(isOurs);
+      let durable = partition.writes.reportVisibility(isOurs);
       durable;
-      durable = partition.reportVisibility(isOurs)
+      durable = partition.writes.reportVisibility(isOurs)
     )
       await durable;
   } catch (error) {

@@ -158,6 +158,6 @@ async function readLeftovers(
 function loadLeftovers(snapshot: StoreSnapshot, partition: PartitionNumber, key: ItemKey): Leftovers {
   const item = loadItem(snapshot, partition, key);
   const leftovers = item && leftoversOf(item);
-  assert(leftovers !== undefined, 'what the store lists has something left over');
+  assert(leftovers !== undefined, 'an item that the store lists as unsettled has merge state');
   return leftovers;
 }

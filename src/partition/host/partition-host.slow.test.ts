@@ -98,7 +98,7 @@ function holdNextBatch(store: Store) {
   return { reached: reached.promise, go: go.resolve };
 }
 
-const heirs = (defaultTtl?: number): SplitChild[] =>
+const splitChildren = (defaultTtl?: number): SplitChild[] =>
   [
     { min: '', max: '80' },
     { min: '80', max: 'FF' },
@@ -115,7 +115,7 @@ test('a policy that changes during the first batch is followed', async () => {
   const held = holdNextBatch(store);
   const drained = host.drain();
   await held.reached;
-  host.setIndexer(partition, compileIndexingPolicy(POLICY));
+  host.lifecycle.setIndexer(partition, compileIndexingPolicy(POLICY));
   held.go();
   await drained;
   await expect.poll(() => conversionPercent(partition), { timeout: 30_000 }).toBe(100);
@@ -143,29 +143,29 @@ test('a transaction that has written searches without them: they lack its own', 
 
 test('an item that a longer time to live brings back is in the vectors', async () => {
   const { host, partition, expire } = await openWithClock(VECTORS);
-  await host.setDefaultTtl(partition, 10);
+  await host.lifecycle.setDefaultTtl(partition, 10);
   await partition.write(key('a'), () => put('a', { v: [0, 0] }));
   await partition.write(key('b'), () => put('b', { v: [1, 0] }, -1));
   expire();
   expect(await nearest(await host.openSource(partition))).toEqual(['b']);
-  await host.setDefaultTtl(partition, undefined);
+  await host.lifecycle.setDefaultTtl(partition, undefined);
   expect(await listed(await host.openSource(partition))).toEqual(['a', 'b']);
   expect(await nearest(await host.openSource(partition))).toEqual(['a', 'b']);
 });
 
 test('a rule that ends and begins during one batch leaves no old deadline', async () => {
   const { host, partition, store, expire } = await openWithClock();
-  await host.setDefaultTtl(partition, 10);
+  await host.lifecycle.setDefaultTtl(partition, 10);
   await partition.write(key('a'), () => put('a'));
   const held = holdNextBatch(store);
   const drained = host.drain();
   await held.reached;
-  await host.setDefaultTtl(partition, undefined);
+  await host.lifecycle.setDefaultTtl(partition, undefined);
   // Clearing many deadlines takes a while, and it clears what was there when it began.
   const cleared = signal();
   const clear = store.clear.bind(store);
   store.clear = (from, to) => clear(from, to).then(() => cleared.promise);
-  const built = host.setDefaultTtl(partition, 10);
+  const built = host.lifecycle.setDefaultTtl(partition, 10);
   await sleep(real, 20);
   held.go();
   await drained;
@@ -178,15 +178,15 @@ test('a rule that ends and begins during one batch leaves no old deadline', asyn
   expect(await listed(await host.openSource(partition))).toEqual(['a']);
 });
 
-test('a query that waits for deadlines while its partition is split is sent to the heirs', async () => {
+test('a query that waits for deadlines while its partition is split is sent to the splitChildren', async () => {
   const { host, partition, store, expire } = await openWithClock();
   await fill({ host, partition }, 600);
   expire();
   const held = holdNextBatch(store);
-  const built = host.setDefaultTtl(partition, 10);
+  const built = host.lifecycle.setDefaultTtl(partition, 10);
   await held.reached;
   const found = host.openSource(partition).catch((error: unknown) => error);
-  await host.succeed(1, heirs(10));
+  await host.lifecycle.succeed(1, splitChildren(10));
   held.go();
   await built;
   expect(await found).toMatchObject({ code: 'PartitionKeyRangeGone' });
@@ -206,16 +206,16 @@ test('a transaction that reads while its partition is dropped breaks no invarian
       thrown ??= error;
     }
   };
-  await host.drop(1);
+  await host.lifecycle.drop(1);
   expect(thrown).toBeUndefined();
 });
 
-test('an heir that still grows when it is to succeed applies each entry once', async () => {
+test('an splitChild that still grows when it is to succeed applies each entry once', async () => {
   const { host, partition, store, log } = await PartitionNode.open({ number: 1 });
   await partition.write(key('a'), () => put('a'));
-  const [before] = heirs(10) as [SplitChild];
-  const [after] = heirs() as [SplitChild];
-  await host.grow(before);
+  const [before] = splitChildren(10) as [SplitChild];
+  const [after] = splitChildren() as [SplitChild];
+  await host.lifecycle.grow(before);
   // The rule ends, and the removal of its mark waits for the disk.
   const synced = signal();
   const write = store.write.bind(store);
@@ -223,7 +223,7 @@ test('an heir that still grows when it is to succeed applies each entry once', a
     store.write = write;
     return write(writes).then(() => synced.promise);
   };
-  const growing = host.grow(after);
+  const growing = host.lifecycle.grow(after);
   await sleep(real, 5);
   const seal = partition.seal.bind(partition);
   partition.seal = (reason) => {
@@ -235,11 +235,11 @@ test('an heir that still grows when it is to succeed applies each entry once', a
     };
     return seal(reason);
   };
-  await Promise.all([growing, host.succeed(1, heirs())]);
+  await Promise.all([growing, host.lifecycle.succeed(1, splitChildren())]);
   expect(host.get(2)?.applied.lsn).toBe(2);
 });
 
-test('an heir that was split before it served here leaves no views behind', async () => {
+test('an splitChild that was split before it served here leaves no views behind', async () => {
   // Views of what was split are kept for some seconds.
   const after: typeof real.after = (ms, task) => real.after(Math.min(ms, 5), task);
   const { host, partition, store } = await PartitionNode.open({
@@ -247,8 +247,8 @@ test('an heir that was split before it served here leaves no views behind', asyn
     host: { runtime: { ...real, after } },
   });
   await fill({ host, partition }, 3);
-  const [skipped, other] = heirs() as [SplitChild, SplitChild];
-  await host.grow(skipped);
+  const [skipped, other] = splitChildren() as [SplitChild, SplitChild];
+  await host.lifecycle.grow(skipped);
   await host.drain();
   expect(await storedPartitions(store)).toEqual([1, 2]);
   const halves = [
@@ -259,7 +259,7 @@ test('an heir that was split before it served here leaves no views behind', asyn
     number: 4 + half,
     rules: { descent: { ancestors: [1, 2], share: 2 * half, range } },
   }));
-  await host.succeed(1, [...halves, other]);
+  await host.lifecycle.succeed(1, [...halves, other]);
   await host.drain();
   expect(host.get(4)?.applied.itemCount).toBe(3);
   await vi.waitFor(async () => expect(await storedPartitions(store)).toEqual([3, 4, 5]), {
@@ -270,7 +270,7 @@ test('an heir that was split before it served here leaves no views behind', asyn
 
 test('collection that meets a drop breaks no invariant', async () => {
   const { host, partition, store, expire } = await openWithClock();
-  await host.setDefaultTtl(partition, 10);
+  await host.lifecycle.setDefaultTtl(partition, 10);
   await fill({ host, partition }, 1_100);
   expire();
   const [some, collected] = [signal(), signal()];
@@ -284,7 +284,7 @@ test('collection that meets a drop breaks no invariant', async () => {
   let dropped: Promise<void> | undefined;
   store.getMany = async (keys) => {
     const values = await getMany(keys);
-    dropped ??= host.drop(1);
+    dropped ??= host.lifecycle.drop(1);
     await some.promise;
     return values;
   };
@@ -305,7 +305,7 @@ test('a transaction that queries after its partition was dropped is told so', as
   await partition.write(key('a'), () => put('a'));
   await host.drain();
   const transaction = partition.begin('0A');
-  await host.drop(1);
+  await host.lifecycle.drop(1);
   const opening = host.openSource(partition, { overlay: transaction.overlay() });
   await expect(opening).rejects.toMatchObject({ code: 'OwnerNotFound' });
 });

@@ -183,7 +183,7 @@ describe('the runs of an index', () => {
       await node.partition.write(key, () => ({ kind: 'put', priority: undefined, render: () => body }));
       await node.host.drain();
     }
-    await node.host.drop(NUMBER);
+    await node.host.lifecycle.drop(NUMBER);
     for (let wait = 0; wait < 20; wait++) await nextTurn();
     expect(await storedRuns(node.store)).toEqual([]);
     await node.close();

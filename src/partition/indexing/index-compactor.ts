@@ -200,7 +200,7 @@ async function* blocksOf(store: Store, partition: PartitionNumber, run: IndexRun
     const length = Math.min(BLOCKS_AHEAD, run.blockCount - from);
     const keys = Array.from({ length }, (_, place) => blockKey(partition, run.id, from + place));
     for (const block of await store.getMany(keys)) {
-      assert(block !== undefined, 'a run has the blocks that its manifest tells of');
+      assert(block !== undefined, 'a run has all blocks that its manifest lists');
       yield block;
     }
   }

@@ -131,7 +131,7 @@ describe('a changed policy', () => {
       }
       if (below(6) === 0) {
         wanted = POLICIES[below(POLICIES.length)] as Indexer;
-        node.host.setIndexer(node.partition, wanted);
+        node.host.lifecycle.setIndexer(node.partition, wanted);
       }
       if (below(10) === 0) {
         await node.crash();
@@ -152,7 +152,7 @@ describe('a changed policy', () => {
     const node = await start(await makeFolder(), new MemoryStoreState(), POLICIES[1] as Indexer);
     await putMany(node, 3_000, (i) => ({ a: i, b: i, o: { x: i } }));
     await node.host.drain();
-    node.host.setIndexer(node.partition, POLICIES[0] as Indexer);
+    node.host.lifecycle.setIndexer(node.partition, POLICIES[0] as Indexer);
     expect(conversionPercent(node.partition)).toBe(0);
     const source = await node.host.openSource(node.partition);
     expect(source.indexer.coverage(['b'])).toEqual({ indexed: true, explicit: false });

@@ -173,7 +173,7 @@ export class IndexReader {
   /** Reads a block from the store, for when the cache has already evicted one that was just loaded. */
   #read(run: IndexRun, place: number): Buffer {
     const block = this.#store.get(blockKey(this.#partition, run.id, place));
-    assert(block !== undefined, 'a run has the blocks that its manifest tells of');
+    assert(block !== undefined, 'a run has all blocks that its manifest lists');
     return block;
   }
 
@@ -212,7 +212,7 @@ export class IndexReader {
     const keys = places.map(({ run, place }) => blockKey(this.#partition, run.id, place));
     const blocks = await this.#store.getMany(keys);
     return blocks.map((block, i) => {
-      assert(block !== undefined, 'a run has the blocks that its manifest tells of');
+      assert(block !== undefined, 'a run has all blocks that its manifest lists');
       const { run, place } = places[i] as (typeof places)[number];
       this.#cache.set(this.#nameOf(run, place), block, block.length);
       return block;

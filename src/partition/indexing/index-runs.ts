@@ -102,7 +102,7 @@ export class IndexRuns {
 
   /** Returns the manifest that holds once a batch with these changes is committed; see `settle`. */
   propose(added: readonly IndexRun[], rules: IndexRules): Manifest {
-    assert(this.#pending === undefined, 'one batch after the other changes an index');
+    assert(this.#pending === undefined, 'one batch at a time changes an index');
     const { version, runs } = this.#committed;
     const kept = this.#finished === undefined ? runs : replaceRuns(runs, this.#finished);
     this.#replaced = this.#finished?.replaced ?? [];
@@ -113,7 +113,7 @@ export class IndexRuns {
 
   /** Records that a merged run has been written to the store. */
   finish(merged: MergedRuns): void {
-    assert(this.isMerging && this.#finished === undefined, 'one merger after the other');
+    assert(this.isMerging && this.#finished === undefined, 'one merge of runs at a time');
     this.#finished = merged;
   }
 
@@ -140,7 +140,7 @@ export interface MergedRuns {
 
 function replaceRuns(runs: readonly IndexRun[], { replaced, by }: MergedRuns): IndexRun[] {
   const at = runs.indexOf(replaced[0] as IndexRun);
-  assert(at >= 0 && replaced.every((run, i) => runs[at + i] === run), 'merged runs are still there');
+  assert(at >= 0 && replaced.every((run, i) => runs[at + i] === run), 'the merged runs still exist');
   return [...runs.slice(0, at), ...(by === undefined ? [] : [by]), ...runs.slice(at + replaced.length)];
 }
 

@@ -176,7 +176,7 @@ describe.each(['stored', 'in memory'])('an item that has expired, %s,', (where) 
   /** `old` has two seconds to live, `young` ten. */
   async function expiring() {
     const node = await open('flat');
-    await node.host.setDefaultTtl(node.partition, 10);
+    await node.host.lifecycle.setDefaultTtl(node.partition, 10);
     const fill = async () => {
       await node.put('old', { v: [0, 0] });
       node.clock.ms += 8_000;
@@ -216,7 +216,7 @@ describe.each(['stored', 'in memory'])('an item that has expired, %s,', (where) 
     await fill();
     node.clock.ms += 3_000;
     expect(await found()).toEqual(['young']);
-    await node.host.setDefaultTtl(node.partition, 60);
+    await node.host.lifecycle.setDefaultTtl(node.partition, 60);
     expect(await found()).toEqual(['old', 'young']);
   });
 });

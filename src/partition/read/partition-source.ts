@@ -193,7 +193,7 @@ class PartitionSource implements QuerySource {
     const hidesExpired = partition.expiry.hides && view.withExpired !== true;
     this.#hidden = new HiddenNumbers(hidesExpired ? partition.due.copy() : undefined);
     this.#passing = { hidden: this.#hidden, turn };
-    this.#vectors = partition.vectors;
+    this.#vectors = partition.indexes.vectors;
     const { indexer } = partition;
     this.indexer = commonCoverage(this.#manifests, indexer);
     this.#embeddings = indexer.vectors;

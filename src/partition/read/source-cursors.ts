@@ -192,7 +192,7 @@ export class StoredPostings implements Cursor<TermPosting> {
       const to = Math.min(numbers.length, this.#place + count - found.length);
       for (let place = this.#place; place < to; place++) {
         const number = numbers[place] as ItemNumber;
-        assert(number >= 0, 'an index takes away only what it gave');
+        assert(number >= 0, 'a run removes only postings that an older run added');
         if (!this.#hidden.has(number)) found.push({ term, number });
       }
       // Count each term too, because most terms have few items.
@@ -345,7 +345,7 @@ export class StoredNumbers implements Cursor<ItemNumber> {
       const to = Math.min(this.#part.length, this.#place + count - found.length);
       for (let place = this.#place; place < to; place++) {
         const number = this.#part[place] as ItemNumber;
-        assert(number >= 0, 'an index takes away only what it gave');
+        assert(number >= 0, 'a run removes only postings that an older run added');
         if (hidden.isEmpty || !hidden.has(number)) found.push(number);
       }
       sinceTurn += 1 + to - this.#place;

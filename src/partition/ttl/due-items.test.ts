@@ -29,7 +29,7 @@ class Expiring {
       host,
       ...(writeMsMax === undefined ? {} : { writeMsMax }),
     });
-    await node.host.setDefaultTtl(node.partition, 10);
+    await node.host.lifecycle.setDefaultTtl(node.partition, 10);
     return new Expiring(clock, node);
   }
 
@@ -104,7 +104,7 @@ async function perform(world: Expiring, one: Step): Promise<void> {
     case 'collect':
       return world.collect(one[1]);
     case 'rule':
-      return host.setDefaultTtl(partition, one[1]);
+      return host.lifecycle.setDefaultTtl(partition, one[1]);
   }
 }
 

@@ -81,7 +81,7 @@ test('an item that waits for the store with a write that lost gets its deadline 
   await east.partition.write(KEY, () => ({ ...put('loses'), priority: 1 }));
   await host.drain();
   await partition.receive(await east.partition.read(1, 1 << 20));
-  await host.setDefaultTtl(partition, 10);
+  await host.lifecycle.setDefaultTtl(partition, 10);
   await host.drain();
   expect(await deadlinesIn(store)).toBe(1);
 });
@@ -99,10 +99,10 @@ test.each([
   const batch = store.batch.bind(store);
   store.batch = () => {
     if (++batches === 4)
-      changes = Promise.all([undefined, last].map((s) => host.setDefaultTtl(partition, s)));
+      changes = Promise.all([undefined, last].map((s) => host.lifecycle.setDefaultTtl(partition, s)));
     return batch();
   };
-  await host.setDefaultTtl(partition, 10);
+  await host.lifecycle.setDefaultTtl(partition, 10);
   expect(await deadlinesIn(store), 'queries go by them from here on').toBe(keys.length);
   await changes;
   expect(hasExpiryIndex(store, NUMBER)).toBe(isIndexed);
@@ -117,7 +117,7 @@ test('expired items that carry more conflicts along than fit one entry go in sev
     await PartitionNode.open({ number: NUMBER, origin: 2 }),
   ];
   const { host, partition } = west;
-  await host.setDefaultTtl(partition, 10);
+  await host.lifecycle.setDefaultTtl(partition, 10);
   const kept = { ...put('x'.repeat(2 << 20)), keeps: true } as Intent;
   const keys = [...Array(10).keys()].map((n) => itemKey('0A', `i${n}`));
   for (const key of keys) {
@@ -151,6 +151,6 @@ test('a stop while the deadlines are put in order is no failure', async () => {
     await store.close();
     await clear(from, to);
   };
-  await host.setDefaultTtl(partition, 10);
+  await host.lifecycle.setDefaultTtl(partition, 10);
   expect(failures).toEqual([]);
 });

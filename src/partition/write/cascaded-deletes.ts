@@ -43,7 +43,7 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
         // Expiry was checked when the write was decided, and is not checked again: the clock may have gone
         // back.
         const isFree = holder?.visible === undefined || items.expiry.defaultTtl !== undefined;
-        assert(isFree, 'a write that takes a value from an item that is shown was refused');
+        assert(isFree, 'a write never takes the unique value of a visible item');
         ended.add(other);
         endSuppressedBy([other], index, items, ended);
       }

@@ -17,11 +17,11 @@ export function deliverable(applied: VersionVector, entries: readonly Uint8Array
   for (const bytes of entries) {
     const dot = peekDot(bytes);
     if (seen.covers(dot)) continue;
-    assert(dot.n === seen.get(dot.origin) + 1, 'entries of one origin arrive in order');
+    assert(dot.n === seen.get(dot.origin) + 1, "I5: an origin's dots have no gaps");
     const { changes, retry, joint } = decodeEntry(bytes);
     const context = changes[0]?.operation.context;
     assert(context !== undefined, 'an entry changes something');
-    assert(seen.coversAll(context), 'causal delivery: what an entry saw is here before it');
+    assert(seen.coversAll(context), 'I6: an entry is applied after the writes that it depends on');
     fresh.push({ changes, retry, joint, bytes });
     seen.advance(dot.origin, dot.n);
   }

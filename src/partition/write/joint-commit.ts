@@ -38,7 +38,7 @@ export class JointCommit {
   join(partition: PartitionWriter, epk: EffectivePartitionKey, range: EpkRange): Transaction {
     let share = this.#shares.get(partition);
     if (share === undefined) {
-      const at = partition.commitPoint();
+      const at = partition.writes.commitPoint();
       this.#time ??= at.stamp.time;
       const stamp = { ...at.stamp, time: this.#time };
       share = { at: { ...at, stamp }, range, transactions: new Map(), steps: [] };
@@ -68,7 +68,7 @@ export class JointCommit {
     const bytesMax = written.reduce((max, one) => Math.max(max, bytesMaxOf(one)), 0);
     if (entries.reduce((sum, [, { bytes }]) => sum + bytes.length, 0) > bytesMax) throw tooLarge();
     const durable = written[0]?.partition.history.log.atomically(() =>
-      entries.map(([partition, entry]) => partition.commitEntries([entry])),
+      entries.map(([partition, entry]) => partition.sequencer.commit([entry])),
     );
     // The log is one sequence, so what was read is durable before these entries are.
     await (durable === undefined ? this.settled() : Promise.all(durable));
@@ -81,7 +81,7 @@ export class JointCommit {
 
   #entryOf(written: Written, parts: readonly JointPart[]): Delivery {
     const { partition, share, drafted } = written;
-    const changes = partition.changesOf(
+    const changes = partition.writes.changesOf(
       drafted.map(({ drafts }) => drafts),
       share.at.stamp,
     );

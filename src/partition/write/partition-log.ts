@@ -164,7 +164,7 @@ export class PartitionLog {
 
   /** See Log.append, except that the result is unspecified. Call it only after `settle`. */
   append(expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<unknown> {
-    assert(this.#inherited !== undefined, 'a partition writes when its ancestors do so no more');
+    assert(this.#inherited !== undefined, 'a split child appends only after its ancestors are sealed');
     if (this.#marks.length === 0) this.#marks.push({ lsn: expectedTail, appendedBytes: 0 });
     let bytes = 0;
     for (const entry of entries) bytes += entry.length;

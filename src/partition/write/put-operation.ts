@@ -163,7 +163,7 @@ export function intendedOperation(
   replay: ReplayRules,
 ): ItemOperation {
   if (intent.kind === 'delete') {
-    assert(before !== undefined, 'a delete is decided only on an item that is there');
+    assert(before !== undefined, 'only a visible item is deleted');
     return intent.isExpiry ? expiryOperation(head, before, replay) : deleteOperation(head, before);
   }
   const content = { incarnation: stamp.incarnation, body: intent.render(stamp) };
@@ -189,7 +189,7 @@ function draftedOperations(
     (candidateOf(covered)?.incarnation ?? put.incarnation) !== put.incarnation &&
     isReplayedUpdate({ fields: put, covered, update }, replay);
   if (endsOld || replacesHidden) {
-    assert(present !== undefined, 'only what was there ends');
+    assert(present !== undefined, 'only an existing item is removed');
     const end =
       endsOld && !isExpiry ? deleteOperation(head, present) : expiryOperation(head, present, replay);
     operations.push(end);

@@ -65,7 +65,7 @@ function apply(partition: Receiver, fresh: readonly Delivery[]): Promise<void> |
   let durable: Promise<void> | undefined;
   const commit = (entries: readonly Delivery[]) => {
     if (entries.length === 0) return;
-    durable = partition.commitEntries(entries);
+    durable = partition.sequencer.commit(entries);
     // If this append fails, so do the later ones, and the caller awaits the last.
     durable.catch(() => undefined);
   };

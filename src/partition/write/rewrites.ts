@@ -19,7 +19,7 @@ import { correctionIntent } from './correction-intent.ts';
 import type { Transaction } from './transaction.ts';
 
 type Host = Pick<FlushablePartition, 'lookup' | 'shown' | 'unsettled' | 'begin'>;
-type Receiver = Host & Pick<PartitionWriter, 'commitPoint'>;
+type Receiver = Host & Pick<PartitionWriter, 'writes'>;
 
 /** Compacts the histories that this region has filled. After a refusal, the next update asks again. */
 export async function compactHistories(partition: Host): Promise<void> {
@@ -63,7 +63,7 @@ export function applyKeepingVersion(
     return;
   }
   const { itemKey: key, operation } = change;
-  const { origin } = partition.commitPoint().stamp;
+  const { origin } = partition.writes.commitPoint().stamp;
   const keep = (correction: Correction): void => {
     const countLoss = () => partition.unsettled.discards.fullWrite++;
     // A failed append reaches the partition's owner by `onBroken`.

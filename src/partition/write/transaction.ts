@@ -154,10 +154,10 @@ export class Transaction {
    * @throws DatabaseError `RequestEntityTooLarge` if the transaction's writes exceed the size of an entry.
    */
   write(key: ItemKey, intent: Intent): StoredPut | undefined {
-    assert(!this.#isOver, 'a transaction is over when it was committed or rolled back');
+    assert(!this.#isOver, 'a transaction takes no write after its commit or rollback');
     const touched = this.#touch(key);
     if (intent.kind === 'delete') {
-      assert(touched.shown !== undefined, 'only what is there is deleted');
+      assert(touched.shown !== undefined, 'only a visible item is deleted');
       this.#giveValuesBack(touched);
       this.#writtenBytes -= writtenBytes(touched);
       if (touched.created === undefined) this.#endOld(touched, intent.isExpiry === true);
@@ -267,7 +267,7 @@ export class Transaction {
   #render({ initial }: Touched, created: Incarnation | undefined, intent: PutIntent): StoredPut {
     const { stamp } = this.#commitPoint;
     const incarnation = created ?? initial?.incarnation;
-    assert(incarnation !== undefined, 'an item that is not created was there');
+    assert(incarnation !== undefined, 'a replaced item exists');
     const body = intent.render({ ...stamp, incarnation });
     const { priority, ttl } = intent;
     const dot = { origin: stamp.origin, n: stamp.n };

@@ -554,7 +554,7 @@ describe('an item that lost its value', () => {
       world.ms += 11_000;
       const transaction = west.partition.begin('0A');
       transaction.write(key('i1'), west.intent('i1', { a: 'x', b: 1 }));
-      await west.host.setDefaultTtl(west.partition, undefined);
+      await west.host.lifecycle.setDefaultTtl(west.partition, undefined);
       await expect(transaction.commit()).rejects.toMatchObject({ code: 'RetryWith' });
       expect(west.shown()).toEqual(['i0']);
     }));

@@ -137,7 +137,7 @@ export class PartitionCopy {
   /** Deletes all that an aborted move has copied. No backup needs it. */
   async discard(): Promise<void> {
     const { host, log, blobs } = this.#context;
-    await host.drop(this.#number);
+    await host.lifecycle.drop(this.#number);
     await log.drop(this.#number);
     for (const name of await blobs.list()) {
       const parts = parseCheckpointName(name);

@@ -72,7 +72,7 @@ export class ShardMoves {
     await Promise.all(parts.map(({ source }) => retire(source)));
     const former = new Set(parts.flatMap(({ copy }) => copy.formerLineages?.at(-1) ?? []));
     const unused = [...former].filter((number) => !kept.has(number));
-    this.#after(RETIRED_VIEWS_MS, () => host.drop(...unused));
+    this.#after(RETIRED_VIEWS_MS, () => host.lifecycle.drop(...unused));
   }
 
   #balance(balancer: Balancer): void {

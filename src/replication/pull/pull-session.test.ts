@@ -184,7 +184,7 @@ test('silence ends a live session; any frame breaks it', () => {
     hear({ kind: 'answer', askedAtMs: 0, wallMs: 0, clocks: [], leaseMs: 0, revision: 0, entryFrames: 0 });
   }
   for (let tick = 0; tick < 8; tick++) session.tick();
-  expect(() => session.tick()).toThrow(/fell silent/);
+  expect(() => session.tick()).toThrow(/timed out/);
 });
 
 test('a frame that is still growing is no silence, one that has stopped is', () => {
@@ -192,5 +192,5 @@ test('a frame that is still growing is no silence, one that has stopped is', () 
   hear({ kind: 'answer', askedAtMs: 0, wallMs: 0, clocks: [], leaseMs: 0, revision: 0, entryFrames: 1 });
   for (let bytes = 1; bytes <= 100; bytes++) session.tick(bytes);
   for (let tick = 1; tick < 8; tick++) session.tick(100);
-  expect(() => session.tick(100)).toThrow(/fell silent/);
+  expect(() => session.tick(100)).toThrow(/timed out/);
 });

@@ -242,7 +242,7 @@ export class PullSession {
     this.#arrivingBytes = arrivingBytes;
     this.#ticks++;
     this.#silentTicks++;
-    if (this.#isLive && this.#silentTicks > SILENCE_TICKS) throw new ProtocolError('the source fell silent');
+    if (this.#isLive && this.#silentTicks > SILENCE_TICKS) throw new ProtocolError('the source timed out');
     if (!this.#isLive && this.#ticks > WELCOME_TICKS) throw new ProtocolError('the source did not answer');
     this.#control.tick();
     this.#entries.tick();

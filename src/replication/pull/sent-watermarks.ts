@@ -53,9 +53,9 @@ export class SentWatermarks {
    * parent's count, because it inherits recent writes that may not have been sent yet.
    */
   open(partition: PartitionNumber, applied: VersionVector | undefined, parent?: PartitionNumber): void {
-    const isHeir = parent !== undefined && this.#told.has(parent);
-    if (isHeir) this.#parents.set(partition, parent);
-    this.note(partition, isHeir ? 0 : (applied?.get(this.#self) ?? 0));
+    const isSplitChild = parent !== undefined && this.#told.has(parent);
+    if (isSplitChild) this.#parents.set(partition, parent);
+    this.note(partition, isSplitChild ? 0 : (applied?.get(this.#self) ?? 0));
   }
 
   #toldOf(partition: PartitionNumber | undefined): number {

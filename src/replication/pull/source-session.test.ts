@@ -337,7 +337,7 @@ test('a silent puller is given up, heard or not yet met', () => {
     const { session, hear, hello } = open();
     if (isMet) hear(hello);
     for (let tick = 0; tick < (isMet ? 8 : 40); tick++) session.tick(0);
-    expect(() => session.tick(0)).toThrow(/fell silent/);
+    expect(() => session.tick(0)).toThrow(/timed out/);
   }
 });
 

@@ -391,7 +391,7 @@ export class SourceSession {
     this.#ticks++;
     // The first message may arrive a whole round trip after the channel was accepted.
     const ticksMax = this.#peer === undefined ? WELCOME_TICKS : SILENCE_TICKS;
-    if (++this.#silentTicks > ticksMax) throw new ProtocolError('the puller fell silent');
+    if (++this.#silentTicks > ticksMax) throw new ProtocolError('the puller timed out');
     this.#control.tick();
     if (this.#peer === undefined) return;
     if (this.#ticks % ROWS_TICKS === 0) this.#sendRows(nowMs);

@@ -339,7 +339,7 @@ export function encodeEntries(seq: number, sections: readonly Section[]): Buffer
       at += entry.length;
     }
   }
-  assert(at === frame.length, 'a frame is as long as was reckoned');
+  assert(at === frame.length, 'a frame has its computed length');
   return frame;
 }
 

@@ -23,7 +23,7 @@ interface Reply {
  * No answer arrived, because the channel closed or the call timed out. The peer may or may not have acted.
  */
 export class NoResponseError extends Error {
-  override name = 'NoAnswerError';
+  override name = 'NoResponseError';
 }
 
 /** The question or its answer does not fit into a frame. The channel still works. */

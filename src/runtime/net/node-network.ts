@@ -269,7 +269,7 @@ class FrameReader {
     let used = 0;
     while (missing > 0) {
       const chunk = this.#chunks[used];
-      assert(chunk !== undefined, 'as many bytes are there as were counted');
+      assert(chunk !== undefined, 'the chunks hold the counted bytes');
       if (chunk.length > missing) {
         parts.push(chunk.subarray(0, missing));
         this.#chunks[used] = chunk.subarray(missing);

@@ -345,7 +345,7 @@ export class Binder {
   }
 
   subquerySteps(node: SubqueryNode): Steps<Evaluator> {
-    assert(this.#subquerySteps !== undefined, 'whoever compiles subqueries brings their compiler');
+    assert(this.#subquerySteps !== undefined, 'a binder that meets a subquery has a compiler for it');
     return this.#subquerySteps(node, this);
   }
 

@@ -38,7 +38,7 @@ export function whereText(where: Expression | undefined): string {
 export function rowAlias({ tree }: CompiledQuery): string {
   const names = [...itemAliases(tree)];
   const alias = names.find((name) => name !== 'root') ?? names[0];
-  assert(alias !== undefined, 'what is ordered by a property of the item has a name for it');
+  assert(alias !== undefined, 'a query that is ordered by a property has an alias for the item');
   return alias;
 }
 

@@ -55,5 +55,5 @@ export function planningEnvironment(search: SearchPolicies): QueryEnvironment {
 }
 
 function unavailable(): never {
-  assert(false, 'a constant depends on nothing that an execution brings');
+  assert(false, 'constant folding does not read the environment');
 }

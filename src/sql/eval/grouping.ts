@@ -146,7 +146,7 @@ export class Groups {
 
   /** Replaces the order of the groups. */
   reorder(sorted: readonly SortedGroup[]): void {
-    assert(sorted.length === this.#all.length, 'the same groups in another order');
+    assert(sorted.length === this.#all.length, 'sorting keeps every group');
     this.#all = sorted.map(({ group }) => group);
     this.sorted = sorted;
   }
@@ -227,7 +227,7 @@ function identityOf(value: Exclude<Value, undefined>, site: number, frame: Frame
   }
   const steps = () => identitySteps(value);
   const identity = frame.work.valueOf(site, effort, () => finish(steps()), steps);
-  assert(typeof identity === 'string', 'steps and what is done at once give the same');
+  assert(typeof identity === 'string', 'the identity of a row is a string');
   return identity;
 }
 

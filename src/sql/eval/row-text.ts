@@ -27,6 +27,6 @@ export function rowText(value: Value, site: number, frame: Frame): string | unde
   }
   const steps = () => jsonSteps(value);
   const text = frame.work.valueOf(site, effort, () => finish(steps()), steps);
-  assert(typeof text === 'string', 'only what is undefined has no text');
+  assert(typeof text === 'string', 'only undefined has no JSON text');
   return text;
 }

@@ -86,7 +86,7 @@ class Collector {
     }
     for (;;) {
       if (!this.#hasRow) {
-        const found = this.#cursor.next(frame, this.#execution.stepsMax);
+        const found = this.#cursor.next(frame, this.#execution.pacing.stepsMax);
         if (found === 'end') break;
         this.#hasRow = found === 'row';
       }
@@ -137,8 +137,8 @@ class Collector {
       this.#groups?.show(group, frame);
       const passing = this.#execution.evaluate(() => this.#pass());
       if (passing instanceof Promise) await passing;
-      this.#execution.noteRows();
-      if (this.#execution.isPauseDue) await this.#execution.pause();
+      this.#execution.pacing.noteRows();
+      if (this.#execution.pacing.isPauseDue) await this.#execution.pause();
     }
     await this.#next.collector.finish();
   }
@@ -210,7 +210,7 @@ async function readAll(
   const rows = new ItemRows(execution, first);
   try {
     for (;;) {
-      const want = execution.nextChunk(false);
+      const want = execution.pacing.nextChunk(false);
       const numbers = await candidates.numbers.next(want);
       await addChunk(execution, candidates, numbers, rows);
       if (numbers.length < want) return;
@@ -235,8 +235,8 @@ async function addColumns(execution: Execution, table: ColumnRows, first: Collec
       if (!rows.begin(numbers[row] as ItemNumber, () => execution.holds(item, table))) await rows.goOn();
       aggregator.learn(row, rows.isAdmitted);
       if (rows.isAdmitted) execution.hits++;
-      execution.noteRows(ROWS_LIKE_EVALUATION);
-      if (execution.isPauseDue) await execution.pause();
+      execution.pacing.noteRows(ROWS_LIKE_EVALUATION);
+      if (execution.pacing.isPauseDue) await execution.pause();
     }
     await execution.pause();
   }
@@ -258,7 +258,7 @@ async function addChunk(
     const known = { isExact, isConfined, isParsed: true };
     if (!rows.begin(item.number, () => execution.admit(item, known))) await rows.goOn();
     if (rows.isAdmitted) kept++;
-    if (execution.isPauseDue) await execution.pause();
+    if (execution.pacing.isPauseDue) await execution.pause();
   }
   execution.hits += kept;
   candidates.observe?.(items.length, kept);
@@ -315,13 +315,14 @@ class ItemRows {
       this.#postponed = found === LATER;
       if (found === 'end') return true;
       if (found !== 'row') return false;
-    } while (!this.#execution.isPauseDue);
+    } while (!this.#execution.pacing.isPauseDue);
     return false;
   }
 
   /** Adds the item's next row. */
   readonly #step = (): 'row' | 'end' | 'busy' => {
-    const { frame, stepsMax } = this.#execution;
+    const { frame } = this.#execution;
+    const { stepsMax } = this.#execution.pacing;
     const cursor = this.#cursor;
     if (!this.isAdmitted && !this.#admit()) return 'end';
     this.isAdmitted = true;
@@ -338,7 +339,7 @@ class ItemRows {
     }
     this.#first.add(this.#number);
     this.#hasRow = false;
-    this.#execution.noteRows();
+    this.#execution.pacing.noteRows();
     return 'row';
   };
 }
@@ -373,7 +374,8 @@ async function giveRows(
       if (partial.number > position.after) position.after = partial.number;
       partial = { number: origin, rows: 0 };
     }
-    const isSeen = origin <= start.after || partial.rows < (sortedBefore ?? execution.rowsBefore(origin));
+    const isSeen =
+      origin <= start.after || partial.rows < (sortedBefore ?? execution.rows.rowsBefore(origin));
     const isLookedAt = group !== undefined && (!isSeen || distinct !== undefined);
     if (isLookedAt && place >= callsMadeTo) callsMadeTo = await makeCalls(execution, rows.groups, place);
     if (isLookedAt) rows.groups?.show(group, frame);
@@ -392,8 +394,8 @@ async function giveRows(
       break;
     }
     partial = { number: origin, rows: partial.rows + 1 };
-    execution.noteRows();
-    if (execution.isPauseDue) await execution.pause();
+    execution.pacing.noteRows();
+    if (execution.pacing.isPauseDue) await execution.pause();
   }
   // Here we know whether rows remain, so we avoid an empty last page. After one, official clients that merge
   // the groups of several ranges believe forever that there are more results.

@@ -83,7 +83,7 @@ export async function scanDistinctColumns(
         const item = items.known(row) ?? (await items.load(row));
         if (item !== undefined) chunk.push({ number: numbers[row] as ItemNumber, item });
       }
-      await execution.evaluated(chunk.length);
+      await execution.pacing.evaluated(chunk.length);
       return chunk.length === 0 ? undefined : chunk;
     },
   };
@@ -100,7 +100,7 @@ export class RowItems {
   #loaded = new Map<number, SourceItem | undefined>();
 
   constructor(execution: Execution, table: ColumnRows) {
-    this.chunkSize = Math.min(ITEMS_PER_CHUNK, execution.chunkMax);
+    this.chunkSize = Math.min(ITEMS_PER_CHUNK, execution.pacing.chunkMax);
     this.#execution = execution;
     this.#table = table;
   }
@@ -116,7 +116,7 @@ export class RowItems {
     const execution = this.#execution;
     const { numbers, isOpaque } = this.#table;
     if (!this.#loaded.has(row)) {
-      const size = Math.min(this.chunkSize, execution.nextChunk(false));
+      const size = Math.min(this.chunkSize, execution.pacing.nextChunk(false));
       const rows: number[] = [];
       for (let at = row; at >= 0 && rows.length < size; at = isOpaque.indexOf(1, at + 1)) rows.push(at);
       const items = await execution.load(rows.map((at) => numbers[at] as ItemNumber));

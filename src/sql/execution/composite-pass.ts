@@ -62,7 +62,7 @@ export async function readCompositePass(
   let group: { readonly prefix: Buffer; readonly from: number } | undefined;
   try {
     for (;;) {
-      const chunk = execution.nextChunk(known.isExact && known.isConfined && members === undefined);
+      const chunk = execution.pacing.nextChunk(known.isExact && known.isConfined && members === undefined);
       const count = Math.min(chunk, Math.max(COUNT_MIN, want - kept.length, passed - loaded));
       const entries = await cursor.next(count);
       await meter.read(entries.length);
@@ -81,7 +81,7 @@ export async function readCompositePass(
           execution.admit(item, known) ? compiled.order.map((key) => key.evaluate(frame)) : undefined,
         );
         const keys = evaluated instanceof Promise ? await evaluated : evaluated;
-        if (execution.isPauseDue) await execution.pause();
+        if (execution.pacing.isPauseDue) await execution.pause();
         if (keys === undefined) continue;
         if (last !== undefined && isConsumed(execution, { number, keys }, last)) continue;
         bytes += item.text.length;

@@ -156,7 +156,7 @@ async function executePlain(execution: Execution, access: Access, start: Continu
   const after = hasToReplay ? -1 : start.after;
   const position = { after, replayTo: start.after };
   execution.isReplaying = hasToReplay && start.after >= 0;
-  const firsts = execution.isDistinct
+  const firsts = execution.rows.isDistinct
     ? await scanFirstValues(execution, access, { after, valuesMax: FEW_VALUES })
     : undefined;
   if (firsts !== undefined) {
@@ -202,7 +202,7 @@ async function skipUnread(
     page.skip -= skipped.length;
     position.after = skipped[skipped.length - 1] ?? position.after;
     if (skipped.length < want) return false;
-    await execution.worked(skipped.length);
+    await execution.pacing.worked(skipped.length);
   }
   return true;
 }
@@ -215,13 +215,13 @@ async function fillPage(
   position: Position,
 ): Promise<boolean> {
   const { page } = execution;
-  let mayTurn = execution.isDistinct;
-  let distinctBefore = execution.distinctCount;
+  let mayTurn = execution.rows.isDistinct;
+  let distinctBefore = execution.rows.distinctCount;
   let read = 0;
   while (!page.isClosed) {
     if (mayTurn && read >= DISTINCT_SAMPLE) {
       // Few rows are new, so filling the page would load far more items than it has rows.
-      if ((execution.distinctCount - distinctBefore) * DISTINCT_SHARE < read) {
+      if ((execution.rows.distinctCount - distinctBefore) * DISTINCT_SHARE < read) {
         mayTurn = false;
         const { after } = position;
         const columns =
@@ -229,10 +229,10 @@ async function fillPage(
           (await scanDistinctColumns(execution, access, after));
         if (columns !== undefined) return fillFromColumns(execution, columns, position);
       }
-      distinctBefore = execution.distinctCount;
+      distinctBefore = execution.rows.distinctCount;
       read = 0;
     }
-    const want = execution.nextChunk(candidates.isExact && candidates.isConfined);
+    const want = execution.pacing.nextChunk(candidates.isExact && candidates.isConfined);
     const numbers = await candidates.numbers.next(want);
     if (!(await consumeChunk(execution, candidates, numbers, position))) return page.isFull;
     read += numbers.length;
@@ -258,8 +258,8 @@ async function fillFromColumns(
       }
       if (outcome === 'refused') return execution.page.isFull;
       position.after = number;
-      execution.noteRows();
-      if (execution.isPauseDue) await execution.pause();
+      execution.pacing.noteRows();
+      if (execution.pacing.isPauseDue) await execution.pause();
     }
     if (execution.isOverdue) return true;
   }
@@ -288,7 +288,7 @@ async function consumeChunk(
     if (outcome === 'refused') return false;
     if (outcome === 'kept') kept++;
     position.after = numbers[i] as ItemNumber;
-    if (execution.isPauseDue) await execution.pause();
+    if (execution.pacing.isPauseDue) await execution.pause();
   }
   candidates.observe?.(items.length, kept);
   return true;

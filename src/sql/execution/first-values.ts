@@ -62,7 +62,7 @@ async function openFirstValues(
   const [path, another] = compiled.columns()?.all ?? [];
   if (path === undefined || another !== undefined || access.kind === 'nothing') return undefined;
   // A property's index does not record the partition keys of its items.
-  if (epkRange !== undefined || execution.distinctCount > valuesMax) return undefined;
+  if (epkRange !== undefined || execution.rows.distinctCount > valuesMax) return undefined;
   const { id, segments } = indexedPath(path);
   const { indexed, explicit } = source.indexer.coverage(segments);
   if (!indexed) return undefined;
@@ -80,8 +80,8 @@ async function openFirstValues(
     // The condition is evaluated again; it reads only the property that these items have.
     isExact: false,
     async next() {
-      const chunk = rest.splice(0, Math.min(ROWS, execution.chunkMax));
-      await execution.evaluated(chunk.length);
+      const chunk = rest.splice(0, Math.min(ROWS, execution.pacing.chunkMax));
+      await execution.pacing.evaluated(chunk.length);
       return chunk.length === 0 ? undefined : itemsOf(execution, chunk);
     },
   };

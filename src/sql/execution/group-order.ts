@@ -24,8 +24,8 @@ export async function sortGroups(execution: Execution, groups: Groups): Promise<
   for (const group of groups.all()) {
     groups.showKeys(group, frame);
     valued.push({ group, values: order.map((key) => key.evaluate(frame)) });
-    execution.noteRows();
-    if (execution.isPauseDue) await execution.pause();
+    execution.pacing.noteRows();
+    if (execution.pacing.isPauseDue) await execution.pause();
   }
   groups.reorder(await meter.sort(valued, (a, b) => compareKeys(a.values, b.values, order)));
 }

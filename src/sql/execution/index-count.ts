@@ -45,7 +45,7 @@ async function countAll(
       const chunk = await cursor.next(COUNT_CHUNK);
       count += chunk.length;
       if (chunk.length < COUNT_CHUNK) return count;
-      await execution.worked(chunk.length);
+      await execution.pacing.worked(chunk.length);
     }
   } finally {
     await cursor.close();

@@ -39,7 +39,7 @@ export async function knownItems(
 /** The hashes by which `knownItems` recognizes the last item and those before it. */
 export function marksOf(known: readonly SortPosition[]): Required<Omit<OrderPosition, 'value'>> {
   const [last, ...others] = known.slice(-KNOWN_MAX).reverse();
-  assert(last !== undefined, 'a page that gave something gave an item last');
+  assert(last !== undefined, 'a page with rows has a last item');
   return {
     rank: markOf(last.keys),
     before: others

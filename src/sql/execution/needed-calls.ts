@@ -80,7 +80,7 @@ export class NeededCalls {
         for (let found: Found = 'row'; found !== 'end'; ) {
           const attempted = work.attempt(step);
           found = attempted === LATER ? await this.#execution.settle(step) : (attempted as Found);
-          if (this.#execution.isPauseDue) await this.#execution.pause();
+          if (this.#execution.pacing.isPauseDue) await this.#execution.pause();
         }
         if (this.#isWaiting) waiting.push(one);
       }
@@ -91,7 +91,8 @@ export class NeededCalls {
 
   /** Evaluates every expression of the current item's next row, as far as the known results allow. */
   #nextRow(admit: (frame: Frame) => boolean): Found {
-    const { compiled, frame, stepsMax } = this.#execution;
+    const { compiled, frame } = this.#execution;
+    const { stepsMax } = this.#execution.pacing;
     const { grouping, levels } = compiled.reader;
     if (!this.#isBegun) {
       if (this.#ask(admit) !== true) return 'end';
@@ -108,7 +109,7 @@ export class NeededCalls {
     for (const { operand } of grouping?.aggregates ?? []) this.#ask(operand);
     this.#hasRow = false;
     if (levels.length === 0) return 'end';
-    this.#execution.noteRows();
+    this.#execution.pacing.noteRows();
     return 'row';
   }
 

@@ -158,7 +158,7 @@ async function listRest(execution: Execution, plan: OrderPlan): Promise<Gathered
     for (;;) {
       const numbers = await candidates.numbers.next(LIST_CHUNK);
       for (const number of numbers) all.push(number);
-      await execution.worked(numbers.length);
+      await execution.pacing.worked(numbers.length);
       if (numbers.length < LIST_CHUNK)
         return { numbers: Float64Array.from(all), isExact: false, isConfined: false };
     }
@@ -230,8 +230,8 @@ async function readItems(
   // A separate budget: the keys of one group of lossy entries are dropped before the next group is read.
   const memory = new QueryMemory();
   let keptBytes = 0;
-  for (let place = 0; place < numbers.length; place += execution.chunkMax) {
-    const items = await execution.load(numbers.slice(place, place + execution.chunkMax));
+  for (let place = 0; place < numbers.length; place += execution.pacing.chunkMax) {
+    const items = await execution.load(numbers.slice(place, place + execution.pacing.chunkMax));
     for (const item of items) {
       if (item === undefined) continue;
       const known = { isExact: isKept, isConfined: isKept, isParsed: true };
@@ -248,7 +248,7 @@ async function readItems(
         keptBytes += item.text.length;
         keyed.push({ number: item.number, key: value, ...(keptBytes <= KEPT_BYTES_MAX ? { item } : {}) });
       }
-      if (execution.isPauseDue) await execution.pause();
+      if (execution.pacing.isPauseDue) await execution.pause();
     }
   }
   return keyed;
@@ -286,7 +286,7 @@ async function fillPage(
       }
       const want =
         filter.members === undefined
-          ? execution.nextChunk(filter.isExact && filter.isConfined)
+          ? execution.pacing.nextChunk(filter.isExact && filter.isConfined)
           : PASSED_CHUNK;
       const chunk = await entries.next(want);
       const { isWhole, loaded, kept } = await consumeChunk(execution, chunk, filter, position);
@@ -295,7 +295,7 @@ async function fillPage(
       passed += chunk.length;
       if (!isWhole) break;
       if (chunk.length < want) return 'none';
-      await execution.worked(chunk.length);
+      await execution.pacing.worked(chunk.length);
       // A bounded walk goes on until it knows whether there is another row.
       if (entriesMax === Number.POSITIVE_INFINITY && execution.isOverdue) return 'some';
     }
@@ -327,7 +327,7 @@ async function skipUnread(
     }
     if (skipped.length < want) return undefined;
     passed += want;
-    await execution.worked(skipped.length);
+    await execution.pacing.worked(skipped.length);
     if (execution.isOverdue) break;
   }
   return passed;
@@ -370,7 +370,8 @@ async function consumeChunk(
     if (execution.page.isClosed) return { isWhole: false, loaded: loaded.length, kept };
     if (entry.item === undefined && place === loaded.length) {
       // The chunk was sized without knowing how many members it holds, so limit the load here.
-      const count = members === undefined ? missing.length : execution.nextChunk(isExact && isConfined);
+      const count =
+        members === undefined ? missing.length : execution.pacing.nextChunk(isExact && isConfined);
       loaded.push(...(await execution.load(missing.slice(place, place + count))));
     }
     execution.isReplaying = position.isReplayed?.(entry) === true;
@@ -381,7 +382,7 @@ async function consumeChunk(
     }
     if (outcome === 'refused') return { isWhole: false, loaded: loaded.length, kept };
     if (outcome === 'kept') kept++;
-    if (execution.isPauseDue) await execution.pause();
+    if (execution.pacing.isPauseDue) await execution.pause();
     moveTo(position, entry);
   }
   // Entries that other indexes ruled out count as consumed too.

@@ -14,7 +14,7 @@ export async function mergePartialGroups(execution: Execution, groups: Groups | 
   const parts = await options.groupPartitions(spec, options.environment);
   if (parts === undefined) return false;
   for (const part of parts) {
-    execution.noteRetrieved(part.retrievedCount, part.retrievedBytes);
+    execution.pacing.noteRetrieved(part.retrievedCount, part.retrievedBytes);
     execution.hits += part.indexHits;
     meter.postings += part.postings;
   }
@@ -23,8 +23,8 @@ export async function mergePartialGroups(execution: Execution, groups: Groups | 
   );
   for (const group of await meter.sort(all, (a, b) => a.origin - b.origin || a.place - b.place)) {
     groups.merge(group);
-    execution.noteRows();
-    if (execution.isPauseDue) await execution.pause();
+    execution.pacing.noteRows();
+    if (execution.pacing.isPauseDue) await execution.pause();
   }
   return true;
 }

@@ -44,7 +44,7 @@ export class QueryMemory {
   release(bytes: number): void {
     this.#left += bytes;
     this.#share(-Math.min(bytes, this.#shared));
-    assert(this.#left <= MEMORY_MAX, 'only what was taken is given back');
+    assert(this.#left <= MEMORY_MAX, 'no more memory is released than was reserved');
   }
 
   /** Leaves the process-wide total. `CarryOvers` bounds any memory that is kept for the next page. */

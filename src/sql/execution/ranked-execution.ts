@@ -61,7 +61,7 @@ export async function executeRanked(
   const consumed = start.order?.rank ?? 0;
   const name = start.order?.value ?? newName(execution);
   // Under DISTINCT any number of items may yield the same row.
-  const count = execution.isDistinct ? Number.POSITIVE_INFINITY : consumed + page.skip + page.take;
+  const count = execution.rows.isDistinct ? Number.POSITIVE_INFINITY : consumed + page.skip + page.take;
   const loader = new RankedLoader(execution);
   const numbers = remembered(execution, name) ?? (await rank(execution, access, ranking, count, loader));
   const end = await offerAll(execution, numbers, consumed, loader);
@@ -100,7 +100,7 @@ async function offerAll(
 ): Promise<number> {
   let place = execution.hasToReplay ? 0 : from;
   while (place < numbers.length && !execution.page.isClosed) {
-    const chunk = Array.from(numbers.subarray(place, place + execution.nextChunk(true)));
+    const chunk = Array.from(numbers.subarray(place, place + execution.pacing.nextChunk(true)));
     for (const item of await loader.load(chunk)) {
       execution.isReplaying = place < from;
       // The item may have changed since it was ranked, on an earlier page.
@@ -110,7 +110,7 @@ async function offerAll(
         outcome = execution.goOn();
       }
       if (outcome === 'refused') return place;
-      if (execution.isPauseDue) await execution.pause();
+      if (execution.pacing.isPauseDue) await execution.pause();
       place++;
     }
   }
@@ -212,7 +212,7 @@ async function rankAll(
   const candidates = await chooseCandidates(scope);
   try {
     for (;;) {
-      const want = execution.nextChunk(false);
+      const want = execution.pacing.nextChunk(false);
       const numbers = await candidates.numbers.next(want);
       const fresh = seen === undefined ? numbers : numbers.filter((number) => !seen.has(number));
       const hits = await scored.add(fresh, candidates);
@@ -320,8 +320,8 @@ class ScoredItems {
   async add(numbers: readonly ItemNumber[], known: Known, positive?: Set<ItemNumber>): Promise<number> {
     const execution = this.#execution;
     let hits = 0;
-    for (let place = 0; place < numbers.length; place += execution.chunkMax) {
-      for (const item of await this.loader.load(numbers.slice(place, place + execution.chunkMax))) {
+    for (let place = 0; place < numbers.length; place += execution.pacing.chunkMax) {
+      for (const item of await this.loader.load(numbers.slice(place, place + execution.pacing.chunkMax))) {
         if (item === undefined) continue;
         const { isExact, isConfined } = known;
         const evaluated = execution.evaluate(() =>
@@ -330,7 +330,7 @@ class ScoredItems {
             : undefined,
         );
         const found = evaluated instanceof Promise ? await evaluated : evaluated;
-        if (execution.isPauseDue) await execution.pause();
+        if (execution.pacing.isPauseDue) await execution.pause();
         if (found === undefined) continue;
         hits++;
         const { score } = found;

@@ -42,7 +42,7 @@ export async function executeSorted(
   start: Continuation,
   resume: SortPosition | undefined,
 ): Promise<QueryPage> {
-  const { page, isDistinct, hasToReplay } = execution;
+  const { page, hasToReplay } = execution;
   /** The last items up to the current position, in order. */
   let known = await knownItems(execution, start);
   let last = placeOf(execution, start, known.at(-1));
@@ -52,7 +52,7 @@ export async function executeSorted(
   // Without a carry-over, DISTINCT must read the earlier pages' items again to learn which rows they gave.
   const replayTo = hasToReplay ? last : undefined;
   if (hasToReplay) [last, known] = [undefined, []];
-  const keptMax = isDistinct ? KEPT_MAX : Math.max(KEPT_MIN, Math.min(KEPT_MAX, page.missing));
+  const keptMax = execution.rows.isDistinct ? KEPT_MAX : Math.max(KEPT_MIN, Math.min(KEPT_MAX, page.missing));
   let walk = composite && (await chooseWalk(execution, access, composite));
   for (;;) {
     if (rest === undefined && walk !== undefined) {
@@ -156,7 +156,7 @@ async function readPass(
   };
   try {
     for (;;) {
-      const want = execution.nextChunk(false);
+      const want = execution.pacing.nextChunk(false);
       const numbers = await candidates.numbers.next(want);
       let hits = 0;
       for (const item of await execution.load(numbers)) {
@@ -166,7 +166,7 @@ async function readPass(
           execution.admit(item, known) ? order.map((key) => key.evaluate(frame)) : undefined,
         );
         const keys = evaluated instanceof Promise ? await evaluated : evaluated;
-        if (execution.isPauseDue) await execution.pause();
+        if (execution.pacing.isPauseDue) await execution.pause();
         if (keys === undefined) continue;
         hits++;
         const { number } = item;
@@ -201,7 +201,9 @@ async function offerAll(
     if (execution.page.isClosed) return i;
     execution.isReplaying = replayTo !== undefined && isConsumed(execution, { number, keys }, replayTo);
     if (item === undefined && place >= loaded.length) {
-      const coming = sorted.slice(i, i + execution.nextChunk(true)).filter((one) => one.item === undefined);
+      const coming = sorted
+        .slice(i, i + execution.pacing.nextChunk(true))
+        .filter((one) => one.item === undefined);
       loaded = await execution.load(coming.map((one) => one.number));
       place = 0;
     }
@@ -211,7 +213,7 @@ async function offerAll(
       outcome = execution.goOn();
     }
     if (outcome === 'refused') return i;
-    if (execution.isPauseDue) await execution.pause();
+    if (execution.pacing.isPauseDue) await execution.pause();
   }
   return sorted.length;
 }

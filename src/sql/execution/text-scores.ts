@@ -193,13 +193,13 @@ async function readCounts(
       });
       if (length > AT_ONCE_MAX) await execution.inTurns(steps);
       else finish(steps);
-      await execution.worked(length / READ_LIKE_AN_ITEM);
+      await execution.pacing.worked(length / READ_LIKE_AN_ITEM);
     }
     chunk = [];
   };
   for (let place = unsure.indexOf(1); place >= 0; place = unsure.indexOf(1, place + 1)) {
     chunk.push(place);
-    if (chunk.length >= execution.chunkMax) await read();
+    if (chunk.length >= execution.pacing.chunkMax) await read();
   }
   if (chunk.length > 0) await read();
 }

@@ -9,7 +9,8 @@ import type { Projection } from '../eval/projection.ts';
 import type { Level } from '../eval/row-levels.ts';
 import type { Continuation } from '../execution/continuation.ts';
 import type { ExecuteOptions, QueryPage } from '../execution/execute-options.ts';
-import { Execution, type Outcome } from '../execution/execution.ts';
+import { Execution } from '../execution/execution.ts';
+import type { Outcome } from '../execution/item-rows.ts';
 import { PageRows } from '../execution/page-rows.ts';
 import type { OperatorName, OperatorTimes } from './operator-times.ts';
 
@@ -34,8 +35,8 @@ export class MeasuredExecution extends Execution {
     super(measuredQuery(query.compiled, times), query.frame, query.start, options);
     this.#times = times;
     this.page = new MeasuredPage(query, options, times);
-    this.#giving = this.isDistinct ? 'distinct' : 'project';
-    this.#distinctBefore = this.distinctCount;
+    this.#giving = this.rows.isDistinct ? 'distinct' : 'project';
+    this.#distinctBefore = this.rows.distinctCount;
   }
 
   override load(numbers: readonly number[]): Promise<(SourceItem | undefined)[]> {
@@ -81,7 +82,7 @@ export class MeasuredExecution extends Execution {
   }
 
   override finish(continuation: string | undefined): QueryPage {
-    if (this.isDistinct) this.#times.count('distinct', this.distinctCount - this.#distinctBefore);
+    if (this.rows.isDistinct) this.#times.count('distinct', this.rows.distinctCount - this.#distinctBefore);
     return super.finish(continuation);
   }
 }

@@ -68,7 +68,7 @@ export function bound(signature: string, about: string, long: () => LongForm): P
 
 /** Adds a long form to a pure function. */
 export function withLong(found: BuiltInFunction, long: LongForm): BuiltInFunction {
-  assert(found.volatility === 'immutable', 'others have no such form');
+  assert(found.volatility === 'immutable', 'only a pure function has a long form');
   return { ...found, long: () => long };
 }
 

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { Partition, Transaction } from '../../../src/partition/index.ts';
+import { LocalWrites, Transaction } from '../../../src/partition/index.ts';
 import { hasSeed } from '../../../src/resource/index.ts';
 import { runApiWorkload } from '../../kit/api-deployment.ts';
 import { connectMongo } from '../../kit/mongo-client.ts';
@@ -112,8 +112,8 @@ test('finds upserts that merge by path, in lineages that a delete breaks up', as
 });
 
 test('finds writes that log no retry record', async () => {
-  const { commitDrafts } = Partition.prototype;
-  vi.spyOn(Partition.prototype, 'commitDrafts').mockImplementation(function (drafts, commitPoint) {
+  const { commitDrafts } = LocalWrites.prototype;
+  vi.spyOn(LocalWrites.prototype, 'commitDrafts').mockImplementation(function (drafts, commitPoint) {
     return commitDrafts.call(this, drafts, commitPoint);
   });
   await expect(count(1)).rejects.toThrow('I4');

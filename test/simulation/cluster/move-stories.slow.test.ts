@@ -610,7 +610,7 @@ test('a write that reaches a sealed source stops its node', () =>
       if (move?.step !== 'draining') return;
       stop();
       // `expire` leaves the check of the seal to its callers.
-      source.expire([key]).catch(ignore);
+      source.writes.expire([key]).catch(ignore);
     });
     cluster.manage('B1', 'POST', '/move', { container: 'c', range: '0', shard: 1 }).catch(ignore);
     await cluster.until(() => cluster.fatal.length > 0);

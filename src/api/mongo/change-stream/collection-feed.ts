@@ -205,9 +205,11 @@ export class CollectionFeed {
   #isUnder(name: FormerName, { metadata: { entry } }: ChangeRow): boolean {
     if (entry === undefined) return true;
     const { rangeId: id } = entry;
-    const heir = this.collection?.record.partitions.find((one) => one.id === id || one.parents.includes(id));
-    const lineage = [...(heir?.parents ?? []), heir?.id];
-    return writesUnder(name, { id, parents: heir?.parents.slice(0, lineage.indexOf(id)) ?? [] }).covers(
+    const descendant = this.collection?.record.partitions.find(
+      (one) => one.id === id || one.parents.includes(id),
+    );
+    const lineage = [...(descendant?.parents ?? []), descendant?.id];
+    return writesUnder(name, { id, parents: descendant?.parents.slice(0, lineage.indexOf(id)) ?? [] }).covers(
       entry,
     );
   }

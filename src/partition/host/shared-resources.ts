@@ -1,0 +1,111 @@
+/** What the partitions of a host share, and how a partition is built on it. */
+import { WeightedCache } from '../../base/index.ts';
+import { CooperativeScheduler, SpareTime } from '../../runtime/index.ts';
+import { ItemCache } from '../cache/item-cache.ts';
+import { PartitionHistory } from '../checkpoint/partition-history.ts';
+import { recoverViews } from '../checkpoint/recover-views.ts';
+import { Flusher } from '../flush/flusher.ts';
+import { GarbageCollector } from '../gc/garbage-collector.ts';
+import { IndexCompactor } from '../indexing/index-compactor.ts';
+import { VectorMemory } from '../indexing/vector-views.ts';
+import { Partition } from '../partition.ts';
+import { EarlierVersions } from '../read/earlier-versions.ts';
+import type { SourceDependencies } from '../read/partition-source.ts';
+import { hasExpiryIndex, storedExpiryBasis } from '../ttl/expiry-index.ts';
+import { PartitionLog } from '../write/partition-log.ts';
+import { type Growing, once } from './growing.ts';
+import type { PartitionHostOptions, PartitionRules, SplitChild } from './host-options.ts';
+
+/** The share of the flush backlog that background work may use; the rest is kept for client writes. */
+export const BACKGROUND_SHARE = 0.25;
+/** Small enough that a query can visit all dirty items, large enough that a batch is worth its sync. */
+const BATCH_ITEMS = 1024;
+/** Index blocks get this share of the cache, and items the rest. */
+const BLOCK_CACHE_SHARE = 1 / 8;
+/** Some 180,000 vectors of 256 dimensions, or 35,000 of 1,536, with their graphs. */
+const VECTOR_BYTES_MAX = 256 * 1024 * 1024;
+
+export interface SharedResources {
+  readonly options: PartitionHostOptions;
+  readonly cache: ItemCache;
+  readonly dependencies: SourceDependencies;
+  readonly versions: EarlierVersions;
+  readonly vectorMemory: VectorMemory;
+  readonly collector: GarbageCollector;
+  readonly compactor: IndexCompactor;
+  readonly flusher: Flusher;
+}
+
+export function createSharedResources(options: PartitionHostOptions): SharedResources {
+  const { runtime, cacheBytesMax, spareTime = new SpareTime(runtime), batchItems = BATCH_ITEMS } = options;
+  const turn = new CooperativeScheduler(runtime).begin();
+  const backpressure = (): Promise<void> | undefined => flusher.backpressure(BACKGROUND_SHARE);
+  const collector = new GarbageCollector({ ...options, turn, backpressure });
+  const compactor = new IndexCompactor({
+    ...options,
+    spareTime,
+    onMerged: (partition) => flusher.markBehind(partition),
+  });
+  const flusher: Flusher = new Flusher({ ...options, spareTime, batchItems, compactor });
+  return {
+    options,
+    cache: new ItemCache(cacheBytesMax * (1 - BLOCK_CACHE_SHARE)),
+    dependencies: { blocks: new WeightedCache(cacheBytesMax * BLOCK_CACHE_SHARE), turn },
+    versions: new EarlierVersions(),
+    vectorMemory: new VectorMemory(options.vectorBytesMax ?? VECTOR_BYTES_MAX),
+    collector,
+    compactor,
+    flusher,
+  };
+}
+
+/** Resolves when trimming and the store have caught up enough for a write; undefined when they have. */
+export function backpressureOf(shared: SharedResources): Promise<void> | undefined {
+  return shared.options.awaitTrim?.()?.then(() => backpressureOf(shared)) ?? shared.flusher.backpressure();
+}
+
+/** Recovers the partition's views and loads them. The partition has yet to catch up with its log. */
+export async function loadPartition(
+  shared: SharedResources,
+  { number, origin, indexer, rules }: Omit<SplitChild, 'rules'> & { readonly rules: PartitionRules },
+  run = once,
+): Promise<Growing> {
+  const { options } = shared;
+  const { descent, uniqueKeys, keepsHistory = false, replaysUpdates = () => false } = rules;
+  const { store, clock, runtime } = options;
+  const log = new PartitionLog(options.log, number, descent?.ancestors, options.onAppend);
+  const history = new PartitionHistory(log, options.checkpoints);
+  const { turn } = shared.dependencies;
+  await run(() => recoverViews(history, { store, number, range: descent?.range, indexer, turn }));
+  const partition = new Partition({
+    number,
+    origin,
+    descent,
+    history,
+    store,
+    cache: shared.cache.forPartition(),
+    clock,
+    indexer,
+    uniqueKeys,
+    interpreters: options.interpreters ?? {},
+    replaysUpdates,
+    vectorViews: { runtime, memory: shared.vectorMemory },
+    versions: shared.versions,
+    onBehind: (behind) => shared.flusher.markBehind(behind),
+    onDirty: (...change) => shared.flusher.markDirty(...change),
+    backpressure: (entries) => options.awaitSpace?.(number, entries) ?? backpressureOf(shared),
+    turn,
+    admitWrite: options.admitWrite,
+    admitEntry: options.admitEntry,
+    fencing: options.fencing,
+    expiryMs: options.expiryMs ?? (() => runtime.nowMs()),
+    endsByEntry: options.endsByEntry,
+    onBroken: options.onFailed,
+  });
+  partition.keepsHistory = keepsHistory;
+  // Flushes during recovery must maintain the expiry index too.
+  partition.expiry.isIndexed = hasExpiryIndex(store, number);
+  partition.expiry.basis = storedExpiryBasis(store, number);
+  await partition.load();
+  return { partition, log, run, round: Promise.resolve() };
+}

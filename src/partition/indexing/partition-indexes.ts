@@ -1,0 +1,50 @@
+/** A partition's indexing policy, and the vector indexes in memory that follow it. */
+import type { Indexer } from '../../index/index.ts';
+import type { Position } from '../codec/record.ts';
+import type { PartitionOptions } from '../partition-options.ts';
+import { VectorViews } from './vector-views.ts';
+
+type Options = Pick<PartitionOptions, 'indexer' | 'vectorViews'>;
+
+export class PartitionIndexes {
+  readonly #options: Options;
+  readonly #applied: Pick<Position, 'lsn' | 'itemCount'>;
+  #indexer: Indexer;
+  #vectors: VectorViews | undefined;
+
+  constructor(options: Options, applied: Pick<Position, 'lsn' | 'itemCount'>) {
+    this.#options = options;
+    this.#applied = applied;
+    this.#indexer = options.indexer;
+    this.#watchVectors();
+  }
+
+  get indexer(): Indexer {
+    return this.#indexer;
+  }
+
+  /** Undefined if the policy has no vector index. */
+  get vectors(): VectorViews | undefined {
+    return this.#vectors;
+  }
+
+  /** The flusher converts the stored index to the new policy in its next batches. */
+  follow(indexer: Indexer): void {
+    this.#indexer = indexer;
+    this.#watchVectors();
+  }
+
+  /** Vector indexes track changes by LSN, so they are rebuilt after a change that has none. */
+  rebuildAfter(change: () => void): void {
+    this.#vectors?.close();
+    this.#vectors = undefined;
+    change();
+    this.#watchVectors();
+  }
+
+  #watchVectors(): void {
+    if (this.#vectors !== undefined || this.#indexer.vectors.length === 0) return;
+    const itemCount = () => this.#applied.itemCount;
+    this.#vectors = new VectorViews({ ...this.#options.vectorViews, start: this.#applied.lsn, itemCount });
+  }
+}

@@ -1,0 +1,217 @@
+/** The writes that originate in this region: each is admitted, decided and stamped, and then sequenced. */
+import type { Origin } from '../../causality/index.ts';
+import { ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
+import type { Incarnation, ItemOperation, StoredPut } from '../../merge/index.ts';
+import type { EffectivePartitionKey } from '../../resource/index.ts';
+import type { HeldItem } from '../cache/item-cache.ts';
+import type { PartitionItems } from '../cache/partition-items.ts';
+import { recorded } from '../changes/history.ts';
+import { type Change, type Entry, encodeEntry } from '../codec/entry.ts';
+import { epkOf, type ItemKey } from '../codec/item-key.ts';
+import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
+import type { PartitionOptions } from '../partition-options.ts';
+import { cascadedDeletesOf, endSuppressedBy } from './cascaded-deletes.ts';
+import type { Intent, WriteOutcome } from './intent.ts';
+import {
+  draftedChanges,
+  type EntryStamp,
+  expiryChanges,
+  intendedOperation,
+  noticeChanges,
+} from './put-operation.ts';
+import type { Sequencer } from './sequencer.ts';
+import {
+  type CommitPoint,
+  type ItemDraft,
+  Transaction,
+  type TransactionHost,
+  tooLarge,
+} from './transaction.ts';
+import type { UniqueIndex } from './unique-index.ts';
+
+type Host = Pick<
+  FlushablePartition,
+  'number' | 'family' | 'lookup' | 'shown' | 'settled' | 'expiry' | 'unique' | 'retries' | 'replay'
+> &
+  Pick<PartitionWriter, 'keepsHistory'>;
+type Options = Pick<PartitionOptions, 'origin' | 'clock' | 'admitWrite' | 'admitEntry'>;
+
+export class LocalWrites implements TransactionHost {
+  readonly expiry: Host['expiry'];
+  readonly watches: Sequencer['watches'];
+  readonly #host: Host;
+  readonly #items: PartitionItems;
+  readonly #sequencer: Sequencer;
+  readonly #options: Options;
+
+  constructor(host: Host, items: PartitionItems, sequencer: Sequencer, options: Options) {
+    this.expiry = host.expiry;
+    this.watches = sequencer.watches;
+    this.#host = host;
+    this.#items = items;
+    this.#sequencer = sequencer;
+    this.#options = options;
+  }
+
+  get unique(): UniqueIndex | undefined {
+    return this.#items.unique;
+  }
+
+  lookup(key: ItemKey): HeldItem | undefined {
+    return this.#items.lookup(key);
+  }
+
+  shown(item: HeldItem | undefined): StoredPut | undefined {
+    return this.#host.shown(item);
+  }
+
+  settled(lsn: Lsn): Promise<void> | undefined {
+    return this.#host.settled(lsn);
+  }
+
+  /** See `PartitionWriter.write`. */
+  write(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome> {
+    if (this.unique !== undefined) return this.#writeAlone(key, decide);
+    try {
+      this.#admit();
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    const before = this.lookup(key);
+    let intent: Intent;
+    try {
+      intent = decide(this.shown(before));
+    } catch (error) {
+      return this.#refuse(error, before?.lsn ?? 0);
+    }
+    const operation = this.#stamp(before, intent);
+    const changes = [{ itemKey: key, operation }];
+    try {
+      this.#options.admitEntry?.(this.#host.number, changes);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    // Encode before applying, so that memory is unchanged if the entry cannot be made.
+    const entry = encodeEntry(recorded(changes, this.#host));
+    if (entry.length > ENTRY_BYTES_MAX) return this.#refuse(tooLarge(), before?.lsn ?? 0);
+    const sequencer = this.#sequencer;
+    const expectedTail = sequencer.applied.lsn;
+    sequencer.advance(operation);
+    const put = sequencer.applyChange(key, before, operation);
+    return sequencer.append(expectedTail, [entry], { lsn: sequencer.applied.lsn, put });
+  }
+
+  /** As `write`, in a transaction, to enforce unique keys. */
+  async #writeAlone(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome> {
+    const transaction = this.begin(epkOf(key));
+    try {
+      transaction.write(key, decide(transaction.get(key)));
+    } catch (error) {
+      await transaction.rollBack();
+      throw error;
+    }
+    const { lsn, puts } = await transaction.commit();
+    return { lsn, put: puts.get(key) };
+  }
+
+  begin(epk: EffectivePartitionKey, at?: CommitPoint): Transaction {
+    this.#sequencer.demandOpen();
+    return new Transaction(this, epk, at);
+  }
+
+  commitPoint(): CommitPoint {
+    const { origin, clock } = this.#options;
+    const { lsn, vector } = this.#sequencer.applied;
+    const stamp = { origin, n: vector.get(origin) + 1, time: clock.now(), partition: this.#host.family };
+    const { defaultTtl } = this.expiry;
+    return { lsn, defaultTtl, stamp };
+  }
+
+  takeNumber(): Incarnation {
+    return this.#sequencer.applied.takeNumber();
+  }
+
+  commitDrafts(
+    drafts: readonly ItemDraft[],
+    { stamp }: CommitPoint,
+    retry?: Entry['retry'],
+    bytesMax = ENTRY_BYTES_MAX,
+  ): Promise<Lsn> {
+    const sequencer = this.#sequencer;
+    const changes = this.changesOf([drafts], stamp);
+    // Encode before applying, so that memory is unchanged if the entry cannot be made.
+    const entry = encodeEntry({ changes, replaced: recorded(changes, this.#host).replaced, retry });
+    const expectedTail = sequencer.applied.lsn;
+    if (entry.length > bytesMax) return this.#refuse(tooLarge(), expectedTail);
+    sequencer.applyEntry({ changes, retry });
+    return sequencer.append(expectedTail, [entry], sequencer.applied.lsn);
+  }
+
+  /**
+   * Computes the next entry's changes without applying them.
+   * @throws DatabaseError if the write is refused.
+   */
+  changesOf(logicalPartitions: readonly (readonly ItemDraft[])[], stamp: CommitPoint['stamp']): Change[] {
+    this.#admit();
+    const [head, host] = [this.#head(stamp), this.#host];
+    const changes = logicalPartitions.flatMap((drafts) => {
+      const casualties = this.unique === undefined ? [] : cascadedDeletesOf(drafts, this.unique, host);
+      return [...expiryChanges(head, casualties, host), ...draftedChanges(head, drafts, host)];
+    });
+    this.#options.admitEntry?.(host.number, changes);
+    return changes;
+  }
+
+  /**
+   * Removes items permanently in one entry; see merge's Expiry. Returns undefined, and does nothing, if their
+   * conflicts make the entry too large.
+   */
+  expire(keys: readonly ItemKey[]): Promise<void> | undefined {
+    const { stamp } = this.commitPoint();
+    const ended = new Set(keys);
+    if (this.unique !== undefined) endSuppressedBy(keys, this.unique, this, ended);
+    return this.#commitChanges(expiryChanges(this.#head(stamp), ended, this.#host));
+  }
+
+  /**
+   * Logs a notice for a batch of the items that a unique key has hidden or revealed, so that the all-versions
+   * feed reports them. Undefined if there are none. A standby logs none: its origin is not `isOurs`.
+   * @throws DatabaseError if this region may not write now.
+   */
+  reportVisibility(isOurs: (origin: Origin) => boolean): Promise<void> | undefined {
+    if (!isOurs(this.#options.origin)) return undefined;
+    const keys = this.#items.takeUnreported(() => this.#admit());
+    return keys && this.#commitChanges(noticeChanges(this.#head(this.commitPoint().stamp), keys));
+  }
+
+  #commitChanges(changes: readonly Change[]): Promise<void> | undefined {
+    const { lsn } = this.#sequencer.applied;
+    const entry = encodeEntry(recorded(changes, this.#host));
+    if (entry.length > ENTRY_BYTES_MAX) return undefined;
+    this.#sequencer.applyEntry({ changes });
+    return this.#sequencer.append(lsn, [entry], undefined);
+  }
+
+  /** Throws unless this region may make another write now. */
+  #admit(): void {
+    const { applied } = this.#sequencer;
+    this.#sequencer.demandOpen();
+    this.#options.admitWrite?.(this.#host.number, applied.vector.get(this.#options.origin));
+  }
+
+  async #refuse(error: unknown, basedOn: Lsn): Promise<never> {
+    await this.settled(basedOn);
+    throw error;
+  }
+
+  #stamp(before: HeldItem | undefined, intent: Intent): ItemOperation {
+    const { origin, n, time, partition } = this.commitPoint().stamp;
+    const incarnation = this.shown(before)?.incarnation ?? this.takeNumber();
+    const stamp = { origin, n, time, partition, incarnation };
+    return intendedOperation(this.#head(stamp), { before, intent }, stamp, this.#host.replay);
+  }
+
+  #head({ origin, n, time }: CommitPoint['stamp']): EntryStamp {
+    return { dot: { origin, n }, context: this.#sequencer.applied.vector.clone(), time };
+  }
+}

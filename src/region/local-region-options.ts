@@ -1,0 +1,55 @@
+import type { Directory, RegionEndpoint } from '../account/index.ts';
+import type { ApiNodes } from '../api/protocol/index.ts';
+import type { AccountKeys, ClientOrigin } from '../api/sql/index.ts';
+import type { Logger } from '../base/index.ts';
+import type { UnservedRequests } from '../engine/index.ts';
+import type { SlowLog } from '../monitor/index.ts';
+import type { Disk, Network, Runtime, SpareTime } from '../runtime/index.ts';
+import type { ScriptRunner } from '../script/index.ts';
+import type { ApiAddressOf } from './region-apis.ts';
+import type { RegionDisk, RegionMedia } from './region-disk.ts';
+import type { Region, RegionAddresses, RegionOptions } from './region-interface.ts';
+import type { MemoryShares } from './region-memory.ts';
+
+export interface LocalRegionOptions
+  extends MemoryShares,
+    Pick<RegionDisk['storage'], 'logHealth' | 'offloader'>,
+    Pick<RegionOptions, 'settings' | 'leases' | 'otherShards' | 'sharedBudgets' | 'moves'> {
+  readonly media?: RegionMedia;
+  /** The counter that the shards and listeners of a process share; by default the region has its own. */
+  readonly unserved?: UnservedRequests | undefined;
+  /** Shared like `unserved`. */
+  readonly slowLog?: SlowLog | undefined;
+  /** The engine for the APIs, where the region's own has only one of several shards. */
+  readonly route?: (region: Region, onFault: (error: unknown) => void) => Region['engine'];
+  readonly runtime: Runtime;
+  /** Shared by the regions of a process; see PartitionHostOptions. */
+  readonly spareTime?: SpareTime;
+  readonly disk: Disk;
+  readonly network: Network;
+  readonly directory: Directory;
+  readonly region: string;
+  /** Runs users' scripts. It may be shared with other regions. */
+  readonly runner: ScriptRunner;
+  readonly paths: {
+    readonly root: string;
+    readonly log: string;
+    readonly store: string;
+    /** The folder that holds the DiskReserve. */
+    readonly data?: string;
+  };
+  readonly listenAddresses: RegionAddresses;
+  readonly addressesOf: (region: string) => RegionAddresses | undefined;
+  readonly keys: AccountKeys;
+  readonly apiAddressOf?: ApiAddressOf;
+  readonly apiNodes?: ApiNodes | undefined;
+  readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
+  /** Upper bound of every operation on items, in milliseconds. */
+  readonly operationTimeoutMs: number;
+  readonly logger: Logger;
+  /**
+   * Must end the process: after a failed fsync or a broken invariant, its data cannot be trusted. Also called
+   * if the only region of the process finds its disk damaged.
+   */
+  readonly onFatal: (reason: unknown) => void;
+}

@@ -1,0 +1,117 @@
+/** The links over which this region pulls, and the decision which origins it asks of each source. */
+import type { Origin } from '../causality/index.ts';
+import type { Network } from '../runtime/index.ts';
+import type { PeerProgress } from './peer-progress.ts';
+import type { Intake } from './pull/intake.ts';
+import { type Member, PullLink } from './pull/pull-link.ts';
+import type { Question } from './pull/pull-session.ts';
+import { Reach } from './pull/reach.ts';
+import { Repair } from './pull/repair.ts';
+import type { ReplicationOptions } from './replication-options.ts';
+
+/** How long an entry may wait for a dependency before that dependency is requested from all sources. */
+const MISSING_MS = 1_000;
+
+export class SourceLinks {
+  /** By region. */
+  readonly links = new Map<string, PullLink>();
+  /** The other regions of the account. */
+  members: readonly Member[] = [];
+  readonly #options: ReplicationOptions;
+  readonly #network: Network;
+  readonly #intake: Intake;
+  readonly #progress: PeerProgress;
+  readonly #reach: Reach;
+  readonly #repair = new Repair();
+
+  constructor(options: ReplicationOptions, network: Network, intake: Intake, progress: PeerProgress) {
+    this.#options = options;
+    this.#network = network;
+    this.#intake = intake;
+    this.#progress = progress;
+    this.#reach = new Reach({
+      self: options.self.origin,
+      members: () => this.members.map(({ origin }) => origin),
+      retired: options.retired,
+    });
+  }
+
+  /** Begins and ends links, so that there is one to every neighbour, or to every member during a repair. */
+  relink(): void {
+    const neighbours = this.#options.neighbours?.();
+    const wanted = this.members.filter((member) => this.#repair.isWanted(member, neighbours));
+    const current = new Map(wanted.map((member) => [member.region, member]));
+    for (const [region, link] of this.links) {
+      const member = current.get(region);
+      if (member?.address === link.member.address && member.origin === link.member.origin) continue;
+      this.links.delete(region);
+      this.#reach.leave(link.member.origin);
+      link.close();
+    }
+    for (const member of wanted) if (!this.links.has(member.region)) this.#link(member);
+    this.updateWants();
+  }
+
+  #link(member: Member): void {
+    this.#reach.note(member.origin, this.#options.runtime.monotonicMs());
+    const { runtime, account, epoch, self, table, levels } = this.#options;
+    const link = new PullLink({
+      runtime,
+      network: this.#network,
+      account,
+      epoch,
+      self,
+      member,
+      table,
+      intake: this.#intake,
+      wants: () => this.#reach.wantsFrom(member.origin, this.#options.runtime.monotonicMs()),
+      allOrigins: () => this.#reach.allOrigins(),
+      onRows: (rows) => {
+        const wayMs = this.#progress.visibility.wayMs(member.origin);
+        for (const row of rows) this.#progress.learn(row, row.origin, row.ageMs + wayMs);
+      },
+      knownOf: (partition) => this.#progress.knownOf(partition, member.origin),
+      onKnown: (rows) => {
+        for (const { partition, vector } of rows) this.#progress.isWhole(partition, member.origin, vector);
+      },
+      question: () => this.#question(member.origin),
+      onAnswer: (answer) => this.#progress.answered(member.origin, answer),
+      onCommitted: (rows) => {
+        for (const { partition, vector } of rows) levels.commits.advance(partition, vector);
+      },
+      onUnavailable: this.#options.seeding?.onUnavailable,
+      needsLease: () => levels.leases.areNeeded,
+      onChange: () => this.updateWants(),
+    });
+    this.links.set(member.region, link);
+  }
+
+  updateWants(): void {
+    for (const link of this.links.values()) link.updateWants();
+  }
+
+  #question(source: Origin): Question {
+    const roundTripMs = this.#progress.visibility.roundTripMs(source) ?? -1;
+    return { askedAtMs: this.#options.runtime.monotonicMs(), roundTripMs, helpHops: this.#repair.hops };
+  }
+
+  /** Links to more members if the puller's question asks for help with a broken path. */
+  help(puller: Origin, { helpHops }: Question): void {
+    if (this.#repair.help(puller, this.#options.runtime.monotonicMs(), helpHops)) this.relink();
+  }
+
+  tickLinks(nowMs: number): void {
+    const missing = this.#intake.missing(MISSING_MS);
+    this.#reach.miss(missing, nowMs);
+    for (const link of this.links.values()) {
+      if (link.isLive) this.#reach.note(link.member.origin, nowMs);
+      link.tick(missing.size > 0);
+    }
+  }
+
+  /** Begins a repair when a member has been unreachable, and ends it when none is. */
+  repair(nowMs: number): void {
+    const neighbours = this.#options.neighbours?.();
+    if (this.#repair.update(nowMs, neighbours, this.members, this.#reach.reachedAtMs)) this.relink();
+  }
+}

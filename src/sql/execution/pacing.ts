@@ -1,0 +1,138 @@
+/** Counts the work of one page, to decide how many items to load at once and when to yield. */
+import { parameterSize } from '../binder/parameters.ts';
+import { EFFORT_AT_ONCE } from '../eval/long-work.ts';
+import type { Continuation } from './continuation.ts';
+import type { ExecutionState } from './execution-state.ts';
+import { KEPT_BYTES_MAX } from './item-reader.ts';
+
+/** Items loaded at once: when all of them will be rows, and when they must still be filtered. */
+const CHUNK_EXACT_MAX = 512;
+const CHUNK_FILTERED_MAX = 128;
+const CHUNK_FILTERED_FIRST = 32;
+const CHUNK_FILTERED_MIN = 4;
+/** The approximate limit on the bytes loaded at once. */
+const CHUNK_BYTES_MAX = 4 * 1024 * 1024;
+/** The work between two pauses, in items of typical size: a fraction of a millisecond. */
+const ITEMS_PER_PAUSE = 32;
+/** The items evaluated in one chunk, if each has the typical cost. */
+const ITEMS_PER_CHUNK = 512;
+const BYTES_LIKE_AN_ITEM = 4_096;
+const EXPRESSIONS_LIKE_AN_ITEM = 400;
+/** The cost of loading an item, without evaluating it, in typical items. */
+const LOADED_WEIGHT = 0.25;
+/** The cost of evaluating an item that was built from indexes and not parsed, in typical items. */
+const UNREAD_WEIGHT = 0.25;
+/** The work between two pauses in joined rows, and in the array elements visited to find them. */
+const ROWS_PER_PAUSE = 128;
+const STEPS_PER_PAUSE = 1_024;
+
+/** A shared resolved promise for the frequent case in which there is nothing to wait for. */
+export const DONE = Promise.resolve();
+
+export class Pacing {
+  /** An item's cost apart from its size, in typical items. Long queries and parameters raise it. */
+  readonly itemWeight: number;
+  retrievedCount = 0;
+  retrievedBytes = 0;
+  readonly #execution: ExecutionState;
+  #sincePause = 0;
+  #chunk: number;
+
+  constructor(execution: ExecutionState, start: Continuation) {
+    const { compiled, options } = execution;
+    this.#execution = execution;
+    const window = compiled.isGathering ? CHUNK_FILTERED_FIRST : 2 * (start.skip + start.take);
+    this.#chunk = Math.max(CHUNK_FILTERED_MIN, Math.min(CHUNK_FILTERED_FIRST, window));
+    let operandBytes = compiled.text.length;
+    for (const parameter of options.parameters) operandBytes += parameterSize(parameter);
+    this.itemWeight =
+      1 +
+      Math.floor(operandBytes / BYTES_LIKE_AN_ITEM) +
+      Math.floor(compiled.expressionCount / EXPRESSIONS_LIKE_AN_ITEM);
+  }
+
+  /** How many items to load next: fewer if the previous ones were large. */
+  nextChunk(isExact: boolean): number {
+    const { compiled } = this.#execution;
+    const meanBytes = this.retrievedBytes / Math.max(1, this.retrievedCount);
+    const bytesMax = compiled.callsFunctions ? KEPT_BYTES_MAX : CHUNK_BYTES_MAX;
+    const affordable = Math.max(1, Math.floor(bytesMax / Math.max(1, meanBytes)));
+    const isCounted = isExact && compiled.reader.levels.length === 0 && !this.#execution.rows.isDistinct;
+    if (isCounted) {
+      const chunkMax = compiled.projection.isWholeItem
+        ? CHUNK_EXACT_MAX
+        : Math.ceil(CHUNK_EXACT_MAX / this.itemWeight);
+      return Math.max(1, Math.min(chunkMax, this.#execution.page.missing, affordable));
+    }
+    const chunk = this.#chunk;
+    this.#chunk = Math.min(this.chunkMax, chunk * 2);
+    return Math.min(chunk, affordable, this.chunkMax);
+  }
+
+  /** The maximum size of a chunk in which every item must be evaluated. */
+  get chunkMax(): number {
+    const { compiled } = this.#execution;
+    // Starting a sandbox takes as long as evaluating hundreds of items.
+    const most = compiled.callsFunctions ? CHUNK_EXACT_MAX : CHUNK_FILTERED_MAX;
+    return Math.min(most, Math.ceil(ITEMS_PER_CHUNK / this.itemWeight));
+  }
+
+  /** Counts the work of `count` typical items, and yields when a pause is due. */
+  worked(count: number): Promise<void> {
+    this.#sincePause += count;
+    if (this.#sincePause < ITEMS_PER_PAUSE) return DONE;
+    this.#sincePause = 0;
+    return this.#execution.options.pause?.() ?? DONE;
+  }
+
+  /** Counts the work of evaluating `count` items that were built from indexes, not loaded. */
+  evaluated(count: number): Promise<void> {
+    return this.worked(count * (this.itemWeight - 1 + UNREAD_WEIGHT));
+  }
+
+  /** Whether enough work has been done that the caller should `pause`. */
+  get isPauseDue(): boolean {
+    const { work } = this.#execution.frame;
+    if (work.effort > 0) {
+      this.#sincePause += (work.effort / EFFORT_AT_ONCE) * ITEMS_PER_PAUSE;
+      work.effort = 0;
+    }
+    return this.#sincePause >= ITEMS_PER_PAUSE;
+  }
+
+  /** Counts the work of producing rows, in addition to that of their items. */
+  noteRows(count = 1): void {
+    this.#sincePause += (count * this.itemWeight * ITEMS_PER_PAUSE) / ROWS_PER_PAUSE;
+  }
+
+  /** The array elements that a cursor may visit between two pauses. */
+  get stepsMax(): number {
+    return Math.ceil(STEPS_PER_PAUSE / this.itemWeight);
+  }
+
+  /** Counts items that were loaded, also by another execution for this one. */
+  noteRetrieved(count: number, bytes: number): void {
+    this.retrievedCount += count;
+    this.retrievedBytes += bytes;
+  }
+
+  /** Counts the work of loading `count` items, and yields when a pause is due. */
+  loaded(count: number): Promise<void> {
+    return this.worked(count * LOADED_WEIGHT);
+  }
+
+  /** Counts the work of evaluating one loaded item. */
+  noteItem(bytes: number): void {
+    this.#sincePause += this.itemWeight + bytes / BYTES_LIKE_AN_ITEM;
+  }
+
+  /** Offers to yield now. */
+  pause(): Promise<void> {
+    return this.worked(ITEMS_PER_PAUSE);
+  }
+
+  /** The rows of one item that may be produced between two pauses. */
+  get rowsMax(): number {
+    return Math.ceil(ROWS_PER_PAUSE / this.itemWeight);
+  }
+}
