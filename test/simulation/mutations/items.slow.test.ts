@@ -240,7 +240,7 @@ describe('in delivery and membership', () => {
         },
       };
     });
-    await expectFound(/AssertionError: causal delivery/);
+    await expectFound(/AssertionError: I6/);
   });
 
   test('who reads is not kept waiting for what is not durable yet', async () => {
