@@ -1,102 +1,91 @@
-// The Cassandra API beside PostgreSQL, with the same table and prepared statements:
-// `node bench/apis/cassandra.mjs [SECONDS] [ROWS] [POSTGRES_FOLDER]`. The driver comes from `npm ci --prefix conformance`.
+// The Cassandra API beside Apache Cassandra, with the same table and prepared statements:
+// `node bench/apis/cassandra.mjs [SECONDS] [ROWS]`. The driver comes from `npm ci --prefix conformance`.
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import { compareOperations, reportMemory } from '../lib/api-bench.mjs';
-import { installedPostgres, Postgres } from '../lib/postgres.mjs';
+import { startCassandra } from '../../conformance/harness/cassandra-server.mjs';
+import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
 import { settled } from '../lib/process-figures.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 
 const { Client } = createRequire(new URL('../../conformance/harness/', import.meta.url))('cassandra-driver');
 const seconds = Number(process.argv[2] ?? 3);
 const rows = Number(process.argv[3] ?? 100_000);
-const installed = process.argv[4] ?? installedPostgres();
-if (installed === undefined) throw new Error('PostgreSQL is missing: apt-get install postgresql');
 
 const PARTITION_SIZE = 100;
+const CALLERS = 32;
+const JVM_WARM_UP_TURNS = 40;
 const STATEMENTS = {
   read: 'SELECT pk, n, price, filler FROM ks.rows WHERE pk = ? AND n = ?',
-  slice: 'SELECT pk, n, price, filler FROM ks.rows WHERE pk = ? AND n >= ? ORDER BY n',
+  newest: 'SELECT pk, n, price, filler FROM ks.rows WHERE pk = ? LIMIT 1',
+  slice: 'SELECT pk, n, price, filler FROM ks.rows WHERE pk = ? AND n >= ?',
   insert: 'INSERT INTO ks.rows (pk, n, price, filler) VALUES (?, ?, ?, ?)',
 };
-const tableWith = (double) =>
-  `CREATE TABLE ks.rows (pk text, n int, price ${double}, filler text, PRIMARY KEY (pk, n))`;
 
 const keyOf = (n) => `p${Math.floor(n / PARTITION_SIZE)}`;
 const rowOf = (n) => [keyOf(n), n, n + 0.5, `${n}`.padEnd(900, ' filler')];
 const partitionFrom = (first) => Array.from({ length: PARTITION_SIZE }, (_, at) => rowOf(first + at));
 const firsts = Array.from({ length: rows / PARTITION_SIZE }, (_, index) => index * PARTITION_SIZE);
 const scattered = (n) => (n * 7919) % rows;
+const drivers = [];
 
-/** Both loaders return a function that runs one of `STATEMENTS`. */
-async function loadOrrery(driver) {
-  await driver.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy'}");
-  await driver.execute(tableWith('double'));
+/** Returns a function that runs one of `STATEMENTS`. */
+async function load({ contactPoint, localDataCenter, username, password }) {
+  const driver = new Client({
+    contactPoints: [contactPoint],
+    localDataCenter,
+    credentials: username && { username, password },
+    queryOptions: { prepare: true },
+  });
+  drivers.push(driver);
+  await driver.execute(
+    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+  );
+  await driver.execute(`CREATE TABLE ks.rows (pk text, n int, price double, filler text, PRIMARY KEY (pk, n))
+    WITH CLUSTERING ORDER BY (n DESC)`);
   for (const first of firsts)
     await driver.batch(partitionFrom(first).map((params) => ({ query: STATEMENTS.insert, params })));
   return async (name, values) => (await driver.execute(STATEMENTS[name], values)).rows;
-}
-
-async function loadPostgres(postgres) {
-  await postgres.query('CREATE SCHEMA ks');
-  await postgres.query(tableWith('double precision'));
-  const insert = 'INSERT INTO ks.rows SELECT * FROM unnest($1::text[], $2::int[], $3::float8[], $4::text[])';
-  for (const partition of firsts.map(partitionFrom))
-    await postgres.query(
-      insert,
-      partition[0].map((_, column) => partition.map((row) => row[column])),
-    );
-  await postgres.query('VACUUM (ANALYZE) ks.rows');
-  await postgres.checkpoint();
-  const texts = Object.entries(STATEMENTS).map(([name, text]) => {
-    let count = 0;
-    return [name, text.replaceAll('?', () => `$${++count}`)];
-  });
-  const numbered = Object.fromEntries(texts);
-  return (name, values) => postgres.query(numbered[name], values);
 }
 
 /** Reads every row once, which also warms the caches. */
 async function checkRows(run) {
   const asText = (found) => found.map((row) => Object.values(row).join());
   for (const first of firsts)
-    assert.deepEqual(asText(await run('slice', [keyOf(first), 0])), asText(partitionFrom(first)));
+    assert.deepEqual(asText(await run('slice', [keyOf(first), 0])), asText(partitionFrom(first).reverse()));
   assert.deepEqual(asText(await run('read', [keyOf(1), 1])), asText([rowOf(1)]));
+  assert.deepEqual(asText(await run('newest', [keyOf(0)])), asText([rowOf(PARTITION_SIZE - 1)]));
 }
 
-const server = await startOrrery();
-const { contactPoint, localDataCenter, ...credentials } = server.apis.cassandra;
-const driver = new Client({
-  contactPoints: [contactPoint],
-  localDataCenter,
-  credentials,
-  queryOptions: { prepare: true },
-});
-let postgres;
+/** Runs the operations in turn. Until the JVM has compiled their paths, its compiler costs more than they do. */
+async function warmUp(run, operations) {
+  const endMs = performance.now() + JVM_WARM_UP_TURNS * seconds * 1_000;
+  for (let n = 0; performance.now() < endMs; n += CALLERS) {
+    const operation = operations[(n / CALLERS) % operations.length];
+    await Promise.all(Array.from({ length: CALLERS }, (_, caller) => operation(run, n + caller)));
+  }
+}
+
+const [server, peer] = await Promise.all([startOrrery(), startCassandra()]);
 try {
-  postgres = await Postgres.start(installed);
   const targets = [
-    { name: 'Orrery', pid: server.pid, client: await loadOrrery(driver) },
-    {
-      name: 'PostgreSQL',
-      pid: postgres.pid,
-      checkpoint: postgres.checkpoint,
-      client: await loadPostgres(postgres),
-    },
+    { name: 'Orrery', pid: server.pid, client: await load(server.apis.cassandra) },
+    { name: 'Cassandra', pid: peer.pid, client: await load(peer) },
   ];
   for (const { client } of targets) await checkRows(client);
-  await settled(server.pid);
-  const operations = {
+  const reads = {
     'point read': (run, n) => run('read', [keyOf(scattered(n)), scattered(n)]),
+    'newest row': (run, n) => run('newest', [keyOf(scattered(n))]),
     '100 rows': (run, n) => run('slice', [keyOf(scattered(n)), 0]),
   };
-  const title = `Cassandra, ${rows} rows of 1 KB, 32 callers`;
-  await compareOperations(title, targets, operations, { seconds });
+  const rewrite = (run, n) => run('insert', rowOf(scattered(n)));
+  await warmUp(targets[1].client, [rewrite, ...Object.values(reads)]);
+  await Promise.all(targets.map(({ pid }) => settled(pid)));
+  const title = `Cassandra, ${rows} rows of 1 KB, ${CALLERS} callers`;
+  await compareOperations(title, targets, reads, { seconds, countMin: WARM_CALLS });
   const insert = (run, n) => run('insert', rowOf(rows + n));
   await compareOperations(title, targets, { insert }, { seconds, isWrite: true });
   await reportMemory(targets);
 } finally {
-  await driver.shutdown();
-  await server.dispose();
-  await postgres?.dispose();
+  await Promise.all(drivers.map((driver) => driver.shutdown()));
+  await Promise.all([server.dispose(), peer.stop()]);
 }

@@ -3,24 +3,22 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { folderOnPath } from '../../conformance/harness/requirements.mjs';
 import { number } from '../lib/report.mjs';
-import { NO_POSTGRES } from './postgres-queries.mjs';
 
 const APIS = {
   mongo: { title: 'MongoDB, # documents', peer: 'mongod', program: 'mongod' },
   gridfs: { title: 'GridFS, files of # MiB', peer: 'mongod', program: 'mongod' },
   table: { title: 'Table, # entities', peer: 'Azurite', program: 'azurite-table' },
-  cassandra: { title: 'Cassandra, # rows', peer: 'PostgreSQL' },
+  cassandra: { title: 'Cassandra, # rows', peer: 'Cassandra', program: 'mvn' },
   gremlin: { title: 'Gremlin, # edges', peer: "Orrery's NoSQL API" },
 };
 
 /** A comparison; see `lib/ratios.mjs`. */
-export async function measureApi(api, size, { seconds, postgres }) {
+export async function measureApi(api, size, { seconds }) {
   const { peer, program } = APIS[api];
   const title = APIS[api].title.replace('#', number(size, 0));
   if (program !== undefined && folderOnPath(program) === undefined)
     return { title, peer, skipped: `${program} is not on PATH` };
-  if (peer === 'PostgreSQL' && postgres === undefined) return { title, peer, skipped: NO_POSTGRES };
-  const argv = api === 'gridfs' ? [size] : [seconds, size, ...(peer === 'PostgreSQL' ? [postgres] : [])];
+  const argv = api === 'gridfs' ? [size] : [seconds, size];
   const child = fork(new URL(`../apis/${api}.mjs`, import.meta.url), argv.map(String));
   const comparison = { title, peer, rows: [] };
   child.on('message', ({ rows = [], ...rest }) => Object.assign(comparison, rest).rows.push(...rows));

@@ -52,7 +52,7 @@ function settingsAt(port) {
   };
 }
 
-/** Resolves with the `pid`, and a driver's `contactPoint` and `localDataCenter`. The server ends with the process. */
+/** Resolves with `stop`, the `pid`, and a driver's `contactPoint` and `localDataCenter`. The server ends with the process. */
 export async function startCassandra() {
   requireProgram('java', "a JDK 17, such as Debian's default-jdk-headless");
   const libraries = mavenLibraries('cassandra');
@@ -79,5 +79,9 @@ export async function startCassandra() {
   await readyLine(server, (line) => line.includes('Startup complete'), START_MS_MAX).catch((error) => {
     throw new Error(`${error.message}\n${server.output.stdout.slice(-20).join('\n')}`);
   });
-  return { pid: server.child.pid, contactPoint: `127.0.0.1:${port}`, localDataCenter: 'datacenter1' };
+  const stop = () => {
+    server.child.kill('SIGKILL');
+    return server.exited;
+  };
+  return { stop, pid: server.child.pid, contactPoint: `127.0.0.1:${port}`, localDataCenter: 'datacenter1' };
 }
