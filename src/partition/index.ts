@@ -64,7 +64,7 @@ export { RETIRED_VIEWS_MS } from './host/partition-lifecycle.ts';
 export { holds } from './host/split-lineage.ts';
 export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/index-conversion.ts';
 export { ALL_ITEMS_PATH_ID } from './indexing/index-runs.ts';
-export type { Partition } from './partition.ts';
+export { Partition } from './partition.ts';
 export type { FlushablePartition, PartitionReader, PartitionWriter } from './partition-interfaces.ts';
 export type { ShardSnapshot } from './read/earlier-versions.ts';
 export type { KeyedText } from './read/key-scan.ts';
