@@ -53,14 +53,14 @@ class Account {
   }
 }
 
-/** Runs a command that must be refused, and be without effect. */
+/** Runs a command that must be refused and have no effect. */
 function refuses(account: Account, code: string, run: () => unknown): void {
   const before = JSON.stringify(account.state);
   expect(run).toThrow(expect.objectContaining({ code }));
   expect(JSON.stringify(account.state)).toBe(before);
 }
 
-describe('an unused account', () => {
+describe('a new account', () => {
   test('gives each region an origin', () => {
     const state = initialAccountState(PLAN);
     expect(state.regions).toEqual([
@@ -71,7 +71,7 @@ describe('an unused account', () => {
   });
 
   test.each([{ id: 'localhost' }, { id: '' }, { regions: [] }, { regions: ['A', 'A'] }])(
-    'not with %j',
+    'is refused with %j',
     (wrong) => {
       expect(() => initialAccountState({ ...PLAN, ...wrong })).toThrow(DatabaseError);
     },
@@ -79,7 +79,7 @@ describe('an unused account', () => {
 });
 
 describe('databases', () => {
-  test('have unlike rids and etags, and names in any case once', () => {
+  test('have distinct rids and etags, and unique case-sensitive names', () => {
     const account = new Account();
     const [a, b] = [account.database('db'), account.database('DB')];
     expect(a.rid).not.toBe(b.rid);
@@ -90,7 +90,7 @@ describe('databases', () => {
     refuses(account, 'BadRequest', () => account.database('a/b'));
   });
 
-  test('may be called like the rid of another', () => {
+  test('may have a name that equals the rid of another', () => {
     const account = new Account();
     const a = account.database('a');
     const b = account.database(a.rid);
@@ -99,7 +99,7 @@ describe('databases', () => {
     expect(view.findDatabase('a')).toBe(a);
   });
 
-  test('go with all that is in them, and come back under a new rid', () => {
+  test('are deleted with their contents, and re-created under a new rid', () => {
     const account = new Account();
     const old = account.database('db', manual(500));
     account.container(old.rid, 'shared');
@@ -136,7 +136,7 @@ describe('containers', () => {
     expect(parseRid(b.rid)).toEqual({ kind: 'container', database: rid, number: 2 });
   });
 
-  test('keep names to themselves within their database', () => {
+  test('have names that are unique within their database', () => {
     const account = new Account();
     const [a, b] = [account.database('a'), account.database('b')];
     account.container(a.rid, 'c');
@@ -225,7 +225,7 @@ describe('offers', () => {
     expect(replace(manual(900), { storedGb: 900 }).throughput).toEqual(manual(900));
   });
 
-  test('keep to the steps, and to the etag that is named', () => {
+  test('enforce the throughput increments and If-Match', () => {
     const { account, offer, replace } = setUp({ kind: 'autoscale', maxThroughput: 4000 });
     refuses(account, 'BadRequest', () => replace({ kind: 'autoscale', maxThroughput: 4500 }));
     refuses(account, 'PreconditionFailed', () => replace(manual(400), { ifMatch: '"x"' }));
@@ -234,7 +234,7 @@ describe('offers', () => {
     );
   });
 
-  test('grow without new ranges', () => {
+  test('can be raised without changing the ranges', () => {
     const { account, container, replace } = setUp(manual(400));
     replace(manual(50_000));
     expect(account.state.containers[container.rid]).toBe(container);
@@ -263,11 +263,11 @@ test('a region that lost its storage gets a new origin, and the epoch rises', ()
   refuses(account, 'NotFound', () => account.do({ kind: 'renewOrigin', region: 'Mars' }));
 });
 
-test('after an older copy was put back no region uses a number that may have been given out since', () => {
+test('after a restore from an older copy, no region reuses an origin issued since', () => {
   const account = new Account();
   account.do({ kind: 'renewOrigin', region: 'North Europe' });
   const copy = account.state;
-  // What the copy knows nothing of.
+  // Origins that are issued after the copy was made.
   const lost = [1, 2, 3].map(() => account.do({ kind: 'renewOrigin', region: 'West US' }).origin);
   const { epoch } = account.state;
   account.state = copy;
@@ -281,7 +281,7 @@ test('after an older copy was put back no region uses a number that may have bee
   expect(account.state.epoch).toBeGreaterThan(epoch);
 });
 
-test('commands leave old states as they were, and give one outcome for one state', () => {
+test('commands are deterministic, and do not modify the old state', () => {
   const account = new Account();
   const { rid } = account.database('db');
   const { state } = account;
@@ -299,7 +299,7 @@ test('commands leave old states as they were, and give one outcome for one state
   expect(applyCommand(JSON.parse(text), command)).toEqual(once);
 });
 
-test('the view of a state that grew change by change finds what a fresh one finds', () => {
+test('the view of an incrementally changed state finds its containers by name and rid', () => {
   const account = new Account();
   const { rid } = account.database('db', manual(400));
   for (let n = 0; n < 20; n++) {

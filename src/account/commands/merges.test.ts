@@ -56,14 +56,14 @@ class Account {
     return this.run({ kind, containerRid: this.containerRid, rangeId });
   }
 
-  /** The word that is due of a region about the first merge, if any. */
+  /** The next report that a region owes for the first merge, if any. */
   due(origin: Origin, positions: Positions = {}) {
     const [merge] = this.container.merges ?? [];
     const report = merge && dueReport(merge, { epoch: this.state.epoch, origin, positions });
     return report && ({ kind: 'reportMerge', containerRid: this.containerRid, ...report } as const);
   }
 
-  /** All regions say what they can, each with its own positions. */
+  /** All regions send their due reports, each with its own positions. */
   report(positions: Readonly<Record<Origin, Positions>> = {}): void {
     for (let round = 0; round < 3; round++) {
       for (const { origin } of this.state.regions) {
@@ -93,7 +93,7 @@ describe('a merge', () => {
     expect(rangesOf(account.container)[0]?.range).toEqual({ min: '', max: 'FF' });
   });
 
-  test('waits until every region has what any has told of', () => {
+  test('waits until every region has all writes that any region has reported', () => {
     const account = new Account();
     account.begin('beginMerge', '0');
     const told: Record<Origin, Positions> = { 1: { 0: [[1, 5]], 1: [] }, 2: { 0: [[1, 4]], 1: [[2, 7]] } };
@@ -106,7 +106,7 @@ describe('a merge', () => {
     expect(account.ranges).toHaveLength(2);
   });
 
-  test('takes no region at its word about what it has before all have heard', () => {
+  test('accepts no positions before all regions have acknowledged the merge', () => {
     const account = new Account();
     account.begin('beginMerge', '0');
     const heard = account.due(1) as Command;
@@ -116,7 +116,7 @@ describe('a merge', () => {
     expect(() => account.run({ ...heard, round: 'told' } as Command)).toThrow(refused('Conflict'));
   });
 
-  test('begins anew when a region loses its disk, and what only that one had', () => {
+  test('restarts when a region loses its disk, and with it writes that no other had', () => {
     const account = new Account();
     account.begin('beginMerge', '0');
     account.report({ 2: { 0: [[2, 9]] } });
@@ -127,7 +127,7 @@ describe('a merge', () => {
     expect(account.ranges).toHaveLength(2);
   });
 
-  test('is refused of what is gone, last, changing, or needed for the throughput', () => {
+  test('is refused for a range that is gone, last, changing, or needed for the throughput', () => {
     const account = new Account(24_000);
     expect(() => account.begin('beginMerge', '9')).toThrow(refused('PartitionKeyRangeGone'));
     expect(() => account.begin('beginMerge', '3')).toThrow(refused('BadRequest'));
@@ -149,7 +149,7 @@ describe('a merge', () => {
   });
 });
 
-test('a merged range is split at once where it was put together, and further like any other', () => {
+test('a merged range splits at once at its former boundary, and then like any other', () => {
   const account = new Account(12_000);
   const { containerRid } = account;
   account.merge('0');

@@ -56,7 +56,7 @@ class Account {
 }
 
 describe('adding', () => {
-  test('a region is a member at once, and does its part when it is admitted', () => {
+  test('a new region is a member at once, and serves once it is admitted', () => {
     const account = new Account({ multipleWriteRegions: true });
     const added = account.do({ kind: 'addRegion', region: 'brazilsouth' });
     expect(added).toEqual({ name: 'Brazil South', origin: 4, place: 3, phase: 'joining' });
@@ -71,28 +71,28 @@ describe('adding', () => {
     expect(account.do(again), 'it was told twice to join').toEqual(account.state.regions.at(-1));
   });
 
-  test('an admission that comes when the region is to go changes nothing', () => {
+  test('admitting a region that is being removed changes nothing', () => {
     const account = new Account({ multipleWriteRegions: true });
     account.do({ kind: 'addRegion', region: 'Brazil South' });
     const leaving = account.do({ kind: 'beginRemoval', region: 'Brazil South' });
     expect(account.do({ kind: 'admitRegion', region: 'Brazil South', origin: 4 })).toEqual(leaving);
   });
 
-  test('what there is already, has no name, or has no room, is refused', () => {
+  test('a duplicate region, an invalid name and a full account are refused', () => {
     const account = new Account();
     expect(account.refusal({ kind: 'addRegion', region: 'west us' })).toBe('Conflict');
     expect(account.refusal({ kind: 'addRegion', region: '/' })).toBe('BadRequest');
     expect(account.refusal({ kind: 'addRegion', region: 'UK South', placesMax: 3 })).toBe('BadRequest');
   });
 
-  test('a place that became free is taken again, an origin never', () => {
+  test('a freed place is reused, but an origin never is', () => {
     const account = new Account();
     account.do({ kind: 'beginRemoval', region: 'North Europe' });
     account.do({ kind: 'completeRemoval', region: 'North Europe' });
     expect(account.do({ kind: 'addRegion', region: 'UK South' })).toMatchObject({ origin: 4, place: 1 });
   });
 
-  test('bounds that only one region can keep do not bear a second', () => {
+  test('staleness bounds that are valid only for one region prevent adding a second', () => {
     const consistency = { level: 'BoundedStaleness', stalenessOperations: 10, stalenessSeconds: 5 } as const;
     const alone = new Account({ regions: ['A'], consistency });
     expect(alone.refusal({ kind: 'addRegion', region: 'B' })).toBe('BadRequest');
@@ -117,7 +117,7 @@ describe('removing', () => {
     expect(account.state.topology).not.toHaveProperty('hub');
   });
 
-  test('it may stay after all', () => {
+  test('a removal can be cancelled by bringing the region online', () => {
     const account = new Account({ multipleWriteRegions: true });
     account.do({ kind: 'beginRemoval', region: 'West US' });
     account.do({ kind: 'bringOnline', region: 'West US' });
@@ -150,7 +150,7 @@ describe('priorities', () => {
     expect(account.state.epoch).toBe(1);
   });
 
-  test('decide who is the hub of several write regions, in a higher epoch', () => {
+  test('choose the hub among several write regions, and raise the epoch', () => {
     const account = new Account({ multipleWriteRegions: true });
     account.do({ kind: 'changePriorities', regions: ['North Europe', 'Japan East', 'West US'] });
     expect(account.serving[0]).toBe('North Europe');
@@ -158,8 +158,8 @@ describe('priorities', () => {
   });
 });
 
-describe('a failover by hand', () => {
-  test('nobody writes until the successor has everything', () => {
+describe('a manual failover', () => {
+  test('allows no writes until the successor has caught up', () => {
     const account = new Account();
     expect(account.writers).toEqual(['West US']);
     account.do({ kind: 'beginHandover', to: 'Japan East' });
@@ -176,7 +176,7 @@ describe('a failover by hand', () => {
     expect(account.state.epoch).toBe(2);
   });
 
-  test('it can be called off, and then nothing has changed', () => {
+  test('can be cancelled without any effect', () => {
     const account = new Account();
     const { revision: _, ...before } = account.state;
     account.do({ kind: 'beginHandover', to: 'Japan East' });
@@ -185,7 +185,7 @@ describe('a failover by hand', () => {
     expect(account.refusal({ kind: 'completeHandover' })).toBe('Conflict');
   });
 
-  test('is not for accounts with several write regions, nor while failover is automatic', () => {
+  test('is refused with several write regions, and while failover is automatic', () => {
     const multi = new Account({ multipleWriteRegions: true });
     expect(multi.refusal({ kind: 'beginHandover', to: 'Japan East' })).toBe('BadRequest');
     const account = new Account({ automaticFailover: true });
@@ -207,7 +207,7 @@ describe('a failover by hand', () => {
 });
 
 describe('a region that is lost', () => {
-  test('is replaced as the write region once it is known to be silent, and comes back as the last', () => {
+  test('is replaced as the write region once it is silent, and returns with the last priority', () => {
     const account = new Account();
     const offline = { kind: 'takeOffline', region: 'West US' } as const;
     expect(account.refusal(offline), 'somebody must succeed it').toBe('NotFound');
@@ -224,7 +224,7 @@ describe('a region that is lost', () => {
     expect(account.serving).toEqual(['Japan East', 'North Europe', 'West US']);
   });
 
-  test('may be lost in the middle of a failover by hand', () => {
+  test('can be taken offline in the middle of a manual failover', () => {
     const account = new Account();
     account.do({ kind: 'beginHandover', to: 'Japan East' });
     account.do({ kind: 'takeOffline', region: 'West US', successor: 'North Europe' });
@@ -232,7 +232,7 @@ describe('a region that is lost', () => {
     expect(account.writers).toEqual(['North Europe']);
   });
 
-  test('leaves the others a quorum set without it', () => {
+  test('is removed from the quorum set', () => {
     const account = new Account({ consistency: STRONG, regions: ['A', 'B'] });
     account.do({ kind: 'takeOffline', region: 'B' });
     expect(account.state.quorum.origins).toEqual([1]);

@@ -52,7 +52,7 @@ describe('a split', () => {
   });
   const finish = (rangeId: string): Command => ({ kind: 'finishSplit', containerRid: rid, rangeId });
 
-  test('happens with the last word of all regions, not before', () => {
+  test('finishes with the report of the last region, not before', () => {
     const begun = run(state, begin('0'), report('0', 1), report('0', 3), report('0', 3));
     expect(idsOf(container(begun, rid))).toEqual(['0']);
     const done = container(run(begun, report('0', 2)), rid);
@@ -61,14 +61,14 @@ describe('a split', () => {
     expect(done.etag).toBe(container(state, rid).etag);
   });
 
-  test('goes on when a region that is not ready asks to be waited for', () => {
+  test('stays pending when a region that is not ready asks for a hold', () => {
     const hold: Command = { kind: 'holdSplit', containerRid: rid, rangeId: '0' };
     const held = container(run(state, begin('0'), report('0', 2), hold, hold), rid);
     expect(held.splits).toMatchObject([{ parent: '0', ready: [2], holds: 2 }]);
     expect(() => run(state, hold)).toThrow(expect.objectContaining({ code: 'NotFound' }));
   });
 
-  test('does not count the word of a region that lost its disk since', () => {
+  test('does not count the report of a region that has lost its disk since', () => {
     const begun = run(state, begin('0'), report('0', 1), report('0', 2), {
       kind: 'renewOrigin',
       region: 'A',
@@ -77,7 +77,7 @@ describe('a split', () => {
     expect(idsOf(container(run(begun, report('0', 3), report('0', 4)), rid))).toEqual(['1', '2']);
   });
 
-  test('gives every generation the whole space, other ids, and shares of new numbers that do not meet', () => {
+  test('gives every generation the whole key space, new ids, and disjoint item numbers', () => {
     let now = state;
     for (let generation = 0; generation < 4; generation++) {
       for (const id of idsOf(container(now, rid))) now = run(now, begin(id), finish(id));

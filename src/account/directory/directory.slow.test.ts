@@ -123,7 +123,7 @@ const createContainer = (directory: Directory, databaseRid: string, id: string) 
   });
 
 describe('embedded', () => {
-  test('what was answered is there after a restart, and nothing else', async () => {
+  test('a restart recovers exactly the acknowledged changes', async () => {
     const log = new TestLog();
     const directory = await open(log);
     const { rid } = await createDatabase(directory, 'db');
@@ -135,7 +135,7 @@ describe('embedded', () => {
     expect(again.offerFor(container.rid)?.throughput).toEqual({ kind: 'manual', throughput: 400 });
   });
 
-  test('nothing is shown or answered before it is durable, not even a refusal that rests on it', async () => {
+  test('no change is visible or answered before it is durable, nor a refusal based on it', async () => {
     const log = new TestLog();
     const directory = await open(log);
     log.hold();
@@ -151,7 +151,7 @@ describe('embedded', () => {
     expect(directory.findDatabase('db')).toBeDefined();
   });
 
-  test('commands that follow each other without waiting build on each other', async () => {
+  test('pipelined commands build on each other', async () => {
     const log = new TestLog();
     const directory = await open(log);
     const { rid } = await createDatabase(directory, 'db');
@@ -180,7 +180,7 @@ describe('embedded', () => {
     expect(seen.slice(1)).toEqual([[1, 2, 2]]);
   });
 
-  test('a disk that fails ends it: nobody is told of success', async () => {
+  test('a disk failure closes the directory, and no command is reported successful', async () => {
     const log = new TestLog();
     const directory = await open(log);
     log.hold();
@@ -199,7 +199,7 @@ describe('embedded', () => {
     const log = createMemoryLog({ runtime: createNodeRuntime() });
     const directory = await open(log);
     const { rid: databaseRid } = await createDatabase(directory, 'db');
-    // Spelt `1e20`, they fit into the body of a request.
+    // Written as `1e20`, these numbers fit into the body of a request.
     const changeFeedPolicy = { unknown: Array.from({ length: 800_000 }, () => 1e20) };
     const definition = normalizeContainer({ id: 'c', partitionKey: { paths: ['/k'] }, changeFeedPolicy });
     const creation = directory.execute({ kind: 'createContainer', databaseRid, definition, timeMs: 1 });
@@ -208,7 +208,7 @@ describe('embedded', () => {
     expect((await open(log)).state).toEqual(directory.state);
   });
 
-  test('somebody else who appends to its log ends it', async () => {
+  test('an append by another writer to its log closes the directory', async () => {
     const log = new TestLog();
     const directory = await open(log);
     await log.append(DIRECTORY_PARTITION, 1, [encodeChange({ revision: 1 })]);
@@ -230,7 +230,7 @@ describe('embedded', () => {
 });
 
 describe('its log', () => {
-  test('is cut behind snapshots, and read from the latest whole one', async () => {
+  test('is trimmed behind snapshots, and read from the latest complete one', async () => {
     const log = new TestLog();
     let directory = await open(log, 2000);
     for (let n = 0; n < 120; n++) {
@@ -255,7 +255,7 @@ describe('its log', () => {
     expect((await recoverState(trimmed))?.state).toEqual(initial);
   });
 
-  test('of an earlier version is given a secret, which stays', async () => {
+  test('of an earlier version gets a token secret once, and keeps it', async () => {
     const log = new TestLog();
     const { tokenSecret: _, ...older } = initial;
     await log.append(DIRECTORY_PARTITION, 0, encodeSnapshot(older as AccountState));
@@ -293,7 +293,7 @@ describe('its log', () => {
     const again = await open(log);
     const openMs = performance.now() - opened;
     expect(again.state).toEqual(directory.state);
-    // Some twenty times what it takes: a machine may be slow and busy.
+    // About twenty times the usual duration, because a machine may be slow and busy.
     expect(perCreateMs).toBeLessThan(30);
     expect(openMs).toBeLessThan(1_500);
   });
@@ -303,7 +303,7 @@ describe('remote', () => {
   type Frames = (frame: Buffer) => Buffer[];
   const timers = { after: () => () => undefined };
 
-  /** A directory served over a channel on whose way to the client `tamper` sits. */
+  /** A directory served over a channel whose frames to the client pass through `tamper`. */
   async function pair(directory: Directory, tamper: Frames = (frame) => [frame]) {
     const network = createLocalNetwork(runtime);
     const accepted = new Promise<Channel>((resolve) => void network.listen('x', resolve));
@@ -316,7 +316,7 @@ describe('remote', () => {
     return { far, stop, connected: connectDirectory({ runtime: timers, channel: near }) };
   }
 
-  /** The channel with another way of sending. */
+  /** The channel with `send` replaced. */
   function through(channel: Channel, send: Channel['send']): Channel {
     return {
       send,
@@ -400,7 +400,7 @@ describe('remote', () => {
     expect(remote.state).toEqual(directory.state);
   });
 
-  test('a frame that is lost ends the connection rather than the truth', async () => {
+  test('a lost frame closes the connection, and the command times out', async () => {
     const directory = await open(new TestLog());
     let lose = false;
     const { connected } = await pair(directory, (frame) => {
@@ -434,7 +434,7 @@ describe('remote', () => {
     await expect(third.connected).rejects.toMatchObject({ code: 'ServiceUnavailable' });
   });
 
-  test('an answer that does not come is given up', async () => {
+  test('a command without an answer times out', async () => {
     const directory = await open(new TestLog());
     const network = createLocalNetwork(runtime);
     await network.listen('x', (channel) => serveDirectory(directory, channel));

@@ -17,7 +17,7 @@ describe('great-circle latency', () => {
     expect(greatCircleLatency(to, from)).toBeCloseTo(estimate);
   });
 
-  test('every pair has a sensible figure, and a region is no way from itself', () => {
+  test('every pair has a plausible latency, and a region has 0 to itself', () => {
     for (const from of REGION_NAMES) {
       for (const to of REGION_NAMES) {
         const ms = greatCircleLatency(from, to);
@@ -28,7 +28,7 @@ describe('great-circle latency', () => {
     }
   });
 
-  test('names match without regard to case and spaces; unknown ones are told the known', () => {
+  test('names match regardless of case and spaces, and an unknown one gets the list of known ones', () => {
     expect(greatCircleLatency('westus', 'NORTH EUROPE')).toBe(greatCircleLatency('West US', 'North Europe'));
     expect(() => greatCircleLatency('West US', 'Atlantis')).toThrow(/'Atlantis'.*West US/);
   });

@@ -46,14 +46,14 @@ describe('edges', () => {
     expect(edges({ kind: 'auto' }, names)).toEqual(edges({ kind: 'tree' }, names));
   });
 
-  test('levels that rest on leases get a direct link to whoever gives them', () => {
+  test('levels that need leases get a direct link to each grantor', () => {
     expect(edges({ kind: 'auto' }, FOUR, 'Strong', false)).toEqual(['a-b', 'a-c', 'a-d']);
     expect(edges({ kind: 'chain' }, FOUR, 'Strong', false)).toEqual(['a-b', 'a-c', 'a-d', 'b-c', 'c-d']);
     expect(edges({ kind: 'chain' }, FOUR, 'BoundedStaleness', true)).toHaveLength(6);
   });
 });
 
-test('nonsense is refused', () => {
+test('an unknown hub or topology is refused', () => {
   const regions = [{ name: 'a' }];
   expect(() => checkTopology({ kind: 'star', hub: 'x' }, regions)).toThrow(/hub/);
   expect(() => checkTopology({ kind: 'ring' } as unknown as Topology, regions)).toThrow(/no topology 'ring'/);
