@@ -21,7 +21,7 @@ test('the account is shown with names, not origins', () => {
 });
 
 describe('changes', () => {
-  test('what is left out of a policy stays', () => {
+  test('omitted fields of a policy keep their values', () => {
     expect(accountCommands({ consistency: { level: 'Strong' } }, state)).toEqual([
       {
         kind: 'changeConsistency',

@@ -57,11 +57,11 @@ describe('the page', () => {
     'orrery_log_bytes{region="A \\"1\\""} 5',
     'orrery_log_damaged_segments{region="A \\"1\\""} 1',
     'orrery_process_resident_bytes{process="1"} 3',
-  ])('says %s', (line) => {
+  ])('contains %s', (line) => {
     expect(lines).toContain(line);
   });
 
-  test('counts classes of a histogram together, as its readers expect', () => {
+  test('has cumulative histogram buckets, as Prometheus expects', () => {
     const buckets = lines.filter((line) => /^orrery_request_duration_ms.*"read"/.test(line));
     expect(buckets.map((line) => line.replace(/.*?(le="[^"]*")?\} /, '$1 '))).toEqual([
       'le="1" 3',
@@ -86,7 +86,7 @@ describe('the page', () => {
     expect(chances[0]).toContain('from="A \\"1\\"",to="B"');
   });
 
-  test('has a help and a type for everything it says', () => {
+  test('declares a type for every metric', () => {
     const types = lines.filter((line) => line.startsWith('# TYPE'));
     const named = new Set(types.map((line) => line.split(' ')[2]));
     for (const line of lines.filter((one) => one !== '' && !one.startsWith('#'))) {

@@ -374,7 +374,7 @@ describe('items', () => {
     );
   });
 
-  test('a client that wants no body back', async () => {
+  test('Prefer: return=minimal omits the body', async () => {
     const answer = await create({ id: 'i' }, { prefer: 'return=minimal' });
     expect(answer).toMatchObject({ status: 201, text: '', headers: { etag: '"1"' } });
   });
@@ -385,7 +385,7 @@ describe('items', () => {
     expect((await ask('GET', `${DOCS}/a?b+%25`, { headers: PK, signed })).json).toEqual({ id: 'a?b+%' });
   });
 
-  test('keys: undefined, null and empty are three', async () => {
+  test('undefined, null and the empty string are three different partition keys', async () => {
     for (const header of ['[{}]', '[null]', '[""]']) {
       expect((await create({ id: 'i' }, { 'x-ms-documentdb-partitionkey': header })).status).toBe(201);
     }
@@ -397,7 +397,7 @@ describe('items', () => {
     expect(answer).toMatchObject({ status: 400, json: { code: 'BadRequest' } });
   });
 
-  test('what is not supported says so', async () => {
+  test('a trigger on a patch is refused with a reason', async () => {
     await create({ id: 'i' });
     const headers = { 'x-ms-documentdb-pre-trigger-include': 'stamp' };
     const triggered = await ask('PATCH', `${DOCS}/i`, { headers, body: { operations: [] } });
@@ -456,7 +456,7 @@ describe('feeds and queries', () => {
     expect(items.scopes.at(-1)).toEqual({ ...scope, spec, maySuspend: true });
   });
 
-  test('metrics come when asked for, in parts of two', async () => {
+  test('metrics come when asked for, as name=value pairs', async () => {
     const headers = { 'x-ms-documentdb-isquery': 'true', 'x-ms-documentdb-populatequerymetrics': 'true' };
     const { headers: told } = await ask('POST', DOCS, { headers, body: { query: 'SELECT * FROM c' } });
     const parts = (told['x-ms-documentdb-query-metrics'] ?? '').split(';').map((part) => part.split('='));
@@ -465,7 +465,7 @@ describe('feeds and queries', () => {
       totalExecutionTimeInMs: '1.23',
       retrievedDocumentCount: '3',
     });
-    // Not measured on its own: no figure is better than a wrong one.
+    // This time is not measured separately, so it is omitted rather than wrong.
     expect(Object.fromEntries(parts)).not.toHaveProperty('writeOutputTimeInMs');
     expect(told['x-ms-continuation']).toBeUndefined();
     expect(told['x-ms-cosmos-index-utilization']).toBeUndefined();
@@ -522,7 +522,7 @@ describe('metadata', () => {
     expect(headers['x-ms-max-media-storage-usage-mb']).toBeDefined();
   });
 
-  test('databases: create with throughput, read, know unchanged, delete', async () => {
+  test('databases: create with throughput, read, read unchanged (304), delete', async () => {
     const manual = { 'x-ms-offer-throughput': '500' };
     const made = await ask('POST', '/dbs', { headers: manual, body: { id: 'd' } });
     expect(made).toMatchObject({ status: 201, headers: { etag: '"d1"' } });
@@ -642,7 +642,7 @@ describe('refusals', () => {
     expect((await ask('GET', '/dbs/%zz')).status).toBe(400);
   });
 
-  test('a level that is none', async () => {
+  test('an unknown consistency level', async () => {
     const headers = { ...PK, 'x-ms-consistency-level': 'Perfect' };
     expect((await ask('GET', `${DOCS}/i`, { headers })).status).toBe(400);
   });
@@ -660,7 +660,7 @@ describe('refusals', () => {
     expect(json).toMatchObject({ code: '429', additionalErrorInfo: '{"plan":1}' });
   });
 
-  test('faults of a query text keep their form', async () => {
+  test('errors in a query text keep their JSON form', async () => {
     items.query = async () => {
       throw new DatabaseError('BadRequest', '{"errors":[{"code":"SC1001"}]}');
     };
@@ -670,7 +670,7 @@ describe('refusals', () => {
     );
   });
 
-  test('faults of our own tell nothing, and are told to the owner', async () => {
+  test('an internal error gives a 500 without details, and is reported to the server', async () => {
     items.read = () => {
       throw new TypeError('secret detail');
     };
@@ -680,7 +680,7 @@ describe('refusals', () => {
     expect(faults).toHaveLength(1);
   });
 
-  test('what never reaches the handler', () => {
+  test('requests that the listener refuses before the handler', () => {
     const { status, json } = tell(api.refuse(413));
     expect([status, json.code]).toEqual([413, 'RequestEntityTooLarge']);
     expect(json.message).toMatch(/^Message: \{"Errors":\["Request size is too large"\]\}\r\n/);
@@ -738,7 +738,7 @@ describe('bulk', () => {
     expect([...items.stored.keys()]).toEqual(['[["p"],"a"]']);
   });
 
-  test('without bodies, except of reads', async () => {
+  test('return=minimal omits all bodies except those of reads', async () => {
     const answer = await ask('POST', DOCS, {
       headers: { ...GO_ON, prefer: 'return=minimal' },
       body: operations,
@@ -773,7 +773,7 @@ describe('bulk', () => {
     expect(items.stored.size).toBe(0);
   });
 
-  test('an atomic batch goes to the engine whole, and its failure is no failure of the request', async () => {
+  test('an atomic batch goes to the engine whole, and its failure does not fail the request', async () => {
     const headers = {
       'x-ms-cosmos-is-batch-request': 'true',
       'x-ms-cosmos-batch-atomic': 'True',

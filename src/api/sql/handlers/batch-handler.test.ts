@@ -23,7 +23,7 @@ function bulkOf(operations: readonly object[], { items, runtime, startedMs }: Se
   } as unknown as Exchange;
 }
 
-test('all operations of a bulk request have the time of that request', async () => {
+test('all operations of a bulk request share its start time', async () => {
   const asked: RequestContext[] = [];
   const operate = async (context: RequestContext) => {
     asked.push(context);
@@ -42,7 +42,7 @@ test('the token of a bulk request covers all its operations, whichever region an
   const head = { containerRid: 'r', containerPath: 'dbs/d/colls/c', rangeId: '0', charge: 1, status: 200 };
   const items = {
     upsert: async () => ({ ...head, lsn: 4, sessionToken: '0:1#4#1=1#2=3' }),
-    // Passed on to a region that has more in all, but not that write.
+    // Forwarded to a region that has more writes in total, but not that one.
     read: async () => ({ ...head, lsn: 12, sessionToken: '0:1#12#1=11#2=1' }),
   };
   const operation = { partitionKey: '["p"]', id: 'x', resourceBody: { id: 'x' } };
@@ -52,7 +52,7 @@ test('the token of a bulk request covers all its operations, whichever region an
   expect(headers[headers.indexOf('x-ms-session-token') + 1]).toBe('0:1#14#1=11#2=3');
 });
 
-test('others have their turn while large items of a bulk request are taken in', async () => {
+test('parsing the large items of a bulk request yields to other work', async () => {
   const moments: number[] = [];
   let nowMs = 0;
   let turns = 0;
@@ -107,7 +107,7 @@ test('a request is refused at its 101st operation, whatever follows', () => {
   expect(() => handleBatch(exchange)).toThrow('more operations than what is supported');
 });
 
-test('beyond 4 MiB in a bulk answer reads are refused, and patches are told without their item', async () => {
+test('beyond 4 MiB in a bulk response, reads are refused and patches omit their item', async () => {
   const head = { containerRid: 'r', containerPath: 'dbs/d/colls/c', rangeId: '0', charge: 1, status: 200 };
   const item = Buffer.from(JSON.stringify({ text: 'x'.repeat(1_500_000) }));
   const operate = async () => ({ ...head, lsn: 1, sessionToken: '0:1#1#1=1', body: item });

@@ -17,7 +17,7 @@ const HEAD = {
   etag: '"next"',
 };
 
-/** What the engine was asked, and what the client heard. */
+/** The request to the engine, and the response to the client. */
 async function ask(headers: Record<string, string>, found: Pick<ChangeResult, 'rows' | 'isModified'>) {
   const asked: ChangeRequest[] = [];
   const changes = async (request: ChangeRequest) => {
@@ -52,7 +52,7 @@ test.each([
   expect(await ask({ ...MODE, ...headers }, NOTHING)).toMatchObject({ start });
 });
 
-test('nothing new is 304 with the place to go on from', async () => {
+test('no changes give 304 with the next etag', async () => {
   expect(await ask(MODE, NOTHING)).toMatchObject({ status: 304, etag: '"next"', body: undefined });
   const searching = await ask(MODE, { rows: [], isModified: true });
   expect(searching).toMatchObject({
@@ -62,7 +62,7 @@ test('nothing new is 304 with the place to go on from', async () => {
   });
 });
 
-test('what makes no sense is refused', async () => {
+test('an unknown A-IM mode and an invalid If-Modified-Since are refused', async () => {
   for (const headers of [{ 'a-im': 'Other Feed' }, { ...MODE, 'if-modified-since': 'yesterday' }])
     await expect(ask(headers, NOTHING)).rejects.toThrow(DatabaseError);
 });

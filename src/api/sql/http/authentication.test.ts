@@ -55,16 +55,16 @@ describe('published signatures', () => {
   });
 });
 
-describe('what is signed', () => {
+describe('the signed payload', () => {
   const dated = DATE.toLowerCase();
 
-  test('the standard date stands in another place', () => {
+  test('the standard Date header is signed on a different line than x-ms-date', () => {
     const authorization = token(`get\ndbs\ndbs/d\n\n${dated}\n`);
     expect(check({ headers: { authorization, date: DATE } })).toBe('all');
     expect(() => check({ headers: { authorization, 'x-ms-date': DATE } })).toThrow(code('Unauthorized'));
   });
 
-  test('a remembered signature still counts only for its own kind of date', () => {
+  test('a cached signature counts only for its own kind of date header', () => {
     const authentication = new Authentication({ nowMs: () => NOW }, () => KEYS);
     const authorization = token(`get\ndbs\ndbs/d\n${dated}\n\n`);
     expect(authentication.check(...requestOf('GET', '/dbs/d', { authorization, 'x-ms-date': DATE }))).toBe(
@@ -80,7 +80,7 @@ describe('what is signed', () => {
     expect(check({ target: '/dbs/kdY4AA==/colls/kdY4AIn8g54=/', headers })).toBe('all');
   });
 
-  test('other types for one request', () => {
+  test('a partition key delete may be signed with either resource type', () => {
     const target = '/dbs/d/colls/c/operations/partitionkeydelete';
     for (const type of ['colls', 'partitionkey']) {
       const authorization = token(`post\n${type}\ndbs/d/colls/c\n${dated}\n\n`);
@@ -90,7 +90,7 @@ describe('what is signed', () => {
 
   const KEYS = { primary: KEY, secondary: OTHER };
 
-  test('a signature holds for its own verb, target and date only, also once it is remembered', () => {
+  test('a signature holds only for its own verb, target and date, also once it is cached', () => {
     const authentication = new Authentication({ nowMs: () => NOW }, () => KEYS);
     const authorization = token(`get\ndbs\ndbs/d\n${dated}\n\n`);
     const headers = { authorization, 'x-ms-date': DATE };
@@ -106,7 +106,7 @@ describe('what is signed', () => {
     }
   });
 
-  test('all four keys', () => {
+  test('all four keys sign in, and the read-only ones grant only reads', () => {
     const keys = { primary: 'AAAA', secondary: 'BBBB', primaryReadOnly: 'CCCC', secondaryReadOnly: 'DDDD' };
     const grant = (key: string) => {
       const authorization = token(`get\ndbs\ndbs/d\n${dated}\n\n`, key);
@@ -116,7 +116,7 @@ describe('what is signed', () => {
     expect(() => grant('EEEE')).toThrow(code('Unauthorized'));
   });
 
-  test('a changed key ends what was remembered', () => {
+  test('changing a key invalidates the cached signatures', () => {
     let keys: AccountKeys = { primary: KEY };
     const authentication = new Authentication({ nowMs: () => NOW }, () => keys);
     const headers = { authorization: token(`get\ndbs\ndbs/d\n${dated}\n\n`), 'x-ms-date': DATE };
@@ -125,7 +125,7 @@ describe('what is signed', () => {
     expect(() => authentication.check(...requestOf('GET', '/dbs/d', headers))).toThrow(code('Unauthorized'));
   });
 
-  test('thousands of signatures do not pile up', () => {
+  test('the signature cache is bounded', () => {
     const authentication = new Authentication({ nowMs: () => NOW }, () => KEYS);
     for (let i = 0; i < 9000; i++) {
       const headers = { authorization: token(`get\ndbs\ndbs/d${i}\n${dated}\n\n`), 'x-ms-date': DATE };
@@ -135,11 +135,11 @@ describe('what is signed', () => {
   });
 });
 
-describe('when', () => {
+describe('the request date', () => {
   const headers = { authorization: token(`get\ndbs\ndbs/d\n${DATE.toLowerCase()}\n\n`), 'x-ms-date': DATE };
   const minutes = 60_000;
 
-  test('fifteen minutes either way', () => {
+  test('may be off by at most fifteen minutes either way', () => {
     expect(check({ headers, nowMs: NOW + 15 * minutes })).toBe('all');
     expect(check({ headers, nowMs: NOW - 15 * minutes })).toBe('all');
     for (const nowMs of [NOW + 16 * minutes, NOW - 16 * minutes]) {
@@ -148,7 +148,7 @@ describe('when', () => {
     }
   });
 
-  test('a date that is none', () => {
+  test('is refused if it is invalid or missing', () => {
     const authorization = token('get\ndbs\ndbs/d\nyesterday\n\n');
     expect(() => check({ headers: { authorization, 'x-ms-date': 'yesterday' } })).toThrow(
       code('Unauthorized'),
@@ -185,7 +185,7 @@ describe('a read-only key', () => {
   const BATCH = { 'x-ms-cosmos-is-batch-request': 'true' };
   const CONTAINER = '/dbs/d/colls/c';
 
-  /** Whatever is let through fails otherwise, for there is no engine. */
+  /** A request that is let through fails in another way, because there is no engine. */
   async function isForbidden(target: string, claims: HttpRequest['headers']): Promise<boolean> {
     const { handler } = createSqlApi({
       engine: {} as Engine,
@@ -208,7 +208,7 @@ describe('a read-only key', () => {
     [`${CONTAINER}/sprocs`, PLAN],
     ['/dbs/d/colls', PLAN],
     ['/dbs', PLAN],
-  ])('does not write to %s by saying %j', async (target, claims) => {
+  ])('cannot write to %s by sending the headers %j', async (target, claims) => {
     expect(await isForbidden(target, claims)).toBe(true);
   });
 
@@ -218,7 +218,7 @@ describe('a read-only key', () => {
     [`${CONTAINER}/sprocs`, QUERY],
     ['/dbs', QUERY],
     ['/offers', QUERY],
-  ])('may ask %s with %j', async (target, claims) => {
+  ])('may query %s with %j', async (target, claims) => {
     expect(await isForbidden(target, claims)).toBe(false);
   });
 });

@@ -13,7 +13,7 @@ describe('memory for bodies', () => {
     expect(third.body).toHaveLength(40_000);
   });
 
-  test('of another size is not mixed up', () => {
+  test('is not reused for a body of another size class', () => {
     const pool = new BodyPool(1 << 20);
     const small = pool.take(20_000);
     small.release();
@@ -22,7 +22,7 @@ describe('memory for bodies', () => {
     expect(large.body.buffer).not.toBe(small.body.buffer);
   });
 
-  test('lies free up to a limit only', () => {
+  test('is kept free only up to a limit', () => {
     const pool = new BodyPool(100_000);
     const bodies = [pool.take(60_000), pool.take(60_000), pool.take(5 << 20), pool.take(10)];
     for (const { release } of bodies) release();

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { PlanNode } from '../../../sql/index.ts';
 import { explanationText } from './explanation-text.ts';
 
-test('a plan of any size is told as far as it fits a header', () => {
+test('a large plan is truncated to fit a header', () => {
   const estimate = { atLeast: 0, atMost: 9 };
   const path = `/${'long'.repeat(9_000)}/?`;
   let plan: PlanNode = { operator: 'index', path, values: '"x"', isExact: true, estimate };

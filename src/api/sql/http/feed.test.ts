@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { finish, type JsonObject } from '../../../base/index.ts';
 import { feedBody, isLongBody, resourcePage } from './feed.ts';
 
-test('a body is made in pieces, of texts and of bytes', () => {
+test('a feed body is built in steps, from string and byte rows', () => {
   const rows = Array.from({ length: 2_500 }, (_, i) => {
     const text = JSON.stringify({ i, text: i % 3 === 0 ? 'plain' : 'größer 🜚' });
     return i % 2 === 0 ? text : Buffer.from(text);
@@ -28,7 +28,7 @@ test('a body without rows', () => {
   expect(body.toString()).toBe('{"_rid":"","Offers":[],"_count":0}');
 });
 
-test('of long rows there are fewer at once, and they make a long body', () => {
+test('long rows make a long body, which is built one row at a time', () => {
   const rows = Array.from({ length: 5 }, () => JSON.stringify('x'.repeat(1_030_000)));
   expect(isLongBody(rows)).toBe(true);
   expect(isLongBody(rows.slice(0, 1))).toBe(false);
@@ -64,7 +64,7 @@ test('pages skip nothing where several resources have one rid', () => {
   for (const size of [1, 2, 3, 4]) expect(allPages(resources.toReversed(), size).flat()).toEqual(ids);
 });
 
-test.each(['x', '日'])('a page of long resources ends before it has too much: %s', (letter) => {
+test.each(['x', '日'])('a page of large resources ends before the size limit: %s', (letter) => {
   const content = letter.repeat(1_900_000 / Buffer.byteLength(letter));
   const resources = ['AQ==', 'Ag==', 'Aw=='].map((_rid) => ({ id: _rid, _rid, content }));
   expect(allPages(resources, 100)).toEqual([['AQ==', 'Ag=='], ['Aw==']]);

@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest';
 import { headerJson, headerText } from './header-text.ts';
 
-/** What clients on Node.js take, less what other headers need. */
+/** The header size that Node.js clients accept, less the room for other headers. */
 const ROOM = 14_000;
 
-test.each(['', 'half is 100%\n', 'ü€😀'])('%j comes back as it was', (text) => {
+test.each(['', 'half is 100%\n', 'ü€😀'])('%j survives a round trip', (text) => {
   expect(decodeURIComponent(headerText(text))).toBe(text);
 });
 
-test('a text that was cut inside a character is sent all the same', () => {
+test('a text that ends in a lone surrogate is still sent', () => {
   expect(decodeURIComponent(headerText('a😀'.slice(0, 2)))).toBe('a\ufffd');
 });
 
-test('what clients would refuse is told in part', () => {
+test('a text too long for a header is truncated', () => {
   const text = '語😀'.repeat(2000);
   const sent = headerText(text);
   expect(sent.length).toBeLessThan(ROOM);
@@ -20,7 +20,7 @@ test('what clients would refuse is told in part', () => {
   expect(text.startsWith(decodeURIComponent(sent))).toBe(true);
 });
 
-test('of long lists the first members are told', () => {
+test('long lists are truncated to their first members', () => {
   const paths = Array.from({ length: 1000 }, (_, number) => `/語語語${number}/?`);
   const sent = headerJson((shorten) => ({ paths: shorten(paths), others: shorten(['/a/?']) }));
   expect(sent.length).toBeLessThan(ROOM);

@@ -8,7 +8,7 @@ function requestOf(body: string): HttpRequest {
   return { method: 'POST', target: '/dbs/d/colls/c/docs', headers, body: Buffer.from(body), secure: false };
 }
 
-/** Time goes on by a millisecond whenever somebody looks. */
+/** A runtime whose clock advances one millisecond on each reading. */
 class CountingRuntime {
   turns = 0;
   #ms = 0;
@@ -30,14 +30,14 @@ const specText = (value: Json) =>
   });
 const LIST = Array.from({ length: 200_000 }, (_, i) => i);
 
-test('a query with large parameters is read while others have their turn', async () => {
+test('parsing a query with large parameters yields to other work', async () => {
   const runtime = new CountingRuntime();
   const request = requestOf(specText(LIST));
   expect(await longQuerySpecOf(request, runtime)).toEqual(querySpecOf(request));
   expect(runtime.turns).toBeGreaterThan(10);
 });
 
-test('a short one is read at once', () => {
+test('a short query is parsed synchronously', () => {
   expect(longQuerySpecOf(requestOf(specText([1, 2])), new CountingRuntime())).toBeUndefined();
 });
 
@@ -50,7 +50,7 @@ test.each([
   expect(() => querySpecOf(request)).toThrow(refusal);
 });
 
-test('a parameter without a value is not given, and one that is null is', () => {
+test('a parameter without a value is omitted, and a null one is kept', () => {
   const parameters = [
     { name: '@none', value: undefined },
     { name: '@null', value: null },
@@ -59,7 +59,7 @@ test('a parameter without a value is not given, and one that is null is', () => 
   expect(querySpecOf(requestOf(body)).parameters).toEqual([{ name: '@null', value: null }]);
 });
 
-test('a long text that is not ASCII is decoded piece by piece', async () => {
+test('a long text that is not ASCII is decoded in steps', async () => {
   const request = requestOf(specText(`\ufeffa${'漢é😀'.repeat(100_000)}`));
   const runtime = new CountingRuntime();
   expect(await longQuerySpecOf(request, runtime)).toEqual(querySpecOf(request));

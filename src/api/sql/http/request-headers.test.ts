@@ -17,7 +17,7 @@ function scopeOf(headers: Record<string, string>) {
 }
 
 describe('a part of a range of effective partition keys', () => {
-  test('is taken in capitals, also when it is open at an end', () => {
+  test('is upper-cased, and may be open at an end', () => {
     expect(scopeOf({ 'x-ms-start-epk': '', 'x-ms-end-epk': '05c1e1' })).toMatchObject({
       epkRange: { min: '', max: '05C1E1' },
     });
@@ -28,6 +28,6 @@ describe('a part of a range of effective partition keys', () => {
   });
 });
 
-test.each(['constructor', '__proto__'])('%s is no consistency level', (level) => {
+test.each(['constructor', '__proto__'])('%s is refused as a consistency level', (level) => {
   expect(() => scopeOf({ 'x-ms-consistency-level': level })).toThrow('x-ms-consistency-level');
 });

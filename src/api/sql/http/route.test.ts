@@ -26,7 +26,7 @@ describe('targets', () => {
     });
   });
 
-  test('what stands below a container', () => {
+  test('the child resources of a container', () => {
     check('/dbs/d/colls/c/docs', { kind: 'items', type: 'docs', link: 'dbs/d/colls/c' });
     check('/dbs/d/colls/c/pkranges', { kind: 'ranges', type: 'pkranges', link: 'dbs/d/colls/c' });
     check('/dbs/d/colls/c/sprocs', { kind: 'scripts', type: 'sprocs', link: 'dbs/d/colls/c' });
