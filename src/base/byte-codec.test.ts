@@ -23,7 +23,7 @@ function write(writer: ByteWriter, { kind, value }: Field): void {
   else writer[kind](value);
 }
 
-test('what is written is read back, whatever the buffer had to grow', () => {
+test('written fields are read back, however often the buffer grew', () => {
   fc.assert(
     fc.property(fc.array(field), fc.integer({ min: 1, max: 64 }), (fields, initialBytes) => {
       const writer = new ByteWriter(initialBytes);

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { compareBytes, prefixEnd } from './bytes.ts';
 import { isJsonObject } from './json.ts';
 
-test('the end of a prefix parts the keys that start with it from all later ones', () => {
+test('prefixEnd separates the keys that start with a prefix from all later ones', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 4 }), fc.uint8Array({ maxLength: 6 }), (prefix, key) => {
       const end = prefixEnd(prefix);

@@ -12,7 +12,7 @@ test('values belong to the first bound that they do not exceed', () => {
   });
 });
 
-test('a value that was found often counts as often', () => {
+test('a value can be added with a count', () => {
   const histogram = new Histogram([0, 10]);
   histogram.add(3, 4);
   histogram.add(11);

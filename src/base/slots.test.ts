@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Slots } from './slots.ts';
 
 describe('Slots', () => {
-  it('gives what was added and not removed, once', () => {
+  it('drain returns each remaining value once', () => {
     const slots = new Slots<{ name: string }>();
     const [a, b, c] = ['a', 'b', 'c'].map((name) => slots.add({ name }));
     expect(new Set([a, b, c]).size).toBe(3);
@@ -12,7 +12,7 @@ describe('Slots', () => {
     expect(slots.drain()).toEqual([]);
   });
 
-  it('uses slots again, so it grows no larger than what was in it at once', () => {
+  it('reuses slots, so it grows no larger than its peak occupancy', () => {
     const slots = new Slots<object>();
     const seen = new Set<number>();
     for (let i = 0; i < 1000; i++) {

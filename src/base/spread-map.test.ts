@@ -5,7 +5,7 @@ import { placeOf, SpreadMap } from './spread-map.ts';
 const COUNT = 100_000;
 
 describe('a map that grows without a pause', () => {
-  test('says what a Map says, few entries or many', () => {
+  test('behaves like a Map, with few entries or many', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.string(), fc.nat(9))), fc.boolean(), (entries, isLarge) => {
         const map = new Map<string, number>();
@@ -34,7 +34,7 @@ describe('a map that grows without a pause', () => {
         .reverse()
         .toString('latin1'),
   };
-  test.each(Object.entries(kinds))('has %s in parts of about one size', (_, keyOf) => {
+  test.each(Object.entries(kinds))('spreads %s evenly over its parts', (_, keyOf) => {
     const sizes = new Array<number>(64).fill(0);
     for (let i = 0; i < COUNT; i++) {
       const place = placeOf(keyOf(i));

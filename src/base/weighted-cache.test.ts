@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { WeightedCache } from './weighted-cache.ts';
 
-test('the oldest entries leave first, and a hit spares', () => {
+test('the oldest entries are evicted first, unless they were hit', () => {
   const cache = new WeightedCache<string, number>(10);
   cache.set('a', 1, 4);
   cache.set('b', 2, 4);
@@ -22,7 +22,7 @@ test('an entry heavier than the cache is not kept, and the old value of its key 
   expect(cache.weight).toBe(0);
 });
 
-test('against a list that does the same slowly', () => {
+test('the cache agrees with a simple list model', () => {
   const key = fc.integer({ min: 0, max: 5 });
   const step = fc.oneof(
     fc.record({ kind: fc.constant('set' as const), key, weight: fc.integer({ min: 0, max: 12 }) }),
@@ -58,7 +58,7 @@ test('against a list that does the same slowly', () => {
   );
 });
 
-test('one key that is asked for all the time costs no more among many', () => {
+test('repeated hits on one key stay cheap in a large cache', () => {
   const seconds = (entries: number) => {
     const cache = new WeightedCache<string, number>(entries);
     for (let i = 0; i < entries; i++) cache.set(`key ${i}`, i, 1);
@@ -68,6 +68,6 @@ test('one key that is asked for all the time costs no more among many', () => {
     return (user + system) / 1_000_000;
   };
   seconds(10);
-  // 40 us each, as it was when hits moved entries, would be 4 s.
+  // If a hit moved its entry, at 40 us each, this would take 4 s.
   expect(seconds(30_000)).toBeLessThan(1);
 });
