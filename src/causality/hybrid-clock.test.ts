@@ -52,7 +52,7 @@ test('a time beyond the drift limit is reported and does not move us', () => {
   expect(unixMs(clock.now())).toBe(START_MS + 1_001);
 });
 
-test('after a restart nothing is given again', () => {
+test('after a restart no timestamp is issued twice', () => {
   const first = clockAt(START_MS);
   const given = first.clock.now() + 77;
   const second = clockAt(START_MS - 60_000, 0);

@@ -16,14 +16,14 @@ test('a token of a merged range has the published form, with a lane for each par
   );
 });
 
-test('each partition is asked for what its own lane says, in whichever token', () => {
+test('each partition must reach the positions in its own lane, in any token of the header', () => {
   const token = formatMergedToken('0', { epoch: 1, lanesOf: '14', own: LOWER, lanes }, [1, 2]);
   const header = withoutLanes(`3:1#1#1=1,${token},15:15001#9#130001=2`);
   const demands = ['0', '3', '12', '1'].map((id) => parseSessionTokens(header, [id])?.toString());
   expect(demands).toEqual(['1:5', '1:1', '1:2 2:7', undefined]);
 });
 
-test('what is no position of any origin is refused', () => {
+test('a lane with an invalid origin or position is refused', () => {
   for (const header of ['2:1#1#19999=1', '2:1#1#10000=1', `2:1#1#10001=${'9'.repeat(20)}`])
     expect(() => parseSessionTokens(withoutLanes(header), ['0']), header).toThrow('is not valid');
 });

@@ -17,14 +17,14 @@ function open(peers: readonly number[]) {
 }
 
 describe('a region whose clock is wrong', () => {
-  test('believes it as long as most others are no further away than half a minute', () => {
+  test('trusts its clock while most peers are within half a minute of it', () => {
     const { at, errorMs, clocks } = open([5, -20]);
     at.skewMs = 29_000;
     expect(errorMs()).toBe(29_000);
     expect(clocks.correctionMs).toBe(0);
   });
 
-  test.each([30_000, -30_000])('believes %d ms, however late and rounded the readings are', (skewMs) => {
+  test.each([30_000, -30_000])('trusts a skew of %d ms despite late and rounded readings', (skewMs) => {
     for (const errorOfReadingsMs of [1, -2, -1_000]) {
       const { at, errorMs, clocks } = open([errorOfReadingsMs, errorOfReadingsMs]);
       at.skewMs = skewMs;
@@ -32,7 +32,7 @@ describe('a region whose clock is wrong', () => {
     }
   });
 
-  test('is followed at one limit by the hybrid clock of a region at the other', () => {
+  test('at the forward limit is accepted by the hybrid clock of a region at the backward limit', () => {
     const furthest = (lateMs: number, stepMs: number) => {
       const { at, clocks } = open([-lateMs, -lateMs]);
       while (clocks.correctionMs === 0 && Math.abs(at.skewMs) < 60_000) at.skewMs += stepMs;
@@ -43,7 +43,7 @@ describe('a region whose clock is wrong', () => {
     expect(new HybridClock(furthest(1_000, -1)).observe(ahead.now())).toBe(true);
   });
 
-  test('is held back or drawn on at once when it jumps, also when nobody is heard any more', () => {
+  test('corrects a jump of its clock at once, even when no peer is heard any more', () => {
     const { at, errorMs, clocks } = open([5, -20]);
     at.skewMs = HOUR;
     expect(errorMs()).toBeLessThanOrEqual(30_005);
@@ -55,7 +55,7 @@ describe('a region whose clock is wrong', () => {
     expect(clocks.correctionMs).toBeGreaterThan(HOUR - 31_000);
   });
 
-  test('is not believed by hearing it again', () => {
+  test('keeps the correction after new readings from its peers', () => {
     const { at, errorMs, tell } = open([5, -20]);
     at.skewMs = HOUR;
     tell();
@@ -63,7 +63,7 @@ describe('a region whose clock is wrong', () => {
   });
 });
 
-test('who hears one region only hears of the others from it', () => {
+test('a region with one neighbour learns the other clocks through it', () => {
   const at = { trueMs: 0 };
   const machine = (skewMs: number) =>
     new PeerClocks({ nowMs: () => START + at.trueMs + skewMs, monotonicMs: () => at.trueMs });
@@ -85,7 +85,7 @@ test('who hears one region only hears of the others from it', () => {
   expect(wrong.correctionMs, 'of two that disagree nobody can tell').toBe(0);
 });
 
-test('what is told of a region that is heard no more takes the place of what it showed last', () => {
+test('a relayed reading replaces the last direct reading of a silent region', () => {
   const { at, clocks } = open([0, -20_000]);
   const hearOfIt = (seconds: number) => {
     for (let second = 0; second < seconds; second++) {
@@ -99,7 +99,7 @@ test('what is told of a region that is heard no more takes the place of what it 
   expect(clocks.heardBeside(2), 'nor is the old reading passed on').toEqual([]);
 });
 
-test('a clock at the limit goes wrong once, and is right again when it is well within', () => {
+test('a clock at the limit is reported wrong once, and right again when well within it', () => {
   const { at, clocks, tell } = open([0, 0]);
   const changes: unknown[] = [];
   const look = (skewMs: number) => {
@@ -115,7 +115,7 @@ test('a clock at the limit goes wrong once, and is right again when it is well w
   expect(changes).toEqual(['right', undefined, undefined, 'wrong', undefined, 'right']);
 });
 
-test('time that passes between two looks at a clock is no error of it', () => {
+test('time that passes between two readings of a clock does not count as skew', () => {
   let readings = 0;
   const clocks = new PeerClocks({ nowMs: () => START + readings++, monotonicMs: () => readings });
   clocks.note(2, START);
@@ -131,7 +131,7 @@ test('a peer that is wrong changes nothing', () => {
   }
 });
 
-test('two regions that disagree leave each other alone, and both say so', () => {
+test('two regions that disagree correct nothing, and report the doubt', () => {
   for (const wrong of [HOUR, -HOUR]) {
     const { at, clocks, errorMs } = open([wrong]);
     expect(errorMs()).toBe(0);
@@ -142,8 +142,8 @@ test('two regions that disagree leave each other alone, and both say so', () => 
   expect(open([20_000]).clocks.change()).toBeUndefined();
 });
 
-describe('the clock that ends things everywhere at one time', () => {
-  /** Regions whose clocks have these errors, once all have heard all. */
+describe('the clock that all regions use for expiry', () => {
+  /** Regions with these clock errors, after all have exchanged readings. */
   function deployment(skews: readonly number[], lateMs = 0) {
     const at = { trueMs: 0 };
     const machines = skews.map(
@@ -170,7 +170,7 @@ describe('the clock that ends things everywhere at one time', () => {
     for (const error of deployment([0, 0, -HOUR]).errorsMs()) expect(error).toBe(-31_000);
   });
 
-  test('is not held back by a reading that was long on its way', () => {
+  test('is not held back by a delayed reading', () => {
     const { at, clocks } = open([0, 0]);
     for (const lateMs of [3_000, 10, 5_000]) {
       at.trueMs += 250;
@@ -186,7 +186,7 @@ describe('the clock that ends things everywhere at one time', () => {
   });
 });
 
-test('without others, or after they left, the wall clock is all there is', () => {
+test('without peers, or after they left, the wall clock is used uncorrected', () => {
   const { at, clocks, errorMs } = open([0, 0]);
   at.skewMs = HOUR;
   clocks.retain(new Set());
@@ -195,7 +195,7 @@ test('without others, or after they left, the wall clock is all there is', () =>
   expect(errorMs()).toBe(HOUR);
 });
 
-test('a clock is not doubted when its only neighbour leaves, and another is known from hearsay', () => {
+test('a clock is not doubted when its only neighbour leaves and a relayed reading remains', () => {
   const { clocks } = open([]);
   clocks.note(2, START, [{ origin: 3, wallMs: START }]);
   clocks.retain(new Set([3]));

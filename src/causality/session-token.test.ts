@@ -7,7 +7,7 @@ function demand(header: string, rangeIds: readonly string[] = ['0']): string | u
   return parseSessionTokens(header, rangeIds)?.toString();
 }
 
-describe('what we write', () => {
+describe('a formatted token', () => {
   const vector = new VersionVector([
     [1, 5],
     [3, 12],
@@ -17,13 +17,13 @@ describe('what we write', () => {
     expect(formatSessionToken('0', { version: 4, vector }, [1, 2, 3])).toBe('0:4#17#1=5#2=0#3=12');
   });
 
-  test('is what we read', () => {
+  test('parses back to the same vector', () => {
     const text = formatSessionToken('7', { version: 4, vector }, [1, 2, 3]);
     expect(parseSessionTokens(text, ['7'])?.equals(vector)).toBe(true);
   });
 });
 
-describe('what clients send', () => {
+describe('tokens from clients', () => {
   test('several ranges in one header: only the asked one counts', () => {
     expect(demand('0:1#5#1=5#2=3,3:1#9#1=2#2=9', ['3'])).toBe('1:2 2:9');
     expect(demand('0:1#5#1=5, 3:1#9#1=2', ['3'])).toBe('1:2');
@@ -33,11 +33,11 @@ describe('what clients send', () => {
     expect(demand('0:1#5#1=5#2=1,1:2#9#1=2#2=9', ['1', '0'])).toBe('1:5 2:9');
   });
 
-  test('a token of other ranges demands nothing', () => {
+  test('a token of other ranges sets no minimum position', () => {
     expect(demand('10:1#5#1=5', ['1', '0'])).toBeUndefined();
   });
 
-  test('simple tokens and tokens without regions demand nothing', () => {
+  test('simple tokens and tokens without regions set no minimum position', () => {
     expect(demand('0:5')).toBe('');
     expect(demand('0:-2#17')).toBe('');
     expect(demand('0:-1#-1#1=-1')).toBe('');
@@ -61,7 +61,7 @@ describe('what clients send', () => {
     expect(() => demand(header)).toThrow(/session token/);
   });
 
-  test('a refusal does not echo megabytes', () => {
+  test('a refusal does not echo a huge token', () => {
     const header = 'x'.repeat(1_000_000);
     try {
       demand(header);

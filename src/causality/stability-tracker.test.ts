@@ -16,7 +16,7 @@ function report(origin: number, applied: Record<number, number>, epoch = 1) {
   return { origin, epoch, applied: vector(applied) };
 }
 
-test('alone in the world, whatever is applied is stable', () => {
+test('with one region, every applied write is stable', () => {
   expect(
     trackerOf(A, [A])
       .stable(vector({ 1: 3 }))
@@ -32,7 +32,7 @@ test('a member that never reported holds everything back', () => {
   expect(tracker.stable(vector({ 1: 3 })).toString()).toBe('1:2');
 });
 
-test('a report does not count while a write made before it may be under way', () => {
+test('a report does not count while an earlier write of the reporter is still in flight', () => {
   const tracker = trackerOf(A, [A, B]);
   const dot = { origin: A, n: 1 };
   // B wrote its first entry, then applied ours, then reported; its entry has not arrived yet.
@@ -41,7 +41,7 @@ test('a report does not count while a write made before it may be under way', ()
   expect(tracker.stable(vector({ 1: 1, 2: 1 })).covers(dot)).toBe(true);
 });
 
-test('steady load cannot starve it: an older report counts while newer ones run ahead of the log', () => {
+test('stability advances under steady load: an older report counts while newer ones are ahead', () => {
   const tracker = trackerOf(A, [A, B]);
   for (let n = 1; n <= 20; n++) {
     tracker.observe(report(B, { 1: n, 2: n }));
@@ -51,7 +51,7 @@ test('steady load cannot starve it: an older report counts while newer ones run 
   expect(tracker.stable(vector({ 1: 30, 2: 20 })).toString()).toBe('1:20 2:20');
 });
 
-test('what is reported again, or late, or twice, takes nothing back', () => {
+test('repeated and late reports never lower the stable vector', () => {
   const tracker = trackerOf(A, [A, B]);
   const applied = vector({ 1: 5, 2: 5 });
   tracker.observe(report(B, { 1: 4 }));
@@ -74,7 +74,7 @@ test('reports of third parties reach a region through any chain of links', () =>
   expect(a.stable(applied).toString()).toBe('1:1');
 });
 
-test('an own report is a copy: later writes do not leak into it', () => {
+test('the local report is a copy that later writes do not change', () => {
   const applied = vector({ 1: 1 });
   const [own] = trackerOf(A, [A, B]).reports(applied);
   applied.advance(A, 2);
@@ -82,7 +82,7 @@ test('an own report is a copy: later writes do not leak into it', () => {
 });
 
 describe('membership', () => {
-  test('a new epoch asks everybody again', () => {
+  test('a new epoch needs a new report from every member', () => {
     const tracker = trackerOf(A, [A, B]);
     const applied = vector({ 1: 1 });
     tracker.observe(report(B, { 1: 1 }));
