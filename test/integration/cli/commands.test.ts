@@ -16,7 +16,7 @@ import { start } from '../../../src/cli/start-command.ts';
 import { status } from '../../../src/cli/status-command.ts';
 import type { Terminal } from '../../../src/cli/terminal.ts';
 
-// A management listener that notes what it is asked and answers what the test says.
+// A management listener that records its requests and gives scripted answers.
 const asked: string[] = [];
 let answers: Record<string, { status: number; body?: unknown; headers?: Record<string, string> }> = {};
 let server: Server;
@@ -99,7 +99,7 @@ describe('orrery fault', () => {
     expect(asked).toEqual(['DELETE /faults/a%2Fb', 'DELETE /faults']);
   });
 
-  test('what regions still differ in is told when they do not come to rest', async () => {
+  test('quiesce reports how the regions still differ when it times out', async () => {
     answers['POST /faults/quiesce'] = { status: 504, body: { message: 'West US lacks 3 entries' } };
     const result = await faultHere('quiesce', '--timeout-ms', '50');
     expect(result).toEqual({
@@ -125,7 +125,7 @@ describe('orrery fault', () => {
     [['kill', 'West', 'US'], /unexpected argument 'US'/],
     [['explode'], /unknown fault command 'explode'/],
     [[], /fault needs one of list/],
-  ])('%j is refused before anybody is asked', async (argv, message) => {
+  ])('%j is refused before any request is sent', async (argv, message) => {
     const result = await faultHere(...argv);
     expect(result.code).toBe(2);
     expect(result.err.join('\n')).toMatch(message);
@@ -166,14 +166,14 @@ describe('orrery status', () => {
     ]);
   });
 
-  test('a server that is not ready is told with its reason and exit code 1', async () => {
+  test('a server that is not ready gives its reason and exit code 1', async () => {
     answers['GET /readyz'] = { status: 503, body: { reason: 'recovering' } };
     answers['GET /replication'] = { status: 200, body: [] };
     const result = await run(status, ['--management', management]);
     expect(result).toEqual({ code: 1, out: ['not ready: {"reason":"recovering"}', ...sections], err: [] });
   });
 
-  test('nobody there: one line', async () => {
+  test('an unreachable server gives one line of error', async () => {
     const result = await run(status, ['--management', 'http://127.0.0.1:1']);
     expect(result.code).toBe(1);
     expect(result.err).toHaveLength(1);
@@ -186,7 +186,7 @@ describe('orrery status', () => {
 describe('orrery split', () => {
   const splitHere = (...argv: string[]) => run(split, [...argv, '--management', management]);
 
-  test('tells what became of the range, or is becoming', async () => {
+  test('reports a finished or a running split', async () => {
     const body = { container: 'rid', range: '0', into: ['1', '2'] };
     answers['POST /split'] = { status: 200, body: { ...body, isDone: true } };
     expect(await splitHere('shop/orders')).toMatchObject({
@@ -209,7 +209,7 @@ describe('orrery split', () => {
     expect(await splitAt()).toMatchObject({ code: 0, out: ['range 0 was split into 1 and 2'] });
   });
 
-  test('exits with 1 when the server says no, and with 2 without a container', async () => {
+  test('exits with 1 when the server refuses, and with 2 without a container', async () => {
     answers['POST /split'] = { status: 409, body: { message: 'it is being split already' } };
     expect(await splitHere('shop/orders')).toMatchObject({ code: 1, out: [] });
     expect(await splitHere()).toMatchObject({ code: 2, out: [] });
@@ -217,7 +217,7 @@ describe('orrery split', () => {
   });
 });
 
-test('orrery merge tells what became of the ranges, or is becoming', async () => {
+test('orrery merge reports a finished or a running merge', async () => {
   const mergeHere = (...argv: string[]) => run(merge, [...argv, '--management', management]);
   const body = { container: 'rid', ranges: ['1', '2'], into: '3' };
   answers['POST /merge'] = { status: 200, body: { ...body, isDone: true } };
@@ -230,7 +230,7 @@ test('orrery merge tells what became of the ranges, or is becoming', async () =>
   expect(asked.at(-1)).toBe('POST /merge {"container":"shop/orders","range":"1"}');
 });
 
-test('the variable that lets a server pick free ports matters only where a port is needed', async () => {
+test('ORRERY_PORT=0 is an error only for a command that needs the port', async () => {
   vi.stubEnv('ORRERY_PORT', '0');
   onTestFinished(() => void vi.unstubAllEnvs());
   expect(await faultHere('kill', 'A')).toMatchObject({ code: 0, err: [] });
@@ -239,7 +239,7 @@ test('the variable that lets a server pick free ports matters only where a port 
   expect(await run(status, [])).toMatchObject({ code: 2, err: [expect.stringContaining('ORRERY_PORT')] });
 });
 
-test('start tells every bad flag at once and exits 2, as JSON when asked', async () => {
+test('start reports every bad flag at once and exits 2, as JSON when asked', async () => {
   const bad = ['--port', 'x', '--wat'];
   expect(await run(start, bad)).toEqual({
     code: 2,
@@ -306,7 +306,7 @@ describe('orrery explain', () => {
 
   const here = (...argv: string[]) => run(explain, [...argv, '--endpoint', endpoint]);
 
-  /** Leaves to clients what spans ranges, as the server does. */
+  /** Leaves queries that span ranges to the client, as the server does. */
   const queries: string[] = [];
   const RANGES = JSON.stringify({
     PartitionKeyRanges: [
@@ -359,7 +359,7 @@ describe('orrery explain', () => {
     }
   }
 
-  test('asks range by range what clients have to put together, and adds it up', async () => {
+  test('runs a cross-partition query range by range, and adds up the figures', async () => {
     const { code, out } = await here('d/many', 'SELECT 1 ORDER BY 1');
     expect(code).toBe(0);
     expect(queries.splice(0)).toEqual([
@@ -435,7 +435,7 @@ describe('orrery explain', () => {
     expect(decodeURIComponent(seen.authorization ?? '')).toBe(`type=master&ver=1.0&sig=${signature}`);
   });
 
-  test('as JSON, and when the server says no', async () => {
+  test('prints JSON on request, and reports a refusal of the server', async () => {
     expect(JSON.parse((await here('d/c c', 'SELECT 1', '--json')).out[0] ?? '')).toEqual(explanation);
     expect(await here('d/x', 'SELECT 1')).toEqual({
       code: 1,
@@ -445,7 +445,7 @@ describe('orrery explain', () => {
   });
 
   test.each([[[]], [['d']], [['d/c']], [['d/c/x', 'SELECT 1']], [['d/c', 'SELECT', '1']]])(
-    'words %j are refused',
+    'the arguments %j are refused',
     async (words) => {
       expect((await here(...words)).code).toBe(2);
     },
