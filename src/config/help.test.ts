@@ -33,7 +33,7 @@ test('the overview lists every command, and a group its own', () => {
   expect(helpFor(['cluster', '-h'])).not.toContain('orrery export');
 });
 
-test('the management listener stands nine above the port, or where it is said to', () => {
+test('the management listener defaults to the port plus nine, unless its URL is given', () => {
   const url = (values: Partial<Parameters<typeof managementUrl>[0]>): string =>
     managementUrl({ host: '127.0.0.1', port: 8081, management: undefined, ...values });
   expect(url({})).toBe('http://127.0.0.1:8090');

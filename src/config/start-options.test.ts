@@ -12,8 +12,8 @@ function problems(argv: string[], env: Environment = {}): readonly string[] {
   return result.kind === 'problems' ? result.problems : [];
 }
 
-describe('what is given', () => {
-  test('nothing: three regions on 8081, durable, session consistency, faults allowed', () => {
+describe('parsing options', () => {
+  test('defaults: three regions on 8081, durable, session consistency, faults allowed', () => {
     expect(options([])).toEqual({
       regions: ['West US', 'North Europe', 'Southeast Asia'],
       write: 'multi',
@@ -81,7 +81,7 @@ describe('what is given', () => {
     expect(options(['--allow-faults=false']).allowFaults).toBe(false);
   });
 
-  test('the result is frozen to the ground', () => {
+  test('the result is deeply frozen', () => {
     const given = options([]);
     for (const value of [given, given.regions, given.staleness, given.latency]) {
       expect(Object.isFrozen(value)).toBe(true);
@@ -89,15 +89,15 @@ describe('what is given', () => {
   });
 });
 
-describe('what is refused', () => {
-  test('a distance needs places', () => {
+describe('refused options', () => {
+  test('--latency real needs known Azure regions', () => {
     expect(problems(['--latency', 'real', '--regions', 'West US,Mars'])).toEqual([
       "--latency real needs regions of Azure, and 'Mars' is none that is known",
     ]);
     expect(options(['--latency', 'real']).latency).toEqual({ kind: 'real' });
   });
 
-  test('every problem at once', () => {
+  test('all problems are reported at once', () => {
     const argv = ['--port', 'x', '--wat', '--write=both', '--latency', 'slow', 'extra', '--host'];
     expect(problems(argv)).toEqual([
       'unknown flag --wat',
@@ -167,7 +167,7 @@ describe('what is refused', () => {
   });
 });
 
-describe('what is permitted', () => {
+describe('permitted options', () => {
   test.each([
     [['--staleness', '10,5', '--regions', 'A'], 10],
     [['--staleness', '2, 1', '--unsafe-bounds'], 2],
