@@ -12,11 +12,11 @@ test.each([
   ['[::1]', 'http://[::1]:8082/'],
   [undefined, 'http://127.0.0.1:8082/'],
   ['::1', 'http://127.0.0.1:8082/'],
-])('reached the way the client came: %s', (host, expected) => {
+])('an endpoint uses the host that the client sent: %s', (host, expected) => {
   expect(endpoint(host)).toBe(expected);
 });
 
-test('by the same scheme', () => {
+test('an endpoint uses the scheme of the request', () => {
   expect(endpoint('db.example', true)).toBe('https://db.example:8082/');
 });
 

@@ -55,7 +55,7 @@ test('clock faults of one region add up, and each is undone by itself', async ()
   expect(book.listLinkFaults()).toEqual([]);
 });
 
-test('a region that is gone takes its faults along, those of its links too', async () => {
+test('forgetting a region removes its faults, including those of its links', async () => {
   const { book, told } = record();
   const isolated = await book.add({ kind: 'isolate', region: 'A' });
   const from = await book.add(CUT);

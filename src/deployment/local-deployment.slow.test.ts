@@ -146,7 +146,7 @@ describe('a region', () => {
     expect((await manage('GET', '/readyz')).status).toBe(200);
   });
 
-  test('that is removed takes its faults along: another one of its name is well', async () => {
+  test('that is removed loses its faults, so a new region of that name is healthy', async () => {
     await manage('POST', '/faults', { kind: 'pause', region: 'Three' });
     await manage('POST', '/faults', { kind: 'skew', region: 'Three', ms: 90_000 });
     expect((await manage('POST', '/regions/remove', { region: 'Three', force: true })).status).toBe(200);
@@ -155,14 +155,14 @@ describe('a region', () => {
     expect(await statusOf('Three')).toBe(401);
   });
 
-  test('is started once, however many ask for it at a time', async () => {
+  test('is started once, however many start it concurrently', async () => {
     await deployment.kill('One');
     const starts = await Promise.allSettled([1, 2, 3].map(() => deployment.start('One')));
     expect(starts.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected', 'rejected']);
     expect(await statusOf('One')).toBe(401);
   });
 
-  test('that is killed while it opens is killed after', async () => {
+  test('that is killed while it opens ends up down', async () => {
     await deployment.kill('One');
     const starting = deployment.start('One').catch(() => undefined);
     await deployment.kill('One');
@@ -171,7 +171,7 @@ describe('a region', () => {
     expect(await deployment.status('One')).toBeUndefined();
   });
 
-  test('can only be wiped while it is down, and is another origin then', async () => {
+  test('can be wiped only while it is down, and then gets a new origin', async () => {
     await expect(deployment.wipe('One')).rejects.toMatchObject({ code: 'Conflict' });
     await deployment.kill('One');
     await deployment.wipe('One');
@@ -181,13 +181,13 @@ describe('a region', () => {
     expect(await statusOf('One')).toBe(401);
   });
 
-  test('that is killed answers a write under way with 408 and a read with 503, and takes part in nothing more', async () => {
+  test('that is killed answers a pending write with 408 and a read with 503, and stays inert', async () => {
     const container = { id: 'c', partitionKey: { paths: ['/pk'], kind: 'Hash', version: 2 } };
     expect(await ask('One', 'POST', '/dbs', { body: { id: 'd' } })).toBe(201);
     expect(await ask('One', 'POST', '/dbs/d/colls', { body: container })).toBe(201);
     const headers = {
       'x-ms-documentdb-partitionkey': '["p"]',
-      // Nobody ever gets there, so the request waits.
+      // No region ever reaches this position, so the request waits.
       'x-ms-session-token': '0:1#9#1=9#2=0#3=0',
     };
     const body = { id: 'i', pk: 'p' };
@@ -196,7 +196,7 @@ describe('a region', () => {
     expect(await isWaiting(writing)).toBe(true);
     await deployment.kill('One');
     expect(await Promise.all([writing, reading])).toEqual([408, 503]);
-    // What the dead region's objects still do when their wait is over must reach nobody.
+    // When their wait ends, the objects of the dead region must have no effect.
     await new Promise((resolve) => setTimeout(resolve, 1_200));
     expect(fatal).toEqual([]);
     await deployment.start('One');
@@ -217,7 +217,7 @@ describe('a region', () => {
     expect(await statusOf('One')).toBe(401);
   });
 
-  test('drops what was deleted while it was down', async () => {
+  test('drops the containers that were deleted while it was down', async () => {
     const container = { id: 'c', partitionKey: { paths: ['/pk'], kind: 'Hash', version: 2 } };
     await ask('One', 'POST', '/dbs', { body: { id: 'd' } });
     await ask('One', 'POST', '/dbs/d/colls', { body: container });
@@ -237,7 +237,7 @@ describe('a region', () => {
     await left.close();
   });
 
-  test('whose log has rotted where nobody reads says so and serves', async () => {
+  test('with damage in an unread part of its log reports it, and still serves', async () => {
     await deployment.kill('One');
     const directory = join(folder, 'One', 'log');
     const log = await openFileLog({ runtime, disk: createNodeDisk(), directory });
@@ -255,7 +255,7 @@ describe('a region', () => {
     expect(await statusOf('One')).toBe(401);
   });
 
-  test('refuses what needs it while it is down', async () => {
+  test('refuses kill and collect while it is down', async () => {
     await deployment.kill('One');
     await expect(deployment.kill('One')).rejects.toMatchObject({ code: 'Conflict' });
     await expect(deployment.collect('One')).rejects.toMatchObject({ code: 'Conflict' });
@@ -271,7 +271,7 @@ describe('a pause', () => {
     expect(await answer).toBe(401);
   });
 
-  test('ends for those who wait when the region is killed, and comes again with it', async () => {
+  test('releases its requests when the region is killed, and applies again after a restart', async () => {
     const id = await deployment.faults.add({ kind: 'pause', region: 'One' });
     const answer = statusOf('One');
     await deployment.kill('One');
@@ -284,7 +284,7 @@ describe('a pause', () => {
     expect(await later).toBe(401);
   });
 
-  test('of a region that is down pauses it when it comes', async () => {
+  test('of a region that is down takes effect when it starts', async () => {
     await deployment.kill('One');
     await deployment.faults.add({ kind: 'pause', region: 'One' });
     expect(await statusOf('One')).toBe(503);
@@ -310,7 +310,7 @@ describe('quiescence', () => {
     for (const region of REGIONS) expect(await statusOf(region)).toBe(401);
   });
 
-  test('all of whose regions lost their disks finds that there is nothing to learn', async () => {
+  test('succeeds even after all regions lost their disks', async () => {
     for (const region of REGIONS) {
       await deployment.kill(region);
       await deployment.wipe(region);
@@ -319,13 +319,13 @@ describe('quiescence', () => {
   });
 });
 
-test('a new life waits for somebody who knows, and only once', async () => {
+test('a wiped region waits for a peer with data, but only on its first start', async () => {
   for (const region of REGIONS) await deployment.kill(region);
   await deployment.wipe('One');
   const starting = deployment.start('One');
   while ((await deployment.status('One')) === undefined)
     await new Promise((resolve) => setTimeout(resolve, 10));
-  // Two and Three know something, and are silent.
+  // Two and Three have data, and are down.
   expect(await isWaiting(starting)).toBe(true);
   expect(await statusOf('One')).toBe(503);
   expect((await manage('GET', '/readyz')).json.reason).toBe('not running: Two, Three; catching up: One');
@@ -349,7 +349,7 @@ test('the global endpoint answers as the first region that serves', async () => 
   expect((await deployment.handleGlobal(request)).status).toBe(503);
 });
 
-test('a region whose name would be a way to other folders is refused, and nothing is deleted', async () => {
+test('a region name that would be a path to other folders is refused, and nothing is deleted', async () => {
   const before = await readdir(folder);
   expect((await manage('POST', '/regions/add', { region: '.' })).status).toBe(400);
   expect(await readdir(folder)).toEqual(before);
@@ -368,13 +368,13 @@ test('a region is not added again in another spelling, whose folder is the same 
   expect(await readdir(join(folder, 'one'))).toBeDefined();
 });
 
-test('pages of other sites cannot have a browser change anything', async () => {
+test('pages of other sites cannot make a browser change anything', async () => {
   const kill = async (headers: Record<string, string>) =>
     (await manage('POST', '/faults/kill', { region: 'One' }, headers)).status;
   expect(await kill({ host: '127.0.0.1:8090', origin: 'https://evil.example' })).toBe(403);
   expect(await kill({ host: '127.0.0.1:8090', origin: 'http://127.0.0.1:3000' })).toBe(403);
   expect(await kill({ host: '127.0.0.1:8090', origin: 'null' })).toBe(403);
-  // Its owner has pointed the name at this machine.
+  // DNS rebinding: the owner of the name has pointed it at this machine.
   expect(await kill({ host: 'evil.example:8090', origin: 'http://evil.example:8090' })).toBe(403);
   expect(await statusOf('One')).toBe(401);
   expect(await kill({ host: 'orrery.internal:8090' }), 'a script, by any name').toBe(200);

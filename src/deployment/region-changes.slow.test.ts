@@ -92,7 +92,7 @@ describe('a region that is added', () => {
     expect(await lacking('A', ['own'])).toEqual([]);
   });
 
-  test('waits for those who know, however long they are away', async () => {
+  test('waits for the regions with data, however long they are unreachable', async () => {
     await begin({ regions: ['A'] });
     await deployment.until(deployment.write('A', 'x', 1));
     deployment.cut('A', 'D');
@@ -117,7 +117,7 @@ describe('a region that is added', () => {
 });
 
 describe('a region that is removed', () => {
-  test('leaves its writes to the others, and its name to another one', async () => {
+  test('leaves its writes in the other regions, and its name can be reused', async () => {
     await begin({ multipleWriteRegions: true });
     await Promise.all(['x', 'y', 'z'].map((id) => deployment.until(deployment.write('C', id, id))));
     expect(await deployment.until(deployment.changes.remove('C', { isForced: false }))).toEqual({
@@ -132,7 +132,7 @@ describe('a region that is removed', () => {
     expect(await lacking('B', ['new'])).toEqual([]);
   });
 
-  test('waits for those that do not answer: one disk with what it wrote can be lost as well', async () => {
+  test('waits until regions that are down have its writes, so that one more disk may be lost', async () => {
     await begin({ multipleWriteRegions: true });
     deployment.crash('B');
     await deployment.until(deployment.write('C', 'x', 1));
@@ -145,7 +145,7 @@ describe('a region that is removed', () => {
     expect(await lacking('B', ['x'])).toEqual([]);
   });
 
-  test('stays when nobody can get what it wrote, unless somebody insists', async () => {
+  test('stays if its writes cannot be replicated, unless the removal is forced', async () => {
     await begin({ multipleWriteRegions: true });
     deployment.isolate('C');
     await deployment.until(deployment.write('C', 'x', 1));
@@ -163,7 +163,7 @@ describe('a region that is removed', () => {
     expect(await lacking('A', ['x', 'y'])).toEqual(['y']);
   });
 
-  test('is offline as before when that fails', async () => {
+  test('is offline as before when its removal fails', async () => {
     await begin({ multipleWriteRegions: true });
     deployment.isolate('C');
     await deployment.until(deployment.write('C', 'x', 1));
@@ -175,7 +175,7 @@ describe('a region that is removed', () => {
     expect(deployment.directory.state.regions).toEqual(before);
   });
 
-  test('must answer, unless somebody insists', async () => {
+  test('must be running, unless the removal is forced', async () => {
     await begin({ multipleWriteRegions: true });
     deployment.crash('C');
     expect(await deployment.refusal(deployment.changes.remove('C', { isForced: false }))).toBe('Conflict');
@@ -214,7 +214,7 @@ describe('the write region', () => {
   });
 
   test.each(['is split', 'is deleted'])(
-    'moves also where a range %s while its successor comes near',
+    'also moves if a range %s while its successor catches up',
     async (how) => {
       await begin();
       deployment.isolate('B');
@@ -238,7 +238,7 @@ describe('the write region', () => {
     },
   );
 
-  test('is replaced when it is lost, and what it alone had comes back as a conflict', async () => {
+  test('is replaced when it is lost, and its unreplicated writes return as conflicts', async () => {
     await begin();
     await deployment.until(deployment.write('A', 'x', 'common'));
     await deployment.run(500);
@@ -266,7 +266,7 @@ describe('the write region', () => {
       'automatic failover is turned off',
       () => deployment.until(deployment.directory.execute({ kind: 'changeAutomaticFailover', isOn: false })),
     ],
-  ])('is not replaced when %s before other changes are through', async (_, meanwhile) => {
+  ])('is not replaced if %s while other changes are pending', async (_, meanwhile) => {
     await begin();
     await deployment.until(deployment.directory.execute({ kind: 'changeAutomaticFailover', isOn: true }));
     await deployment.until(deployment.write('A', 'x', 1));
@@ -297,7 +297,7 @@ describe('the write region', () => {
     expect(await deployment.refusal(deployment.write('C', 'x', 1))).toBeUndefined();
   });
 
-  test('leaves nobody behind who follows changes: they go on elsewhere, and are told again what comes back', async () => {
+  test('can be lost without breaking change feeds: they resume elsewhere, and get its writes', async () => {
     await begin();
     const follow = async (region: string, etag?: string) => {
       const start = etag === undefined ? ({ kind: 'beginning' } as const) : ({ kind: 'etag', etag } as const);
@@ -341,7 +341,7 @@ describe('the write region', () => {
     expect(await deployment.refusal(late), 'only one of them made the item').toBe('RequestTimeout');
   });
 
-  test('of a Strong account is replaced without losing what was answered', async () => {
+  test('of a Strong account is replaced without losing acknowledged writes', async () => {
     await begin({ consistency: STRONG });
     await deployment.until(deployment.write('A', 'x', 1));
     deployment.isolate('A');
@@ -357,7 +357,7 @@ describe('the write region', () => {
   });
 
   test.each([{}, { consistency: STRONG }])(
-    'with an empty disk waits for an offline one (%j)',
+    'with an empty disk waits for an offline region (%j)',
     async (plan) => {
       await begin({ ...plan, regions: ['A', 'B'] });
       await deployment.until(deployment.write('A', 'x', 1));
@@ -374,8 +374,8 @@ describe('the write region', () => {
   );
 });
 
-describe('when the server ends in the middle', () => {
-  test('a handover that was not passed is called off, one that was is completed', async () => {
+describe('when the server stops in the middle of a change', () => {
+  test('a handover that was not passed is cancelled, and one that was is completed', async () => {
     await begin();
     await deployment.until(deployment.directory.execute({ kind: 'beginHandover', to: 'B' }));
     await deployment.until(deployment.changes.resume());
@@ -411,7 +411,7 @@ describe('when the server ends in the middle', () => {
     expect(deployment.names).toEqual(['A', 'C']);
   });
 
-  /** C has a write that nobody can get. */
+  /** C has a write that no other region can get. */
   async function beginCutOff(): Promise<void> {
     await begin({ multipleWriteRegions: true });
     deployment.isolate('C');
