@@ -16,7 +16,7 @@ afterEach(() => deployment.close());
 const newsWithin = (timeoutMs: number) => new RangeBarrier({ ...deployment, timeoutMs });
 const asked = (sessionToken: string) => ({ path: PATH, sessionToken });
 
-test('nothing is waited for while all ranges are known', () => {
+test('a request does not wait if all ranges in its token are known', () => {
   const news = newsWithin(60_000);
   expect(news.awaited({ path: PATH })).toBeUndefined();
   for (const token of ['', '0:1#5#1=2', '0:-1#12#1=77', 'nonsense', '5'])
@@ -24,7 +24,7 @@ test('nothing is waited for while all ranges are known', () => {
   expect(news.awaited({ ...asked('7:1#5'), path: { ...PATH, container: 'other' } })).toBeUndefined();
 });
 
-test('a token of a range that the account does not name yet is waited for', async () => {
+test('a request waits for a range in its token that the account does not list yet', async () => {
   const waiting = newsWithin(60_000).awaited(asked('0:1#5#1=2,1:1#7#1=3,2:1#9#1=4'));
   expect(waiting).toBeInstanceOf(Promise);
   const [record] = Object.values(deployment.directory.state.containers);
@@ -35,7 +35,7 @@ test('a token of a range that the account does not name yet is waited for', asyn
   expect(newsWithin(60_000).awaited(asked('2:1#9#1=4'))).toBeUndefined();
 });
 
-test('a token of a range is waited for also when a split that was begun later ended first', async () => {
+test('a request waits for its range even when a later split finished first', async () => {
   await deployment
     .region(0)
     .engine.resources.createContainer(
@@ -56,6 +56,6 @@ test('a token of a range is waited for also when a split that was begun later en
   await waiting;
 });
 
-test('one that nobody ever made is waited for no longer than the patience', async () => {
+test('the wait for a range that never appears times out', async () => {
   await newsWithin(5).awaited(asked('41:1#9#1=4'));
 });

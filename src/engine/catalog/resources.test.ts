@@ -12,7 +12,7 @@ beforeEach(async () => {
 });
 afterEach(() => deployment.close());
 
-test('a database that is called like the rid of another is not taken for it', async () => {
+test('a database whose name equals the rid of another is not confused with it', async () => {
   const { resources, items } = engine();
   await resources.createDatabase({ id: resources.databaseRid('d') }, undefined);
   await resources.createContainer('d', CONTAINER, undefined);

@@ -48,7 +48,7 @@ function shown({ rows }: ChangeResult): string[] {
   });
 }
 
-/** All that a reader is shown until there is nothing more, and where it is then. */
+/** Reads the feed to its end. Returns the changes and the last etag. */
 async function follow(region: EngineRegion, start: ChangeStart | string, more: Partial<ChangeRequest> = {}) {
   const found: string[] = [];
   for (let next = start; ; ) {
@@ -71,7 +71,7 @@ async function refusal(answer: Promise<unknown>): Promise<string> {
 describe('in one region', () => {
   beforeEach(() => deployment.makeContainer());
 
-  test('each item is shown once, in its newest version, where that was written', async () => {
+  test('each item appears once, in its newest version, at the LSN of that version', async () => {
     for (const id of ['x', 'y', 'z']) await put(a, id, { n: 1 });
     await put(a, 'x', { n: 2 });
     await remove(a, 'z');
@@ -92,7 +92,7 @@ describe('in one region', () => {
     expect(first.rows).toHaveLength(Math.min(itemCountMax, 13));
   });
 
-  test('from now on, and from a time on', async () => {
+  test('the feed can start now or at a given time', async () => {
     await put(a, 'old');
     const now = await changes(a, { kind: 'now' });
     expect(now).toMatchObject({ isModified: false, rows: [] });
@@ -106,7 +106,7 @@ describe('in one region', () => {
     expect(shown(await changes(a, { kind: 'time', ms: ms - 3_600_000 }))).toEqual(['old', 'new']);
   });
 
-  test('a transaction is on one page, under one number', async () => {
+  test('a transaction appears on one page, under one LSN', async () => {
     await put(a, 'first');
     const operations = ['x', 'y', 'z'].map((id) => ({
       kind: 'create' as const,
@@ -127,7 +127,7 @@ describe('in one region', () => {
     expect((await follow(a, '0')).found).toHaveLength(5);
   });
 
-  test('an etag of something else is refused', async () => {
+  test('a malformed etag, or one of another container, is refused', async () => {
     await put(a, 'x');
     const { etag } = await changes(a, BEGINNING);
     for (const wrong of ['"5"', 'x', '""', '"-1"', `"${'7'.repeat(80)}"`])
@@ -160,7 +160,7 @@ test('an item that always has a write in flight is shown, and holds up no other'
   expect((await follow(a, answer.etag)).found).toEqual(['busy=2']);
 });
 
-test('what has expired is not shown', async () => {
+test('expired items do not appear', async () => {
   await deployment.makeContainer({ defaultTtl: 100 });
   await put(a, 'short', { ttl: 1 });
   await put(a, 'long');
@@ -178,12 +178,12 @@ describe('in several ranges', () => {
   });
   const all = Array.from({ length: 40 }, (_, n) => `i${n}`).sort();
 
-  test('all of them are read in turn', async () => {
+  test('the feed reads all ranges in turn', async () => {
     const { found } = await follow(a, BEGINNING, { itemCountMax: 3 });
     expect(found.toSorted()).toEqual(all);
   });
 
-  test('a key, a range and a part of it confine what is shown', async () => {
+  test('a partition key, a range or a part of a range limits the feed', async () => {
     expect((await follow(a, BEGINNING, { partitionKey: ['k3'] })).found).toEqual(['i3', 'i23']);
     const found: string[] = [];
     for (const { id, minInclusive, maxExclusive } of a.engine.resources.listPartitionKeyRanges(PATH)) {
@@ -213,7 +213,7 @@ describe('in several ranges', () => {
     expect((await follow(a, first.etag)).found).toEqual([]);
   });
 
-  test('an etag of one range is not good for the whole container', async () => {
+  test('an etag of one range is refused for the whole container', async () => {
     const { etag } = await changes(a, BEGINNING, { rangeId: '0' });
     expect(await refusal(changes(a, etag))).toBe('BadRequest');
   });
@@ -251,7 +251,7 @@ describe('in two regions', () => {
     expect((await follow(b, `"${base64}"`)).found).toEqual(['y']);
   });
 
-  test('a region shows nothing until it has what the reader was told of', async () => {
+  test('a region returns no changes until it has all writes that the etag names', async () => {
     await put(a, 'x', { n: 1 });
     const { etag } = await follow(a, BEGINNING);
     await put(b, 'y', { n: 2 });
@@ -262,14 +262,14 @@ describe('in two regions', () => {
     expect((await follow(b, early.etag)).found).toEqual(['y=2']);
   });
 
-  test('another region is asked while this one is behind', async () => {
+  test('a region that is behind the etag forwards the read', async () => {
     await put(a, 'x', { n: 1 });
     const { etag } = await follow(a, BEGINNING);
     await put(a, 'y', { n: 2 });
     expect((await follow(b, etag)).found).toEqual(['y=2']);
   });
 
-  test('a patch made since a time is shown though it merges with an older one that came later', async () => {
+  test('a feed from a start time shows a patch that merged with an older, late-arriving one', async () => {
     const set = (region: EngineRegion, path: string) =>
       region.items.patch(
         { path: PATH, partitionKey: ['p'], id: 'x' },
@@ -286,7 +286,7 @@ describe('in two regions', () => {
     expect((await follow(b, { kind: 'time', ms })).found).toEqual(['x=2']);
   });
 
-  test('the winner is shown again when a reader comes across what lost', async () => {
+  test('the winner appears again when a losing write arrives', async () => {
     await put(a, 'x', { n: 1 });
     await put(b, 'x', { n: 2 });
     const { found, etag } = await follow(b, BEGINNING);
@@ -319,7 +319,7 @@ describe('all versions and deletes', () => {
     }
   }
 
-  test.each([1, 2, 100])('each write is told, %i on a page', async (itemCountMax) => {
+  test.each([1, 2, 100])('every write appears, %i on a page', async (itemCountMax) => {
     await deployment.makeContainer(history);
     await put(a, 'old', { n: 0 });
     const { etag } = await changes(a, NOW, ALL);
@@ -337,7 +337,7 @@ describe('all versions and deletes', () => {
     ]);
   });
 
-  test('a delete says whose it is, and an item that lived its time', async () => {
+  test('a delete names its item and partition key, and whether the item expired', async () => {
     await deployment.makeContainer({ ...history, defaultTtl: 5 });
     const { etag } = await changes(a, NOW, ALL);
     await put(a, 'x');
@@ -360,7 +360,7 @@ describe('all versions and deletes', () => {
     ]);
   });
 
-  test('it begins now or where one was, within the time that is kept', async () => {
+  test('the feed starts only now, or at an etag within the retention period', async () => {
     await deployment.makeContainer(history);
     await put(a, 'x');
     expect(await refusal(changes(a, BEGINNING, ALL))).toBe('BadRequest');
@@ -391,7 +391,7 @@ describe('all versions and deletes', () => {
     await expect(changes(a, NOW, ALL)).rejects.toThrow('You must read the change feed from within');
   });
 
-  test('what lost on arrival is told, and then what stands', async () => {
+  test('a write that lost on arrival appears, followed by the winning version', async () => {
     await deployment.makeContainer(history);
     await put(a, 'x', { n: 0 });
     await put(a, 'y', { n: 0 });
@@ -412,7 +412,7 @@ describe('all versions and deletes', () => {
     ]);
   });
 
-  test('the log is searched once for a page of writes whose items are gone, and not for each', async () => {
+  test('the log is searched once for a page of writes to deleted items, not for each write', async () => {
     await deployment.makeContainer(history);
     const ids = Array.from({ length: 30 }, (_, n) => `i${n}`);
     for (const id of ids) await put(a, id, { n: 0 });
@@ -429,7 +429,7 @@ describe('all versions and deletes', () => {
       ...ids.slice(20).map((id) => `replace ${id}`),
       ...ids.slice(20).map((id) => `delete ${id}`),
     ]);
-    // Short reads are those for the versions before.
+    // Short reads fetch the previous versions.
     expect(reading.mock.calls.filter(([, , bytesMax]) => bytesMax >= 64 << 10)).toHaveLength(2);
   });
 });

@@ -17,7 +17,7 @@ const at = (...counts: number[]) =>
 
 const START = positionAfter(at(), { rangeId: '0' });
 
-/** What regions have: each knows what the others do. */
+/** A `WriteSurvival` from the writes that some region has, and those that every region has. */
 const fate = (had: VersionVector, everywhere: VersionVector): WriteSurvival => ({
   left: (writes) => (had.coversAll(writes) ? writes : writes.meet(had)),
   isEverywhere: (writes) => everywhere.coversAll(writes),
@@ -33,14 +33,14 @@ function follow(
   return advanced(regained(place, now), to, region, now);
 }
 
-test('what every region has is safe to go on from', () => {
+test('a position whose writes every region has needs no fallback', () => {
   const now = fate(at(9, 9), at(9, 9));
   const place = follow(START, at(3, 1), at(5, 5), now);
   expect(place).toMatchObject({ known: { life: 7, lsn: 4 }, footings: [] });
   expect(regained(place, now)).toBe(place);
 });
 
-test('a reader goes back to before what was lost had any part in its answers', () => {
+test('a reader rewinds to before lost writes affected its results', () => {
   const early = follow(START, at(3, 1), at(3, 1), fate(at(9, 9), at(9, 9)));
   const middle = follow(early, at(4, 2), at(4, 5), fate(at(9, 9), at(4, 1)));
   const late = follow(middle, at(6, 2), at(6, 5), fate(at(9, 9), at(4, 1)));
@@ -50,7 +50,7 @@ test('a reader goes back to before what was lost had any part in its answers', (
   expect(back).toMatchObject({ known: START.known, footings: [] });
 });
 
-test('who went back goes on only where all is that it was told of before, and is left', () => {
+test('a rewound reader resumes only in a region with all surviving writes that it had seen', () => {
   const place = follow(START, at(3, 4), at(3, 5), fate(at(9, 9), at(1)));
   expect(place.demand).toBe(place.seen);
   const now = fate(at(9, 2), at(1));
@@ -62,14 +62,14 @@ test('who went back goes on only where all is that it was told of before, and is
   expect(there.demand).toBe(there.seen);
 });
 
-test('what is lost only after a reader went back is not waited for', () => {
+test('a rewound reader does not wait for writes that are lost later', () => {
   const place = follow(START, at(3, 4), at(3, 5), fate(at(9, 9), at(1)));
   const back = regained(place, fate(at(9, 2), at(1)));
   const now = fate(at(2, 2), at(1));
   expect(String(regained(back, now).demand)).toBe(String(at(2, 2)));
 });
 
-test('under steady load the place to go back to moves on, a little behind', () => {
+test('under steady load the rewind position advances, slightly behind the reader', () => {
   let place = START;
   for (let n = 1; n < 50; n++) {
     place = follow(place, at(n), at(n), fate(at(99), at(Math.max(0, n - 5))));
@@ -78,13 +78,13 @@ test('under steady load the place to go back to moves on, a little behind', () =
   expect(place.footings[0]?.from.get(1)).toBeGreaterThan(30);
 });
 
-test('when all regions lost their disks, what is left is where it goes on', () => {
+test('after all regions lost their disks, a reader resumes at the surviving writes', () => {
   const place = positionAfter(at(5, 5), START);
   const { seen, demand } = regained(place, fate(at(2, 9), at(2, 9)));
   expect([seen, demand].map(String)).toEqual([at(2, 5), at(2, 5)].map(String));
 });
 
-test('an etag says it all, for its container and mode', () => {
+test('an etag keeps the whole position, and is valid only for its container and mode', () => {
   const footings = [{ from: at(1), restsOn: at(4, 4) }];
   const seen = at(2, 0, 70_000);
   const places = [{ ...START, seen, demand: at(3, 0, 70_000), footings }, START];
@@ -106,7 +106,7 @@ describe('an etag of many ranges', () => {
   const near = (lives: number, more: number) =>
     at(...Array.from({ length: lives }, (_, place) => 20_000_000 + more * (place % 8)));
 
-  /** Each place rests on writes that not every region has. */
+  /** Each position depends on writes that not every region has. */
   function placesOf(ranges: number, lives: number): ChangePosition[] {
     const seen = near(lives, 0);
     const footings = [
@@ -123,7 +123,7 @@ describe('an etag of many ranges', () => {
     [64, 5],
     [64, 8],
     [16, 40],
-  ])('is taken back by whoever gave it: %i ranges, %i storage lives', (ranges, lives) => {
+  ])('survives a round trip: %i ranges, %i origins', (ranges, lives) => {
     const etag = encodeChangeToken(SEAL, identity, { madeMs: 5, places: placesOf(ranges, lives) });
     const { places } = decodeChangeToken(SEAL, identity, etag);
     expect(places).toHaveLength(ranges);
@@ -143,7 +143,7 @@ describe('an etag of many ranges', () => {
   });
 });
 
-test('a vector may name origins that do not follow on each other', () => {
+test('a vector in an etag may have non-consecutive origins', () => {
   const seen = new VersionVector([
     [2, 7],
     [3, 1],
@@ -159,7 +159,7 @@ test('a vector may name origins that do not follow on each other', () => {
   expect([place?.seen, place?.demand].map(String)).toEqual(['2:7 3:1 1000:562949953421312', '2:9 3:1']);
 });
 
-test('more places than fit a header are refused before anybody relies on them', () => {
+test('encoding refuses more positions than fit in a header', () => {
   const seen = at(...Array.from({ length: 200 }, () => 20_000_000));
   const places = Array.from({ length: 64 }, (_, place) => positionAfter(seen, { rangeId: `${place}` }));
   const identity = { container: 'x', mode: 'latest' } as const;

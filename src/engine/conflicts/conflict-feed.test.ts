@@ -53,7 +53,7 @@ describe('three concurrent writes', () => {
     await exchange();
   });
 
-  test('leave two conflicts, the same in every region, that are what the losers were told', async () => {
+  test('leave the same two conflicts in every region, with the bodies of the losing writes', async () => {
     const [first, ...others] = await feeds();
     expect(first).toHaveLength(2);
     for (const other of others) expect(other).toEqual(first);
@@ -72,7 +72,7 @@ describe('three concurrent writes', () => {
     }
   });
 
-  test('are read by id or rid, and deleted everywhere by deleting them somewhere', async () => {
+  test('leave conflicts that are read by id or rid, and deleted everywhere by one delete', async () => {
     const [entries = []] = await feeds();
     const [one, two] = entries;
     const { conflicts } = deployment.region(2).engine;
@@ -85,7 +85,7 @@ describe('three concurrent writes', () => {
     for (const feed of await feeds()) expect(feed).toEqual([two]);
   });
 
-  test('are deleted by one of two who try at once in one region', async () => {
+  test('of two concurrent deletes of a conflict in one region, only one succeeds', async () => {
     const { conflicts } = deployment.region(0).engine;
     const [entry] = await conflicts.list(PATH);
     const outcomes = await Promise.allSettled([1, 2].map(() => conflicts.delete(PATH, String(entry?.id))));
@@ -120,7 +120,7 @@ describe('three concurrent writes', () => {
     expect(body?.toString()).toContain('somebody who saw them');
   });
 
-  test('are not collected, however stable they are, and survive a store that was fed', async () => {
+  test('are not collected even when stable, and survive a flush', async () => {
     const [before] = await feeds();
     for (const region of deployment.regions) {
       await region.host.drain();
@@ -135,7 +135,7 @@ describe('three concurrent writes', () => {
   });
 });
 
-test('a container with a rule of its own has no conflicts', async () => {
+test('a last-writer-wins container has an empty conflicts feed', async () => {
   for (const region of deployment.regions) await write(region, {}, 'lww');
   await exchange();
   expect(await deployment.region(0).engine.conflicts.list({ database: 'd', container: 'lww' })).toEqual([]);
@@ -150,7 +150,7 @@ test('a delete wins over concurrent writes, and leaves no conflict', async () =>
   for (const feed of await feeds()) expect(feed).toEqual([]);
 });
 
-test('of one batch each conflict is read and deleted by its id; the rid that they share names none', async () => {
+test('conflicts of one batch are read and deleted by id; their shared rid is refused', async () => {
   const texts = ['x', 'y', 'z'].map((id) => Buffer.from(JSON.stringify({ id, k: 'k' })));
   const operations = texts.map((body) => ({ kind: 'create', body }) as const);
   for (const region of deployment.regions.slice(0, 2)) {

@@ -3,7 +3,7 @@ import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-de
 import type { JsonObject } from '../../base/index.ts';
 
 const PATH = { database: 'd', container: 'c' };
-/** Puts what lost into what won. */
+/** A merge procedure that merges the loser into the winner. */
 const KEEPING = `function (incoming, existing, isTombstone, conflicting) {
   var item = existing || conflicting[0];
   __.replaceDocument(item._self, { id: item.id, k: 'k', by: incoming.by + '+' + item.by });
@@ -34,7 +34,7 @@ const SAMPLE = `function resolver(incomingItem, existingItem, isTombstone, confl
 let deployment: EngineDeployment;
 let hub: EngineRegion;
 let other: EngineRegion;
-/** Takes place once, in the middle of the next run. */
+/** Runs once, in the middle of the next run of the procedure. */
 let between: (() => Promise<void>) | undefined;
 
 beforeEach(async () => {
@@ -91,12 +91,12 @@ const fields = async (region: EngineRegion) => {
   return rank ?? by;
 };
 
-test('only the hub decides, and what it decided goes over as any write', async () => {
+test('only the hub runs the procedure, and its result replicates like any write', async () => {
   await begin(KEEPING);
   await write(hub, { by: 'A' });
   await write(other, { by: 'B' });
   await other.pull(hub);
-  // Time enough for a region that thought itself the hub.
+  // Enough time for this region to run the procedure, if it wrongly acted as the hub.
   await new Promise((resolve) => setTimeout(resolve, 50));
   expect(await fields(other)).toBe('B');
   await hub.pull(other);
@@ -105,7 +105,7 @@ test('only the hub decides, and what it decided goes over as any write', async (
   expect(await read(other)).toEqual(await read(hub));
 });
 
-test('the published sample, by a bare id: the higher stays, also where it has to be made anew', async () => {
+test('the published sample, named by a bare id, keeps the higher rank, even by re-creating it', async () => {
   await begin(SAMPLE, 'merge');
   await write(hub, { rank: 9 });
   await write(other, { rank: 3 });
@@ -122,7 +122,7 @@ test('the published sample, by a bare id: the higher stays, also where it has to
   expect(await hub.engine.conflicts.list(PATH)).toEqual([]);
 });
 
-test('a procedure of another container is none', async () => {
+test('a procedure of another container is not run, and the conflict goes to the feed', async () => {
   await begin(KEEPING, 'dbs/d/colls/elsewhere/sprocs/merge');
   await write(hub, { by: 'A' });
   await write(other, { by: 'B' });
@@ -131,7 +131,7 @@ test('a procedure of another container is none', async () => {
   expect(await fields(hub)).toBe('B');
 });
 
-test('a procedure that always loses against the next write is stopped after some time', async () => {
+test('a procedure whose result keeps losing to the next write is stopped after some rounds', async () => {
   await begin(KEEPING);
   await write(hub, { by: 'A' });
   let expected = 'A';
@@ -149,7 +149,7 @@ test('a procedure that always loses against the next write is stopped after some
   expect(JSON.parse(String(entry?.content))).toMatchObject({ by: expected });
 });
 
-test('one that leaves what won as it is may do so as often as it likes', async () => {
+test('a procedure that leaves the winner unchanged may run any number of times', async () => {
   await begin('function () {}');
   const regions = [other, deployment.region(2)];
   // Neither knows of the other's writes, so each write is in conflict with the one before.
@@ -157,14 +157,14 @@ test('one that leaves what won as it is may do so as often as it likes', async (
     const region = regions[round % 2] as EngineRegion;
     await write(region, { by: `${round}` });
     await hub.pull(region);
-    // Time enough for it to be decided.
+    // Enough time for the hub to resolve the conflict.
     await new Promise((resolve) => setTimeout(resolve, 30));
     await soon(() => fields(hub), `${round}`);
     await soon(async () => (await hub.engine.conflicts.list(PATH)).length, 0);
   }
 });
 
-test('one that throws because a write took away what it was given is run again', async () => {
+test('a procedure that throws because a concurrent write changed its input is run again', async () => {
   await begin(KEEPING);
   const third = deployment.region(2);
   await write(hub, { by: 'A' });
@@ -177,7 +177,7 @@ test('one that throws because a write took away what it was given is run again',
   expect(await hub.engine.conflicts.list(PATH)).toEqual([]);
 });
 
-test('one whose time passed while the machine stood still is run again', async () => {
+test('a procedure that times out because the machine stalled is run again', async () => {
   await begin(KEEPING);
   await write(hub, { by: 'A' });
   await write(other, { by: 'B' });
@@ -193,7 +193,7 @@ test('one whose time passed while the machine stood still is run again', async (
 test.each([
   ['goes on as if nothing were', ''],
   ['throws', "if (!isAccepted) throw new Error('no time left');"],
-])('one that is refused a call after such a stand, and %s, is run again', async (_, check) => {
+])('a procedure whose call is refused after a stall, and that %s, is run again', async (_, check) => {
   await begin(`function (incoming, existing) {
     __.createDocument(__.getSelfLink(), { id: 'journal', k: 'k' }, function () {
       var isAccepted = __.replaceDocument(existing._self, { id: 'i', k: 'k', by: 'both' });
@@ -214,7 +214,7 @@ test.each([
   expect(await hub.engine.conflicts.list(PATH)).toEqual([]);
 });
 
-test('one whose time is never enough leaves the conflict to people', async () => {
+test('a procedure that always times out leaves the conflict in the conflicts feed', async () => {
   await begin(KEEPING);
   await write(hub, { by: 'A' });
   await write(other, { by: 'B' });
@@ -231,7 +231,7 @@ test('one whose time is never enough leaves the conflict to people', async () =>
   expect(await fields(hub)).toBe('B');
 });
 
-test('conflicts of many items are all decided', async () => {
+test('the hub resolves the conflicts of many items', async () => {
   await begin(KEEPING);
   for (const id of ['i', 'j', 'l', 'm', 'n']) {
     await write(hub, { id, by: 'A' });

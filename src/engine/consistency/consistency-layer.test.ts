@@ -26,7 +26,7 @@ class Regions {
   readonly holders = new Set(this.#names);
   readonly silent = new Set<string>();
   readonly asked: string[] = [];
-  /** What a region without any other's help says; undefined: that another one has to be asked. */
+  /** The local answer of a region, or undefined if it must forward the read. */
   answer: (region: string) => ItemResult | undefined = () => ({ ...HEAD }) as ItemResult;
 
   constructor(level: ConsistencyLevel) {
@@ -77,7 +77,7 @@ class Regions {
 const TARGET = { path: { database: 'd', container: 'c' }, id: 'x', partitionKey: ['p'] };
 
 test.each(['Strong', 'BoundedStaleness'] as const)(
-  'a read at %s costs double once, whoever answers',
+  'a read at %s is charged double only once, whichever region answers',
   async (level) => {
     const regions = new Regions(level);
     const read = async () => (await regions.items('B').read(TARGET)).charge;

@@ -4,7 +4,7 @@ import { createLocalNetwork, createNodeRuntime } from '../../runtime/index.ts';
 import type { Items } from '../engine.ts';
 import { createForwarder, serveForwarding } from './forwarding.ts';
 
-test('a refusal by another region still says when to try again', async () => {
+test('a 429 from another region keeps its retry time', async () => {
   const runtime = createNodeRuntime();
   const network = createLocalNetwork(runtime);
   const list = () => Promise.reject(new DatabaseError('TooManyRequests', 'Later.', { retryAfterMs: 750 }));

@@ -5,7 +5,7 @@ import { hedgedRequest } from './hedged-request.ts';
 
 const runtime = createNodeRuntime();
 
-/** Asks regions that behave so; gives the outcome, and how many were asked. */
+/** Sends a hedged request to these regions. Returns the outcome, and how many were asked. */
 async function ask(...regions: readonly (() => Promise<string>)[]) {
   let count = 0;
   const asks = regions.map((region) => () => {
@@ -21,18 +21,18 @@ const absent = () => Promise.reject(new DatabaseError('ServiceUnavailable', 'nob
 const refusing = () => Promise.reject(new DatabaseError('NotFound', 'no such item'));
 const answering = () => Promise.resolve('answer');
 
-test('the next one is asked when one cannot answer or is silent, and not otherwise', async () => {
+test('the next region is asked only when one is unavailable or silent', async () => {
   expect(await ask(answering, answering)).toEqual(['answer', 1]);
   expect(await ask(absent, answering, answering)).toEqual(['answer', 2]);
   expect(await ask(silent, silent, answering, answering)).toEqual(['answer', 3]);
 });
 
-test('a refusal is an answer', async () => {
+test('an error such as NotFound counts as an answer', async () => {
   expect(await ask(refusing, answering)).toEqual(['NotFound', 1]);
   expect(await ask(silent, refusing)).toEqual(['NotFound', 2]);
 });
 
-test('there is none when nobody could give one, and when nobody is there', async () => {
+test('the result is undefined when all regions are unavailable, or there are none', async () => {
   const late = () => new Promise((resolve) => setTimeout(resolve, 600)).then(absent);
   expect(await ask(late, late, absent)).toEqual([undefined, 3]);
   expect(await ask()).toEqual([undefined, 0]);

@@ -16,21 +16,21 @@ function steps(records: readonly { range: { min: string; max: string } }[], toke
   });
 }
 
-describe('what is left of a feed', () => {
+describe('the remaining ranges of a feed', () => {
   const four = [at('', '4'), at('4', '8'), at('8', 'C'), at('C', 'FF')];
   const token = { startedMs: 1, segments: [{ ...at('4', '8'), inner: inner('x') }] };
 
-  test('everything, at first', () => {
+  test('are all ranges when there is no token', () => {
     expect(steps(four)).toEqual(['-4', '4-8', '8-C', 'C-FF']);
   });
 
-  test('the rest of a partition, and those behind it', () => {
+  test('are the rest of the current partition, and the partitions after it', () => {
     expect(steps(four, token)).toEqual(['4-8 from x', '8-C', 'C-FF']);
     const notBegun = { startedMs: 1, segments: [{ ...at('8', 'C'), inner: undefined }] };
     expect(steps(four, notBegun)).toEqual(['8-C', 'C-FF']);
   });
 
-  test('after a split, what was begun is read as the whole that it was', () => {
+  test('after a split, the children of a partly read range are read together', () => {
     const split = [at('', '4'), at('4', '6'), at('6', '8'), at('8', 'FF')] as const;
     const left = stepsAfter(split, token);
     expect(steps(split, token)).toEqual(['4-8 from x', '8-FF']);
@@ -41,7 +41,7 @@ describe('what is left of a feed', () => {
     expect(steps(split, { startedMs: 1, segments })).toEqual(['4-8 from y', '8-FF']);
   });
 
-  test('a client that asks each child by its id is given the whole with the first of them', () => {
+  test('a client that asks each child by id gets the rest of the parent from the first child', () => {
     const split = [at('', '4'), at('4', '6'), at('6', '8'), at('8', 'FF')] as const;
     const [first] = stepsAfter([split[1]], token, split);
     expect(first).toEqual({
@@ -52,14 +52,14 @@ describe('what is left of a feed', () => {
     expect(stepsAfter([split[2]], token, split)).toEqual([
       { records: [split[2]], range: { min: '6', max: '6' }, inner: undefined },
     ]);
-    // Each reads its own part of what was not begun.
+    // Each child reads its own part of a range that was not begun.
     const notBegun = { startedMs: 1, segments: [{ ...at('4', '8'), inner: undefined }] };
     expect(stepsAfter([split[2]], notBegun, split)).toEqual([
       { records: [split[2]], range: { min: '6', max: '8' }, inner: undefined },
     ]);
   });
 
-  test('after a merge each part goes on where it was', () => {
+  test('after a merge each former range resumes at its own position', () => {
     expect(steps([at('', '8'), at('8', 'FF')], token)).toEqual(['4-8 from x', '8-FF']);
   });
 });
@@ -74,7 +74,7 @@ describe('tokens', () => {
   };
   const text = encodeFeedToken(SEAL, IDENTITY, token);
 
-  test('come back as they were, fit a header, and belong to one query of one container', () => {
+  test('survive a round trip, fit a header, and belong to one query of one container', () => {
     expect(decodeFeedToken(SEAL, IDENTITY, text)).toEqual(token);
     expect(text).toMatch(/^[\w-]{1,1024}$/);
     const others = [
@@ -88,7 +88,7 @@ describe('tokens', () => {
       );
   });
 
-  test('no change goes unnoticed', () => {
+  test('are refused after any change or truncation', () => {
     for (let i = 0; i < text.length; i++) {
       const other = text.charAt(i) === 'A' ? 'B' : 'A';
       const changed = text.slice(0, i) + other + text.slice(i + 1);

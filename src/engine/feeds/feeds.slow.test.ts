@@ -111,7 +111,7 @@ describe('a list', () => {
     }
   });
 
-  test('a token goes on under another page size and in another region', async () => {
+  test('a token resumes with another page size, and in another region', async () => {
     await fill(a, 20);
     await b.pull(a);
     const first = await listing(a, { itemCountMax: 3 })();
@@ -123,13 +123,13 @@ describe('a list', () => {
     expect(await listing(a)()).toMatchObject({ rows: [], continuation: undefined });
   });
 
-  test('garbage is no continuation', async () => {
+  test('a malformed continuation is refused', async () => {
     for (const continuation of ['x', '9~', '0~garbage', '~', '0']) {
       expect(await refusal(listing(a)(continuation)), continuation).toEqual(['BadRequest', 400, 0]);
     }
   });
 
-  test('nobody makes continuations who lacks the secret of the account, which all regions have', async () => {
+  test('continuations are signed with a secret that only the regions of the account share', async () => {
     const other = await EngineDeployment.open();
     try {
       await other.makeContainer({}, 25_000);
@@ -157,13 +157,13 @@ describe('a list', () => {
 });
 
 describe('scope', () => {
-  test('a partition key confines to its items', async () => {
+  test('a partition key limits the feed to its items', async () => {
     await fill(a, 20);
     expect(idsOf(await listing(a, { partitionKey: ['i3'] })())).toEqual(['i3']);
     expect(idsOf(await listing(a, { partitionKey: ['none'] })())).toEqual([]);
   });
 
-  test('a range confines to its items', async () => {
+  test('a range limits the feed to its items', async () => {
     const rangeOf = await fill(a, 30);
     for (const [, rangeId] of rangeOf) {
       const page = await listing(a, { rangeId })();
@@ -172,11 +172,11 @@ describe('scope', () => {
     }
   });
 
-  test('a range that is none is gone', async () => {
+  test('an unknown range gets 410/1002', async () => {
     expect(await refusal(listing(a, { rangeId: '17' })())).toEqual(['PartitionKeyRangeGone', 410, 1002]);
   });
 
-  test('parts of the key space put together are all of it', async () => {
+  test('adjacent parts of the key space together give all items', async () => {
     await fill(a, 30);
     const bounds = ['', '10', '33', '3F', '80', 'FF'];
     const ids: string[] = [];
@@ -202,7 +202,7 @@ describe('a query', () => {
     expect(new Set(found.flatMap(idsOf)).size).toBe(30);
   });
 
-  test('that spans ranges is left to the client, with the plan', async () => {
+  test('that combines rows across ranges is refused, with the plan for the client', async () => {
     for (const query of [
       'SELECT * FROM c ORDER BY c.n',
       'SELECT TOP 3 * FROM c',
@@ -215,7 +215,7 @@ describe('a query', () => {
     }
   });
 
-  test('that has rows of one partition key only is answered, whatever it puts together', async () => {
+  test('that filters on one partition key is answered, even with aggregates or an order', async () => {
     await fill(a, 30);
     const rows = async (query: string, request = {}) =>
       (await pages(querying(a, query, request))).flatMap((page) => page.rows.map(String));
@@ -234,7 +234,7 @@ describe('a query', () => {
     );
   });
 
-  test('that is to stay in one partition key does', async () => {
+  test('with cross-partition queries disabled is refused unless it needs only one key', async () => {
     await fill(a, 30);
     const refused = 'Cross partition query is required but disabled';
     for (const query of [
@@ -265,7 +265,7 @@ describe('a query', () => {
       ]);
   });
 
-  test('within one range or one key anything goes', async () => {
+  test('within one range or one key may aggregate, order and limit', async () => {
     const rangeOf = await fill(a, 30);
     const rangeId = rangeOf.get('i0') ?? '';
     const mine = [...rangeOf.keys()].filter((id) => rangeOf.get(id) === rangeId);
@@ -285,7 +285,7 @@ describe('a query', () => {
     expect(whole.charge).toBeGreaterThan(2);
   });
 
-  test('metrics are given to whoever asks for them', async () => {
+  test('metrics are returned only on request', async () => {
     await fill(a, 5);
     const answer = await querying(a, 'SELECT * FROM c WHERE c.n = 3', { metrics: 'indexes' })();
     expect(answer.metrics).toMatchObject({ outputCount: 1, retrievedCount: 1, indexHitRatio: 1 });
@@ -302,7 +302,7 @@ describe('a query', () => {
     expect((await querying(a, 'SELECT * FROM c')()).metrics).toBeUndefined();
   });
 
-  test('what ranges did is told as one', async () => {
+  test('the metrics of all ranges are combined', async () => {
     await fill(a, 40);
     const query = 'SELECT VALUE c.id FROM c WHERE c.n < 30 AND LENGTH(CONCAT(c.id, c.pk)) > 4';
     const { metrics } = await querying(a, query, { metrics: 'plan' })();
@@ -321,14 +321,14 @@ describe('a query', () => {
     });
   });
 
-  test('indexes that are missing are named as policies write them', async () => {
+  test('missing indexes are named in the path syntax of indexing policies', async () => {
     const near = 'ST_DISTANCE(c.at, {type: "Point", coordinates: [0, 0]}) < 5';
     const query = `SELECT * FROM c WHERE ${near} AND FullTextContains(c["a b"].text, "x")`;
     const { metrics } = await querying(a, query, { metrics: 'indexes' })();
     expect(metrics?.explanation).toMatchObject({ usedIndexes: [], missingIndexes: ['/"a b"/text', '/at/*'] });
   });
 
-  test('bad SQL, a stronger level, a missing container', async () => {
+  test('bad SQL, a stronger consistency level and a missing container are refused', async () => {
     expect(await refusal(querying(a, 'SELEC')())).toEqual(['BadRequest', 400, 0]);
     const strong = { consistency: 'Strong' } as const;
     expect(await refusal(querying(a, 'SELECT * FROM c', strong)())).toEqual(['BadRequest', 400, 0]);
@@ -343,13 +343,13 @@ describe('session tokens', () => {
     return (await listing(region)()).sessionToken;
   }
 
-  test('an answer tells the positions of all ranges that it shows', async () => {
+  test('the token of a response names every range that it read', async () => {
     await fill(a, 30);
     const ranges = (await tokens(a)).split(',').map((token) => token.split(':')[0]);
     expect(ranges).toEqual(['0', '1', '2', '3', '4']);
   });
 
-  test('every range is as new as its token, not only the first', async () => {
+  test('every range is read at its token, not only the first', async () => {
     await fill(a, 30);
     await b.pull(a);
     // Something new in the last range only, of which B has not heard.
@@ -367,7 +367,7 @@ describe('session tokens', () => {
     return idsOf(await listing(a, { rangeId })()).at(-1) ?? '';
   }
 
-  test('404/1002 when nobody is as new', async () => {
+  test('404/1002 when no region has reached the token', async () => {
     await a.deafen();
     const sessionToken = '0:1#9#1=9#2=0';
     const refused = ['ReadSessionNotAvailable', 404, 1002];
@@ -377,7 +377,7 @@ describe('session tokens', () => {
 });
 
 describe('deleting a logical partition', () => {
-  test('takes all its items and no other', async () => {
+  test('deletes all its items and no others', async () => {
     await fill(a, 10);
     for (let n = 0; n < 250; n++) {
       const body = Buffer.from(JSON.stringify({ id: `x${n}`, pk: 'many' }));
@@ -390,7 +390,7 @@ describe('deleting a logical partition', () => {
     );
   });
 
-  test('asks what every write asks', async () => {
+  test('is validated like any other write', async () => {
     const del = (scope: Partial<FeedScope>) => a.items.deletePartitionKey({ path: PATH, ...scope });
     expect(await refusal(del({}))).toEqual(['BadRequest', 400, 0]);
     const partitionKey = ['p'];
@@ -487,7 +487,7 @@ describe('queries over rows that exist only when all items were read', () => {
   test.each([
     ['SELECT VALUE s.kind FROM (SELECT DISTINCT c.kind FROM c) AS s', false],
     ['SELECT VALUE c.kind FROM c GROUP BY c.kind ORDER BY c.kind', true],
-  ])('a client that goes by the plan asks the first range for all of them: %s', async (query, isInOrder) => {
+  ])('a client that follows the plan gets all rows from the first range: %s', async (query, isInOrder) => {
     const target = {
       partitionKey: { paths: ['/pk'], kind: 'Hash', version: 2 },
       search: { embeddings: [], defaultLanguage: 'en', textPaths: [] },
@@ -499,7 +499,7 @@ describe('queries over rows that exist only when all items were read', () => {
     expect(isInOrder ? found : found.sort()).toEqual(kinds);
   });
 
-  test('who names a range has the rows of that range', async () => {
+  test('a request that names a range gets only the rows of that range', async () => {
     const query = 'SELECT VALUE COUNT(1) FROM (SELECT DISTINCT c.n FROM c) AS s';
     const counts: unknown[] = [];
     for (let range = 0; range < RANGES; range++)

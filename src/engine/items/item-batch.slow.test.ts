@@ -105,7 +105,7 @@ describe('a batch', () => {
     expect(await read(a, 'gone')).toBeDefined();
   });
 
-  test('waits for a condition that takes long, unless it is on what the batch has written', async () => {
+  test('yields during a slow condition, and refuses one on an item that the batch wrote', async () => {
     const list = Array.from({ length: 60 }, (_, i) => i);
     const long =
       'EXISTS(SELECT VALUE 1 FROM x IN c.list JOIN y IN c.list JOIN z IN c.list WHERE x + y + z < 0)';
@@ -127,7 +127,7 @@ describe('a batch', () => {
     expect(statuses(own)).toEqual([424, 'BadRequest']);
   });
 
-  test('keeps to one partition key', async () => {
+  test('is refused if an item has another partition key', async () => {
     const other: BatchOperation = { kind: 'create', body: text({ id: 'x', pk: 'q' }) };
     expect((await run(create('y'), other)).results).toMatchObject([
       'failed dependency',
@@ -136,7 +136,7 @@ describe('a batch', () => {
     expect(await read(a, 'y')).toBeUndefined();
   });
 
-  test('shows nothing older than its session token, also where the only writer lost what that names', async () => {
+  test('shows nothing older than its session token, even if the only writer lost those writes', async () => {
     await deployment.close();
     deployment = await EngineDeployment.open({ multipleWriteRegions: false });
     a = deployment.region(0);
@@ -197,7 +197,7 @@ test('the answer to a batch has room for 4 MiB of items read, and as much of ite
   expect((await read(a, 'x'))?.n).toBe(3);
 });
 
-test('a batch ends at the patch with which its edits outgrow an entry of the log', async () => {
+test('a batch fails at the patch whose edits make it exceed one log entry', async () => {
   await run(create('x', { at0: { text: 'x'.repeat(2_000_000) } }));
   // Each leaves an edit that holds the text, and that no later one overwrites.
   const patches = Array.from({ length: 12 }, (_, i): BatchOperation => {
@@ -220,7 +220,7 @@ describe('a batch that patches a large item again and again', () => {
   const counting = text({ operations: [{ op: 'incr', path: '/n', value: 1 }] });
   const patch: BatchOperation = { kind: 'patch', id: 'x', body: counting };
   const patches: BatchOperation[] = Array(11).fill(patch);
-  /** Takes place as soon as the batch lets others have their turn. */
+  /** Runs `work` as soon as the batch yields. */
   const meanwhile = <T>(work: () => Promise<T>) => new Promise(setImmediate).then(work);
 
   beforeEach(async () => {
@@ -247,14 +247,14 @@ describe('a batch that patches a large item again and again', () => {
     );
   });
 
-  test('is decided again when they write what it had read', async () => {
+  test('is retried when another write changes an item that it read', async () => {
     const [answer, other] = await Promise.all([run(...patches), meanwhile(() => run(patch))]);
     expect(answer.isCommitted).toBe(true);
     expect(JSON.parse(String((other.results[0] as ItemResult).body)).n).toBe(1);
     expect((await read(a, 'x'))?.n).toBe(12);
   });
 
-  test('does not fail over what it read before and after their write', async () => {
+  test('does not fail on an inconsistent mix of reads from before and after another write', async () => {
     const [answer] = await Promise.all([
       run({ kind: 'read', id: 'old' }, ...patches, create('new')),
       meanwhile(() => run({ kind: 'delete', id: 'old' }, create('new'))),
@@ -262,7 +262,7 @@ describe('a batch that patches a large item again and again', () => {
     expect(statuses(answer)[0]).toBe('NotFound');
   });
 
-  test('ends with its time, and has written nothing then', async () => {
+  test('times out without writing anything', async () => {
     const late = meanwhile(async () => {
       deployment.stoodStillMs += 6_000;
     });
@@ -271,7 +271,7 @@ describe('a batch that patches a large item again and again', () => {
     expect((await read(a, 'x'))?.n).toBe(0);
   });
 
-  test('has its time from the request on, whatever it waited for before it was decided', async () => {
+  test('counts its timeout from the request, including any wait before it runs', async () => {
     const running = run(...patches);
     deployment.stoodStillMs += 6_000;
     await expect(running).rejects.toMatchObject({ code: 'RequestTimeout' });
@@ -279,7 +279,7 @@ describe('a batch that patches a large item again and again', () => {
   });
 });
 
-test('half a surrogate pair names no item, not even the one that UTF-8 would make of it', async () => {
+test('an id with a lone surrogate matches no item, not even its UTF-8 replacement', async () => {
   await run(create('\ufffd'));
   await a.host.drain();
   const id = '\ud800';
@@ -289,7 +289,7 @@ test('half a surrogate pair names no item, not even the one that UTF-8 would mak
     body: text({ operations: [{ op: 'remove', path: '/x' }] }),
   });
   const deleted = await run({ kind: 'delete', id });
-  // Others would have to apply a write to what its origin had deleted.
+  // Otherwise other regions would have to apply a write to an item that its origin had deleted.
   await run({ kind: 'upsert', body: text({ id: '\ufffd', pk: 'p', v: 2 }) });
   await b.pull(a);
   expect([patched, deleted].flatMap(statuses)).toEqual(['NotFound', 'NotFound']);

@@ -91,7 +91,7 @@ describe('an item', () => {
     expect(second._rid).not.toBe(first._rid);
   });
 
-  test('upsert makes or replaces', async () => {
+  test('upsert creates or replaces', async () => {
     expect((await a.items.upsert(writing({ id: 'i', pk: 'p' }))).status).toBe(201);
     expect((await a.items.upsert(writing({ id: 'i', pk: 'p' }))).status).toBe(200);
   });
@@ -101,7 +101,7 @@ function refusalOf(error: unknown): string {
   return error instanceof DatabaseError ? error.code : String(error);
 }
 
-describe('refused', () => {
+describe('invalid requests', () => {
   test.each<[string, () => Promise<unknown>, string]>([
     [
       'missing to replace',
@@ -156,7 +156,7 @@ describe('refused', () => {
     expect(await refusal(attempt())).toBe(code);
   });
 
-  test('reads say so at once', async () => {
+  test('an invalid read throws synchronously', async () => {
     expect(() => a.items.read(target('x', { consistency: 'BoundedStaleness' }))).toThrow(/not stronger/);
     expect(() => a.items.read(target('x', { partitionKey: undefined }))).toThrow(/must be supplied/);
   });
@@ -192,7 +192,7 @@ describe('preconditions', () => {
     expect((await read(a, 'i', { ifNoneMatch: '"other"' })).status).toBe(200);
   });
 
-  test('a patch has its condition', async () => {
+  test('a patch applies only if its condition holds', async () => {
     await a.items.create(writing({ id: 'i', pk: 'p', v: 1 }));
     const patch = (condition: string) =>
       a.items.patch(
@@ -227,7 +227,7 @@ describe('preconditions', () => {
       expect(ended).toEqual(['other', 'patch']);
     });
 
-    test('must hold of the version that is patched', async () => {
+    test('must hold for the version that is patched', async () => {
       const patching = refusal(patch());
       await a.items.replace(target('i'), Buffer.from(JSON.stringify({ id: 'i', pk: 'p', v: 5, list })));
       expect(await patching).toBe('PreconditionFailed*');
@@ -245,7 +245,7 @@ describe('session tokens', () => {
     expect((await reading).status).toBe(200);
   });
 
-  test('and when it waited long enough asks the one that is ahead', async () => {
+  test('a region that is still behind after the wait forwards the read', async () => {
     const { sessionToken } = await a.items.create(writing({ id: 'i', pk: 'p', v: 1 }));
     const answer = await read(b, 'i', { sessionToken });
     expect(json(answer)).toMatchObject({ v: 1 });
@@ -253,11 +253,11 @@ describe('session tokens', () => {
     expect(await refusal(read(b, 'other', { sessionToken }))).toBe('NotFound*');
   });
 
-  test('and answers 404/1002 when nobody can tell', async () => {
+  test('a region that is behind answers 404/1002 when no other region can answer', async () => {
     const { sessionToken } = await a.items.create(writing({ id: 'i', pk: 'p' }));
     await a.deafen();
     expect(await refusal(read(b, 'i', { sessionToken }))).toBe('ReadSessionNotAvailable*');
-    // Found again, over a new channel, once it listens again.
+    // B reaches A over a new channel once A listens again.
     await a.listen();
     expect((await read(b, 'i', { sessionToken })).status).toBe(200);
   });
@@ -296,11 +296,11 @@ describe('session tokens', () => {
     expect(await refusal(read(b, 'i', { sessionToken: '0:1#9#1=9#2=0' }))).toBe('ReadSessionNotAvailable*');
   });
 
-  test('tokens of unknown ranges and simple ones demand nothing', async () => {
+  test('tokens of unknown ranges and simple tokens set no minimum position', async () => {
     expect(await refusal(read(b, 'i', { sessionToken: '7:1#9#1=9,0:5' }))).toBe('NotFound*');
   });
 
-  test('the deletion of a partition key ends what its session wrote elsewhere', async () => {
+  test('deleting a partition key also deletes what the session wrote in another region', async () => {
     const { sessionToken } = await a.items.create(writing({ id: 'i', pk: 'p' }));
     const scope = { path: PATH, partitionKey: ['p'], sessionToken };
     expect(await refusal(b.items.deletePartitionKey(scope))).toBe('ReadSessionNotAvailable*');
@@ -336,7 +336,7 @@ describe('an item that is named by its _self', () => {
     { name: 'delete', status: 204, ask: (self: ItemTarget) => b.items.delete(self) },
   ];
 
-  test.each(operations)('is there for a $name that waited for its token', async ({ ask, status }) => {
+  test.each(operations)('is found by a $name that waited for its token', async ({ ask, status }) => {
     const { self, sessionToken } = await made();
     await a.deafen();
     const asking = ask({ ...self, sessionToken });
@@ -344,25 +344,25 @@ describe('an item that is named by its _self', () => {
     expect((await asking).status).toBe(status);
   });
 
-  test.each(operations)('is not there for a $name once it is deleted', async ({ ask }) => {
+  test.each(operations)('is not found by a $name once it is deleted', async ({ ask }) => {
     const { self } = await made();
     await a.items.delete(target('i'));
     await b.pull(a);
     expect(await refusal(ask(self))).toBe('NotFound*');
   });
 
-  test.each(operations)('is not there for a $name under another partition key', async ({ ask }) => {
+  test.each(operations)('is not found by a $name under another partition key', async ({ ask }) => {
     const { self } = await made();
     await b.pull(a);
     expect(await refusal(ask({ ...self, partitionKey: ['q'] }))).toBe('NotFound*');
   });
 
-  test('is not said to be gone before its delete is durable', async () => {
+  test('is not reported missing before its delete is durable', async () => {
     await deployment.close();
     await open({ syncMs: 20 });
     const { self } = await made();
     const deleting = a.items.delete(target('i'));
-    // By now the delete is decided.
+    // By now the delete is applied, but not durable.
     await new Promise<void>((resolve) => deployment.runtime.soon(resolve));
     const error = await (async () => a.items.read(self))().catch((reason: unknown) => reason);
     expect(error).toMatchObject({ code: 'NotFound', head: { basedOn: (await deleting).lsn } });
@@ -375,7 +375,7 @@ describe('one write region', () => {
     await open({ multipleWriteRegions: false });
   });
 
-  test('the others refuse writes with 403/3', async () => {
+  test('the read regions refuse writes with 403/3', async () => {
     await a.items.create(writing({ id: 'i', pk: 'p' }));
     await b.pull(a);
     const body = Buffer.from('{"id":"i","pk":"p"}');
@@ -391,7 +391,7 @@ describe('one write region', () => {
     expect((await read(b, 'i')).status).toBe(200);
   });
 
-  test('the others refuse changes of metadata too', async () => {
+  test('the read regions also refuse changes of metadata', async () => {
     const { resources } = b.engine;
     const container = resources.readContainer(PATH);
     expect(await refusal(resources.createDatabase({ id: 'new' }, undefined))).toBe('WriteForbidden');
@@ -426,7 +426,7 @@ describe('a container that is deleted', () => {
     expect(a.failures).toEqual([]);
   });
 
-  test('is not opened again by whoever still holds its record', async () => {
+  test('is not reopened by a caller that still holds its record', async () => {
     const [record] = Object.values(deployment.directory.state.containers);
     if (record === undefined) throw new RangeError('there is a container');
     await deployment.directory.execute({ kind: 'deleteContainer', rid: record.rid, ifMatch: undefined });
@@ -435,7 +435,7 @@ describe('a container that is deleted', () => {
     expect([...a.host.numbers()]).toEqual([]);
   });
 
-  test('gives way to another of its name, whose items are its own', async () => {
+  test('shares no items with a new container of the same name', async () => {
     const before = await a.items.create(writing({ id: 'i', pk: 'p' }));
     await a.engine.resources.deleteContainer(PATH);
     expect(await refusal(a.items.create(writing({ id: 'i', pk: 'p' })))).toBe('OwnerNotFound');

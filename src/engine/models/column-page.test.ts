@@ -6,7 +6,7 @@ import { indexedPath, NOTHING } from '../../scan/index.ts';
 import { scanColumns } from './column-page.ts';
 import { ScanPage } from './scan-page.ts';
 
-test('a table that would not fit in a frame between processes gives way to items', async () => {
+test('a column table too large for a frame between processes falls back to items', async () => {
   const items = Array.from({ length: 2_000 }, (_, n) => ({ title: `${n}`.padEnd(195, 'x') }));
   const source = new ArraySource(items, DEFAULT_POLICY);
   const index = { pathId: indexedPath(['title']).id, range: definedRange() };

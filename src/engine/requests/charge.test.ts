@@ -10,7 +10,7 @@ test.each([
   [16, 1.67, 9.52],
   [1024, 145.9, 625],
   [2048, 291.8, 1250],
-])('the published figures at %i KB', (sizeKb, read, write) => {
+])('charges match the published figures at %i KB', (sizeKb, read, write) => {
   expect(readCharge(sizeKb * KB)).toBe(read);
   expect(createCharge(sizeKb * KB)).toBe(write);
   expect(replaceCharge(sizeKb * KB)).toBe(write * 2);

@@ -35,7 +35,7 @@ function clock() {
 }
 
 describe('deadlines', () => {
-  test('those that do not end are told in time, in order; the others never', () => {
+  test('open deadlines fire on time and in order, and ended ones never fire', () => {
     const { runtime, run, waiting } = clock();
     const deadlines = new Deadlines(runtime, 100);
     const late: number[] = [];
@@ -57,7 +57,7 @@ describe('deadlines', () => {
     expect(waiting()).toBe(0);
   });
 
-  test('first, middle and last can end in any order, and new ones begin after', () => {
+  test('the first, middle and last deadline can end in any order, and new ones still fire', () => {
     const { runtime, run } = clock();
     const deadlines = new Deadlines(runtime, 100);
     const late: string[] = [];
@@ -77,7 +77,7 @@ describe('deadlines', () => {
   });
 });
 
-test('one that was begun for an earlier moment is told before those that are younger', () => {
+test('a deadline with an earlier start fires first, even if it was added later', () => {
   const { runtime, run, waiting } = clock();
   const deadlines = new Deadlines(runtime, 100);
   const late: string[] = [];
@@ -114,14 +114,14 @@ describe('timed items', () => {
     return { run, meter, runner, items, read: () => items.read({} as ItemTarget) };
   }
 
-  test('what is at hand stays synchronous, and is counted', () => {
+  test('a synchronous answer stays synchronous, and is metered', () => {
     const { read, meter } = over(() => answer);
     expect(read()).toBe(answer);
     const [counts] = meter.snapshot();
     expect(counts).toMatchObject({ operation: 'read', charge: 2.5, outcomes: { ok: 1, failed: 0 } });
   });
 
-  test('a read that never ends is a time-out without an effect', async () => {
+  test('a read that never ends times out, and reports that it changed nothing', async () => {
     const { read, run, meter } = over(() => new Promise(() => undefined));
     const reading = Promise.resolve(read());
     run(4_999);
@@ -131,7 +131,7 @@ describe('timed items', () => {
     expect(meter.snapshot()[0]?.outcomes).toMatchObject({ ok: 0, timedOut: 1 });
   });
 
-  test('the parts of one request end with it, and none begins after its time', async () => {
+  test('the calls of one request share its deadline, and none begins after it', async () => {
     let begun = 0;
     const { items, run, meter } = over(() => {
       begun += 1;
@@ -150,7 +150,7 @@ describe('timed items', () => {
     expect(meter.snapshot().map(({ outcomes }) => outcomes.timedOut)).toEqual([2, 1]);
   });
 
-  test('the conflicts feed ends in time as well', async () => {
+  test('calls of the conflicts feed time out too', async () => {
     const { runner, run, meter } = over(() => answer);
     const never = () => new Promise<never>(() => undefined);
     const path = { database: 'd', container: 'c' };

@@ -12,7 +12,7 @@ const ITEMS = 60;
 
 let deployment: EngineDeployment;
 
-/** Three partitions that never were one: their items have the same numbers. */
+/** Three partitions without a common ancestor, so their item numbers overlap. */
 beforeEach(async () => {
   deployment = await EngineDeployment.open({ sessionTimeoutMs: 500 });
   await deployment.makeContainer({}, 18_000);
@@ -26,7 +26,7 @@ afterEach(() => deployment.close());
 const container = () => Object.values(deployment.directory.state.containers)[0] as ContainerRecord;
 const rangeAt = (place: number) => rangesOf(container())[place] as ListedRange;
 
-/** Of a range and the next; what is returned has all regions say what it takes. */
+/** Begins to merge a range with the next. The returned function sends the reports that finish the merge. */
 async function beginMerge(place: number): Promise<() => Promise<void>> {
   const { directory } = deployment;
   const { rid: containerRid } = container();
@@ -83,7 +83,7 @@ async function rowsOf(query: string, scope: Partial<QueryRequest>): Promise<unkn
 const rising = (numbers: readonly unknown[]) => numbers.toSorted((a, b) => Number(a) - Number(b));
 const all = Array.from({ length: ITEMS }, (_, n) => n);
 
-describe('the JavaScript client, going on from a token of its own,', () => {
+describe('the JavaScript client, resuming from its own token,', () => {
   const ordered =
     'SELECT c._rid, [{"item": c.n}] AS orderByItems, c.n AS payload FROM c WHERE (true) ORDER BY c.n';
   const unordered = 'SELECT VALUE c.n FROM c';
@@ -95,7 +95,7 @@ describe('the JavaScript client, going on from a token of its own,', () => {
     return { rows, continuation };
   }
 
-  test.each([ordered, unordered])('is refused what was begun in a part of its range: %s', async (query) => {
+  test.each([ordered, unordered])('is refused a query begun in a part of its range: %s', async (query) => {
     await fill();
     const [lower, upper] = [await begin(query, named(0)), await begin(query, named(1))];
     const { range: epkRange } = rangeAt(1);
@@ -115,7 +115,7 @@ describe('the JavaScript client, going on from a token of its own,', () => {
     await expect(page(ordered, { ...named(0), epkRange })).rejects.toMatchObject(refusal);
   });
 
-  test.each([ordered, unordered])('goes on after a split unless there is an order: %s', async (query) => {
+  test.each([ordered, unordered])('resumes after a split unless the query is ordered: %s', async (query) => {
     const [lower = [], middle = []] = await fill();
     await merge(0);
     const { rows, continuation } = await begin(query, named(0));
@@ -137,7 +137,7 @@ describe('the JavaScript client, going on from a token of its own,', () => {
     expect(rows).toHaveLength(lower.length + middle.length);
   });
 
-  test('goes on within one partition key of a merged range', async () => {
+  test('resumes within one partition key of a merged range', async () => {
     const [[n] = []] = await fill();
     await merge(0);
     const scope = { ...named(0), partitionKey: [`i${n}`] };
@@ -173,7 +173,7 @@ describe('queries of a merged range', () => {
     }
   });
 
-  test('go on from where they stood in one of its parents, and give nothing of the other', async () => {
+  test('resume from a position in one parent, and return no rows of the other', async () => {
     const [, middle] = await fill();
     const query = 'SELECT VALUE c.n FROM c ORDER BY c.n';
     const { id: rangeId, range: epkRange } = rangeAt(1);
@@ -190,7 +190,7 @@ describe('queries of a merged range', () => {
     }
   });
 
-  test.each([false, true])('go on when it is split again; confined to each part: %s', async (isConfined) => {
+  test.each([false, true])('resume after a new split; confined to each part: %s', async (isConfined) => {
     const [lower = [], middle = []] = await fill();
     await merge(0);
     const query = 'SELECT VALUE c.n FROM c';
@@ -230,7 +230,7 @@ describe('queries of a merged range', () => {
   });
 });
 
-test('a reader of changes goes on in a merged range, and in what that is split into', async () => {
+test('a change feed resumes in a merged range, and in the ranges that it is split into', async () => {
   const [lower = [], middle = []] = await fill();
   const changes = async (scope: Partial<ChangeRequest>, etag?: string) => {
     const start = etag === undefined ? ({ kind: 'beginning' } as const) : ({ kind: 'etag', etag } as const);
@@ -252,7 +252,7 @@ describe('session tokens', () => {
   const demandOn = (partition: string, token: string) =>
     parseSessionTokens(withoutLanes(token), [partition])?.toString();
 
-  test('of a merged range ask each partition for its own writes', async () => {
+  test('of a merged range make each partition wait only for its own writes', async () => {
     const [[lower = 0] = [], [middle = 0] = []] = await fill();
     await merge(0);
     const written = await write(lower);
@@ -267,14 +267,14 @@ describe('session tokens', () => {
     expect((await read(lower, 1, written.sessionToken)).etag).toBe(written.etag);
   });
 
-  test('name what the session knew of the other partition, also where that is not yet', async () => {
+  test('keep the position of the other partition, even in a region that has not reached it', async () => {
     const [[lower = 0] = [], middles = []] = await fill();
     const finish = await beginMerge(0);
     const { sessionToken: before } = await write(middles[0] ?? 0);
     await finish();
     const known = `1:${middles.length + 1}`;
     expect(demandOn('1', (await read(lower, 1, before)).sessionToken)).toBe(known);
-    // A client that sends none with its writes.
+    // A client that sends no token with its writes.
     expect(demandOn('1', (await write(lower)).sessionToken)).toBe(known);
     const create = {
       path: PATH,
@@ -300,7 +300,7 @@ describe('session tokens', () => {
     expect(forms).toEqual([`0:${both}`, `1:${both}`, '2:300000001#1#2']);
   });
 
-  test('of a partition that only another region has heard of are passed on', async () => {
+  test('of a partition that only another region knows are passed on unchanged', async () => {
     await merge(0);
     const [host, gate] = [
       { get: () => undefined },
@@ -312,7 +312,7 @@ describe('session tokens', () => {
     );
   });
 
-  test('from after an older copy was put back have higher versions than any from before', async () => {
+  test('issued after a restore from an older copy have higher versions than all before', async () => {
     const { state } = deployment.directory;
     const [[lower = 0] = []] = await fill();
     await beginMerge(0);
@@ -321,7 +321,7 @@ describe('session tokens', () => {
     expect(deployment.directory.state.epoch - state.epoch).toBeGreaterThan(version);
   });
 
-  test('are in that form also for what was under way when the merge began', async () => {
+  test('have the merged form even for a request that began before the merge', async () => {
     const [[lower = 0] = []] = await fill();
     await deployment.region(0).deafen();
     const waiting = read(lower, 1, (await write(lower)).sessionToken);

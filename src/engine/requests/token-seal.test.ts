@@ -4,7 +4,7 @@ import { TokenSeal } from './token-seal.ts';
 const seal = new TokenSeal('secret');
 const BODY = Buffer.from('a place');
 
-test('what was sealed is opened with the same secret, for the same purpose', () => {
+test('a sealed token opens only with the same secret and purpose', () => {
   const token = seal.seal('feed x', BODY);
   expect(token).toMatch(/^[\w-]+$/);
   expect(new TokenSeal('secret').open('feed x', token)).toEqual(BODY);
@@ -12,12 +12,12 @@ test('what was sealed is opened with the same secret, for the same purpose', () 
   expect(new TokenSeal('another').open('feed x', token)).toBeUndefined();
 });
 
-test('nothing is taken from the body for the purpose', () => {
+test('moving bytes from the body into the purpose breaks the seal', () => {
   const bytes = Buffer.from(seal.seal('feed x', BODY), 'base64url');
   expect(seal.open('feed xa', bytes.subarray(1).toString('base64url'))).toBeUndefined();
 });
 
-test('no change goes unnoticed, nor another spelling', () => {
+test('a changed, truncated or padded token does not open', () => {
   const token = seal.seal('feed x', BODY);
   for (let i = 0; i < token.length; i++) {
     const other = token.charAt(i) === 'A' ? 'B' : 'A';

@@ -45,7 +45,7 @@ function open() {
 
 const SHAPES = ['abc', 'cba', 'bc', 'a', 'ca', 'b'].map((keys) => [...keys]);
 
-test('writers of the same items take turns, in whatever order and company they name them', async () => {
+test('writers of the same items queue up, in whatever order and combination they name them', async () => {
   const { counters, increment } = open();
   const callers = Array.from({ length: 5 }, () => SHAPES).flat();
   const trips = [];
@@ -56,11 +56,11 @@ test('writers of the same items take turns, in whatever order and company they n
   );
   expect([...counters.values()]).toEqual([200, 200, 200]);
   expect(Math.max(...trips)).toBeLessThanOrEqual(4);
-  // One trip finds the queue, and one commits on what the writer before has left.
+  // One round trip joins the queue, and one commits on the result of the previous writer.
   expect(trips.filter((count) => count > 2).length).toBeLessThanOrEqual(callers.length);
 });
 
-test('a writer that fails in its turn lets the others go on', async () => {
+test('a writer that fails at the head of the queue does not block the others', async () => {
   const { counters, increment } = open();
   const refusal = new Error('refused');
   const outcomes = await Promise.allSettled(

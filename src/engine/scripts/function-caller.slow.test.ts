@@ -40,7 +40,7 @@ test('functions work on values, nested and in conditions', async () => {
   expect(await query(text)).toEqual([0, 40, 80]);
 });
 
-test('undefined goes in and comes out', async () => {
+test('undefined can be an argument and a result', async () => {
   await define('kind', 'function (x) { return typeof x; }');
   await define('nothing', 'function () {}');
   expect(await query('SELECT VALUE [udf.kind(c.none), udf.kind(c.n)] FROM c WHERE c.n = 1')).toEqual([
@@ -49,20 +49,20 @@ test('undefined goes in and comes out', async () => {
   expect(await query('SELECT udf.nothing(c.n) AS a, c.n FROM c WHERE c.n = 1')).toEqual([{ n: 1 }]);
 });
 
-test('what comes out is as JSON has it: numbers that are none are null', async () => {
+test('results follow JSON: NaN and infinities become null', async () => {
   await define('odd', 'function () { return [1 / 0, NaN, { a: -1 / 0, b: undefined }]; }');
   await define('ratio', 'function (a, b) { return a / b; }');
   const text = 'SELECT VALUE [udf.ratio(c.n, 0), udf.odd(), c.n / 0] FROM c WHERE c.n = 1';
   expect(await query(text)).toEqual([[null, [null, null, { a: null }]]]);
 });
 
-test('one that throws, does not end or does not exist fails the query', async () => {
+test('a function that throws or does not exist fails the query', async () => {
   await define('bad', 'function () { throw new Error("no"); }');
   await expect(query('SELECT VALUE udf.bad(c.n) FROM c')).rejects.toEqual(refused('BadRequest', 'Error: no'));
   await expect(query('SELECT VALUE udf.none(c.n) FROM c')).rejects.toEqual(refused('BadRequest', "'none'"));
 });
 
-test('a function has nothing of the database', async () => {
+test('a function has no access to the database', async () => {
   await define('peek', 'function () { return typeof getContext + typeof __; }');
   expect(await query('SELECT VALUE udf.peek() FROM c WHERE c.n = 1')).toEqual(['undefinedundefined']);
 });

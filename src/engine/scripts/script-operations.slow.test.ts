@@ -9,7 +9,7 @@ const PATH = { database: 'd', container: 'c' };
 const KEY: PartitionKey = ['k'];
 
 let deployment: EngineDeployment;
-/** Takes place before each answer that a script gets. */
+/** Runs before each answer to a script. */
 let beforeAnswer: () => Promise<void>;
 
 beforeEach(async () => {
@@ -55,7 +55,7 @@ const refused = (code: string, text = '') =>
   expect.objectContaining({ code, message: expect.stringContaining(text) });
 
 describe('stored procedures', () => {
-  test('take no arguments that nest deeper than anybody could write them down', async () => {
+  test('refuse arguments that are nested too deeply', async () => {
     const nested = (levels: number): Json => JSON.parse('['.repeat(levels) + ']'.repeat(levels)) as Json;
     const tell = 'function (a) { getContext().getResponse().setBody(JSON.stringify(a).length); }';
     expect((await run(tell, [nested(200)])).value).toBe(400);
@@ -113,7 +113,7 @@ describe('stored procedures', () => {
     expect((await run(find, [null])).value).toEqual(['a']);
   });
 
-  test('an exception takes everything back, and tells what it said', async () => {
+  test('an exception rolls back all writes, and its message is reported', async () => {
     const body = `function () {
       __.createDocument(__.getSelfLink(), { id: 'a', k: 'k' }, function () {
         throw { number: 4711, body: 'not today' };
@@ -157,7 +157,7 @@ describe('stored procedures', () => {
     expect((await run(far, [String(_self)], ['other'])).value).toBe(404);
   });
 
-  test('pages go on where they ended', async () => {
+  test('resume a query from its continuation', async () => {
     for (let n = 0; n < 5; n++) await create({ id: `i${n}`, k: 'k', n });
     const { value } = await run(`function () {
       var all = [], pages = 0;
@@ -194,7 +194,7 @@ describe('stored procedures', () => {
     expect((await run(ask, [query, `${continuation}AAAA`])).value).toEqual(refused);
   });
 
-  test('are run again when a write gets in between', async () => {
+  test('are run again after a concurrent write', async () => {
     await create({ id: 'count', k: 'k', n: 0 });
     await script(
       'storedProcedure',
@@ -214,7 +214,7 @@ describe('stored procedures', () => {
     expect(await read('count')).toEqual(last);
   });
 
-  test('are run again when they throw over what a write changed in between', async () => {
+  test('are run again when a concurrent write makes them throw', async () => {
     await create({ id: 'count', k: 'k', n: 0 });
     let answers = 0;
     beforeAnswer = async () => {
@@ -241,7 +241,7 @@ describe('stored procedures', () => {
   test.each([
     ['a read', `__.readDocument(__.getAltLink() + '/docs/a', (e, d) => renew(d))`],
     ['a query', `__.queryDocuments(__.getSelfLink(), 'SELECT * FROM c', (e, feed) => renew(feed[0]))`],
-  ])('do not bring back what %s found and has expired since', async (_, find) => {
+  ])('do not revive an item that %s found and that has expired since', async (_, find) => {
     const container = { id: 'c', partitionKey: { paths: ['/k'], kind: 'Hash' }, defaultTtl: -1 };
     await engine().resources.replaceContainer(PATH, container);
     for (const record of Object.values(deployment.directory.state.containers))
@@ -260,7 +260,7 @@ describe('stored procedures', () => {
     expect(await read('a')).toBeUndefined();
   });
 
-  test('what they say of items they made is what readers find, whatever came before them in the log', async () => {
+  test('return the _etag and _rid that readers see, despite concurrent writes', async () => {
     const id = 'make';
     await script(
       'storedProcedure',
@@ -286,7 +286,7 @@ describe('stored procedures', () => {
     expect(await read('made')).toMatchObject({ _etag, _rid, _self });
   });
 
-  test('links between items that they make hold, while others make items too', async () => {
+  test('keep valid links between the items that they create, despite concurrent creates', async () => {
     let others = 0;
     beforeAnswer = async () => void (await create({ id: `other${others++}`, k: 'k' }));
     await run(`function () {
@@ -335,14 +335,14 @@ describe('stored procedures', () => {
   test('If-Match guards the upsert of a script that is there', async () => {
     const path = { ...PATH, kind: 'storedProcedure' } as const;
     const upsert = (body: string, etag: string) => engine().scripts.upsert(path, { id: 'p', body }, etag);
-    // An upsert of something new has nothing to match.
+    // An upsert of a new script has no etag to match.
     const etag = String((await upsert('x', '"stale"')).script._etag);
     expect(await upsert('y', etag)).toMatchObject({ isNew: false });
     await expect(upsert('z', etag)).rejects.toEqual(refused('PreconditionFailed'));
     expect(engine().scripts.read(path, 'p')).toMatchObject({ body: 'y' });
   });
 
-  test('a container without scripts of its own knows none of another', async () => {
+  test('scripts are listed by kind, and created, upserted, read and deleted by id', async () => {
     await script('storedProcedure', 'p', 'function () {}');
     expect(engine().scripts.list({ ...PATH, kind: 'trigger' })).toEqual([]);
     expect(engine().scripts.list({ ...PATH, kind: 'storedProcedure' })).toMatchObject([{ id: 'p' }]);
@@ -355,7 +355,7 @@ describe('stored procedures', () => {
   });
 });
 
-describe('the time of a script', () => {
+describe('the timeout of a script', () => {
   test('ends its query too, and that cannot be caught', async () => {
     await create({ id: 'a', k: 'k', a: Array.from({ length: 1000 }, (_, n) => n) });
     const joins = ['w', 'x', 'y', 'z'].map((name) => `JOIN ${name} IN c.a`).join(' ');
@@ -398,13 +398,13 @@ describe('triggers', () => {
     expect(await read('a')).toMatchObject({ by: 'Replace' });
   });
 
-  test('a pre-trigger that leaves an id which is no text is the fault of the request', async () => {
+  test('a pre-trigger that sets an id which is not a string causes 400', async () => {
     await pre('spoil', `function () { getContext().getRequest().setBody({ id: { toString: 1 }, k: 'k' }); }`);
     const creating = create({ id: 'a', k: 'k' }, { pre: ['spoil'], post: [] });
     await expect(creating).rejects.toEqual(refused('BadRequest'));
   });
 
-  test('a post-trigger writes along, or takes everything back', async () => {
+  test('a post-trigger writes in the same transaction, and its exception rolls all back', async () => {
     await post(
       'audit',
       `function () { var d = getContext().getResponse().getBody();
@@ -449,7 +449,7 @@ describe('triggers', () => {
     await expect(engine().items.replace(self, body)).rejects.toEqual(refused('NotFound'));
   });
 
-  test('one that does not fit is refused', async () => {
+  test('a trigger of the wrong type or operation, or a missing one, is refused', async () => {
     await pre('onDelete', 'function () {}', 'Delete');
     for (const triggers of [
       { pre: ['onDelete'], post: [] },
@@ -461,7 +461,7 @@ describe('triggers', () => {
     expect(await read('a')).toBeUndefined();
   });
 
-  test('the write itself fails as ever', async () => {
+  test('a write with triggers still gets Conflict and PreconditionFailed', async () => {
     await pre('nothing', 'function () {}');
     await create({ id: 'a', k: 'k' });
     const triggers = { pre: ['nothing'], post: [] };

@@ -55,7 +55,7 @@ function region(seed: number) {
   return { random, links, run };
 }
 
-test('small needs are met, large ones get the same, and what is left over is shared', () => {
+test('small needs are met, large ones get equal shares, and the remainder is divided', () => {
   const percent = (pool, needs) => fairShares(pool, needs).map((share) => Math.round(100 * share));
   expect(percent(1, [0, 0])).toEqual([50, 50]);
   expect(percent(1, [1, 0])).toEqual([95, 5]);

@@ -57,7 +57,7 @@ test.each<[string, JsonObject]>([
   await expect(resources.replaceContainer(PATH, definition([property]))).rejects.toEqual(refusal);
 });
 
-test('queries of scripts know what the container computes, and what its vectors are', async () => {
+test('queries in scripts use the computed properties and the vector policy of the container', async () => {
   const { resources, scripts } = region.engine;
   const embedding = { path: '/v', dataType: 'float32', dimensions: 2, distanceFunction: 'euclidean' };
   const vectorEmbeddingPolicy = { vectorEmbeddings: [embedding] };
@@ -82,7 +82,7 @@ test('queries of scripts know what the container computes, and what its vectors 
   expect(await rows(query)).toEqual([{ cp: 'red', far: 5 }]);
 });
 
-test('conditions of partial updates know what the container computes', async () => {
+test('conditions of partial updates use the computed properties of the container', async () => {
   const { resources } = region.engine;
   await resources.createContainer('d', definition([lower]), undefined);
   const body = Buffer.from('{"id":"1","pk":"p","name":"Red"}');

@@ -3,8 +3,8 @@ import type { JsonObject } from '../../../src/base/index.ts';
 import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 
 /**
- * Joins what both sides wrote, and notes each run in a journal: so it shows in the data how often which
- * conflict was decided.
+ * Merges what both sides wrote, and records each run in a journal item, which shows how often each conflict
+ * was resolved.
  */
 const JOINING = `function resolver(incoming, existing, isTombstone, conflicting) {
   var collection = getContext().getCollection();
@@ -89,7 +89,7 @@ async function expectDecided(value: readonly string[], runs: number): Promise<vo
   expect(new Set(entries.map(({ etag }) => etag)).size).toBe(runs);
 }
 
-/** So many milliseconds after the hub has found a conflict, or has decided it in memory. */
+/** Crash times: `ms` after the hub has found a conflict, or has resolved it in memory. */
 const MOMENTS = [
   ...[0, 5, 12].map((ms) => ({ isDecided: false, ms })),
   ...[0, 1, 2, 10, 30, 70].map((ms) => ({ isDecided: true, ms })),
@@ -104,11 +104,11 @@ async function healAndCrashHub({ isDecided, ms }: (typeof MOMENTS)[number]): Pro
   deployment.crash('A');
   await deployment.run(200);
   await deployment.start('A');
-  // Those who wrote have to hear of each other, and a last frame that a cut swallowed is missed late.
+  // The writers must exchange their writes, and a last frame that was lost in a cut is noticed late.
   await deployment.run(15_000);
 }
 
-test('the hub runs the procedure once for each loser, and every region shows what came of it', async () => {
+test('the hub runs the procedure once for each loser, and every region shows the result', async () => {
   await teach(JOINING);
   await collide();
   deployment.heal();
@@ -117,7 +117,7 @@ test('the hub runs the procedure once for each loser, and every region shows wha
   expect((await journal()).map(({ of }) => of)).toEqual(['items', 'items']);
 });
 
-test('replaces that conflict come as two versions of one item', async () => {
+test('conflicting replaces reach the procedure as two versions of one item', async () => {
   await teach(JOINING);
   await deployment.until(deployment.write('A', 'i', []));
   await deployment.run(1_000);
@@ -157,16 +157,16 @@ test('a conflict is decided once, whenever the hub crashes', async () => {
   expect(await feeds()).toEqual([[], [], []]);
 });
 
-test('a hub that takes long to open decides when all of it is open', async () => {
+test('a slowly opening hub resolves conflicts only once it is fully open', async () => {
   await teach(JOINING);
-  // At this level it counts what others lack of its writes, from when it replicates.
+  // At this level the hub tracks the lag of its peers, starting when replication starts.
   const consistency = {
     level: 'BoundedStaleness',
     stalenessOperations: 100_000,
     stalenessSeconds: 300,
   } as const;
   await deployment.until(deployment.directory.execute({ kind: 'changeConsistency', consistency }));
-  // Without its store the views of each of these are made anew, which takes a while.
+  // Without the store, the views of each of these containers are rebuilt, which takes a while.
   for (const id of ['c1', 'c2', 'c3', 'c4', 'c5', 'c6', 'c7', 'c8']) {
     const body = { id, partitionKey: { paths: ['/pk'], kind: 'Hash' }, defaultTtl: 60 };
     await deployment.until(deployment.region('A').engine.resources.createContainer('d', body, undefined));
@@ -183,13 +183,13 @@ test('a hub that takes long to open decides when all of it is open', async () =>
   await expectDecided(['B', 'C'], 1);
 });
 
-test('a hub that lost its disk waits for what others have of it before it decides', async () => {
+test('a hub that lost its disk recovers its earlier decisions before it resolves a conflict', async () => {
   await teach(JOINING);
   await collide(['B', 'C']);
   deployment.heal();
   deployment.isolate('A');
   await deployment.run(3_000);
-  // C has the conflict, and will not hear what the hub decided before the hub's new life is up.
+  // C has the conflict, and does not receive the decision before the wiped hub has restarted.
   deployment.heal();
   deployment.isolate('C');
   await deployment.run(3_000);
@@ -201,7 +201,7 @@ test('a hub that lost its disk waits for what others have of it before it decide
   deployment.cut('B', 'C');
   await deployment.start('A', { awaitsAdmission: true });
   deployment.region('A').admit();
-  // It has the conflict from C, and knows nothing of the decision that B has.
+  // The hub gets the conflict from C, but not the decision that B has.
   await deployment.run(5_000);
   expect(await valuesOf('i', ['A', 'C'])).toEqual([['C'], ['C']]);
   deployment.heal();
@@ -209,7 +209,7 @@ test('a hub that lost its disk waits for what others have of it before it decide
   await expectDecided(['B', 'C'], 1);
 });
 
-test('a hub is not idle before it has decided what waited for it', async () => {
+test('a hub does not report idle before it has resolved the pending conflicts', async () => {
   await teach(JOINING);
   await collide(['B', 'C']);
   deployment.crash('A');
@@ -226,7 +226,7 @@ test('a hub is not idle before it has decided what waited for it', async () => {
   await expectDecided(['B', 'C'], 1);
 });
 
-describe('what the procedure cannot decide is in the feed of every region', () => {
+describe('a conflict that the procedure cannot resolve is in the feed of every region', () => {
   const expectInFeed = async (value: string) => {
     deployment.heal();
     await deployment.run(10_000);
@@ -253,7 +253,7 @@ describe('what the procedure cannot decide is in the feed of every region', () =
     expect(await valuesOf('x')).toEqual([undefined, undefined, undefined]);
   });
 
-  test('there is none; one that is made later decides what comes later', async () => {
+  test('the procedure is missing; one that is created later resolves only later conflicts', async () => {
     await collide(['B', 'C']);
     await expectInFeed('C');
     await teach(JOINING);
@@ -269,8 +269,11 @@ describe('what the procedure cannot decide is in the feed of every region', () =
   });
 });
 
-describe('a delete that meets a replace', () => {
-  /** Makes the item anew with what a delete ended, or gives it to the item that has its name by now. */
+describe('a delete that conflicts with a replace', () => {
+  /**
+   * Re-creates the item from the write that lost to a delete, or merges that write into the item that now has
+   * its id.
+   */
   const SAVING = `function resolver(incoming, existing, isTombstone, conflicting) {
     if (!isTombstone || existing !== null) throw Error('nothing else happens here');
     var collection = getContext().getCollection();
@@ -293,7 +296,7 @@ describe('a delete that meets a replace', () => {
     await deployment.until(deployment.write('C', 'i', ['C']));
   }
 
-  test('wins, and the procedure hears of it once', async () => {
+  test('wins, and the procedure is called once', async () => {
     await teach(JOINING);
     await clash();
     deployment.heal();
@@ -304,7 +307,7 @@ describe('a delete that meets a replace', () => {
     for (const name of NAMES) expect(deployment.region(name).status().partitions[0]?.conflicts).toBe(0);
   });
 
-  test('until the procedure makes the item anew, which is done once, whenever the hub crashes', async () => {
+  test('is undone by a procedure that re-creates the item, once, whenever the hub crashes', async () => {
     await teach(SAVING);
     for (const moment of MOMENTS) {
       await clash();
@@ -316,7 +319,7 @@ describe('a delete that meets a replace', () => {
     expect(await feeds()).toEqual([[], [], []]);
   });
 
-  test('and is followed by another item of that name: that is what the replace conflicts with', async () => {
+  test('and is followed by a create of that id: the replace conflicts with the new item', async () => {
     await teach(SAVING);
     await clash();
     await deployment.until(deployment.write('B', 'i', ['new']));
@@ -326,7 +329,7 @@ describe('a delete that meets a replace', () => {
     expect(await feeds()).toEqual([[], [], []]);
   });
 
-  test('is for people where the procedure throws, and then leaves the replace in the feed', async () => {
+  test('leaves the replace in the conflicts feed if the procedure throws', async () => {
     await teach('function (incoming) { throw Error("no"); }');
     await clash();
     deployment.heal();
@@ -340,7 +343,7 @@ describe('a delete that meets a replace', () => {
     expect(await feeds()).toEqual([[], [], []]);
   });
 
-  test('leaves nothing when it had seen the replace', async () => {
+  test('leaves no conflict when the replace was deleted too', async () => {
     await teach(JOINING);
     await clash();
     deployment.heal();
@@ -356,7 +359,7 @@ describe('a delete that meets a replace', () => {
   });
 });
 
-test('a conflict whose item somebody deleted comes as a tombstone', async () => {
+test('a conflict whose item was deleted reaches the procedure as a tombstone', async () => {
   await teach(JOINING);
   deployment.isolate('A');
   deployment.cut('B', 'C');

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { EngineDeployment } from '../../kit/engine-deployment.ts';
 
-test('a container deleted while its writes are being fed takes nothing else down', async () => {
+test('deleting a container while its writes are being flushed fails nothing else', async () => {
   const deployment = await EngineDeployment.open({ syncMs: 5 });
   const a = deployment.region(0);
   await a.engine.resources.createDatabase({ id: 'd' }, undefined);

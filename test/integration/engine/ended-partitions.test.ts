@@ -1,4 +1,4 @@
-// Requests that are under way on a partition while it is split, or goes with its container.
+// Requests in flight on a partition while it is split, or deleted with its container.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { ContainerRecord } from '../../../src/account/index.ts';
 import { LogDamagedError } from '../../../src/log/index.ts';
@@ -19,7 +19,7 @@ const READ = `function () {
 }`;
 
 let deployment: EngineDeployment;
-/** Takes place before the first answer that a script gets. */
+/** Runs before the first answer to a script. */
 let meanwhile: (() => Promise<void>) | undefined;
 
 beforeEach(async () => {
@@ -80,7 +80,7 @@ async function run(id: string): Promise<unknown> {
   return JSON.parse(String((await region().engine.scripts.execute(execution)).body));
 }
 
-test('a script whose range is split and then deleted is told that the container is gone', async () => {
+test('a script whose range is split and then deleted gets OwnerNotFound', async () => {
   await fill(20);
   meanwhile = async () => {
     await split();
@@ -89,7 +89,7 @@ test('a script whose range is split and then deleted is told that the container 
   await expect(run('count')).rejects.toEqual(expect.objectContaining({ code: 'OwnerNotFound' }));
 });
 
-test('so is one that only reads an item, which nobody has deleted', async () => {
+test('a script that only reads an item gets OwnerNotFound when its container is deleted', async () => {
   await fill(1);
   await region().engine.scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 'read', body: READ });
   expect(await run('read')).toBe(1);
@@ -97,7 +97,7 @@ test('so is one that only reads an item, which nobody has deleted', async () => 
   await expect(run('read')).rejects.toEqual(expect.objectContaining({ code: 'OwnerNotFound' }));
 });
 
-test('a script is run again when a split cuts the build of the order of deadlines short', async () => {
+test('a script is run again when a split interrupts the build of the expiry index', async () => {
   await fill(20);
   meanwhile = async () => {
     const parent = whole();
@@ -109,13 +109,13 @@ test('a script is run again when a split cuts the build of the order of deadline
       timeMs: 1,
     });
     await split();
-    // As a build leaves it that the split has ended: the rule holds, and the store has no mark.
+    // The state after a split interrupted the build: time to live is on, and the store has no marker.
     parent.expiry.defaultTtl = 1_000;
   };
   expect(await run('count')).toBe(20);
 });
 
-test('damage that the search for a point in time finds in the log takes the region down', async () => {
+test('log damage that is found by the search for a start time fails the region', async () => {
   await fill(600);
   const damage = new LogDamagedError('a frame is not what it was');
   vi.spyOn(whole(), 'read').mockRejectedValueOnce(damage);

@@ -55,7 +55,7 @@ describe('a backlog that takes many round trips', () => {
     await deployment.until(Promise.all(Array.from({ length: count }, one)));
   }
 
-  /** `name` makes an item that beats the hub's, and deletes it much later. */
+  /** `name` writes an item that beats the version of the hub, and deletes it much later. */
   async function regret(name: string): Promise<void> {
     deployment.isolate(name);
     await write('A', 'i', 'stays');
@@ -75,14 +75,14 @@ describe('a backlog that takes many round trips', () => {
     ['from a neighbour', {}],
     ['over a slow link', { link: { delayMs: 700 } }],
     ['through another region', { topology: { kind: 'chain' } }],
-  ])('%s: what its end deletes has beaten nothing', async (_, options) => {
+  ])('%s: a write that the backlog later deletes causes no conflict', async (_, options) => {
     await begin(noting(), options);
     await regret('C');
     deployment.heal();
     await expectNoConflict();
   });
 
-  test('nor has it taken a unique value', async () => {
+  test('an item that the backlog later deletes takes no unique value', async () => {
     await begin(noting(), { container: { uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/value'] }] } } });
     deployment.isolate('B');
     await write('A', 'i', 'stays');
@@ -93,7 +93,7 @@ describe('a backlog that takes many round trips', () => {
     await expectNoConflict();
   });
 
-  test('the same where the hub starts in the middle of it', async () => {
+  test('causes no false conflict when the hub restarts in the middle of it', async () => {
     await begin(noting());
     await regret('B');
     deployment.heal();
@@ -104,7 +104,7 @@ describe('a backlog that takes many round trips', () => {
     await expectNoConflict();
   });
 
-  test('and where it comes after the conflict with another region has gone', async () => {
+  test('causes no false conflict when it follows the backlog of another region', async () => {
     await begin(noting());
     deployment.isolate('C');
     await regret('B');
@@ -115,7 +115,7 @@ describe('a backlog that takes many round trips', () => {
     await expectNoConflict();
   });
 
-  test('of its versions of an item the last one alone is a conflict', async () => {
+  test('makes only its last version of an item a conflict', async () => {
     await begin(noting());
     deployment.isolate('B');
     for (let version = 1; version <= 10; version++) {
@@ -128,7 +128,7 @@ describe('a backlog that takes many round trips', () => {
     expect(await decided()).toEqual([10]);
   });
 
-  test('is not waited for when its region is gone again', async () => {
+  test('is not waited for when its region is cut off again', async () => {
     await begin(noting());
     await regret('B');
     deployment.heal();
@@ -165,7 +165,7 @@ describe('a procedure that writes the item while others do', () => {
   }
 
   test.each([20, 90, 110, 150, 170])(
-    'comes to an end with a lone writer who writes every %i ms',
+    'stops rerunning beside a single writer that writes every %i ms',
     async (gapMs) => {
       await begin(REWRITING, { link: { delayMs: 80 } });
       await write('B', 'i', 'B 0');
@@ -180,7 +180,7 @@ describe('a procedure that writes the item while others do', () => {
     },
   );
 
-  test.each([4, 5, 6])('also after several conflicts, where runs take their time: seed %i', async (seed) => {
+  test.each([4, 5, 6])('stops rerunning after several conflicts with slow runs: seed %i', async (seed) => {
     await begin(REWRITING, { seed, link: { delayMs: 80, jitterMs: 20 }, scriptCallMs: 4 });
     const chance = deployment.random.split('gaps');
     const writing = keepWriting('B', () => chance.between(20, 70), deployment.runtime.elapsedMs + 10_000);
@@ -212,7 +212,7 @@ describe('a procedure that writes the item while others do', () => {
     expect(openAtHub()).toBe((await feed()).length);
   });
 
-  test('decides a whole backlog, though the hub has to rest twice for changes of the account', async () => {
+  test('resolves a whole backlog, although the hub pauses twice for changes of the account', async () => {
     await begin(REWRITING, { scriptCallMs: 40 });
     deployment.isolate('A');
     for (let round = 0; round < 150; round++) {
@@ -268,7 +268,7 @@ describe('a procedure that queries while another item of the partition key is wr
     while (deployment.runtime.elapsedMs < endMs) await write('A', 'busy', 0);
   }
 
-  test('leaves its conflict to people in the end, and holds up no other meanwhile', async () => {
+  test('ends in the conflicts feed, and delays no other conflict meanwhile', async () => {
     await begin(QUERYING, { scriptCallMs: 50 });
     await collide('i', 'asks');
     await keepBusy(500);
@@ -280,7 +280,7 @@ describe('a procedure that queries while another item of the partition key is wr
     expect(await decided()).toEqual(['asks nothing']);
   });
 
-  test('outlasts a burst', async () => {
+  test('succeeds once a burst of writes ends', async () => {
     await begin(QUERYING, { scriptCallMs: 50 });
     await collide('i', 'asks');
     await keepBusy(5_000);

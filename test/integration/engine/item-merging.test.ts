@@ -46,7 +46,7 @@ const set = (path: string, value: JsonObject[string]) => ({ op: 'set', path, val
 const incr = (path: string, value: number) => ({ op: 'incr', path, value });
 
 describe('patches of one item in two regions', () => {
-  test('of different places both count', async () => {
+  test('of different paths both apply', async () => {
     await create({ o: { x: 1, y: 1 }, list: [1] });
     await patch(a, set('/o/x', 2), { op: 'add', path: '/list/-', value: 2 });
     await patch(b, set('/o/y', 3), { op: 'move', from: '/o/x', path: '/z' });
@@ -62,7 +62,7 @@ describe('patches of one item in two regions', () => {
     ]);
   });
 
-  test.each([400, 600])('that make a ttl which is none leave the item to be patched: %i', async (by) => {
+  test.each([400, 600])('that sum to an invalid ttl leave the item patchable: %i', async (by) => {
     await deployment.close();
     await open({ defaultTtl: 50 });
     await create({ n: 0, ttl: 1000 });
@@ -86,7 +86,7 @@ describe('patches of one item in two regions', () => {
     expect(await meet()).toMatchObject({ n: 10 });
   });
 
-  test('of one place: the later wins, and takes the other’s increments with it', async () => {
+  test('of one path: a later set wins, and overwrites the other’s increments', async () => {
     await create({ n: 1 });
     await patch(a, incr('/n', 5));
     await patch(b, set('/n', 100));
@@ -110,7 +110,7 @@ describe('patches of one item in two regions', () => {
     expect([item.x, item.y]).toEqual([2, 1]);
   });
 
-  test('have an etag of their own, and their own etags are out of date', async () => {
+  test('merge to a new etag, which makes the etag of each patch stale', async () => {
     await create({ x: 1 });
     const first = await patch(a, set('/x', 2));
     const second = await patch(b, set('/y', 2));
@@ -123,7 +123,7 @@ describe('patches of one item in two regions', () => {
     expect(await b.items.delete({ ...TARGET, ifMatch: String(etag) })).toMatchObject({ status: 204 });
   });
 
-  test('are found by what they make together', async () => {
+  test('are indexed by their merged result', async () => {
     await create({ x: 1, y: 1 });
     await patch(a, set('/x', 2));
     await patch(b, set('/y', 2));
@@ -139,7 +139,7 @@ describe('patches of one item in two regions', () => {
   });
 });
 
-test('a patch of the number that decides conflicts wins or loses with it', async () => {
+test('a patch of the conflict resolution path wins or loses by the patched number', async () => {
   await deployment.close();
   await open({ conflictResolutionPolicy: { mode: 'LastWriterWins', conflictResolutionPath: '/rank' } });
   await create({ rank: 1, x: 0 });
@@ -148,7 +148,7 @@ test('a patch of the number that decides conflicts wins or loses with it', async
   expect(await meet()).toMatchObject({ rank: 9, x: 'a', y: 'b' });
 });
 
-test('-0 stays what it is in patches, merged or not: as a partition key it is another than 0', async () => {
+test('patches keep -0, merged or not, since as a partition key it differs from 0', async () => {
   const target = { ...TARGET, partitionKey: [-0] };
   const send = (region: EngineRegion, operations: string) =>
     region.items.patch(target, Buffer.from(operations));
@@ -167,7 +167,7 @@ test('-0 stays what it is in patches, merged or not: as a partition key it is an
   }
 });
 
-test('a patch that is not UTF-8 is refused as such an item is, and not stored as something else', async () => {
+test('a patch that is not valid UTF-8 is refused', async () => {
   const body = Buffer.from('[{"op":"set","path":"/name","value":"M\xfcller"}]', 'latin1');
   await a.items.upsert({
     ...TARGET,

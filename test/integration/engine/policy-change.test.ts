@@ -62,7 +62,7 @@ describe('replacing a container with another indexing policy', () => {
     await check();
   });
 
-  test('to none and back', async () => {
+  test('works when indexing is turned off and on again', async () => {
     const none = { indexingMode: 'none', automatic: false };
     await region.engine.resources.replaceContainer(PATH, { ...BODY, indexingPolicy: none });
     expect(await ids('SELECT VALUE c.id FROM c WHERE c.b = 3')).toEqual(wanted(3, 7));

@@ -23,7 +23,7 @@ function container(): ContainerRecord {
   return record;
 }
 
-/** Begins the split of a range; what is returned finishes it in all regions. */
+/** Begins the split of a range. The returned function finishes it in all regions. */
 async function beginSplit(rangeId: string): Promise<() => Promise<void>> {
   const { rid: containerRid } = container();
   await deployment.directory.execute({ kind: 'beginSplit', containerRid, rangeId });
@@ -53,7 +53,7 @@ async function read(id: string, place = 0): Promise<Record<string, unknown>> {
 const names = (count: number, prefix = 'i') => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
 
 describe('a range that is split', () => {
-  test('has two in its place that hold all its items as they were', async () => {
+  test('is replaced by two children that hold all its items unchanged', async () => {
     const before = new Map<string, Record<string, unknown>>();
     for (const id of names(50)) {
       await write(id);
@@ -73,7 +73,7 @@ describe('a range that is split', () => {
     expect(counts.reduce((sum, count) => Number(sum) + Number(count), 0)).toBe(50);
   });
 
-  test('keeps rids, and gives new items ones that nobody else has, generation after generation', async () => {
+  test('keeps rids, and gives new items unique ones, over several generations', async () => {
     const rids = new Map<string, unknown>();
     for (const generation of [0, 1, 2, 3]) {
       for (const id of names(20, `g${generation}-`)) {
@@ -90,7 +90,7 @@ describe('a range that is split', () => {
     expect(new Set(rids.values()).size).toBe(80);
   });
 
-  test('refuses nothing that is written or read meanwhile', async () => {
+  test('refuses no read or write during the split', async () => {
     const finish = await beginSplit('0');
     let isOver = false;
     const busy = names(8, 'w').map(async (id) => {
@@ -106,7 +106,7 @@ describe('a range that is split', () => {
     for (const { id, count } of await Promise.all(busy)) expect(await read(id)).toMatchObject({ count });
   });
 
-  test.each(['latest', 'all'] as const)('readers of changes (%s) go on in those', async (mode) => {
+  test.each(['latest', 'all'] as const)('lets change feeds (%s) resume in its children', async (mode) => {
     const { resources } = deployment.region(0).engine;
     const policy = { changeFeedPolicy: { retentionDuration: 5 } };
     await resources.replaceContainer(PATH, { ...resources.readContainer(PATH), ...policy });
@@ -135,7 +135,7 @@ describe('a range that is split', () => {
     expect([...first.ids, ...(await follow('1')), ...(await follow('2'))].sort()).toEqual(expected);
   });
 
-  test('lets those in its place keep all versions, where that was asked for in the middle of the split', async () => {
+  test('passes on a change feed retention that was set during the split', async () => {
     await beginSplit('0');
     const { items, engine, parts } = deployment.region(0);
     const definition = engine.resources.readContainer(PATH);
@@ -151,7 +151,7 @@ describe('a range that is split', () => {
     expect(rows.map((row) => JSON.parse(String(row)).metadata.operationType)).toEqual(['create']);
   });
 
-  test('readers of changes who heard of it elsewhere wait until this region has', async () => {
+  test('makes a change feed with a position in its children wait until the split is done here', async () => {
     await deployment.close();
     deployment = await EngineDeployment.open({ sessionTimeoutMs: 2_000 });
     await deployment.makeContainer();
@@ -169,7 +169,7 @@ describe('a range that is split', () => {
     expect((await answer).rows).toHaveLength(20);
   });
 
-  test('goes with its container all at once: nobody reads on in a log of which a part is gone', async () => {
+  test('is closed with its container before any of its logs is dropped', async () => {
     for (const id of names(20)) await write(id);
     await split('0');
     await beginSplit('2');
@@ -183,7 +183,7 @@ describe('a range that is split', () => {
     dropping.mockRestore();
   });
 
-  test('is gone for those who name it', async () => {
+  test('answers PartitionKeyRangeGone to requests that name it', async () => {
     await split('0');
     const spec = { query: 'SELECT * FROM c', parameters: [] };
     await expect(deployment.region(0).items.query({ path: PATH, rangeId: '0', spec })).rejects.toMatchObject({
@@ -191,7 +191,7 @@ describe('a range that is split', () => {
     });
   });
 
-  test('lets what another region wrote to it later come to those in its place', async () => {
+  test('passes late writes of another region on to its children', async () => {
     await write('both', {}, 0);
     await deployment.region(1).pull(deployment.region(0));
     const { rid: containerRid } = container();
@@ -199,7 +199,7 @@ describe('a range that is split', () => {
     const [number] = container().partitions.map((record) => record.number);
     const old = deployment.region(1).host.get(Number(number));
     await deployment.region(0).parts.prepareSplits(container());
-    // Region 1 has not heard of it yet, and goes on.
+    // Region 1 has not learned of the split yet, and keeps writing.
     for (const id of names(20, 'late')) await write(id, {}, 1);
     await deployment.directory.execute({ kind: 'finishSplit', containerRid, rangeId: '0' });
     await deployment.region(0).parts.open(container());

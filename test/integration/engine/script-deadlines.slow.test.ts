@@ -48,7 +48,7 @@ async function valueLater(id: string): Promise<unknown> {
   return deployment.until(deployment.read('A', id));
 }
 
-describe('a script whose request is over', () => {
+describe('a script whose request has timed out', () => {
   test.each<[string, RegionDeploymentOptions]>([
     ['it waited for a thread', { threadWaitMs: () => 6_000 }],
     ['requests have less time than scripts', { scriptCallMs: 2_000, operationTimeoutMs: 1_000 }],
@@ -70,25 +70,25 @@ describe('a script whose request is over', () => {
   });
 });
 
-describe('whose fault it is that time is up', () => {
+describe('the error of a timeout', () => {
   test.each([
     [5_000, 4_900],
     [1_000, 950],
     [30_000, 5_100],
-  ])('the script’s, when it used what %i ms leave it', async (operationTimeoutMs, callMs) => {
+  ])('is ScriptTimeout when the script used up a limit of %i ms', async (operationTimeoutMs, callMs) => {
     await begin(WRITING, { scriptCallMs: callMs, operationTimeoutMs });
     expect(await execute()).toBe('ScriptTimeout');
     expect(await valueLater('i')).toBeUndefined();
   });
 
-  test.each(['procedure', 'function'])('not the script’s, when the %s waited for a thread', async (slow) => {
+  test.each(['procedure', 'function'])('is RequestTimeout when the %s waited for a thread', async (slow) => {
     await begin(CALLING, { threadWaitMs: (kind) => (kind === slow ? 4_900 : 0) });
     await deployment.until(deployment.write('A', 'i', 'a'));
     expect(await execute()).toBe('RequestTimeout');
     expect(await valueLater('called')).toBeUndefined();
   });
 
-  test('not the function’s, when it waited for a thread in a query', async () => {
+  test('is RequestTimeout when a function of a query waited for a thread', async () => {
     await begin(CALLING, { threadWaitMs: () => 4_900 });
     await deployment.until(deployment.write('A', 'i', 'a'));
     const spec = { query: 'SELECT VALUE udf.same(c.id) FROM c', parameters: [] };
@@ -97,19 +97,16 @@ describe('whose fault it is that time is up', () => {
   });
 });
 
-test.each(['procedure', 'function'])(
-  'a merge is not held to have failed while its %s waits',
-  async (slow) => {
-    let isCrowded = true;
-    await begin(CALLING, {
-      multipleWriteRegions: true,
-      container: { conflictResolutionPolicy: { mode: 'Custom', conflictResolutionProcedure: 'p' } },
-      threadWaitMs: (kind) => (isCrowded && kind === slow ? 6_000 : 0),
-    });
-    await deployment.until(Promise.all([deployment.write('A', 'i', 'a'), deployment.write('B', 'i', 'b')]));
-    await deployment.run(30_000);
-    isCrowded = false;
-    expect(await valueLater('called')).toBe(true);
-    expect(await deployment.until(deployment.region('A').engine.conflicts.list(PATH))).toEqual([]);
-  },
-);
+test.each(['procedure', 'function'])('a merge does not count as failed while its %s waits', async (slow) => {
+  let isCrowded = true;
+  await begin(CALLING, {
+    multipleWriteRegions: true,
+    container: { conflictResolutionPolicy: { mode: 'Custom', conflictResolutionProcedure: 'p' } },
+    threadWaitMs: (kind) => (isCrowded && kind === slow ? 6_000 : 0),
+  });
+  await deployment.until(Promise.all([deployment.write('A', 'i', 'a'), deployment.write('B', 'i', 'b')]));
+  await deployment.run(30_000);
+  isCrowded = false;
+  expect(await valueLater('called')).toBe(true);
+  expect(await deployment.until(deployment.region('A').engine.conflicts.list(PATH))).toEqual([]);
+});

@@ -18,7 +18,7 @@ async function open(defaultTtl?: number): Promise<void> {
   await deployment.makeContainer(defaultTtl === undefined ? {} : { defaultTtl });
 }
 
-/** Both regions take over what the account says of the container. */
+/** Both regions apply the current definition of the container. */
 async function follow(): Promise<void> {
   for (const record of Object.values(deployment.directory.state.containers)) {
     for (const region of [a, b]) await region.parts.open(record);
@@ -56,7 +56,7 @@ function pass(seconds: number): void {
   deployment.skewMs += seconds * 1000;
 }
 
-/** Everybody has everything, and knows it. */
+/** Exchanges all writes between the regions, and flushes them. */
 async function settle(): Promise<void> {
   for (let round = 0; round < 2; round++) {
     await a.pull(b);
@@ -74,7 +74,7 @@ async function collect(region: EngineRegion): Promise<void> {
 }
 
 describe('an expired item', () => {
-  test('is gone for everybody at once, and can be made again', async () => {
+  test('disappears from all operations at once, and can be created again', async () => {
     const born = await create('i');
     pass(9);
     expect(await codeOf(() => a.items.read(target('i')))).toBe('ok');
@@ -95,7 +95,7 @@ describe('an expired item', () => {
     expect(await ids()).toEqual(['i']);
   });
 
-  test('goes by its own time to live before the container’s', async () => {
+  test('expires by its own time to live rather than the container’s', async () => {
     await create('short', { ttl: 2 });
     await create('plain');
     await create('long', { ttl: 100 });
@@ -123,13 +123,13 @@ describe('an expired item', () => {
     expect((await upsert('i')).status).toBe(201);
   });
 
-  test.each([0, -2, 1.5, null, '5', 2 ** 31])('ttl %j is none', async (ttl) => {
+  test.each([0, -2, 1.5, null, '5', 2 ** 31])('ttl %j is refused', async (ttl) => {
     expect(await codeOf(() => create('i', { ttl }))).toBe('BadRequest');
   });
 });
 
-describe('taking expired items away', () => {
-  test('happens where they were written, once every region has them', async () => {
+describe('removing expired items', () => {
+  test('happens in the region that wrote them, once every region has them', async () => {
     for (let place = 0; place < 250; place++) await create(`i${place}`);
     await create('kept', { ttl: -1 });
     await settle();
@@ -172,7 +172,7 @@ describe('taking expired items away', () => {
 
 describe('deleting a partition key', () => {
   test.each([{}, { uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/mail'] }] } }])(
-    'ends expired items too, so that no longer default brings them back: %j',
+    'also deletes expired items, so that a longer default cannot revive them: %j',
     async (policy) => {
       await deployment.close();
       deployment = await EngineDeployment.open();
@@ -199,7 +199,7 @@ describe('deleting a partition key', () => {
 });
 
 describe('a container', () => {
-  test('that gets the rule applies it to what it has, and gives it up again', async () => {
+  test('applies each change of its default time to live to the existing items', async () => {
     await deployment.close();
     await open();
     for (let place = 0; place < 30; place++) await create(`i${place}`, { ttl: place % 3 === 0 ? 5 : 'text' });

@@ -72,7 +72,7 @@ async function meet(): Promise<void> {
 describe('one region', () => {
   beforeEach(() => deployment.makeContainer(UNIQUE));
 
-  test('shows the policy, keeps it when it is not named, and refuses another', async () => {
+  test('shows the policy, keeps it when a replace omits it, and refuses a change', async () => {
     const { resources } = west.engine;
     const body = resources.readContainer(PATH);
     expect(body).toMatchObject(UNIQUE);
@@ -82,7 +82,7 @@ describe('one region', () => {
     await expect(resources.replaceContainer(PATH, other)).rejects.toThrow('unique index cannot be modified');
   });
 
-  test('refuses a second item with a value, whatever writes it', async () => {
+  test('refuses a duplicate value from every kind of write', async () => {
     await create(west, person('a', { mail: 'm' }));
     await create(west, person('b', { mail: 'n' }));
     await expect(create(west, person('c', { mail: 'm' }))).rejects.toThrow(VIOLATION);
@@ -104,7 +104,7 @@ describe('one region', () => {
     expect(await found(west)).toEqual(['a', 'c']);
   });
 
-  test('counts all paths of a key together, a missing value as null, and each partition key for itself', async () => {
+  test('compares all paths of a key together, a missing value as null, within a partition key', async () => {
     await create(west, { id: 'a', pk: 'p', mail: 1, first: 'x', last: 'y' });
     await create(west, { id: 'b', pk: 'p', mail: 2, first: 'x' });
     await create(west, { id: 'c', pk: 'p', first: 'x', last: 'z' });
@@ -115,7 +115,7 @@ describe('one region', () => {
     await create(west, { id: 'a', pk: 'other', mail: 1, first: 'x', last: 'y' });
   });
 
-  test('looks at a batch as it goes on: values move between its items, and one that clashes undoes all', async () => {
+  test('checks a batch step by step: values can move between items, and a clash undoes all', async () => {
     await create(west, person('a', { mail: 'm' }));
     await create(west, person('b', { mail: 'n' }));
     const moved = await batch(
@@ -141,7 +141,7 @@ describe('one region', () => {
     expect(await found(west)).toEqual(['b', 'c', 'd']);
   });
 
-  test('tells stored procedures, which may go on', async () => {
+  test('reports a violation to a stored procedure, which may go on', async () => {
     await create(west, person('a', { mail: 'm' }));
     const body = `function () {
       var link = __.getSelfLink(), told;
@@ -165,7 +165,7 @@ describe('one region', () => {
     expect(await read(west, 'b')).toMatchObject({ mail: 'n' });
   });
 
-  test('takes one of several writes of one value that come at once', async () => {
+  test('accepts exactly one of several concurrent writes of a value', async () => {
     const writes = ['a', 'b', 'c'].map((id) => create(west, person(id, { mail: 'm' })));
     const outcomes = await Promise.allSettled(writes);
     expect(outcomes.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected', 'rejected']);
@@ -174,7 +174,7 @@ describe('one region', () => {
 });
 
 describe('an item that expired', () => {
-  test('holds no value, and gives it to one that comes later', async () => {
+  test('frees its unique value for a later item', async () => {
     await deployment.makeContainer({ ...UNIQUE, defaultTtl: -1 });
     await create(west, person('a', { mail: 'm', ttl: 10 }));
     await meet();
@@ -186,7 +186,7 @@ describe('an item that expired', () => {
   });
 });
 
-describe('two regions that took one value', () => {
+describe('two regions that wrote the same unique value', () => {
   test('show the later item, and count no other', async () => {
     await deployment.makeContainer(UNIQUE);
     await create(west, person('a', { mail: 'm' }));
@@ -200,14 +200,14 @@ describe('two regions that took one value', () => {
       await expect(create(region, person('c', { mail: 'm' }))).rejects.toThrow(VIOLATION);
       expect(region.engine.resources.usage(PATH).itemCount).toBe(1);
     }
-    // Nobody is told of losers where the policy decides.
+    // With last writer wins, losers are not in the conflicts feed.
     expect(await west.engine.conflicts.list(PATH)).toEqual([]);
     await create(west, person('a', { mail: 'other' }));
     await meet();
     for (const region of [west, east]) expect(await found(region)).toEqual(['a', 'b']);
   });
 
-  test('go by the number at the path where there is one', async () => {
+  test('choose the winner by the conflict resolution path if there is one', async () => {
     const conflictResolutionPolicy = { mode: 'LastWriterWins', conflictResolutionPath: '/rank' };
     await deployment.makeContainer({ ...UNIQUE, conflictResolutionPolicy });
     await create(west, person('a', { mail: 'm', rank: 2 }));
@@ -243,7 +243,7 @@ describe('two regions that took one value', () => {
     for (const region of [west, east]) expect(await found(region)).toEqual(['a', 'b']);
   });
 
-  test('keep the losers of one transaction apart', async () => {
+  test('keep a separate conflict for each loser of one transaction', async () => {
     await deployment.makeContainer({ ...UNIQUE, conflictResolutionPolicy: { mode: 'Custom' } });
     const both = (one: string, other: string): BatchOperation[] => [
       { kind: 'create', body: bytes(person(one, { mail: 'm' })) },
@@ -310,7 +310,7 @@ describe('two regions that took one value', () => {
     ]);
   });
 
-  test('keep the untouched item if two patches make a clash that neither was', async () => {
+  test('keep the untouched item if two patches clash with it only once they are merged', async () => {
     await deployment.makeContainer(UNIQUE);
     await create(west, person('a', { first: 'x', last: 'y', mail: 1 }));
     await create(west, person('b', { first: 'u', last: 'v', mail: 2 }));
@@ -319,7 +319,7 @@ describe('two regions that took one value', () => {
     await patch(west, 'b', [{ op: 'set', path: '/first', value: 'x' }]);
     await patch(east, 'b', [{ op: 'set', path: '/last', value: 'y' }]);
     await meet();
-    // Together they are b with the names of a.
+    // Merged, the patches give b the names of a.
     for (const region of [west, east]) {
       expect(await found(region)).toEqual(['a']);
       expect(await read(region, 'a')).toMatchObject({ first: 'x', last: 'y' });
@@ -327,7 +327,7 @@ describe('two regions that took one value', () => {
   });
 });
 
-describe('a merge procedure is told that the item is gone', () => {
+describe('the isTombstone argument of a merge procedure', () => {
   const NOTING = `function (incoming, existing, isTombstone, conflicting) {
     var told = [incoming.id, existing, isTombstone, conflicting.map(function (one) { return one.id; })];
     __.upsertDocument(__.getSelfLink(), { id: 'note', pk: 'p', first: 'note', mail: 'note', told: told });
@@ -355,14 +355,14 @@ describe('a merge procedure is told that the item is gone', () => {
   test.each([
     ['changed', () => replace(east, person('b', { mail: 'n' }))],
     ['deleted', () => east.items.delete(target('b'))],
-  ])('not when it gave way to another that was %s since', async (_, change) => {
+  ])('is false when the item lost to another that was %s since', async (_, change) => {
     await clash(person('a', { mail: 'm' }), person('b', { mail: 'm' }));
     await change();
     expect(await told()).toEqual(['a', null, false, []]);
   });
 
   test.each(['creates', 'replaces'])(
-    'when it was deleted after two %s, whoever has its values',
+    'is true for an item deleted after two %s, whoever has its values',
     async (kind) => {
       if (kind === 'replaces') await create(west, person('a'));
       await meet();
@@ -385,7 +385,7 @@ test.each([
   const patches: BatchOperation[] = Array(11).fill({ kind: 'patch', id: 'large', body: counting });
   const taking: BatchOperation = { kind: 'create', body: bytes(person('a', { mail: 'm' })) };
   const [results] = await Promise.all([
-    // It looks at the other item only when that is there.
+    // The batch reads the other item only after that was created.
     batch(west, taking, ...patches, { kind: 'read', id: 'b' }),
     new Promise(setImmediate).then(() => create(west, person('b', { mail: 'm' }))),
   ]);
