@@ -7,7 +7,7 @@ const B = { path: ['b', 'c'], isDescending: true };
 const index = compositeIndex([A, B]);
 const VALUES: Json[] = [null, false, true, -3, 0, 255, 1e300, '', '\u0000', 'a', 'aa', '\u00ff', [], {}];
 
-test('entries stand as their values do, path by path, falling where the path descends', () => {
+test('composite entries sort as their values do, path by path, reversed on descending paths', () => {
   const pairs = VALUES.flatMap((a, i) => VALUES.map((b, j) => ({ i, j, places: placesOf([a, b]) })));
   for (const one of pairs) {
     for (const other of pairs) {
@@ -18,7 +18,7 @@ test('entries stand as their values do, path by path, falling where the path des
   }
 });
 
-test('an entry tells all but long strings', () => {
+test('a composite entry is exact up to its first long string', () => {
   const long = 'x'.repeat(700);
   const told = (...values: Json[]) => toldLength(compositeValue(placesOf(values), index), index);
   expect(told('a', 'b')).toBeUndefined();
@@ -29,7 +29,7 @@ test('an entry tells all but long strings', () => {
   expect(told(1, long)).toBe(9 + second);
 });
 
-test('an index has its order and the one that is turned round', () => {
+test('a composite index serves its own order and the exact reverse', () => {
   const turned = [
     { ...A, isDescending: true },
     { ...B, isDescending: false },

@@ -165,7 +165,7 @@ describe('terms', () => {
     expect(Object.keys(Object.prototype)).toEqual([]);
   });
 
-  test('ever new names neither change the answers nor pile up', () => {
+  test('an endless stream of new property names is indexed correctly', () => {
     const indexer = indexerOf(['/*', '/always/?']);
     for (let round = 0; round < 30; round++) {
       const item = Object.fromEntries(Array.from({ length: 1000 }, (_, i) => [`p${round}-${i}`, i]));
@@ -177,7 +177,7 @@ describe('terms', () => {
     expect(indexer.coverage(['p3-7', 'x'])).toEqual({ indexed: true, explicit: false });
   });
 
-  test('a large item grows the room for its terms', () => {
+  test('the term buffer grows for a large item', () => {
     const item = { a: Array.from({ length: 3000 }, (_, i) => `${i} ${'y'.repeat(i % 250)}`) };
     expect(itemTerms(indexerOf(['/*']), item).length).toBe(3001);
   });
@@ -278,7 +278,7 @@ test.each<[path: string, indexed: boolean, explicit: boolean]>([
 });
 
 describe('path ids', () => {
-  test('keep their bytes for ever', () => {
+  test('have a fixed byte encoding', () => {
     expect(pathId([]).toString('hex')).toBe('0000000000000000');
     expect(pathId(['a']).toString('hex')).toBe('181a3a9e3374f4ac');
     expect(pathId(['a', ARRAY_ELEMENT, 'é']).toString('hex')).toBe('927eae23872c53b3');
@@ -317,7 +317,7 @@ describe('words of texts', () => {
       .filter((term) => term.startsWith(pathId([...path, TEXT_WORDS]).toString('latin1')))
       .map((term) => decodeIndexValue(Buffer.from(term.slice(8), 'latin1')));
 
-  test('words that differ only behind the cut are one term', () => {
+  test('words that differ only after the length limit are one term', () => {
     const [one, other] = ['ข', 'ค'].map((end) => 'ก'.repeat(70) + end);
     const terms = itemTerms(indexer, { t: `${one} ${other} ${one} ${other}` });
     expect(terms).toEqual([...new Set(terms)]);
@@ -334,13 +334,13 @@ describe('words of texts', () => {
     expect(wordsAt({ other: 'Haus' }, ['t'])).toEqual([]);
   });
 
-  test('coverage knows which texts they are of', () => {
+  test('coverage reports which paths have a word index', () => {
     expect(indexer.coverage(['t', TEXT_WORDS]).indexed).toBe(true);
     expect(indexer.coverage(['other', TEXT_WORDS]).indexed).toBe(false);
     expect(indexer.coverage(['deep', 'other', TEXT_WORDS]).indexed).toBe(false);
   });
 
-  test('rules bring them back, and tell languages apart', () => {
+  test('the stored rules reproduce the terms, and distinguish languages', () => {
     const item = { t: 'die Häuser', deep: { 'a b': 'lakes' }, n: 1 };
     expect(itemTerms(compileIndexRules(indexer.rules), item)).toEqual(itemTerms(indexer, item));
     expect(compileIndexingPolicy(policy).rules).not.toBe(indexer.rules);
@@ -355,7 +355,7 @@ describe('cells of geometries', () => {
     excludedPaths: [{ path: '/*' }],
     spatialIndexes: [{ path: '/at/*', types: ['Polygon'] }],
   });
-  /** By the rules of versions that looked whether rings cross before they gave a geometry cells. */
+  /** Uses the rules of versions that gave no cells to a geometry whose rings cross. */
   const earlier = compileIndexRules(indexer.rules.replace(String.raw`,\"without checks\"`, ''));
   const cellsIn = (from: typeof indexer, ring: Json) =>
     itemTerms(from, { at: { type: 'Polygon', coordinates: [ring] } }).filter((term) =>
@@ -383,13 +383,13 @@ describe('cells of geometries', () => {
       })),
     });
 
-  test('are not asked whether a ring crosses itself, but whether it is one', () => {
+  test('are computed for a self-crossing ring, but not for an unclosed one', () => {
     expect(cellsIn(indexer, ringOf(0, 1, 2, 3, 0)).length).toBeGreaterThan(0);
     expect(cellsIn(indexer, ringOf(0, 2, 1, 3, 0)).length).toBeGreaterThan(0);
     expect(cellsIn(indexer, ringOf(0, 1, 2))).toEqual([]);
   });
 
-  test('are found in a plane that is wider than a number can say', () => {
+  test('are computed in a plane whose width overflows a double', () => {
     const boundingBox = { xmin: -1e308, ymin: 0, xmax: 1e308, ymax: 1 };
     const wide = compileIndexingPolicy({
       indexingMode: 'consistent',
@@ -402,18 +402,18 @@ describe('cells of geometries', () => {
     expect(termsAt(9e307)).toEqual(termsAt(1e300));
   });
 
-  test('of a MultiPolygon without polygons are in a plane what they are on the Earth', () => {
+  test('of an empty MultiPolygon are the same in a plane and on the Earth', () => {
     const item = { at: { type: 'MultiPolygon', coordinates: [] } };
     expect(itemTerms(planeIndexer(10), item)).toEqual(itemTerms(indexer, item));
   });
 
-  test('of a path that is listed with two boxes follow from the text of the rules', () => {
+  test('of a path that is listed with two boxes are reproduced from the stored rules', () => {
     const item = { at: { type: 'Point', coordinates: [7, 7] } };
     for (const twice of [planeIndexer(10, 20), planeIndexer(20, 10)])
       expect(itemTerms(compileIndexRules(twice.rules), item)).toEqual(itemTerms(twice, item));
   });
 
-  test('by earlier rules it had none', () => {
+  test('are missing for a self-crossing ring under the earlier rules', () => {
     expect(earlier.rules).not.toBe(indexer.rules);
     expect(cellsIn(earlier, ringOf(0, 2, 1, 3, 0))).toEqual([]);
     expect(cellsIn(earlier, ringOf(0, 1, 2, 3, 0))).toEqual(cellsIn(indexer, ringOf(0, 1, 2, 3, 0)));

@@ -16,7 +16,7 @@ test.each([
   [['a', 'bc']],
   [['\0\xff', 'x'.repeat(255), 'y'.repeat(256), 'z'.repeat(1_024)]],
   [Array.from({ length: 1_000 }, (_, i) => `term ${i}`)],
-])('what is packed comes back', (terms) => {
+])('packed terms survive a round trip', (terms) => {
   const list = new TermList();
   for (const term of terms) list.addText(term);
   expect(unpackTerms(packTerms(list))).toEqual(terms.toSorted());

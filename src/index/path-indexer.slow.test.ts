@@ -20,7 +20,7 @@ function termOf(path: readonly PathSegment[], value: Json | undefined): string {
   return Buffer.concat([pathId(path), encodeIndexValue(value)]).toString('latin1');
 }
 
-/** The terms of a parsed value, found without any cleverness. */
+/** A simple reference implementation of the terms of a parsed value. */
 function referenceTerms(indexer: Indexer, path: readonly PathSegment[], value: Json): string[] {
   const below: [PathSegment, Json][] = isJsonObject(value) ? Object.entries(value) : [];
   if (Array.isArray(value)) for (const element of value) below.push([ARRAY_ELEMENT, element]);
@@ -43,7 +43,7 @@ test.each([
   ],
   [['/a/[]/*', '/b/a/*', '/c/?'], ['/*']],
 ])('with %j and without %j, a text has the terms of what JSON.parse makes of it', (included, excluded) => {
-  // One for all items: what it expects of one, after the others, must not show.
+  // One indexer for all items: the names that it has cached must not affect later items.
   const indexer = indexerOf(included, excluded);
   fc.assert(
     fc.property(spelledObject, (text) => expectAsParsed(indexer, text)),
@@ -51,7 +51,7 @@ test.each([
   );
 });
 
-test('strings are cut alike, wherever a character or an escape stands at the cut', () => {
+test('strings are truncated alike, whatever character or escape is at the limit', () => {
   const indexer = indexerOf(['/*'], []);
   for (let length = 194; length < 203; length++) {
     for (const end of ['', 'é', '😀', '\\n', '\\u0000', '\\ud83d\\ude00'])
@@ -59,7 +59,7 @@ test('strings are cut alike, wherever a character or an escape stands at the cut
   }
 });
 
-test('a name that comes twice counts once also among more names than are remembered', () => {
+test('a duplicate name counts once, even among more names than the cache holds', () => {
   const members = Array.from({ length: 8_300 }, (_, i) => `"p${i}":${i}`);
   expectAsParsed(indexerOf(['/*'], []), `{"a":[{${members},"last":1,"last":2}],"b":3}`);
 });
@@ -78,7 +78,7 @@ test('of a long string with escapes only the beginning is decoded', () => {
   }
 });
 
-test('a name that comes only once is not written out for comparing', () => {
+test('a name that occurs only once is not serialized for comparison', () => {
   const indexer = indexerOf(['/*'], []);
   const stringify = vi.spyOn(JSON, 'stringify');
   indexer.termsOf(Buffer.from('{"once":1}'));
@@ -87,7 +87,7 @@ test('a name that comes only once is not written out for comparing', () => {
   expect(calls).toEqual([]);
 });
 
-test('names that were made to have one id give no term twice', () => {
+test('names with colliding path ids give no duplicate terms', () => {
   const [name, twin] = ['aaaaaaaaaaaa', 'bbb\u1562\uc915\u3838\u7175\u6ce5\u4df8\u0586\u1be9\u0090'];
   expect(pathId([twin])).toEqual(pathId([name]));
   for (const indexer of [indexerOf(['/*'], []), indexerOf(['/*', `/${name}/*`], [])]) {
@@ -96,11 +96,11 @@ test('names that were made to have one id give no term twice', () => {
   }
 });
 
-test('long names are not remembered by the thousand', () => {
+test('very long names are evicted from the name cache', () => {
   const indexer = indexerOf(['/*'], []);
   const itemOf = (n: number) => JSON.stringify({ [String(n).padEnd(500_000, 'x')]: 1 });
   for (let n = 0; n < 8; n++) expectAsParsed(indexer, itemOf(n));
-  // A name that is met as a known one is written out for comparing.
+  // A name that is found in the cache is serialized for comparison.
   const text = Buffer.from(itemOf(0));
   const stringify = vi.spyOn(JSON, 'stringify');
   indexer.termsOf(text);

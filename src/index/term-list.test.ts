@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { TermList } from './term-list.ts';
 
-test('among few terms and many, each is new once', () => {
+test('a term list keeps each term once, whether it is short or long', () => {
   const term = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), minLength: 1, maxLength: 3 });
   const list = new TermList();
   fc.assert(

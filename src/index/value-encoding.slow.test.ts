@@ -110,7 +110,7 @@ describe('encoding', () => {
     });
   });
 
-  test('exact values and doubles come back, other values do not', () => {
+  test('exact values and doubles can be decoded, and other values cannot', () => {
     check(value, value, (a) => {
       const encoded = encodeIndexValue(a);
       const whole = typeof a !== 'object' || a === null ? (a === 0 ? 0 : a) : undefined;
@@ -146,7 +146,7 @@ describe('encoding', () => {
     ['cut inside a character', `${'x'.repeat(199)}é`, `50${'78'.repeat(199)}c3ff`, false],
     ['array', [1, 2], '60', false],
     ['object', { a: 1 }, '70', false],
-  ])('%s keeps its bytes for ever', (_name, a, hex, exact) => {
+  ])('%s has a fixed byte encoding', (_name, a, hex, exact) => {
     expect(encodeIndexValue(a).toString('hex')).toBe(hex);
     expect(isExact(encodeIndexValue(a))).toBe(exact);
   });
@@ -239,11 +239,11 @@ describe('ranges', () => {
     ['above what is no number', rangeAbove(Number.NaN, true)],
     ['above true', rangeAbove(true, false)],
     ['two types at once', intersectRanges(typeRange('null'), typeRange('number'))],
-  ])('%s is nothing', (_name, range) => {
+  ])('%s is an empty range', (_name, range) => {
     expect(isEmptyRange(range)).toBe(true);
   });
 
-  test('what is not ordered stays empty, what is exact says so', () => {
+  test('a range reports whether it is exact, and an inclusive bound keeps it non-empty', () => {
     expect(equalRange('short').exact).toBe(true);
     expect(equalRange('x'.repeat(300)).exact).toBe(false);
     expect(equalRange([1]).exact).toBe(false);

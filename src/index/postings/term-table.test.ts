@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { TermList } from '../term-list.ts';
 import { TermTable } from './term-table.ts';
 
-/** One for all tests: nothing may be left of the terms before. */
+/** One table for all tests: clearing it must leave no earlier terms. */
 const table = new TermTable();
 
 function check(texts: readonly (readonly string[])[]): void {
@@ -17,14 +17,14 @@ function check(texts: readonly (readonly string[])[]): void {
   expect(numbers.map((number) => table.terms.textOf(number))).toEqual(texts.flat());
 }
 
-test('equal terms have one number, and no others', () => {
+test('equal terms get the same number, and different terms different ones', () => {
   const term = fc.string({ unit: fc.constantFrom('\0', 'a', '\xff', 'long'.repeat(20)), maxLength: 6 });
   fc.assert(fc.property(fc.array(fc.array(term), { minLength: 30 }), check));
 });
 
-test('also terms that were made to have one hash', () => {
+test('terms with colliding hashes get different numbers', () => {
   const terms = Array.from({ length: 200 }, (_, n) => {
-    // The second word takes back what the first has done to the hash.
+    // The second word cancels the effect of the first on the hash.
     const product = Math.imul(8 ^ n, 0x9e3779b1);
     return Buffer.from(Int32Array.of(n, product ^ (product >>> 15)).buffer).toString('latin1');
   });

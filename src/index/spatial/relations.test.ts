@@ -84,7 +84,7 @@ describe('distances on the Earth', () => {
   });
 
   test.each(Array.from({ length: 40 }, (_, i) => i + 1))(
-    'to a line is the least to any place on it, seed %i',
+    'to a line is the minimum over all its points, seed %i',
     (seed) => {
       const random = randomSource(seed);
       const size = 10 ** (-2 + random() * 4);
@@ -285,7 +285,7 @@ describe('only on the Earth', () => {
   });
 
   test.each(Array.from({ length: 20 }, (_, i) => i + 1))(
-    'a circle holds what is nearer than its rim, seed %i',
+    'a circle contains exactly the points inside its radius, seed %i',
     (seed) => {
       const random = randomSource(seed);
       const [x, y] = [random() * 340 - 170, random() * 120 - 60];

@@ -66,7 +66,7 @@ describe('terms', () => {
     expect(containsPhrase(analyzer.analyze(text), analyzePhrase(analyzer, word))).toBe(true);
   });
 
-  test('what is remembered does not change what is found', () => {
+  test('the word cache does not change the results', () => {
     const texts = Array.from({ length: 12 }, (_, i) => `alpha${i} swimming beta${i % 5}`);
     const first = texts.map((text) => english.analyze(text));
     const again = texts.map((text) => english.analyze(text));
@@ -113,7 +113,7 @@ test('a long text is read in pieces to the same words as at one go', () => {
   expect(step.value).toEqual(new TextAnalyzer('en').analyze(text));
 });
 
-test('a long phrase is looked for piece by piece', () => {
+test('a long phrase is searched for in steps', () => {
   const text = Array.from({ length: 4_000 }, () => 'ship');
   const steps = containsPhraseSteps(text, [...text.slice(0, 2_000), 'sail']);
   let pieces = 0;
@@ -122,7 +122,7 @@ test('a long phrase is looked for piece by piece', () => {
   expect(containsPhrase(text, text.slice(0, 2_000))).toBe(true);
 });
 
-test('a word that is remembered does not keep the text around it', () => {
+test('a cached word does not retain the text around it', () => {
   setFlagsFromString('--expose-gc');
   const collectGarbage = runInNewContext('gc') as () => void;
   const analyzer = new TextAnalyzer('en');

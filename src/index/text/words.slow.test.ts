@@ -3,11 +3,11 @@ import { describe, expect, test } from 'vitest';
 import { runs } from '../../../test/kit/properties.ts';
 import { PIECE, WORD_LENGTH_MAX, wordsByPieces } from './words.ts';
 
-/** What a word's term is made from. */
+/** The part of each word from which its term is made. */
 const beginnings = (words: Iterable<readonly string[]>) =>
   [...words].flatMap((piece) => piece.map((word) => word.slice(0, WORD_LENGTH_MAX)));
 
-/** Texts without a place to cut in them, or whose words depend on what comes next. */
+/** Text parts that cannot be split, or whose words depend on the following characters. */
 const PARTS = [
   ...[
     'ΟΔΟΣ',
@@ -81,7 +81,7 @@ const PARTS = [
     '\u3000',
   ],
 ];
-/** Any text has such a place now and then. */
+/** Text parts with a safe split point, which any real text has now and then. */
 const PLACES = [
   ', a',
   ' я',
@@ -109,7 +109,7 @@ const run = fc
 const texts = fc.array(fc.oneof({ weight: 9, arbitrary: stretch }, run), { maxLength: 40 });
 
 describe('a text read in pieces', () => {
-  test('has the words that it has as a whole', () => {
+  test('has the same words as when it is read whole', () => {
     fc.assert(
       fc.property(texts, fc.integer({ min: 48, max: 80 }), (parts, length) => {
         const text = parts.join('');
@@ -119,7 +119,7 @@ describe('a text read in pieces', () => {
     );
   });
 
-  test('knows in a word of any length that no digit follows an apostrophe', () => {
+  test('splits off a digit after an apostrophe in a word of any length', () => {
     const text = `x'${'y'.repeat(500)}1 ${'z'.repeat(500)}1 z`;
     expect(beginnings(wordsByPieces(text, 50)).map((word) => word.length)).toEqual([128, 1, 128, 1]);
   });
@@ -139,7 +139,7 @@ describe('a text read in pieces', () => {
     ['marks alone', '\u0301\u0323'],
     ['no word', '.'],
     ['halves of pairs', '\ud83d'],
-  ])('is never read for long: %s', (_, part) => {
+  ])('has pieces of bounded length: %s', (_, part) => {
     const text = part.repeat((20 * PIECE) / part.length);
     const pieces = [...wordsByPieces(text)];
     const characters = pieces.map((words) => words.reduce((sum, word) => sum + word.length, 0));

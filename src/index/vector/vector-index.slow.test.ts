@@ -104,7 +104,7 @@ describe('the graph', () => {
     },
   );
 
-  test('after most vectors were replaced or removed it still finds nine in ten, and only what is there', () => {
+  test('recall stays at nine in ten after most vectors were replaced or removed', () => {
     const random = randomFrom(5);
     const make = clustered(random, 16, 40);
     const index = indexOf('euclidean', 16, random);
@@ -144,7 +144,7 @@ describe('the graph', () => {
     );
   });
 
-  test('one seed, one graph', () => {
+  test('the same seed builds the same graph', () => {
     const build = () => {
       const random = randomFrom(3);
       const make = clustered(random, 8, 10);
@@ -166,7 +166,7 @@ describe('the graph', () => {
   });
 
   // Done in a moment; with a copy of all holders for each item it takes minutes.
-  test('an item comes and goes at the same cost however many have its vector', () => {
+  test('adding and removing an item costs the same however many items share its vector', () => {
     const index = indexOf('euclidean', 2, randomFrom(1));
     const items = 100_000;
     const first = () => nearest(index, [1, 0], { count: 3, beam: 10, isExact: false }).numbers;
@@ -224,7 +224,7 @@ test.each([
   ['uint8', [-1, 2, 3], false],
   ['float16', [0.1, 0.2, 0.3], true],
   ['float32', [1e300, 0, 0], false],
-] as const)('%s: %j is held: %s; if not, its item is always worth looking at', (dataType, vector, isHeld) => {
+] as const)('%s: %j fits: %s; if not, its item is always a candidate', (dataType, vector, isHeld) => {
   const index = new VectorIndex({
     dimensions: 3,
     dataType,
@@ -241,24 +241,21 @@ test.each([
   expect(index.count).toBe(2);
 });
 
-test.each([true, false])(
-  'others have their turn while vectors are compared, with a graph or not: %s',
-  (isApproximate) => {
-    const random = randomFrom(7);
-    const index = new VectorIndex({
-      ...{ dimensions: 256, dataType: 'float32', distanceFunction: 'cosine', random },
-      isApproximate,
-    });
-    const make = () => Array.from({ length: 256 }, () => random() - 0.5);
-    for (let i = 0; i < 1_500; i++) index.set(i, make());
-    finish(index);
-    const beam = isApproximate ? 300 : 1;
-    const steps = [...index.nearestSteps(make(), { count: 10, beam, isExact: false })];
-    expect(steps.length).toBeGreaterThan(3);
-  },
-);
+test.each([true, false])('comparing vectors yields to other work; with a graph: %s', (isApproximate) => {
+  const random = randomFrom(7);
+  const index = new VectorIndex({
+    ...{ dimensions: 256, dataType: 'float32', distanceFunction: 'cosine', random },
+    isApproximate,
+  });
+  const make = () => Array.from({ length: 256 }, () => random() - 0.5);
+  for (let i = 0; i < 1_500; i++) index.set(i, make());
+  finish(index);
+  const beam = isApproximate ? 300 : 1;
+  const steps = [...index.nearestSteps(make(), { count: 10, beam, isExact: false })];
+  expect(steps.length).toBeGreaterThan(3);
+});
 
-test('scores: what has no meaning has no value', () => {
+test('a score is undefined for unequal lengths, a zero vector or an overflow', () => {
   expect(vectorScore([1, 0], [0, 1], 'cosine')).toBe(0);
   expect(vectorScore([1, 2], [2, 4], 'cosine')).toBeCloseTo(1, 12);
   expect(vectorScore([1, 2], [3, 4], 'dotproduct')).toBe(11);
@@ -281,7 +278,7 @@ test('vectors change while the graph is repaired', () => {
   expect(index.count).toBe(1_500);
 });
 
-test('a search of the graph ends also when its distances are no numbers', () => {
+test('a graph search ends even when its distances are NaN', () => {
   const random = randomFrom(1);
   const index = indexOf('cosine', 2, random);
   for (let number = 0; number < 1_000; number++) index.set(number, [2 + random(), 2 + random()]);

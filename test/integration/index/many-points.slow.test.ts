@@ -137,10 +137,10 @@ function shapeOf(value: Json, surface: Surface): Shape | undefined {
   return parsed.kind === 'shape' ? parsed.shape : undefined;
 }
 
-/** How often what should be met was met, of the shapes of all seeds. */
+/** How often each intended case occurred, over the shapes of all seeds. */
 const met = { invalid: 0, pairs: 0, intersecting: 0, within: 0, near: 0, far: 0 };
 
-describe.each(WORLDS)('trees say what all pairs say, on %s', (_name, world) => {
+describe.each(WORLDS)('trees agree with a comparison of all pairs, on %s', (_name, world) => {
   test.each(seeds(120))('seed %i', (seed) => {
     const random = randomSource(seed);
     const { surface, compass, middles } = world;
@@ -364,7 +364,7 @@ function cornersOf(shape: Shape): Position[] {
   return [...shape.points, ...segmentsOf(shape).flatMap(({ a, b }) => [a, b])];
 }
 
-test('reading and measuring many points can be left in the middle', () => {
+test('parsing and measuring many points runs in steps', () => {
   const place: Pair = [10, 20];
   const value = polygon(star(onEarth, place, 1, 4_000, () => 0.5));
   const [reading, parsed] = countSteps(readShapeSteps(value, EARTH));

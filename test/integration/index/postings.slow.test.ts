@@ -108,7 +108,7 @@ function compact(
 const compare = (a: Posting, b: Posting) => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : a[1] - b[1]);
 
 describe('a run', () => {
-  test('of a term with very many numbers, and of many terms, comes back as it went in', () => {
+  test('of a term with very many numbers, and of many terms, survives a round trip', () => {
     const blocks: Buffer[] = [];
     const run = new RunBuilder((_place, block) => void blocks.push(block));
     const long = Array.from({ length: 50_000 }, (_, i) => i * 1024 + (i % 3));
@@ -120,7 +120,7 @@ describe('a run', () => {
     expect(found.slice(0, 50_000).map(([, number]) => number)).toEqual(long);
     expect(found[50_001]).toEqual(['b00001', 7]);
     expect(Math.max(...stored.blocks.map((block) => block.length))).toBeLessThan(20_000);
-    // Numbers that follow each other are what postings are made of: they must be small.
+    // Postings mostly consist of consecutive numbers, so these must encode compactly.
     expect(run.bytes).toBeLessThan(50_000 * 2.1 + 5_000 * 8);
   });
 
@@ -148,7 +148,7 @@ describe('the sum of runs', () => {
   });
   const history = fc.array(fc.array(change, { maxLength: 60 }), { maxLength: 12 });
 
-  test('is what was given and not taken away, whatever was merged, in any range and direction', async () => {
+  test('is the added less the removed postings, after any merges, in any range and direction', async () => {
     await fc.assert(
       fc.asyncProperty(history, fc.infiniteStream(fc.nat()), async (batches, chances) => {
         const chance = (below: number) => chances.next().value % below;
@@ -204,7 +204,7 @@ describe('the sum of runs', () => {
     );
   });
 
-  test('a place to go on from need not be there any more', async () => {
+  test('a scan can resume after a posting that no longer exists', async () => {
     const run = await runOf([10, 20, 30].map((number) => ({ term: 'a', number, isRemoved: false })));
     const at = (number: number, reverse = false) =>
       read(run === undefined ? [] : [run], { ...ALL, after: { term: 'a', number }, reverse }).map(
@@ -216,7 +216,7 @@ describe('the sum of runs', () => {
     expect(at(10, true)).toEqual([]);
   });
 
-  test('what is taken away twice is noticed', async () => {
+  test('removing a posting twice is detected', async () => {
     const given = await runOf([{ term: 'a', number: 1, isRemoved: false }]);
     const taken = await runOf([{ term: 'a', number: 1, isRemoved: true }]);
     if (given === undefined || taken === undefined) throw new Error('runs have postings');
@@ -225,7 +225,7 @@ describe('the sum of runs', () => {
     expect(() => compact([taken, taken], LIMITS)).toThrow('taken away once');
   });
 
-  test('lists of many blocks that reach into each other are merged, and cancel where they must', async () => {
+  test('overlapping lists of many blocks are merged, and removals cancel additions', async () => {
     const numbers = Array.from({ length: 30_000 }, (_, i) => i * 1024);
     const every = (step: number, isRemoved: boolean) =>
       runOf(numbers.filter((_, i) => i % step === 0).map((number) => ({ term: 'a', number, isRemoved })));
@@ -235,7 +235,7 @@ describe('the sum of runs', () => {
   });
 });
 
-test('terms that were cut from a longer text come back whole, as long as terms may be', async () => {
+test('terms that were sliced from a longer text survive whole, up to the length limit', async () => {
   const packed = `${'a'.repeat(1_024)}b${'\0\xff'.repeat(300)}`;
   const terms = [packed.slice(0, 1_024), packed.slice(1_024), packed.slice(1_024, 1_040)];
   const run = await runOf(terms.map((term, number) => ({ term, number, isRemoved: false })));
@@ -245,7 +245,7 @@ test('terms that were cut from a longer text come back whole, as long as terms m
   expect(() => new PostingGatherer().add(packed, 1)).toThrow('1,024');
 });
 
-test.each([1, 20])('a run of many terms of %i paths is made while others have their turn', async (paths) => {
+test.each([1, 20])('building a run of many terms of %i paths yields to other work', async (paths) => {
   const changes = Array.from({ length: 20_000 }, (_, i) => ({
     term: `path ${String(i % paths).padStart(3)}${(i * 7_919) % 20_011}`,
     number: i,
