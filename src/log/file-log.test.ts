@@ -63,7 +63,7 @@ function groupOffsets(disk: SimulatedDisk, segment: number): number[] {
 }
 
 describe('groups', () => {
-  test('what waits for a sync shares the next one', async () => {
+  test('appends that arrive during a sync share the next one', async () => {
     const disk = newDisk({ latency: { syncMs: [2, 2] } });
     const log = await openOn(disk, { segmentBytes: 1 << 20 });
     await log.append(1, 0, [Buffer.from('first')]);
@@ -95,7 +95,7 @@ describe('groups', () => {
 });
 
 describe('segments', () => {
-  test('an empty log is small and made ahead only when it fills', async () => {
+  test('an empty log is small, and is preallocated only as it fills', async () => {
     const disk = newDisk();
     const log = await openOn(disk, { segmentBytes: 64 << 20 });
     await log.append(1, 0, [Buffer.from('a')]);
@@ -112,7 +112,7 @@ describe('segments', () => {
     await log.close();
     const old = disk.paths().slice(0, -1);
     expect(old.length).toBeGreaterThan(6);
-    // A byte of an old entry is not looked at until somebody reads it.
+    // An old entry is not verified until it is read.
     disk.flipBit(segmentPath(DIRECTORY, 3), DATA_START + 5000);
     const again = await openOn(disk);
     expect(again.tail(1)).toBe(100);
@@ -140,7 +140,7 @@ describe('segments', () => {
     expect(disk.contents(path).equals(whole)).toBe(true);
   });
 
-  test('points that are damaged are found anew', async () => {
+  test('damaged seek points of a footer are rebuilt from the entries', async () => {
     const disk = newDisk();
     const log = await openOn(disk);
     await fill(log, 3, 2);
@@ -161,7 +161,7 @@ describe('segments', () => {
     await last.close();
   });
 
-  test('rows that are damaged are made anew', async () => {
+  test('damaged rows of a footer are rebuilt', async () => {
     const disk = newDisk();
     const log = await openOn(disk);
     await fill(log, 1, 40);
@@ -181,12 +181,12 @@ describe('damage', () => {
     const disk = newDisk();
     const log = await openOn(disk);
     await fill(log, 1, entries);
-    // As a crash leaves it: without a last group that says it was closed.
+    // As after a crash: no last group marks the log as closed.
     disk.processCrash();
     return disk;
   }
 
-  test('a torn last group is dropped, and its place is clean when it is used again', async () => {
+  test('a torn last group is dropped, and its space is zeroed before reuse', async () => {
     const disk = await filled(3);
     const path = segmentPath(DIRECTORY, 1);
     const [, , third = 0] = groupOffsets(disk, 1);
@@ -240,7 +240,7 @@ describe('damage', () => {
     await log.close();
   });
 
-  test('the last group of a log that was closed is never taken for torn', async () => {
+  test('damage in the last group of a cleanly closed log is not taken for a torn write', async () => {
     const disk = newDisk();
     const log = await openOn(disk);
     await fill(log, 1, 3);
@@ -265,7 +265,7 @@ describe('damage', () => {
     await again.close();
   });
 
-  test.each([1, 3, 6])('segment %i of 7 may not be missing', async (number) => {
+  test.each([1, 3, 6])('a log without segment %i of 7 is refused', async (number) => {
     const disk = newDisk();
     const log = await openOn(disk);
     await fill(log, 1, 75);
@@ -277,7 +277,7 @@ describe('damage', () => {
     );
   });
 
-  test('the newest segment may not be missing either, nor its first group', async () => {
+  test('a log without its newest segment, or the first group of it, is refused', async () => {
     for (const harm of ['lose', 'zero'] as const) {
       const disk = newDisk();
       const log = await openOn(disk);
@@ -290,7 +290,7 @@ describe('damage', () => {
     }
   });
 
-  test('the only group of the newest segment is left as it is when the log is refused for it', async () => {
+  test('an open that is refused for the first group of the newest segment leaves it intact', async () => {
     const disk = newDisk();
     const log = await openOn(disk);
     while (log.retention().segments === 1) await fill(log, 1, 1);
@@ -332,7 +332,7 @@ describe('damage', () => {
     await expect(openOn(disk)).rejects.toThrow('it says that it is segment 1');
   });
 
-  test('a damaged header is damage; a newer format is not', async () => {
+  test('a damaged header is reported as damage, and a newer format as a version error', async () => {
     const disk = await filled(3);
     const path = segmentPath(DIRECTORY, 1);
     disk.flipBit(path, 20);
@@ -352,7 +352,7 @@ describe('damage', () => {
 });
 
 describe('trimming', () => {
-  test('a segment goes when nobody wants anything in it, and only then', async () => {
+  test('a segment is deleted exactly when all its entries are trimmed', async () => {
     const disk = newDisk();
     const log = await openOn(disk);
     await fill(log, 1, 5);
@@ -374,7 +374,7 @@ describe('trimming', () => {
     await again.close();
   });
 
-  test('a dropped partition holds nothing back', async () => {
+  test('a dropped partition retains no segment', async () => {
     const disk = newDisk();
     const log = await openOn(disk);
     await fill(log, 1, 5);
@@ -389,7 +389,7 @@ describe('trimming', () => {
     await again.close();
   });
 
-  test('what could not be removed goes at the next opening', async () => {
+  test('a segment that could not be deleted is deleted on the next open', async () => {
     const disk = newDisk();
     const log = await openOn(disk);
     await fill(log, 1, 60);
@@ -403,7 +403,7 @@ describe('trimming', () => {
     await again.close();
   });
 
-  test('a reader that is under way when its entries go gets what it can, or RangeError', async () => {
+  test('a read that races with a trim gets valid entries or a RangeError', async () => {
     const disk = newDisk({ latency: { readMs: [1, 1] } });
     const log = await openOn(disk);
     await fill(log, 1, 60);
@@ -424,7 +424,7 @@ describe('trimming', () => {
 
 describe('crashes', () => {
   test.each(Array.from({ length: 12 }, (_, seed) => seed))(
-    'what a killed process left without a sync is durable once it was shown (seed %i)',
+    'an unsynced entry of a killed process is durable once it was read (seed %i)',
     async (seed) => {
       const disk = newDisk({ seed, latency: { syncMs: [3, 3] } });
       const log = await openOn(disk);
@@ -443,7 +443,7 @@ describe('crashes', () => {
   );
 
   test.each(Array.from({ length: 12 }, (_, seed) => seed))(
-    'a name that a killed process left without a sync is durable once it is used (seed %i)',
+    'an unsynced rename of a killed process is durable once it is used (seed %i)',
     async (seed) => {
       const disk = newDisk({ seed, latency: { syncMs: [3, 3] } });
       void openOn(disk);
@@ -471,7 +471,7 @@ describe('crashes', () => {
         );
       while (log.retention().segments === 1) await append();
       const tail = log.tail(1);
-      // Into its first sync, or its second.
+      // Sleeps into the first or the second sync of the footer.
       await sleep(runtime, seed % 2 === 0 ? 3 : 8);
       disk.powerLoss();
       const again = await openOn(disk, { segmentBytes: 100_000 });
@@ -483,7 +483,7 @@ describe('crashes', () => {
     }
   });
 
-  test('a segment that was being made when the process ended is no obstacle', async () => {
+  test('a half-created segment does not block the next open', async () => {
     const disk = newDisk({ latency: { syncMs: [2, 2] } });
     void openOn(disk);
     while (disk.paths().length === 0) await sleep(runtime, 1);
@@ -496,7 +496,7 @@ describe('crashes', () => {
 });
 
 describe('a scrub', () => {
-  test('finds what has rotted before anybody reads it, segment by segment, and nothing else happens', async () => {
+  test('finds bit rot in each segment before any read, and the log stays usable', async () => {
     const disk = newDisk();
     const log = await openOn(disk);
     await fill(log, 1, 60);
@@ -513,7 +513,7 @@ describe('a scrub', () => {
     await log.close();
   });
 
-  test('finds a header that has rotted, with which the log would not open again', async () => {
+  test('finds a damaged header, which would prevent the next open', async () => {
     const disk = newDisk();
     const log = await openOn(disk);
     await fill(log, 1, 30);
@@ -524,7 +524,7 @@ describe('a scrub', () => {
     await expect(openOn(disk)).rejects.toThrow(finding);
   });
 
-  test('does not miss a segment that is deleted meanwhile, and ends with the log', async () => {
+  test('ignores a segment that is deleted meanwhile, and stops when the log closes', async () => {
     const disk = newDisk({ latency: { readMs: [2, 2] } });
     const log = await openOn(disk);
     await fill(log, 1, 60);
@@ -560,7 +560,7 @@ describe('the disk fails', () => {
     await again.close();
   });
 
-  test('room that comes back in time is used', async () => {
+  test('appends go on if disk space is freed before the active segment fills', async () => {
     const disk = newDisk();
     const log = await openOn(disk, { segmentBytes: 40_000 });
     disk.capacityBytes = 40_000;
@@ -571,7 +571,7 @@ describe('the disk fails', () => {
     await log.close();
   });
 
-  test('a read that fails is the reader’s matter only', async () => {
+  test('a failed read fails only its caller', async () => {
     const disk = newDisk();
     const log = await openOn(disk);
     await fill(log, 1, 40);
@@ -582,7 +582,7 @@ describe('the disk fails', () => {
     await log.close();
   });
 
-  test('a footer that cannot be synced ends the log: it is the same disk', async () => {
+  test('a footer that cannot be synced fails the whole log', async () => {
     const disk = newDisk({ latency: { syncMs: [1, 1] } });
     const log = await openOn(disk);
     disk.failNext({ operation: 'truncate', code: 'EIO' });
@@ -607,7 +607,7 @@ test.each([0, 1, 2])(
     await fill(log, 1, 3);
     disk.failNext({ operation: 'sync', code: 'EIO' });
     await expect(fill(log, 1, 1)).rejects.toMatchObject({ code: 'EIO' });
-    // The machine stays up: what was written can be read, and the system takes it for safe.
+    // The machine stays up, so the data is readable from the page cache, although it is not durable.
     disk.processCrash();
     for (let left = more; left > 0; left--) {
       disk.failNext({ operation: 'sync', code: 'EIO' });
@@ -624,7 +624,7 @@ test.each([0, 1, 2])(
   },
 );
 
-test('closing a log that failed waits for the group that is on its way to a file', async () => {
+test('closing a failed log waits for the group write in flight', async () => {
   const disk = newDisk({ latency: { writeMs: [1, 1], syncMs: [5, 5] } });
   const mounted = disk.mount(runtime);
   const underWay = new Set<string>();
@@ -666,7 +666,7 @@ test('a read that is under way when the log is closed leaves no file open', asyn
   await expect.poll(() => disk.counts.open - disk.counts.close).toBe(1);
 });
 
-/** An object with the methods of another, whatever class that is of. */
+/** A plain object with the bound methods of `whole`, whatever its class. */
 function bound<T extends object>(whole: T): T {
   const copy: Record<string, unknown> = {};
   for (const name of Object.getOwnPropertyNames(Object.getPrototypeOf(whole))) {
@@ -676,7 +676,7 @@ function bound<T extends object>(whole: T): T {
   return copy as T;
 }
 
-test('one opener at a time', async () => {
+test('a log cannot be opened twice at once', async () => {
   const disk = newDisk();
   const log = await openOn(disk);
   await expect(openOn(disk)).rejects.toBeInstanceOf(LogLockedError);
@@ -699,7 +699,7 @@ test('the tail is read from memory, old entries from disk', async () => {
   await log.close();
 });
 
-test('what was read from memory stays what it is while much more is written', async () => {
+test('entries read from the tail cache stay intact while much more is written', async () => {
   const log = await openOn(newDisk(), { segmentBytes: 1 << 20, tailCacheBytes: 40_000 });
   const given: Uint8Array[] = [];
   for (let round = 0; round < 20; round++) {

@@ -78,7 +78,7 @@ describe('power loss', () => {
     expect((await log.read(1, 2, 10)).map(String)).toEqual(['u1', 'u2']);
   });
 
-  test('what was abandoned is judged once', async () => {
+  test('the fate of an unsynced group is decided only once', async () => {
     const log = await lose('kept');
     const again = createMemoryLog({ medium: log.medium });
     expect(again.tail(1)).toBe(3);

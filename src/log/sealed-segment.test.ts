@@ -16,7 +16,7 @@ function segmentOf(rows: Readonly<Record<number, readonly [first: number, last: 
   return SealedSegment.of(header, extent, encodeFooter(list, extent, mark));
 }
 
-test('an entry is found in the segment that has it, after a look at few others', () => {
+test('finding the segment of an entry examines few other segments', () => {
   const [busy, rare, absent] = [1, 2, 3];
   // Ten entries of one partition in each, and now and then one of the other; the first ones are trimmed.
   const segments = Array.from({ length: 500 }, (_, n) => {

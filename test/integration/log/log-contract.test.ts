@@ -207,7 +207,7 @@ describe.each([
     expect(await log.append(1, 1, [])).toBe(1);
   });
 
-  test('the tail moves only when entries are durable, and listeners hear before callers go on', async () => {
+  test('the tail moves only when entries are durable, and listeners run before callers resume', async () => {
     const log = await start();
     const heard: string[] = [];
     const stop = log.onDurable((partitions) => heard.push(`${[...partitions].sort()} at ${log.tail(1)}`));
@@ -278,7 +278,7 @@ describe.each([
     }
   });
 
-  test('refuses what is no entry, no LSN and no partition', async () => {
+  test('refuses an invalid entry, LSN or partition number', async () => {
     const log = await start();
     await expect(log.append(1, 0, [bytes('a'), Buffer.alloc(0)])).rejects.toThrow('1 byte');
     await expect(log.append(1, 0, [Buffer.allocUnsafe((384 << 20) + 1)])).rejects.toThrow('384 MiB');
@@ -290,7 +290,7 @@ describe.each([
     expect(log.partitions()).toEqual([2 ** 32 - 1]);
   });
 
-  test('the largest entry goes in and comes back', async () => {
+  test('a very large entry survives a restart', async () => {
     const log = await start();
     const large = Buffer.alloc(17 << 20, 'large');
     await log.append(1, 0, [bytes('a'), large, bytes('b')]);
@@ -318,7 +318,7 @@ describe.each([
     await log.close();
   });
 
-  test('closing finishes what is under way and takes nothing more', async () => {
+  test('closing finishes the appends in flight and refuses new ones', async () => {
     const log = await start();
     const append = log.append(1, 0, many('a', 2));
     const closed = log.close();

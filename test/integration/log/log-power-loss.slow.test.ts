@@ -18,7 +18,7 @@ import { Trace } from '../../simulation/environment/trace.ts';
 
 /** What the model knows of one partition. */
 interface Model {
-  /** Entry of LSN i + 1 at i: all that are sure to be there. */
+  /** The entries that must be present. Index i holds LSN i + 1. */
   acknowledged: string[];
   /** Appends that were accepted and not acknowledged, in order. */
   unsure: string[][];
@@ -29,7 +29,7 @@ interface Model {
   isDropped: boolean;
 }
 
-/** `failure`: a sync fails, and the process ends over it. */
+/** `failure`: a sync fails, and the process exits because of it. */
 type Death = 'power' | 'kill' | 'close' | 'failure';
 
 /** One life of the machine, from an open to a death. */
@@ -46,7 +46,7 @@ interface Story {
   readonly entryBytesMax: number;
 }
 
-/** A busy machine runs fewer stories; a failing one is not made smaller for longer than this. */
+/** A busy machine runs fewer stories, and shrinking a failing one stops after this time. */
 const TIME_LIMIT_MS = 60_000;
 
 /** Where logs are opened, again and again. */
@@ -202,7 +202,7 @@ class Simulation {
     }
   }
 
-  /** Holds what a restart found against what is known, and takes it over as what is known. */
+  /** Checks the log after a restart against the model, then updates the model from it. */
   async #check(log: Log): Promise<void> {
     for (const [partition, model] of this.#models) {
       const tail = log.tail(partition);
@@ -212,7 +212,7 @@ class Simulation {
         await expect(log.append(partition, 0, [Buffer.from('x')])).rejects.toThrow('dropped');
       }
       if (model.isDropAsked && tail === 0) {
-        // Of a partition without entries nobody can tell whether the drop came through.
+        // For a partition without entries, the log cannot show whether the drop took effect.
         const isDropped = model.isDropped || model.acknowledged.length > 0;
         Object.assign(model, { isDropped, acknowledged: [], unsure: [] });
         continue;
@@ -256,7 +256,7 @@ class Simulation {
   }
 }
 
-test('file engine: whatever the power takes, nothing acknowledged is lost', async () => {
+test('file engine: a power loss loses no acknowledged entry', async () => {
   let acknowledgements = 0;
   await fc.assert(
     fc.asyncProperty(stories, async (story) => {
@@ -269,7 +269,7 @@ test('file engine: whatever the power takes, nothing acknowledged is lost', asyn
   expect(acknowledgements).toBeGreaterThan(runs(1000));
 });
 
-test('memory engine: the same', async () => {
+test('memory engine: a power loss loses no acknowledged entry', async () => {
   await fc.assert(
     fc.asyncProperty(stories, async (story) => {
       await new Simulation(story, memoryMachine(story)).run();
