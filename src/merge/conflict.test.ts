@@ -26,7 +26,7 @@ class Copy {
   readonly #contestsDeletes: boolean;
   #created = 0;
 
-  /** `contestsDeletes`: the container has a procedure. */
+  /** `contestsDeletes`: the container has a merge procedure. */
   constructor(origin: number, contestsDeletes = false) {
     this.origin = origin;
     this.#contestsDeletes = contestsDeletes;
@@ -120,7 +120,7 @@ describe('concurrent writes', () => {
       for (const from of copies) for (const to of copies) if (from !== to) deliver(from, to);
   };
 
-  test('of N, N - 1 are conflicts, the same everywhere', () => {
+  test('of N regions leave the same N - 1 conflicts in every region', () => {
     const copies = three();
     for (const copy of copies) copy.put(`from ${copy.origin}`);
     exchange(copies);
@@ -128,7 +128,7 @@ describe('concurrent writes', () => {
     expect(conflictsOf(copies[0].state).map(({ isCreate }) => isCreate)).toEqual([true, true]);
   });
 
-  test('stay conflicts when somebody writes over all of them, until they are settled', () => {
+  test('stay conflicts after a later write supersedes them all, until they are settled', () => {
     const [a, b, c] = three();
     a.put('a');
     b.put('b');
@@ -143,7 +143,7 @@ describe('concurrent writes', () => {
       expect(Buffer.from(visiblePut(copy.state)?.body ?? []).toString()).toBe('merged');
   });
 
-  test('that were replaced knowingly before anybody saw a rival are none', () => {
+  test('are no conflicts if their origin replaced them before any region saw a rival', () => {
     const [a, b] = three();
     a.put('first');
     deliver(a, b);
@@ -156,7 +156,7 @@ describe('concurrent writes', () => {
     expect(conflictsOf(a.state)[0]?.isCreate).toBe(false);
   });
 
-  test('a deleted conflict does not come back with a write that had still seen it', () => {
+  test('a settled conflict does not return with a concurrent write that still carries it', () => {
     const [a, b, c] = three();
     a.put('a');
     b.put('b');
@@ -177,7 +177,7 @@ describe('concurrent writes', () => {
     for (const copy of [a, b]) expect([visiblePut(copy.state), copy.conflicts]).toEqual([undefined, []]);
   });
 
-  test('where a procedure decides, what a delete ended is kept, whichever came first, until it is covered', () => {
+  test('with a merge procedure, a write that lost to a delete is kept, in either arrival order', () => {
     const [a, b, c] = [1, 2, 3].map((origin) => new Copy(origin, true)) as [Copy, Copy, Copy];
     a.put('first');
     exchange([a, b, c]);
@@ -202,7 +202,7 @@ describe('concurrent writes', () => {
     for (const copy of [a, b, c]) expect([copy.conflicts, copy.state]).toEqual([[], a.state]);
   });
 
-  test('what is carried by several writes says the same in every order', () => {
+  test('a conflict that several writes carry merges to the same state in every order', () => {
     const names = ['carried by', 'both'];
     const conflict = { dot: { origin: 9, n: 1 }, time: 5, incarnation: 7, body: Buffer.from('x') };
     const carriers = [4, 5].map((origin, place): Put => {
@@ -226,7 +226,7 @@ describe('concurrent writes', () => {
     expect(one?.conflicts).toEqual([{ ...conflict, isCreate: true, isReferred: true, isTombstone: true }]);
   });
 
-  test('collection keeps conflicts, and forgets that they were settled once everybody knows', () => {
+  test('collection keeps open conflicts, and drops the record of a stable settlement', () => {
     const [a, b] = three();
     a.put('a');
     b.put('b');
@@ -241,7 +241,7 @@ describe('concurrent writes', () => {
     expect(collect(a.state, () => true)).toEqual({ siblings: a.state.siblings, tombstones: [] });
   });
 
-  test('that are referred to people stay so, covered or collected, until they are settled', () => {
+  test('that are referred to the feed stay there, superseded or collected, until settled', () => {
     const [a, b, c] = three();
     a.put('a');
     b.put('b');
@@ -265,7 +265,7 @@ describe('concurrent writes', () => {
     expect(a.state.referred).toBeUndefined();
   });
 
-  test('that were settled before it was heard that they are for people are for nobody', () => {
+  test('that are settled and concurrently referred stay settled', () => {
     const [a, b, c] = three();
     a.put('a');
     b.put('b');
@@ -278,7 +278,7 @@ describe('concurrent writes', () => {
     expect(a.conflicts).toEqual([]);
   });
 
-  test('a mark of a write that won after all stays, since its item may lose its unique values yet', () => {
+  test('a referred write that wins after all keeps its mark, as it may yet lose a unique value', () => {
     const [a, b, c] = three();
     a.put('a');
     b.put('b');
@@ -301,7 +301,7 @@ describe('concurrent writes', () => {
     expect(collect(c.state, () => true)).toEqual({ siblings: c.state.siblings, tombstones: [] });
   });
 
-  test('a mark whose conflict is gone is collected when everybody has it', () => {
+  test('a referral mark whose conflict is gone is collected once it is stable', () => {
     const [a, b] = three();
     a.put('a');
     b.put('b');
@@ -315,7 +315,7 @@ describe('concurrent writes', () => {
   });
 });
 
-test('merged patches of an item that may lose its unique values stay the losers that they would be', () => {
+test('merged patches stay separate through collection if the item may lose a unique value', () => {
   const [a, b] = [new Copy(1), new Copy(2)];
   a.put('{"_rid":"r","_self":"s","v":0}');
   deliver(a, b);
@@ -333,7 +333,7 @@ test('merged patches of an item that may lose its unique values stay the losers 
   expect(collect(b.state, () => true)?.siblings, 'one write where that cannot be').toHaveLength(1);
 });
 
-test('merged patches stay apart while a region may see them lose against what a deleted item covered', () => {
+test('merged patches stay separate while they may still lose to a write that a delete hid', () => {
   const [a, b, c, d] = [new Copy(1), new Copy(2), new Copy(3), new Copy(4)];
   c.apply(a.put('{"_rid":"r","_self":"s","v":"deleted"}'));
   a.delete();
@@ -345,7 +345,7 @@ test('merged patches stay apart while a region may see them lose against what a 
   const stable = a.applied.clone();
   // Later than both, and merges with neither: it has not seen the first create.
   for (let round = 0; round < 2; round++) b.patch(2);
-  // Later still, so that the last patch is of the deleted item, and covers that rival.
+  // Later still, so that the last patch belongs to the deleted item, and supersedes that rival.
   for (let round = 0; round < 4; round++) c.patch(2);
   deliver(b, c);
   c.patch(2);
@@ -360,12 +360,12 @@ test('merged patches stay apart while a region may see them lose against what a 
   expect(here).toBe(there);
 });
 
-describe('patches that did something to one place', () => {
+describe('concurrent patches of the same path', () => {
   type Edits = Patch['edits'];
   const set = (name: string, value: number): Edits => [{ kind: 'set', path: [name], value }];
   const increment = (name: string, by: number): Edits => [{ kind: 'increment', path: [name], by }];
 
-  /** Each patches what all know, without having heard of the others; then all meet, in different orders. */
+  /** Each region patches the common version concurrently. Then all exchange writes, in different orders. */
   function collide(...patches: readonly Edits[]): Copy[] {
     const copies = patches.map((_, place) => new Copy(place + 1));
     const [first] = copies;
@@ -384,18 +384,18 @@ describe('patches that did something to one place', () => {
   const losers = (copies: readonly Copy[]) =>
     copies.map(({ state }) => conflictsOf(state).map(({ dot }) => dot.origin));
 
-  test('are conflicts, each as its writer was answered', () => {
+  test('are conflicts, each with the body that its writer was given', () => {
     const copies = collide(set('a', 1), set('a', 2));
     expect(losers(copies)).toEqual([[2], [2]]);
     for (const { state } of copies) expect(String(visiblePut(state)?.body)).toContain('"by":1');
   });
 
-  test('are conflicts where one counts what the other sets, whichever comes first', () => {
+  test('are conflicts when one increments what the other sets, in either order', () => {
     expect(losers(collide(increment('n', 1), set('n', 5)))).toEqual([[2], [2]]);
     expect(losers(collide(set('n', 5), increment('n', 1)))).toEqual([[2], [2]]);
   });
 
-  test('take those of other places along: each stands for itself', () => {
+  test('also stop concurrent patches of other paths from merging', () => {
     expect(losers(collide(set('a', 1), set('b', 1), set('a', 2)))).toEqual([
       [2, 3],
       [2, 3],
@@ -403,13 +403,13 @@ describe('patches that did something to one place', () => {
     ]);
   });
 
-  test('merge where they only count, or are of different places', () => {
+  test('merge if they only increment, or change different paths', () => {
     expect(losers(collide(increment('n', 1), increment('n', 2), set('a', 1)))).toEqual([[], [], []]);
   });
 });
 
-describe('patches of a write that somebody settled', () => {
-  /** A patch of what `base` says, made by somebody who has seen no more than that. */
+describe('patches of a settled write', () => {
+  /** A patch of `base` by a region that has seen nothing later. */
   const patch = (origin: number, base: Put, name: string): Put => ({
     ...{ kind: 'put', dot: { origin, n: 1 }, context: base.context.clone(), time: 50 + origin },
     ...{ incarnation: base.incarnation, priority: undefined, keeps: true },
@@ -417,7 +417,7 @@ describe('patches of a write that somebody settled', () => {
     body: Buffer.from(`{"_rid":"r","_self":"s","v":0,"${name}":1}`),
   });
 
-  test('compete as they were written whenever they are heard of, and the settled does not come back', () => {
+  test('compete as written in any arrival order, and the settled write does not return', () => {
     const [a, b] = [new Copy(1), new Copy(2)];
     const base = a.put('{"_rid":"r","_self":"s","v":0}');
     const rival = b.put('{"_rid":"r","_self":"s","v":1}');
@@ -450,13 +450,13 @@ describe('patches of a write that somebody settled', () => {
     );
   });
 
-  test('that win have what the settled one of their lineage did, and so have their patches', () => {
+  test('that win include the changes of a settled patch of their lineage', () => {
     const [a, b, c] = [new Copy(1), new Copy(2), new Copy(3)];
     const base = a.put('{"_rid":"r","_self":"s","v":0}');
     deliver(a, b);
     const [dismissed, other] = [a.patch(1) as Put, b.patch(2) as Put];
     deliver(a, c);
-    // As where the item has lost its unique values.
+    // This happens when the item has lost its unique values.
     const settle: Settle = {
       ...{ kind: 'settle', dot: { origin: 3, n: 1 }, context: c.applied.clone(), time: 90 },
       conflicts: [dismissed.dot],
@@ -475,14 +475,14 @@ describe('patches of a write that somebody settled', () => {
   });
 });
 
-test('an item gathers no more and more while a region that lacks a whole write keeps winning', () => {
+test('the state of an item stays bounded while a region that lacks a full write keeps winning', () => {
   const [a, b] = [new Copy(1), new Copy(2)];
   a.put('{"_rid":"r","_self":"s","v":0}');
   deliver(a, b);
   a.put('{"_rid":"r","_self":"s","v":1}');
   let most = 0;
   for (let round = 0; round < 400; round++) {
-    // Those of the other region are the later ones.
+    // The patches of the other region have the later times.
     while (b.applied.get(2) <= a.applied.get(1)) a.apply(b.patch(0) as Put);
     a.patch(1);
     most = Math.max(most, a.state.withdrawn?.length ?? 0);

@@ -34,7 +34,7 @@ describe('sums of doubles', () => {
     );
   });
 
-  test('of two terms are what the machine says, rounded once', () => {
+  test('of two terms equal floating-point addition, rounded once', () => {
     fc.assert(
       fc.property(fc.double({ min: -1e300, max: 1e300, noNaN: true }), fc.integer(), (a, b) => {
         expect(exactSum([a, b])[0]).toBe(a + b + 0);

@@ -19,7 +19,7 @@ const dots = fc.record({
 const contexts = fc.array(dots, { maxLength: 3 }).map((list) => {
   return new VersionVector(list.map(({ origin, n }): [number, number] => [origin, n]));
 });
-/** As text has them. */
+/** JSON values as they come out of parsed text. */
 const jsonValues = fc.oneof(
   fc.jsonValue().map((value) => JSON.parse(JSON.stringify(value)) as Json),
   fc.constant<Json>({ 'a"b': [-0, 'c', null], d: -0 }),
@@ -72,7 +72,7 @@ const states: fc.Arbitrary<ItemState> = fc.record({
   pending: fc.option(fc.array(edits, { minLength: 1, maxLength: 3 }), { nil: undefined }),
 });
 
-test('what is written is read, with and without the visible body', () => {
+test('an item state survives a round trip, with and without the visible body', () => {
   fc.assert(
     fc.property(states, fc.boolean(), (state, withoutVisibleBody) => {
       const reader = new ByteReader(encoded(state, withoutVisibleBody));
@@ -96,7 +96,7 @@ test('a settled item takes about 20 bytes beside its document', () => {
   expect(encoded(settled, false).length).toBeGreaterThan(1000);
 });
 
-test('a body is asked for when it was left out, and only then', () => {
+test('decoding needs the visible body exactly when encoding left it out', () => {
   const put: StoredPut = {
     dot: { origin: 1, n: 1 },
     time: 1,

@@ -147,7 +147,7 @@ describe('the winner of one conflict', () => {
 });
 
 describe('traps', () => {
-  test('1: user-defined path, causally later but lower', () => {
+  test('1: with a user-defined priority, a causally later write supersedes a higher one', () => {
     const [a, b, c] = sites();
     const w1 = a.put('w1', 100);
     const w2 = a.put('w2', 50);
@@ -159,7 +159,7 @@ describe('traps', () => {
     expect(c.siblings).toEqual(['w3', 'w2']);
   });
 
-  test('2: the loser comes back, rightly', () => {
+  test('2: a loser becomes visible when the winner is replaced by a lower write', () => {
     const [a, b, c] = sites();
     const w2 = a.put('w2', 50);
     const w3 = b.put('w3', 75);
@@ -200,9 +200,9 @@ describe('traps', () => {
     expectVisible(undefined, a, b, c);
   });
 
-  test('4: dominance of the dead', () => {
+  test('4: a write that a deleted write superseded does not resurface', () => {
     const [a, b, c] = sites();
-    // Two creates meet; C replaces the visible one, which covers both, while A deletes what it knows.
+    // Two creates conflict. C replaces the visible one, which supersedes both, while A deletes its own.
     const one = a.put('one', 2);
     const two = b.put('two', 1);
     c.receive(one, two);
@@ -215,7 +215,7 @@ describe('traps', () => {
     expect(b.siblings, '`two` must not resurface where the delete came first').toEqual([]);
   });
 
-  test('10: an old replace from a region that was away stays dead, however old the delete is', () => {
+  test('10: an old replace from a disconnected region loses to a delete of any age', () => {
     const [a, b, c] = sites();
     const first = a.put('first');
     c.receive(first);
@@ -229,7 +229,7 @@ describe('traps', () => {
     expectVisible(undefined, a);
   });
 
-  test('delete meets delete: nothing is left, both are remembered', () => {
+  test('two concurrent deletes leave no item, and the tombstone records both', () => {
     const [a, b] = sites();
     b.receive(a.put('first'));
     const [one, two] = [a.delete(), b.delete()];
@@ -252,7 +252,7 @@ describe('traps', () => {
   });
 });
 
-describe('broken invariants stop us', () => {
+describe('a broken invariant throws AssertionError', () => {
   const put = (n: number, context: Dot[], incarnation = 1): Put => ({
     kind: 'put',
     dot: { origin: A, n },
@@ -301,7 +301,7 @@ test('states are values: applying changes none of them', () => {
 describe('collection', () => {
   const always = () => true;
 
-  test('losers go together, once they and the winner are stable', () => {
+  test('losers are dropped together, once they and the winner are stable', () => {
     const [a, b, c] = sites();
     const [one, two, three] = [a.put('one', 3), b.put('two', 2), c.put('three', 1)];
     a.receive(two, three);
@@ -311,7 +311,7 @@ describe('collection', () => {
     expect(collect(a.state, always)?.siblings.map((put) => put.dot)).toEqual([one.dot]);
   });
 
-  test('a mark goes when all its deletes are stable', () => {
+  test('a tombstone is dropped when all its deletes are stable', () => {
     const [a, b] = sites();
     b.receive(a.put('first'));
     const other = b.delete();
@@ -321,14 +321,14 @@ describe('collection', () => {
     expect(collect(a.state, always)).toBeUndefined();
   });
 
-  test('nothing to do gives the same object back, so callers can tell without comparing', () => {
+  test('the same object is returned when there is nothing to collect', () => {
     const [a] = sites();
     a.put('one');
     expect(collect(a.state, always)).toBe(a.state);
     expect(collect(EMPTY_ITEM, always)).toBeUndefined();
   });
 
-  test('what is left of a conflict among the stable is a settled item', () => {
+  test('a stable conflict collapses to a settled item', () => {
     const [a, b] = sites();
     a.put('one', 1);
     a.receive(b.put('two', 2));
@@ -338,7 +338,7 @@ describe('collection', () => {
   });
 });
 
-test('merged patches have one text, whether or not the edit that made their object was collected', () => {
+test('merged patches give the same text, whether or not an earlier edit was collected', () => {
   const [a, b] = sites();
   const path = ['box', 'label'];
   const known = [

@@ -2,7 +2,9 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Claim, losingClaims } from './unique-claims.ts';
 
-/** The same said another way: a claim loses when a stronger one that does not lose shares a value with it. */
+/**
+ * A reference implementation: a claim loses if a stronger claim that does not lose shares a value with it.
+ */
 function reference(claims: readonly Claim[]): Set<string> {
   const rank = ({ put, key }: Claim) =>
     [put.priority ?? -1, put.time, put.dot.origin, put.dot.n, key] as const;
@@ -50,8 +52,8 @@ function componentsOf(all: readonly Claim[]): Claim[][] {
   return components;
 }
 
-describe('the verdict over claims', () => {
-  test('is what the specification says', () => {
+describe('the set of losing claims', () => {
+  test('matches the reference implementation', () => {
     fc.assert(
       fc.property(claims, (all) => {
         expect(losingClaims(all)).toEqual(reference(all));
@@ -70,7 +72,7 @@ describe('the verdict over claims', () => {
     );
   });
 
-  test('is the verdicts over the parts that share no value', () => {
+  test('is the union of the losers of the groups that share no value', () => {
     fc.assert(
       fc.property(claims, (all) => {
         const parts = componentsOf(all).flatMap((part) => [...losingClaims(part)]);
@@ -79,7 +81,7 @@ describe('the verdict over claims', () => {
     );
   });
 
-  test('leaves no value to two of those that stand, and every loser to one that stands', () => {
+  test('leaves each value to at most one winner, and every loser shares a value with a winner', () => {
     fc.assert(
       fc.property(claims, (all) => {
         const losing = losingClaims(all);
@@ -92,7 +94,7 @@ describe('the verdict over claims', () => {
     );
   });
 
-  test('a chain: whoever lost to a loser stands again', () => {
+  test('in a chain, a claim that lost only to a loser wins', () => {
     const claim = (key: string, time: number, values: readonly string[]): Claim => ({
       key,
       values,

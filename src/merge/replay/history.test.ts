@@ -35,7 +35,7 @@ test('concurrent appends all survive, in the order of their times', () => {
   expect(isSettled(a.state)).toBe(true);
 });
 
-test('an update that fails in its turn is dropped whole, and reported once', () => {
+test('an update that fails on replay is dropped whole, and reported once', () => {
   const [world, a, b] = worldWith({ n: 1 });
   a.patch([set('/n', 'text')]);
   b.patch([set('/mark', 1), incr('/n')]);

@@ -29,18 +29,21 @@ import { applyEdits, textOf } from '../../kit/item-edits.ts';
 import { referenceConflicts, referenceVisible, withoutSystem } from '../../kit/item-reference.ts';
 import { runs } from '../../kit/properties.ts';
 
-/*
- * Everything at once: whole writes, patches inside one another, deletes, expiry, items that are made anew
- * over expired ones, losers that are kept, ended by deletes, settled and referred, items that lost their
- * unique values, several changes in one entry, clocks against causality, and collection, at any moment, of
- * states that went through the store. What one region shows is judged by the reference; regions with equal
- * sets of operations must be equal; and one version is one text, whoever shows it.
+/**
+ * Combines all features of the merge: full writes, nested patches, deletes, expiry, re-creation of expired
+ * items, losers that are kept, deleted, settled and referred, items that lost their unique values, several
+ * changes in one entry, clocks that contradict causality, and collection at any moment of states that went
+ * through the store. Each region must show what the reference shows, regions with equal sets of operations
+ * must be equal, and a version must have the same text in every region.
  */
 
-/** Who decides conflicts. */
+/** The conflict resolution modes. */
 const MODES = ['rule', 'path', 'people', 'procedure'] as const;
 
-/** How often what happens. Uniform draws rarely meet what is hard: few regions write much, and hear late. */
+/**
+ * The frequency of each step. Uniform draws rarely reach the hard cases, where few regions write much and
+ * receive late.
+ */
 const WEIGHTS = {
   even: { put: 2, patch: 4, delete: 1, renew: 1, expire: 1, settle: 2, refer: 1, deliver: 8, gossip: 3 },
   late: { put: 2, patch: 8, delete: 1, renew: 1, expire: 1, settle: 3, refer: 1, deliver: 4, gossip: 2 },
@@ -157,7 +160,7 @@ class Region {
     this.known.push(...operations);
   }
 
-  /** What writes of this region find. */
+  /** The version that writes of this region see. */
   get shown(): StoredPut | undefined {
     return this.isSuppressed ? undefined : visiblePut(this.state);
   }
@@ -204,7 +207,7 @@ class World {
   readonly #versions = new Map<string, string>();
   #incarnations = 0;
   #clock = 0;
-  /** What happened, for whoever has to find out why it went wrong. */
+  /** A trace of the steps, for debugging a failure. */
   readonly story: string[] = [];
 
   constructor(profile: Profile, rules: Rules) {
@@ -261,7 +264,7 @@ class World {
     const { shown } = region;
     const draft = new Draft(region, 100 + this.#clock + 5 * step.skew);
     if (kind === 'expire') {
-      // What lost its unique values may be taken away at once; what has expired when every region has it.
+      // An item that lost its unique values may be removed at once, and an expired one when it is stable.
       const stable = region.tracker.stable(region.applied);
       const isDue = region.state.siblings.every(({ dot }) => stable.covers(dot));
       if (region.state.siblings.length === 0 || !(isDue || region.isSuppressed)) return;
@@ -289,7 +292,7 @@ class World {
       if (shown === undefined) this.#put(draft, step, undefined);
       else if (step.rank === 0) draft.delete();
       else this.#patch(draft, step, shown);
-      // Whoever settles a write that lost its unique values says that it is not to come back.
+      // Settling a write that lost its unique values also expires it, so that it cannot return.
     } else if (kind === 'settle' && region.isSuppressed && isSibling) draft.expire();
     draft.add({ kind: kind === 'refer' ? kind : 'settle', ...draft.head, conflicts: [conflict] });
     this.#publish(draft);
@@ -414,7 +417,7 @@ class World {
     }
   }
 
-  /** Everybody has everything, and people have decided what was for them. */
+  /** Delivers all writes to all regions, and settles the referred conflicts. */
   finish(draws: readonly number[]): void {
     this.#deliverAll(draws);
     const [hub] = this.regions;
@@ -438,7 +441,7 @@ class World {
       const { siblings, pending = [], tombstones, referred = [], withdrawn, ...book } = region.state;
       const isMark = referred.every(({ conflict }) => isDeepStrictEqual(conflict, siblings[0]?.dot));
       expectSame([tombstones, book, isMark], [[], {}, true], 'quiet regions forget');
-      // What may lose its unique values yet stays as it was written.
+      // A write that may still lose its unique values stays as it was written.
       if (this.#keeps && this.#profile.hasUniqueKeys && isMerged(region.state)) continue;
       expectSame(withdrawn, undefined, 'quiet regions forget withdrawn heads');
       expectSame(siblings.length < 2, true, 'quiet regions forget all but the winner');
@@ -505,7 +508,7 @@ class Draft {
     this.head = { dot, context: region.applied.clone(), time };
   }
 
-  /** What a write that covers the item has to carry along. */
+  /** The losers that a write which supersedes the item must carry. */
   get losers(): readonly Loser[] | undefined {
     const { state, isSuppressed } = this.region;
     const losers = losersOf(state, isSuppressed && state.siblings.length > 0);
@@ -587,7 +590,7 @@ test.each([
   );
 });
 
-/** Each is a mistake that somebody could make in good faith, or made. */
+/** Each is a plausible mistake, or one that was really made. */
 const PLANTED: Record<string, Partial<Rules> & { breaks: string }> = {
   'merged patches become one write where their item may give way': {
     breaks: 'collection changes no conflict',

@@ -35,7 +35,7 @@ import { runs } from '../../kit/properties.ts';
 interface Rules {
   apply(state: ItemState, operation: ItemOperation): ItemState;
   collect(state: ItemState, isStable: (dot: Dot) => boolean, now: number): ItemState | undefined;
-  /** What a region holds for stable. */
+  /** The writes that a region considers stable. */
   stable(tracker: StabilityTracker, applied: VersionVector): VersionVector;
   isDeliverable(applied: VersionVector, operation: ItemOperation): boolean;
 }
@@ -51,7 +51,7 @@ type Step =
   | { kind: 'put'; at: number; priority: number | undefined; skew: number }
   | { kind: 'patch'; at: number; priority: number | undefined; skew: number; edits: readonly PathEdit[] }
   | { kind: 'delete'; at: number; skew: number }
-  /** What is visible has expired, if all regions have it. */
+  /** The visible version expires, if all regions have it. */
   | { kind: 'expire'; at: number }
   | { kind: 'deliver'; at: number; which: number }
   | { kind: 'gossip'; at: number; to: number }
@@ -123,7 +123,7 @@ class World {
     return true;
   }
 
-  /** Everybody has everything: same vector, same state once all that is stable is gone. */
+  /** Delivers all writes. Then all regions must have the same vector, and the same state after collection. */
   finish(draws: readonly number[]): void {
     let draw = 0;
     const next = () => draws[draw++ % draws.length] ?? 0;
@@ -240,8 +240,8 @@ class World {
       if (other === region || !other.applied.equals(region.applied)) continue;
       expectSame(other.uncollected, region.uncollected, 'equal vectors, equal states');
       expectSame(visiblePut(other.state)?.body, shown?.body, 'equal vectors, equal bytes');
-      // What one of two equal regions knows to be stable is so at the other too, though that one may not
-      // know yet.
+      // Writes that one of two equal regions knows to be stable are stable in the other too, even if it does
+      // not know yet.
       const [one, two] = [region, other].map((each) => this.#rules.stable(each.tracker, each.applied));
       const isStable = (dot: Dot) => one?.covers(dot) === true || two?.covers(dot) === true;
       expectSame(

@@ -3,7 +3,10 @@ import type { JsonObject } from '../../../src/base/index.ts';
 import { seeds } from '../../kit/properties.ts';
 import { PATH, RegionDeployment, type RegionDeploymentOptions } from '../../kit/region-deployment.ts';
 
-/* What a user expects of `incr` around other conflicts: judged by counting, and by no rule of the merge. */
+/**
+ * What a user expects of `incr` around other conflicts, checked by counting and not by the rules of the
+ * merge.
+ */
 
 const DELAY_MS = 50;
 const TARGET = { path: PATH, partitionKey: ['p'], id: 'c' };
@@ -48,7 +51,7 @@ async function outcome(): Promise<JsonObject> {
 describe.each(Object.entries(MODES))('in mode %s', (_, container) => {
   test('increments that have seen a conflict all count, also while its loser is kept', async () => {
     await open({ container });
-    // Nothing is stable without it.
+    // While C is down, no write becomes stable.
     deployment.crash('C');
     await inEach(['A', 'B'], (name) => deployment.write(name, 'c', 0));
     await deployment.run(2 * DELAY_MS);
@@ -87,7 +90,7 @@ describe.each(Object.entries(MODES))('in mode %s', (_, container) => {
   );
 });
 
-test('increments count together that kept an item alive which a region beyond a cut has taken away', async () => {
+test('increments that kept an item alive all count, although a cut-off region expired it', async () => {
   await open({ container: { defaultTtl: 3 } });
   await deployment.until(deployment.write('A', 'c', 0));
   await deployment.run(2_000);
@@ -103,7 +106,7 @@ test('increments count together that kept an item alive which a region beyond a 
   expect(await outcome()).toMatchObject({ value: 20 });
 });
 
-test('a longer life counts beside a later patch, also when the item was taken away elsewhere', async () => {
+test('a raised ttl merges with a later patch, even if another region expired the item', async () => {
   await open({ container: { defaultTtl: 3 } });
   await deployment.until(deployment.write('A', 'c', 0));
   await deployment.run(2_000);
