@@ -36,7 +36,7 @@ class Node {
   readonly origin: number;
   readonly directory: string;
   state = new MemoryStoreState();
-  /** How wrong its wall clock is. */
+  /** The error of its wall clock. */
   aheadMs = 0;
   log!: Log;
   host!: PartitionHost;
@@ -102,7 +102,7 @@ class Node {
     this.partition = await this.host.open(NUMBER, this.origin, indexer);
   }
 
-  /** What is in the store stays; memory goes. */
+  /** Keeps the store, and loses all state in memory. */
   async crash(): Promise<void> {
     await this.host.abandon();
     await this.log.close();
@@ -121,7 +121,7 @@ class Node {
     return visible && parseBody(visible.body);
   }
 
-  /** Everything that `other` has and this node lacks, in one go. */
+  /** Receives all entries that `other` has and this node lacks, in one batch. */
   async pull(other: Node): Promise<void> {
     const entries = await other.partition.read(
       other.partition.coveredLsn(this.partition.vector) + 1,
@@ -159,19 +159,19 @@ function put(item: Record<string, unknown>): Intent {
   return { kind: 'put', priority: undefined, render: () => Buffer.from(JSON.stringify(item)) };
 }
 
-test('what a dropped partition had waiting for the store takes no room from the others', async () => {
+test('the dirty items of a dropped partition no longer cause backpressure', async () => {
   const node = await Node.open(1);
   await node.put('a', { text: 'x'.repeat(2 << 20) });
-  // Nothing has been fed yet: the batch waits for more.
+  // Nothing has been flushed yet: the batch waits for more items.
   expect(node.host.memory().dirtyBytes).toBeGreaterThan(2 << 20);
   await node.host.lifecycle.drop(NUMBER);
   expect(node.host.backpressure()).toBeUndefined();
 });
 
-test('who finds a partition comes after those who were told that it opened', async () => {
+test('onOpened listeners run before get() returns the partition', async () => {
   const node = await Node.open(1);
   const { host } = node;
-  // The order of deadlines is made while it opens.
+  // The expiry index is built while the partition opens.
   node.whileWritten = () => new Promise((resolve) => setTimeout(resolve, 20));
   const opened: number[] = [];
   host.onOpened((number) => opened.push(number));
@@ -184,15 +184,15 @@ test('who finds a partition comes after those who were told that it opened', asy
   await opening;
 });
 
-describe('much that arrives at once', () => {
+describe('a large batch of received entries', () => {
   async function entriesOf(node: Node, count: number): Promise<Uint8Array[]> {
     await Promise.all(Array.from({ length: count }, (_, n) => node.put(`a${n}`, { n })));
     return node.partition.read(1, 1 << 24);
   }
 
-  test('lets others run in between, and write', async () => {
+  test('yields to other work, including local writes', async () => {
     const [one, two] = [await Node.open(1), await Node.open(2)];
-    // So many that others get their turn twice however quick the machine is: see Turns.
+    // Enough entries to yield twice on any machine: see Turns.
     const count = 9_000;
     const entries = await entriesOf(one, count);
     const received = two.partition.receive(entries);
@@ -213,7 +213,7 @@ describe('much that arrives at once', () => {
     expect(two.partition.tail()).toBe(count + 1);
   });
 
-  test('leaves what came before damage, and takes the rest once it comes whole', async () => {
+  test('keeps the entries before a damaged one, and accepts the rest when resent intact', async () => {
     const [one, two] = [await Node.open(1), await Node.open(2)];
     const entries = await entriesOf(one, 600);
     const damaged = entries.map((bytes, n) => (n === 500 ? bytes.subarray(0, 3) : bytes));
@@ -227,7 +227,7 @@ describe('much that arrives at once', () => {
 
 describe('a clock', () => {
   test.each(['log', 'store'])(
-    'a time from an hour ahead is not followed, also once the %s is read',
+    'a timestamp an hour ahead does not move the clock, even after a restart from the %s',
     async (from) => {
       const [wrong, right] = [await Node.open(1), await Node.open(2)];
       wrong.aheadMs = 3_600_000;
@@ -247,7 +247,7 @@ describe('a clock', () => {
 });
 
 describe('one region', () => {
-  test('a decision sees the write before it, and an error waits for what it was based on', async () => {
+  test('a write sees the pending write before it, and its error waits until that is durable', async () => {
     const node = await Node.open(1);
     const first = node.put('a', { v: 1 });
     let seen: unknown;
@@ -275,7 +275,7 @@ describe('one region', () => {
     expect(numberOf()).toBeGreaterThan(born ?? 0);
   });
 
-  test.each([true, false])('a restart finds everything (store fed before: %s)', async (isFlushed) => {
+  test.each([true, false])('a restart finds every item (store flushed before: %s)', async (isFlushed) => {
     const node = await Node.open(1);
     for (let i = 0; i < 300; i++) await node.put(`a${i % 40}`, { v: i });
     await node.remove('a7');
@@ -289,7 +289,7 @@ describe('one region', () => {
     expect(node.partition.vector.get(1)).toBe(302);
   });
 
-  test('whenever a crash comes while the store is fed, no position claims an item that is missing', async () => {
+  test('after a crash at any point of a flush, the stored position covers no missing item', async () => {
     const node = await Node.open(1);
     for (let i = 0; i < 40; i++) {
       await node.put(`a${i}`, { v: i });
@@ -300,7 +300,7 @@ describe('one region', () => {
     }
   });
 
-  test('a store that was lost is made again from the log', async () => {
+  test('a lost store is rebuilt from the log', async () => {
     const node = await Node.open(1);
     for (let i = 0; i < 200; i++) await node.put(`a${i}`, { v: i });
     await node.host.close();
@@ -326,7 +326,7 @@ describe('one region', () => {
 });
 
 describe('queries read what writers wrote', () => {
-  test('whatever part of it the store already has', async () => {
+  test('whichever writes have been flushed to the store', async () => {
     const step = fc.oneof(
       {
         weight: 6,
@@ -371,7 +371,7 @@ describe('queries read what writers wrote', () => {
     );
   });
 
-  test('while a batch is in the store and nobody knows yet', async () => {
+  test('while a batch is in the store but the partition has not been told yet', async () => {
     const node = await Node.open(1);
     const shown = async () => (await node.scan()).items.map((item) => (item as { id: string; v: number }).v);
     for (const id of ['a0', 'a1', 'a2', 'a3']) await node.put(id, { v: 1 });
@@ -395,7 +395,7 @@ describe('queries read what writers wrote', () => {
     expect((await node.scan()).values).toEqual([1, 2, 3]);
   });
 
-  test('a source shows its own moment, not what comes later', async () => {
+  test('a query source shows its snapshot, not later writes', async () => {
     const node = await Node.open(1);
     await node.put('a', { v: 1 });
     await node.host.drain();
@@ -429,7 +429,7 @@ describe('queries read what writers wrote', () => {
 const everything = () => true;
 
 describe('two regions', () => {
-  test('concurrent writes end alike, and what was lost is collected once both have it', async () => {
+  test('concurrent writes converge, and the loser is collected once both regions have it', async () => {
     const [one, two] = [await Node.open(1), await Node.open(2)];
     await one.put('a', { v: 'one' });
     await two.put('a', { v: 'two' });
@@ -478,7 +478,7 @@ describe('two regions', () => {
     expect(one.partition.unsettled.counts).toMatchObject({ siblings: 0, tombstones: 0 });
   });
 
-  test('an entry whose causes are missing is refused', async () => {
+  test('an entry whose dependencies are missing is refused', async () => {
     const [one, two, three] = [await Node.open(1), await Node.open(2), await Node.open(3)];
     await one.put('a', { v: 1 });
     await two.pull(one);
@@ -496,8 +496,8 @@ describe('two regions', () => {
   });
 });
 
-describe('the end of a partition', () => {
-  test('dropping it fails what waits, refuses what comes, and leaves nothing behind', async () => {
+describe('dropping and failure of a partition', () => {
+  test('a drop fails pending waits, refuses new calls, and leaves nothing behind', async () => {
     const node = await Node.open(1);
     await node.put('a', { v: 1 });
     await node.host.drain();
@@ -527,7 +527,7 @@ describe('the end of a partition', () => {
     expect(two.read('a')).toEqual({ id: 'a', v: 2 });
   });
 
-  test('a log that somebody else appended to ends the node, not only the write', async () => {
+  test('an append by another writer to the log fails the node, not only the write', async () => {
     const node = await Node.open(1);
     const reasons: unknown[] = [];
     node.onFailed = (reason) => void reasons.push(reason);

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
 import { type HeldItem, ItemCache } from './item-cache.ts';
 
-/** Slabs of 2 KB: a few writes later, memory that was given back holds something else. */
+/** Slabs of 2 KB, so that freed memory is reused after a few writes. */
 const CACHE_BYTES = 32 << 10;
 
 function version(n: number, lsn: number): HeldItem {
@@ -14,7 +14,7 @@ function version(n: number, lsn: number): HeldItem {
 
 const textOf = (item: HeldItem | undefined) => item?.visible?.body.toString();
 
-test('lists and batches keep what was so then, while its memory is used again', () => {
+test('lists and flush batches keep their versions while the memory is reused', () => {
   const step = fc.constantFrom<(number | 'feed' | 'list')[]>(0, 0, 0, 1, 1, 2, 'feed', 'feed', 'list');
   fc.assert(
     fc.property(fc.array(step, { minLength: 150, maxLength: 150 }), (steps) => {
@@ -48,7 +48,7 @@ test('lists and batches keep what was so then, while its memory is used again', 
   );
 });
 
-test('versions that were replaced or fed give their memory back', () => {
+test('replaced and flushed versions free their memory', () => {
   const cache = new ItemCache(CACHE_BYTES).forPartition();
   const dirty = new DirtyItems(cache);
   for (let lsn = 1; lsn < 1_000; lsn++) {
@@ -60,11 +60,11 @@ test('versions that were replaced or fed give their memory back', () => {
   expect([2_048, 4_096]).toContain(cache.waiting.bytes);
 });
 
-test('what the cache had of an item does not outlast its being made anew', () => {
+test('a cached record of a deleted item does not survive its re-creation', () => {
   const cache = new ItemCache(CACHE_BYTES).forPartition();
   const dirty = new DirtyItems(cache);
   const item = version(0, 1);
-  // The filter of stored keys knows nothing of one that is gone, so nobody finds this.
+  // The filter of stored keys omits deleted items, so no lookup finds this record.
   cache.set({ ...item, state: { siblings: [], tombstones: [] }, visible: undefined });
   dirty.replace(undefined, item);
   for (const given of dirty.feed()) dirty.flushed(given);

@@ -5,7 +5,7 @@ import { StoredKeys } from './stored-keys.ts';
 
 const KEYS = Array.from({ length: 1_000 }, (_, n) => `AA/${n % 2 === 0 ? 'é' : 'e'}${n}`);
 
-/** Of a store that has KEYS, after so many looks in vain. */
+/** The key filter of a store that holds KEYS, after `misses` failed lookups. */
 async function open(misses: number) {
   const store = createMemoryStore({ state: new MemoryStoreState() });
   await store.write(KEYS.map((key) => ({ key: stateKey(1, key), value: Buffer.of(1) })));
@@ -14,13 +14,13 @@ async function open(misses: number) {
   return { store, keys };
 }
 
-test('a few misses are not worth reading all keys', async () => {
+test('a few misses do not start a scan of all keys', async () => {
   const { store, keys } = await open(100);
   await store.close();
   expect(keys.lacks('AA/absent')).toBe(false);
 });
 
-test('nothing is said to be lacking that was there before, or came during or after the reading', async () => {
+test('the filter never rules out a key that was added before, during or after the key scan', async () => {
   const { keys } = await open(500);
   expect(KEYS.filter((key) => keys.lacks(key))).toEqual([]);
   keys.add('AA/during');
@@ -29,7 +29,7 @@ test('nothing is said to be lacking that was there before, or came during or aft
   expect([...KEYS, 'AA/during', 'AA/after'].filter((key) => keys.lacks(key))).toEqual([]);
 });
 
-test('a filter of what has come and gone is made anew', async () => {
+test('a filter with many deleted keys is rebuilt', async () => {
   const { keys } = await open(500);
   await expect.poll(() => keys.lacks('AA/absent')).toBe(true);
   for (let n = 0; n < 10_000; n++) keys.add(`AA/gone ${n}`);
@@ -38,7 +38,7 @@ test('a filter of what has come and gone is made anew', async () => {
   expect(KEYS.filter((key) => keys.lacks(key))).toEqual([]);
 });
 
-test('a reading that is broken off lets go of the store, and tells nothing', async () => {
+test('an aborted key scan releases the store, and rules out no key', async () => {
   const { store, keys } = await open(500);
   keys.close();
   await store.close();

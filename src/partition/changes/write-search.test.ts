@@ -33,13 +33,13 @@ class CountedLog {
   }
 }
 
-/** Each step is a write by one region, or another region's hearing of all that the first has. */
+/** Each step is a write by one region, which may first receive all writes of another. */
 const steps = fc.array(
   fc.record({ writer: fc.integer({ min: 1, max: 3 }), hears: fc.option(fc.integer({ min: 1, max: 3 })) }),
   { maxLength: 120 },
 );
 
-test('every write is found where it stands, whoever had heard of whom', async () => {
+test('the search finds the LSN of every write, for any causal history', async () => {
   await fc.assert(
     fc.asyncProperty(steps, async (all) => {
       const log = new CountedLog();
@@ -60,19 +60,19 @@ test('every write is found where it stands, whoever had heard of whom', async ()
   );
 });
 
-/** `count` writes by one region that has seen all before. */
+/** Appends `count` writes of an origin that has seen all earlier writes. */
 function writeOn(log: CountedLog, origin: Origin, count: number): void {
   for (let left = count; left > 0; left--) log.append({ origin, n: log.vector.get(origin) + 1 }, log.vector);
 }
 
-test('where one region writes, nothing has to be looked for', async () => {
+test('with one write region, the search reads no log entry', async () => {
   const log = new CountedLog();
   writeOn(log, 1, 1_000);
   expect(await lsnOf(log, { origin: 1, n: 567 })).toBe(567);
   expect(log.reads).toBe(0);
 });
 
-test('what a region wrote that began late is found as soon in a long log', async () => {
+test('the search needs few reads in a long log, also for an origin that started late', async () => {
   const log = new CountedLog();
   writeOn(log, 1, 5_000);
   writeOn(log, 2, 3_000);

@@ -18,7 +18,7 @@ const PATCH: Put = {
 
 const entries = { 'a delete': [DELETE], 'a patch': [PATCH], 'a transaction': [DELETE, PATCH] };
 
-test.each(Object.entries(entries))('%s reads as it was written', (_, operations) => {
+test.each(Object.entries(entries))('%s survives a round trip', (_, operations) => {
   const changes = operations.map((operation, at) => ({ itemKey: `item ${at}`, operation }));
   const bytes = encodeEntry({ changes });
   expect(decodeEntry(bytes)).toEqual({ changes });
@@ -27,20 +27,17 @@ test.each(Object.entries(entries))('%s reads as it was written', (_, operations)
   expect(peekDot(bytes)).toEqual(HEAD.dot);
 });
 
-test.each(Object.entries(entries))(
-  '%s says what it replaced where somebody wants to know',
-  (_, operations) => {
-    const changes = operations.map((operation, at) => ({ itemKey: `item ${at}`, operation }));
-    const replaced = operations.map((_operation, at) => (at === 0 ? { origin: 2, n: 4 } : undefined));
-    const bytes = encodeEntry({ changes, replaced });
-    expect(decodeEntry(bytes)).toEqual({ changes, replaced });
-    expect(peekEntry(bytes)).toEqual(HEAD);
-    expect([...itemKeysIn(bytes)]).toHaveLength(changes.length);
-  },
-);
+test.each(Object.entries(entries))('%s can record the versions that it replaced', (_, operations) => {
+  const changes = operations.map((operation, at) => ({ itemKey: `item ${at}`, operation }));
+  const replaced = operations.map((_operation, at) => (at === 0 ? { origin: 2, n: 4 } : undefined));
+  const bytes = encodeEntry({ changes, replaced });
+  expect(decodeEntry(bytes)).toEqual({ changes, replaced });
+  expect(peekEntry(bytes)).toEqual(HEAD);
+  expect([...itemKeysIn(bytes)]).toHaveLength(changes.length);
+});
 
 test.each(Object.entries(entries))(
-  '%s goes without its items to those who hold none of them',
+  '%s is stripped of its items for a reader that holds none of them',
   (_, operations) => {
     const changes = operations.map((operation, at) => ({ itemKey: `item ${at}`, operation }));
     const bytes = encodeEntry({ changes });
@@ -52,13 +49,13 @@ test.each(Object.entries(entries))(
   },
 );
 
-test.each(Object.entries(entries))('%s that is cut short anywhere is damage', (_, operations) => {
+test.each(Object.entries(entries))('%s truncated anywhere throws LogDamagedError', (_, operations) => {
   const bytes = encodeEntry({ changes: operations.map((operation) => ({ itemKey: 'item', operation })) });
   for (let length = 0; length < bytes.length; length++)
     expect(() => decodeEntry(bytes.subarray(0, length)), `cut to ${length}`).toThrow(LogDamagedError);
 });
 
-test('a value that is no JSON, and a vector that is none, are damage', () => {
+test('invalid JSON and an invalid vector throw LogDamagedError', () => {
   const bytes = encodeEntry({ changes: [{ itemKey: 'item', operation: PATCH }] });
   const text = Buffer.from(bytes);
   text.write('!', text.indexOf('{"c"'));

@@ -3,7 +3,7 @@ import { itemKey } from './item-key.ts';
 import { decodeDocument } from './record.ts';
 import { encodeDocument } from './stored-document.ts';
 
-test('a document has all that its write said', () => {
+test('a document record keeps every field of its write', () => {
   const key = itemKey('AA', 'i');
   const plain = {
     dot: { origin: 3, n: 7 },

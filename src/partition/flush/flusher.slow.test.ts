@@ -5,10 +5,10 @@ import { createNodeRuntime, type Runtime } from '../../runtime/index.ts';
 import { itemKey } from '../codec/item-key.ts';
 
 const ITEMS = 100;
-/** That the flusher makes of them, and again when it tells the partition. */
+/** The slices of work in one batch: once to build it, and once to notify the partition. */
 const PIECES = 2 * (ITEMS / 4);
 
-/** A node with items that wait, of whose event loop requests take a millisecond in each turn. */
+/** A node with dirty items, where requests take a millisecond in each turn of the event loop. */
 async function openBusy(item = {}) {
   const real = createNodeRuntime();
   let turns = 0;
@@ -36,14 +36,14 @@ async function openBusy(item = {}) {
   return { host, partition, turns: () => turns, begin: () => begin() };
 }
 
-test('a batch that nobody waits for leaves most turns of a busy loop alone', async () => {
+test('a background flush skips most turns of a busy event loop', async () => {
   const { partition, turns, begin } = await openBusy();
   begin();
   await expect.poll(() => partition.dirty.size).toBe(0);
   expect(turns()).toBeGreaterThan(3 * PIECES);
 });
 
-test.each([false, true])('a batch is quick when somebody waits for it; begun before: %s', async (isBegun) => {
+test.each([false, true])('an awaited flush runs at full speed; begun before: %s', async (isBegun) => {
   const { host, partition, turns, begin } = await openBusy();
   if (isBegun) begin();
   await host.drain();
@@ -51,7 +51,7 @@ test.each([false, true])('a batch is quick when somebody waits for it; begun bef
   expect(turns()).toBeLessThan(1.5 * PIECES);
 });
 
-test('items with thousands of terms go one by one', async () => {
+test('items with thousands of terms are indexed one in each turn', async () => {
   const { host, partition, turns } = await openBusy({
     words: Array.from({ length: 1_500 }, (_, i) => `w${i}`),
   });
@@ -67,7 +67,7 @@ test('items with thousands of terms go one by one', async () => {
   expect(seen.size).toBe(ITEMS);
 });
 
-test('new items are fed in small batches while they come slowly; replaced ones wait for a full one', async () => {
+test('a trickle of new items is flushed in small batches; replaced ones wait for a full one', async () => {
   let ms = 0;
   const runtime = { ...createNodeRuntime(), monotonicMs: () => ms, after: () => () => undefined };
   const { partition } = await PartitionNode.open({ number: 1, host: { runtime, batchItems: 40 } });

@@ -12,7 +12,7 @@ const put: Intent = {
 };
 const everything = () => true;
 
-/** A node on which so many items were written and deleted again, and whose store knows it. */
+/** A node with `count` tombstones, all flushed to the store. */
 async function withMarks(count: number): Promise<PartitionNode> {
   const node = await PartitionNode.open({ number: NUMBER, host: { cacheBytesMax: 1 } });
   const keys = Array.from({ length: count }, (_, n) => itemKey('0A', `i${n}`));
@@ -22,7 +22,7 @@ async function withMarks(count: number): Promise<PartitionNode> {
   return node;
 }
 
-test('what becomes stable at once leaves writers their room', async () => {
+test('collecting many tombstones at once causes no backpressure on writers', async () => {
   const { host, partition } = await withMarks(500);
   let isOver = false;
   const collected = host
@@ -44,7 +44,7 @@ test('what becomes stable at once leaves writers their room', async () => {
   expect(partition.applied.unsettled).toBe(0);
 });
 
-test('deleted items that a region lacks are not looked at, however many there are', async () => {
+test('the collector does not read tombstones that are not stable yet', async () => {
   const { host, partition, store } = await withMarks(20);
   const read = vi.spyOn(store, 'get');
   const collect = (n: number) =>

@@ -11,7 +11,7 @@ function entry(n: number, context: VersionVector): Entry {
   return { changes: [{ itemKey: 'k', operation }] };
 }
 
-test('who has forgotten nothing takes in everything, and knows nothing of anybody', () => {
+test('before any collection, the horizon admits every entry and knows no peer', () => {
   const fresh = new CollectionHorizon(undefined);
   fresh.admit([entry(1, at())], 1);
   expect(fresh.isWithin(at())).toBe(true);
@@ -19,7 +19,7 @@ test('who has forgotten nothing takes in everything, and knows nothing of anybod
   expect(fresh.unfed).toBeUndefined();
 });
 
-test('an entry of somebody who had not seen what was forgotten is not taken in', () => {
+test('an entry whose causal context does not cover the horizon is refused', () => {
   const forgetful = new CollectionHorizon(undefined);
   forgetful.reach(horizon(at([1, 2], [2, 3]), 1, 2, 3));
   forgetful.admit([entry(1, at([1, 2], [2, 3], [3, 1])), entry(2, at([1, 9], [2, 3], [3, 2]))], 7);
@@ -28,7 +28,7 @@ test('an entry of somebody who had not seen what was forgotten is not taken in',
   expect(admit).toThrow(/write 3.2 needs merge state .* is \(1:2 2:2\), .* up to \(1:2 2:3\)/);
 });
 
-test('those who were members then had it on their disks, and only they', () => {
+test('only the members at the time of a collection are known to hold its horizon', () => {
   const forgetful = new CollectionHorizon(undefined);
   forgetful.reach(horizon(at([1, 2]), 1, 2));
   expect(String(forgetful.knownOf(2))).toBe('1:2');
@@ -38,7 +38,7 @@ test('those who were members then had it on their disks, and only they', () => {
   expect(String(forgetful.knownOf(4))).toBe('1:3');
 });
 
-test('it never goes back, also when rounds overlap or a newcomer lacks something', () => {
+test('the horizon never moves back, even when rounds overlap or a new member lags', () => {
   const forgetful = new CollectionHorizon(undefined);
   const far = horizon(at([1, 5], [2, 5]), 1, 2);
   forgetful.reach(far);
@@ -49,7 +49,7 @@ test('it never goes back, also when rounds overlap or a newcomer lacks something
   expect(forgetful.isWithin(at([1, 5], [2, 5], [3, 1]))).toBe(true);
 });
 
-test('it comes back from the store as it was', () => {
+test('the horizon survives a round trip through the store', () => {
   const forgetful = new CollectionHorizon(undefined);
   const next = horizon(at([1, 5], [1023, 2 ** 40]), 1, 1023);
   forgetful.reach(next);
@@ -62,7 +62,7 @@ test('it comes back from the store as it was', () => {
   expect(loaded.isWithin(at([1, 4], [1023, 2 ** 40]))).toBe(false);
 });
 
-test('what all were heard to have only grows, and outlives the region that heard it', () => {
+test('the vector that all members reported only grows, and survives a restart', () => {
   const fresh = new CollectionHorizon(undefined);
   expect(fresh.heardOf(1)).toBeUndefined();
   fresh.hear(horizon(at([1, 5]), 1, 2));

@@ -19,7 +19,7 @@ function deleted(key: HeldItem['key']): HeldItem {
   return { key, state: { ...EMPTY_ITEM, tombstones }, visible: undefined, lsn: 1 };
 }
 
-test('what was deleted is counted, and nobody who asks for conflicts meets it', () => {
+test('tombstones are counted, but not listed as conflicts', () => {
   const items = new UnsettledItems(0);
   for (const key of KEYS) items.note(undefined, deleted(key));
   expect([items.size, items.counts]).toEqual([2, { ...NONE, tombstones: 2 }]);
@@ -28,7 +28,7 @@ test('what was deleted is counted, and nobody who asks for conflicts meets it', 
   expect([items.size, items.counts]).toEqual([1, { ...NONE, tombstones: 1 }]);
 });
 
-test('there is nothing to collect until more is stable, also when the vector is moved in place', () => {
+test('a round begins only when the stable vector has grown, even if it was changed in place', () => {
   const items = new UnsettledItems(1);
   const stable = new VersionVector([[1, 1]]);
   expect(items.beginRound(stable)).toBe(true);
@@ -40,7 +40,7 @@ test('there is nothing to collect until more is stable, also when the vector is 
   expect(items.beginRound(stable)).toBe(true);
 });
 
-test('millions that wait are not gone through each second', () => {
+test('a million unsettled items are not scanned every second', () => {
   const items = new UnsettledItems(1_000_000);
   const stable = new VersionVector();
   let rounds = 0;
@@ -53,7 +53,7 @@ test('millions that wait are not gone through each second', () => {
   expect(rounds).toBe(2);
 });
 
-test.each(['this', 'an earlier'])('what %s program stored is known after a restart', async (program) => {
+test.each(['this', 'an earlier'])('unsettled items stored by %s program are reloaded', async (program) => {
   const put = (by: string): Intent => ({
     kind: 'put',
     priority: undefined,

@@ -1,4 +1,4 @@
-// What a host does in the background, and what meets it there: other policies, splits, drops, transactions.
+// A host's background work, racing with policy changes, splits, drops and transactions.
 import { expect, test, vi } from 'vitest';
 import { MemoryStoreState } from '../../../test/kit/memory-store.ts';
 import { EVERYTHING, makeFolder, PartitionNode } from '../../../test/kit/partition-node.ts';
@@ -72,14 +72,14 @@ async function listed(source: QuerySource): Promise<string[]> {
   return idsOf(source, numbers);
 }
 
-/** Undefined when the source leaves it to a scan. */
+/** Undefined when the source falls back to a scan. */
 async function nearest(source: QuerySource): Promise<string[] | undefined> {
   const found = await source.nearest?.({ path: ['v'], vector: [0, 0], count: 5, beam: 64, isExact: true });
   const ids = await idsOf(source, found?.numbers ?? []);
   return found && ids.sort();
 }
 
-/** The next batch is committed when `go` says so. */
+/** Holds the commit of the next batch until `go` is called. */
 function holdNextBatch(store: Store) {
   const [reached, go] = [signal(), signal()];
   const batch = store.batch.bind(store);
@@ -109,7 +109,7 @@ const splitChildren = (defaultTtl?: number): SplitChild[] =>
     rules: { defaultTtl, descent: { ancestors: [1], share, range } },
   }));
 
-test('a policy that changes during the first batch is followed', async () => {
+test('an indexing policy that changes during the first flush is applied', async () => {
   const { host, partition, store } = await PartitionNode.open({ number: 1 });
   await partition.write(key('a'), () => put('a'));
   const held = holdNextBatch(store);
@@ -121,7 +121,7 @@ test('a policy that changes during the first batch is followed', async () => {
   await expect.poll(() => conversionPercent(partition), { timeout: 30_000 }).toBe(100);
 });
 
-test('what a transaction rolled back is not in the vectors', async () => {
+test('a rolled-back write does not affect the vector index', async () => {
   const { host, partition } = await PartitionNode.open({ number: 1, indexer: VECTORS });
   await partition.write(key('a'), () => put('a', { v: [0, 0] }));
   await partition.write(key('b'), () => put('b', { v: [1, 0] }));
@@ -132,7 +132,7 @@ test('what a transaction rolled back is not in the vectors', async () => {
   expect(await nearest(await host.openSource(partition))).toEqual(['a', 'b']);
 });
 
-test('a transaction that has written searches without them: they lack its own', async () => {
+test('a transaction that has written skips the vector index, which lacks its writes', async () => {
   const { host, partition } = await PartitionNode.open({ number: 1, indexer: VECTORS });
   await partition.write(key('a'), () => put('a', { v: [0, 0] }));
   const transaction = partition.begin('0A');
@@ -141,7 +141,7 @@ test('a transaction that has written searches without them: they lack its own', 
   expect(await nearest(await host.openSource(partition, { overlay: transaction.overlay() }))).toBeUndefined();
 });
 
-test('an item that a longer time to live brings back is in the vectors', async () => {
+test('an item that a longer time to live revives is found in the vector index', async () => {
   const { host, partition, expire } = await openWithClock(VECTORS);
   await host.lifecycle.setDefaultTtl(partition, 10);
   await partition.write(key('a'), () => put('a', { v: [0, 0] }));
@@ -153,7 +153,7 @@ test('an item that a longer time to live brings back is in the vectors', async (
   expect(await nearest(await host.openSource(partition))).toEqual(['a', 'b']);
 });
 
-test('a rule that ends and begins during one batch leaves no old deadline', async () => {
+test('turning time to live off and on during one flush leaves no old deadline', async () => {
   const { host, partition, store, expire } = await openWithClock();
   await host.lifecycle.setDefaultTtl(partition, 10);
   await partition.write(key('a'), () => put('a'));
@@ -161,7 +161,7 @@ test('a rule that ends and begins during one batch leaves no old deadline', asyn
   const drained = host.drain();
   await held.reached;
   await host.lifecycle.setDefaultTtl(partition, undefined);
-  // Clearing many deadlines takes a while, and it clears what was there when it began.
+  // Clearing many deadlines is slow, and removes only those that existed when it began.
   const cleared = signal();
   const clear = store.clear.bind(store);
   store.clear = (from, to) => clear(from, to).then(() => cleared.promise);
@@ -178,7 +178,7 @@ test('a rule that ends and begins during one batch leaves no old deadline', asyn
   expect(await listed(await host.openSource(partition))).toEqual(['a']);
 });
 
-test('a query that waits for deadlines while its partition is split is sent to the splitChildren', async () => {
+test('a query that waits for the expiry index during a split gets PartitionKeyRangeGone', async () => {
   const { host, partition, store, expire } = await openWithClock();
   await fill({ host, partition }, 600);
   expire();
@@ -210,13 +210,13 @@ test('a transaction that reads while its partition is dropped breaks no invarian
   expect(thrown).toBeUndefined();
 });
 
-test('an splitChild that still grows when it is to succeed applies each entry once', async () => {
+test('a split child that is still being built when it takes over applies each entry once', async () => {
   const { host, partition, store, log } = await PartitionNode.open({ number: 1 });
   await partition.write(key('a'), () => put('a'));
   const [before] = splitChildren(10) as [SplitChild];
   const [after] = splitChildren() as [SplitChild];
   await host.lifecycle.grow(before);
-  // The rule ends, and the removal of its mark waits for the disk.
+  // Time to live is turned off, and the removal of its marker waits for the disk.
   const synced = signal();
   const write = store.write.bind(store);
   store.write = (writes) => {
@@ -239,8 +239,8 @@ test('an splitChild that still grows when it is to succeed applies each entry on
   expect(host.get(2)?.applied.lsn).toBe(2);
 });
 
-test('an splitChild that was split before it served here leaves no views behind', async () => {
-  // Views of what was split are kept for some seconds.
+test('a split child that was split again before it served here leaves no views behind', async () => {
+  // The views of a split partition are kept for some seconds.
   const after: typeof real.after = (ms, task) => real.after(Math.min(ms, 5), task);
   const { host, partition, store } = await PartitionNode.open({
     number: 1,
@@ -268,7 +268,7 @@ test('an splitChild that was split before it served here leaves no views behind'
   });
 });
 
-test('collection that meets a drop breaks no invariant', async () => {
+test('garbage collection that races with a drop breaks no invariant', async () => {
   const { host, partition, store, expire } = await openWithClock();
   await host.lifecycle.setDefaultTtl(partition, 10);
   await fill({ host, partition }, 1_100);
@@ -300,7 +300,7 @@ test('collection that meets a drop breaks no invariant', async () => {
   expect(outcome).toBeUndefined();
 });
 
-test('a transaction that queries after its partition was dropped is told so', async () => {
+test('a transaction that queries after its partition was dropped gets OwnerNotFound', async () => {
   const { host, partition } = await PartitionNode.open({ number: 1 });
   await partition.write(key('a'), () => put('a'));
   await host.drain();
@@ -310,7 +310,7 @@ test('a transaction that queries after its partition was dropped is told so', as
   await expect(opening).rejects.toMatchObject({ code: 'OwnerNotFound' });
 });
 
-test('views whose clearing a crash cut short, wherever, are made anew when they are wanted after all', async () => {
+test('views whose clearing a crash interrupted at any point are rebuilt on the next open', async () => {
   for (let writes = 1, isThrough = false; !isThrough; writes++) {
     const place = { number: 1, folder: await makeFolder(), state: new MemoryStoreState() };
     const before = await PartitionNode.open(place);

@@ -16,7 +16,7 @@ function start(folder: string, state: MemoryStoreState): Promise<PartitionNode> 
   return PartitionNode.open({ number: NUMBER, folder, state, writeMsMax: 1 });
 }
 
-/** What the index says of one path, and what the items say themselves. */
+/** Compares the index of one path with the items. */
 async function compareIndex({ host, partition }: PartitionNode): Promise<number> {
   const source = await host.openSource(partition);
   const all = source.scanNumbers({});
@@ -65,7 +65,7 @@ async function storedRuns(store: Store): Promise<number[]> {
 const nextTurn = () => new Promise<void>((resolve) => runtime.after(2, resolve));
 
 describe('the runs of an index', () => {
-  test('are merged while writers go on and after crashes, and say what the items say', async () => {
+  test('are merged during writes and after crashes, and agree with the items', async () => {
     const directory = await makeFolder();
     const state = new MemoryStoreState();
     let node = await start(directory, state);
@@ -147,7 +147,7 @@ describe('the runs of an index', () => {
     expect(await compareIndex(node)).toBe(6);
   });
 
-  test('are not merged at leisure while a stop waits for that, however busy the process is', async () => {
+  test('stop merging at background pace when a shutdown waits, however busy the process is', async () => {
     let busyMs = 0;
     const soon = (task: () => void) =>
       runtime.soon(() => {
@@ -210,7 +210,7 @@ describe('the choice of runs', () => {
     expect(sizes(900, 50, 60, 70, 50, 60, 70, 50, 60, 1, 1)).toHaveLength(10);
   });
 
-  test('takes as many of the newest runs as queries have paid for', () => {
+  test('takes more of the newest runs as queries seek in them more often', () => {
     const after = (seeks: number) =>
       chooseRuns([90_000, 900, 50, 1].map((size) => run(size, seeks)))?.map(({ id }) => id);
     expect(after(100)).toBeUndefined();
@@ -220,7 +220,7 @@ describe('the choice of runs', () => {
     expect(chooseRuns([run(1, 1e9)])).toBeUndefined();
   });
 
-  test('takes for queries only what the disk has room for', () => {
+  test('merges for queries only as much as fits on the disk', () => {
     const runs = [90_000, 900, 50, 1].map((size) => run(size, 200_000));
     expect(chooseRuns(runs, (bytes) => bytes < 1 << 20)?.map(({ id }) => id)).toEqual([900, 50, 1]);
   });
@@ -230,6 +230,6 @@ describe('the choice of runs', () => {
   });
 });
 
-test('the key of an item stands apart from its properties', () => {
+test('the key term of an item has a reserved path id', () => {
   expect(keyTerm('05C1').startsWith('\0'.repeat(8))).toBe(true);
 });

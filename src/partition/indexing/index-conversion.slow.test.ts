@@ -56,7 +56,7 @@ async function putMany(
   await Promise.all(Array.from({ length: count }, (_, i) => put(node, `i${i}`, item(i))));
 }
 
-/** Whatever a source says that its indexes know wholly must be what the items say. */
+/** Checks that every path which the source claims to index fully agrees with the items. */
 async function checkCoveredPaths({ host, partition }: PartitionNode): Promise<number> {
   const source = await host.openSource(partition);
   const all = source.scanNumbers({});
@@ -108,7 +108,7 @@ async function checkWholeIndex({ host, store, partition }: PartitionNode): Promi
 }
 
 describe('a changed policy', () => {
-  test('is followed while writers go on, restarts come between and the next change comes too soon', async () => {
+  test('is applied despite concurrent writes, restarts and a further change', async () => {
     const directory = await makeFolder();
     const state = new MemoryStoreState();
     let wanted = POLICIES[0] as Indexer;
@@ -148,7 +148,7 @@ describe('a changed policy', () => {
     await node.close();
   });
 
-  test('leaves what both policies know in use, and tells how far it has come', async () => {
+  test('keeps the indexes that both policies share in use, and reports its progress', async () => {
     const node = await start(await makeFolder(), new MemoryStoreState(), POLICIES[1] as Indexer);
     await putMany(node, 3_000, (i) => ({ a: i, b: i, o: { x: i } }));
     await node.host.drain();

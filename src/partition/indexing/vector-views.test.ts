@@ -33,7 +33,7 @@ function indexerOf(indexType: 'flat' | 'diskANN') {
 interface Node {
   readonly host: PartitionHost;
   readonly partition: Partition;
-  /** The wall clock, which stands unless it is set. */
+  /** The wall clock, which moves only when the test sets it. */
   readonly clock: { ms: number };
   put(id: string, deep: unknown): Promise<unknown>;
   remove(id: string): Promise<unknown>;
@@ -98,7 +98,7 @@ async function open(indexType: 'flat' | 'diskANN', vectorBytesMax?: number): Pro
 }
 
 describe.each(['flat', 'diskANN'] as const)('%s', (indexType) => {
-  test('finds what is there, whether or not the store has it, and follows every change', async () => {
+  test('finds dirty and stored vectors, and follows every change', async () => {
     const node = await open(indexType);
     await Promise.all(Array.from({ length: 40 }, (_, i) => node.put(`i${i}`, { v: [i, 0] })));
     await node.put('no vector', { v: 'text' });
@@ -120,7 +120,7 @@ describe.each(['flat', 'diskANN'] as const)('%s', (indexType) => {
     for (const source of [first, second, third]) await source.close();
   });
 
-  test('members alone are found when there are any', async () => {
+  test('a search with a member set finds only members', async () => {
     const node = await open(indexType);
     for (let i = 0; i < 10; i++) await node.put(`i${i}`, { v: [i, 0] });
     const source = await node.host.openSource(node.partition);
@@ -131,7 +131,7 @@ describe.each(['flat', 'diskANN'] as const)('%s', (indexType) => {
     await source.close();
   });
 
-  test('any order of changes and queries gives what comparing all items gives', async () => {
+  test('any order of changes and queries gives the results of a brute-force search', async () => {
     const node = await open(indexType);
     const truth = new Map<string, number[]>();
     let seed = 1;
@@ -221,7 +221,7 @@ describe.each(['stored', 'in memory'])('an item that has expired, %s,', (where) 
   });
 });
 
-test('without room for the vectors there is no answer, and nothing is kept', async () => {
+test('without memory for the vectors, the view gives no answer and keeps nothing', async () => {
   const node = await open('flat', 1_000);
   for (let i = 0; i < 30; i++) await node.put(`i${i}`, { v: [i, 0] });
   const source = await node.host.openSource(node.partition);
@@ -252,7 +252,7 @@ test('paths without an index, and vectors of another length, have no answer', as
   await source.close();
 });
 
-test('others have their turn while a view is built from many small items', async () => {
+test('building a view from many small items yields to other work', async () => {
   let nowMs = 0;
   const turnsMs: number[] = [];
   const views = new VectorViews({

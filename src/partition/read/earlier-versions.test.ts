@@ -31,7 +31,7 @@ test('each snapshot finds the version of its time, and closing them frees all', 
   expect(versions.bytes).toBe(0);
 });
 
-test('a merge under the same dot is a change, and an equal copy is none', () => {
+test('a merge under the same dot counts as a change, and an equal copy does not', () => {
   const { versions, partition } = serving();
   const snapshot = versions.open();
   versions.note(partition, 'copied', version(1), version(1));
@@ -48,7 +48,7 @@ test('past the memory limit the oldest snapshot ends', () => {
   expect([old.covers(partition), young.covers(partition)]).toEqual([false, true]);
 });
 
-test('a snapshot covers a partition that came later only if that came empty', () => {
+test('a snapshot covers a partition that opened later only if it opened empty', () => {
   const versions = new EarlierVersions();
   const snapshot = versions.open();
   const [created, moved] = [partitionAt(0), partitionAt(5)];

@@ -16,7 +16,7 @@ const steps = fc.array(
   { maxLength: 60 },
 );
 
-test('it is a set, and so is each copy as it was', () => {
+test('a NumberSet and each of its copies behave like independent Sets', () => {
   fc.assert(
     fc.property(steps, (some) => {
       const copies: [NumberSet, Set<number>][] = [[new NumberSet(), new Set()]];

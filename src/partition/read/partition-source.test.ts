@@ -18,7 +18,7 @@ async function write(partition: Partition, count: number): Promise<void> {
   expect(partition.dirty.size).toBe(count);
 }
 
-test('a query finds what was just written while others have their turn', async () => {
+test('a query over dirty items finds them all, and yields to other work', async () => {
   const real = createNodeRuntime();
   let turns = 0;
   const runtime: Runtime = {
@@ -48,10 +48,10 @@ test('repeated scans over many dirty items wait for a flush', async () => {
   expect(host.scanBackpressure(partition)).toBeUndefined();
 });
 
-test('what is written while a query begins is not in it', async () => {
+test('a query does not see writes made while its source opens', async () => {
   const real = createNodeRuntime();
   let hurries = false;
-  // Time flies: whoever asks for a turn has worked for long enough.
+  // The clock runs fast, so every check of the time slice yields.
   let ms = 0;
   const runtime: Runtime = { ...real, monotonicMs: () => (hurries ? ++ms * 10 : 0) };
   const { host, partition } = await PartitionNode.open({ number: 1, host: { runtime } });
@@ -72,7 +72,7 @@ test('what is written while a query begins is not in it', async () => {
   await source.close();
 });
 
-test('nor is what is written later, when it has been stored and read from there', async () => {
+test('a query does not see a later write, even after that is flushed and read from the store', async () => {
   // Nothing stays in the cache but what was read last.
   const { host, partition } = await PartitionNode.open({ number: 1, host: { cacheBytesMax: 4_000 } });
   const { put } = await rewrite(partition, 'a', 'early');
@@ -89,7 +89,7 @@ test('nor is what is written later, when it has been stored and read from there'
   await source.close();
 });
 
-test('who asks for one path again and again is told the same', async () => {
+test('repeated index scans of one path give the same postings', async () => {
   const { host, partition } = await PartitionNode.open({ number: 1 });
   await write(partition, 700);
   const source = await host.openSource(partition);

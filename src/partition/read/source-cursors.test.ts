@@ -3,7 +3,7 @@ import { termBytes } from '../../index/index.ts';
 import type { PostingScan } from '../indexing/index-reader.ts';
 import { type Cursor, HiddenNumbers, StoredNumbers, StoredPostings, StoredValues } from './source-cursors.ts';
 
-/** As many items have each value, and of all those only the last is shown. */
+/** Each value has the same number of items, and only the very last item is visible. */
 const VALUES = 9;
 const ITEMS = 1_000;
 const LAST = VALUES * ITEMS - 1;
@@ -31,7 +31,7 @@ const KINDS = {
 test.each([
   ['postings', { term: `p${VALUES - 1}`, number: LAST }],
   ['numbers', LAST],
-] as const)('%s behind many hidden items are found, and others have their turn', async (kind, last) => {
+] as const)('a cursor finds %s behind many hidden items, and yields meanwhile', async (kind, last) => {
   const how = passing();
   const cursor = KINDS[kind](how);
   expect(await cursor.next(1)).toEqual([last]);

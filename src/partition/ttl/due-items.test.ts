@@ -96,7 +96,7 @@ async function perform(world: Expiring, one: Step): Promise<void> {
       world.clock.ms += one[1];
       return;
     case 'feed': {
-      // Also while it is under way.
+      // The test may go on while the flush is still running.
       const flushed = host.drain();
       if (one[1]) await flushed;
       return;
@@ -108,7 +108,7 @@ async function perform(world: Expiring, one: Step): Promise<void> {
   }
 }
 
-test('queries find what is shown, whatever expires, comes back or is being stored', async () => {
+test('queries find exactly the visible items, whatever expires, revives or is being flushed', async () => {
   const steps = fc.array(step, { minLength: 5, maxLength: 30, size: 'max' });
   await fc.assert(
     fc.asyncProperty(steps, async (some) => {
@@ -123,7 +123,7 @@ test('queries find what is shown, whatever expires, comes back or is being store
   );
 });
 
-/** What is read of the store's order of deadlines, and what happens once meanwhile. */
+/** Counts the reads of the expiry index, and holds hooks that run once during a read. */
 interface Look {
   read: number;
   meanwhile?: (() => Promise<void>) | undefined;
@@ -165,7 +165,7 @@ function watchDeadlines(store: Store): Look {
   return look;
 }
 
-test('what has expired is looked up once, and not by each query', async () => {
+test('expired items are looked up once, not by each query', async () => {
   const world = await Expiring.open();
   for (const one of IDS) await world.write(one);
   await world.node.host.drain();
@@ -178,13 +178,13 @@ test('what has expired is looked up once, and not by each query', async () => {
   expect(deadlines.read).toBe(IDS.length);
 });
 
-test('what is stored while deadlines are looked up counts as it is stored', async () => {
+test('an item that is renewed and flushed during the deadline lookup stays visible', async () => {
   const world = await Expiring.open();
   await world.write('a');
   await world.node.host.drain();
   const deadlines = watchDeadlines(world.node.store);
   deadlines.meanwhile = async () => {
-    // Here it has not expired, and lives on.
+    // With the clock set back, the item has not expired, and is renewed.
     world.clock.ms -= 5_000;
     await world.write('a', 20);
     await world.node.host.drain();
@@ -194,7 +194,7 @@ test('what is stored while deadlines are looked up counts as it is stored', asyn
   expect(await world.listed()).toEqual(['a']);
 });
 
-test('so does what is stored when they are all read, before the look has ended', async () => {
+test('expired items that are flushed just before the deadline lookup ends stay hidden', async () => {
   const world = await Expiring.open();
   await world.write('a');
   await world.write('b');
@@ -203,7 +203,7 @@ test('so does what is stored when they are all read, before the look has ended',
   expect(await world.listed()).toEqual([]);
 });
 
-test('expired items that have to stay are looked at again when that may have changed', async () => {
+test('expired items that cannot be removed yet are reread only when that may have changed', async () => {
   const world = await Expiring.open();
   const { store, host, partition } = world.node;
   for (const one of ['a', 'b']) await world.write(one);
@@ -231,14 +231,14 @@ test('expired items that have to stay are looked at again when that may have cha
   expect(partition.applied.itemCount).toBe(0);
 });
 
-test('what waits is looked at again also where something expires all the time, and something lives on', async () => {
+test('deferred expired items are collected even while others expire or are renewed', async () => {
   const world = await Expiring.open();
   const { host, partition } = world.node;
   await world.write('a');
   await world.write('b');
   await host.drain();
   world.clock.ms += 11_000;
-  // One that had expired lives on: a clock went back.
+  // An expired item is renewed, because the clock went back.
   await world.node.host.openSource(partition).then((source) => source.close());
   world.clock.ms -= 5_000;
   await world.write('b', -1);

@@ -15,7 +15,7 @@ const put = (text: string): Intent => ({
   render: () => Buffer.from(`{"id":"i","v":"${text}"}`),
 });
 
-/** A store in which something happens once after documents were read. */
+/** A store that runs `meanwhile` once, after the first read of documents. */
 function interrupted(store: Store, meanwhile: () => Promise<void>): Store {
   let isOver = false;
   const cursorOf = (cursor: StoreCursor): StoreCursor => ({
@@ -43,7 +43,7 @@ function interrupted(store: Store, meanwhile: () => Promise<void>): Store {
   });
 }
 
-/** How many items stand in the store's order of deadlines. */
+/** The number of items in the expiry index of the store. */
 async function deadlinesIn(store: Store): Promise<number> {
   const snapshot = store.snapshot();
   const request = { defaultTtl: 1, nowMs: Date.now() + 60_000 };
@@ -53,7 +53,7 @@ async function deadlinesIn(store: Store): Promise<number> {
   return count;
 }
 
-test('an item that is renewed while deadlines are put in order stands at its new one only', async () => {
+test('an item that is renewed while the expiry index is built has only its new deadline', async () => {
   const [west, east] = [
     await PartitionNode.open({ number: NUMBER, origin: 1 }),
     await PartitionNode.open({ number: NUMBER, origin: 2 }),
@@ -72,7 +72,7 @@ test('an item that is renewed while deadlines are put in order stands at its new
   expect(await deadlinesIn(west.store), 'each item has one deadline').toBe(1);
 });
 
-test('an item that waits for the store with a write that lost gets its deadline too', async () => {
+test('a dirty item whose newest write lost a conflict is also put in the expiry index', async () => {
   const [{ host, partition, store }, east] = [
     await PartitionNode.open({ number: NUMBER, origin: 1 }),
     await PartitionNode.open({ number: NUMBER, origin: 2 }),
@@ -89,7 +89,7 @@ test('an item that waits for the store with a write that lost gets its deadline 
 test.each([
   { last: 10, isIndexed: true },
   { last: undefined, isIndexed: false },
-])('a rule that ends and becomes $last while deadlines are put in order', async ({ last, isIndexed }) => {
+])('time to live goes off, then to $last, during the expiry index build', async ({ last, isIndexed }) => {
   const { host, partition, store } = await PartitionNode.open({ number: NUMBER, writeMsMax: 1 });
   const keys = Array.from({ length: 2_000 }, (_, n) => itemKey('0A', `i${n}`));
   await Promise.all(keys.map((key) => partition.write(key, () => put(''))));
@@ -108,7 +108,7 @@ test.each([
   expect(hasExpiryIndex(store, NUMBER)).toBe(isIndexed);
 });
 
-test('expired items that carry more conflicts along than fit one entry go in several', async () => {
+test('expiries whose conflicts do not fit one log entry are split over several', async () => {
   const real = createNodeRuntime();
   let aheadMs = 0;
   const runtime = { ...real, nowMs: () => real.nowMs() + aheadMs };
@@ -137,7 +137,7 @@ test('expired items that carry more conflicts along than fit one entry go in sev
   expect(partition.tail() - before).toBeGreaterThan(1);
 });
 
-test('a stop while the deadlines are put in order is no failure', async () => {
+test('a stop while the expiry index is built is no failure', async () => {
   const failures: unknown[] = [];
   const onFailed = (reason: unknown) => void failures.push(reason);
   const { host, partition, store } = await PartitionNode.open({

@@ -28,7 +28,7 @@ async function readAll(partition: PartitionLog, from = 1): Promise<string> {
   return text;
 }
 
-test('a child goes on where its parent ended, generation after generation', async () => {
+test('the log of a split child continues that of its parent, over several generations', async () => {
   const parent = new PartitionLog(log, 2);
   await parent.append(0, [bytes('a'), bytes('b'), bytes('c')]);
   const child = new PartitionLog(log, 3, [2]);
@@ -49,7 +49,7 @@ test('a child goes on where its parent ended, generation after generation', asyn
   expect(await readAll(grandchild, 6)).toBe('fg');
 });
 
-test('of what its ancestors wrote, others get only what is about its own items', async () => {
+test('peers get only the changes to the items of a child from the entries of its ancestors', async () => {
   const entry = (n: number, itemKey: string) => {
     const head = { dot: { origin: 1, n }, context: new VersionVector(), time: 1 };
     return encodeEntry({ changes: [{ itemKey, operation: { kind: 'delete', ...head, incarnations: [n] } }] });
@@ -79,7 +79,7 @@ test('a region that never had the parent begins with the child', async () => {
   expect([child.head(), child.tail(), await readAll(child)]).toEqual([1, 1, 'a']);
 });
 
-test('what is not kept of any part is missing in the whole', async () => {
+test('trimming the log of a child or of an ancestor moves the head of the combined log', async () => {
   await log.append(2, 0, [bytes('a'), bytes('b'), bytes('c')]);
   await log.append(3, 0, [bytes('d'), bytes('e')]);
   const child = new PartitionLog(log, 3, [2]);
@@ -90,7 +90,7 @@ test('what is not kept of any part is missing in the whole', async () => {
   expect(child.head()).toBe(5);
 });
 
-test('nobody writes to a child while its parent does', () => {
+test('a child refuses appends while its parent is still written', () => {
   expect(() => new PartitionLog(log, 3, [2]).append(0, [bytes('a')])).toThrow('ancestors');
 });
 

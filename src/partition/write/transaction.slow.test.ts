@@ -97,7 +97,7 @@ describe('a transaction', () => {
     ).toHaveProperty('size', 100);
   });
 
-  test('is refused when what it read has changed, and stamped anew when something else has', async () => {
+  test('is refused when an item it read has changed, and restamped when another has', async () => {
     const { partition } = await open(1);
     await partition.write(key('a'), () => put({ v: 1 }));
     const stale = partition.begin(EPK);
@@ -114,7 +114,7 @@ describe('a transaction', () => {
     expect(stored?.dot).toEqual({ origin: 1, n: 3 });
   });
 
-  test('that is rolled back leaves nothing, and one without writes no entry', async () => {
+  test('leaves nothing when rolled back, and writes no entry when read-only', async () => {
     const { partition } = await open(1);
     const transaction = partition.begin(EPK);
     transaction.write(key('a'), put({ v: 1 }));
@@ -126,12 +126,12 @@ describe('a transaction', () => {
     expect(partition.lookup(key('a'))).toBeUndefined();
   });
 
-  test('is refused when it writes more than an entry holds, and nothing else is the worse for it', async () => {
+  test('is refused when its writes exceed one log entry, and later writes still succeed', async () => {
     const { partition } = await open(1);
     const large = put({ text: 'x'.repeat(2 << 20) });
     const transaction = partition.begin(EPK);
     for (let id = 0; id < 7; id++) transaction.write(key(`i${id}`), large);
-    // What is written again counts once, what is deleted does not count.
+    // An item that is written again counts once, and a deleted one does not count.
     transaction.write(key('i0'), large);
     transaction.write(key('i1'), { kind: 'delete' });
     transaction.write(key('i1'), large);
@@ -141,7 +141,7 @@ describe('a transaction', () => {
     expect(partition.tail()).toBe(1);
   });
 
-  test('is refused when the conflicts that it ends are more than an entry carries', async () => {
+  test('is refused when the conflicts that it settles exceed one log entry', async () => {
     const [one, two] = [await open(1), await open(2)];
     const ids = [...Array(10).keys()].map((n) => key(`i${n}`));
     const kept: Intent = { ...put({ text: 'x'.repeat(2 << 20) }), keeps: true } as Intent;

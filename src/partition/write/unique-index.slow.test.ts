@@ -39,7 +39,7 @@ interface Values {
   readonly d?: number | undefined;
 }
 
-/** What becomes of losers. */
+/** The flags of a write under each conflict resolution mode. */
 const MARKS = {
   'rule decides': {},
   'people decide': { keeps: true },
@@ -52,7 +52,7 @@ type Mode = keyof typeof MARKS;
 class World {
   ms = 1_700_000_000_000;
   readonly nodes: readonly Node[];
-  /** How its writes are marked. */
+  /** The flags of all writes in this world. */
   readonly marks: Pick<PutIntent, 'keeps' | 'contestsDeletes'>;
 
   private constructor(mode: Mode) {
@@ -72,7 +72,7 @@ class World {
     return node;
   }
 
-  /** What everybody has. */
+  /** The writes that every region has. */
   get stable(): VersionVector {
     const [first = new VersionVector(), ...others] = this.nodes.map(({ partition }) => partition.vector);
     return others.reduce((common, vector) => common.meet(vector), first);
@@ -174,7 +174,7 @@ class Node {
     await this.partition.receive(await other.partition.read(from, 1 << 24));
   }
 
-  /** What can still come was made by somebody who had what everybody has only if nothing is missing here. */
+  /** Pulls from all regions first: collection is safe only when no concurrent write is still to come. */
   async collect(): Promise<void> {
     for (const other of this.#world.nodes) if (other !== this) await this.pull(other);
     const { stable } = this.#world;
@@ -185,7 +185,7 @@ class Node {
     );
   }
 
-  /** What the item would show if it were alone. */
+  /** The version that the item would show without unique keys. */
   candidate(id: string): StoredPut | undefined {
     const state = this.partition.lookup(key(id))?.state;
     return state && visiblePut(state);
@@ -205,7 +205,7 @@ class Node {
     );
   }
 
-  /** By a query, from the store and memory. */
+  /** The items that a query finds, in the store and in memory. */
   async found(): Promise<string[]> {
     const source = await this.host.openSource(this.partition);
     const cursor = source.scanNumbers({});
@@ -228,7 +228,7 @@ function texts(put: StoredPut): string[] {
   return uniqueTexts(KEYS, parseBody(put.body));
 }
 
-/** The specification: an item gives way to a stronger one with a value in common that does not give way. */
+/** The specification: an item is hidden if a stronger visible item shares a unique value with it. */
 function expectedShown(node: Node): string[] {
   const rank = (put: StoredPut) => [put.priority ?? -1, put.time, put.dot.origin, put.dot.n];
   const beats = (x: string, y: string) => {
@@ -331,7 +331,8 @@ async function perform(world: World, one: Step): Promise<void> {
 }
 
 /**
- * Refused exactly when somebody else shows one of the values; then shown, and nobody else comes back by it.
+ * A put is refused exactly when another visible item has one of its values. Otherwise it is visible, and
+ * reveals no hidden item.
  */
 async function checkedPut(node: Node, name: string, wanted: Values, more: { ttl?: number }): Promise<void> {
   const fresh = uniqueTexts(KEYS, JSON.parse(JSON.stringify(shape(wanted))) as Record<string, never>);
@@ -349,7 +350,7 @@ async function checkedPut(node: Node, name: string, wanted: Values, more: { ttl?
   expect(node.shown().filter((other) => other !== name && !before.includes(other))).toEqual([]);
 }
 
-/** Whoever settles a conflict has ended it, and brings nothing back. */
+/** Settles a conflict, and checks that it is gone and that no hidden item reappears. */
 async function settle(node: Node, name: string): Promise<void> {
   const [conflict] = conflictsIn(node.partition, key(name));
   if (conflict === undefined) return;
@@ -362,7 +363,7 @@ async function settle(node: Node, name: string): Promise<void> {
   expect(node.shown()).toEqual(before);
 }
 
-/** Leaves a conflict to people. */
+/** Refers a conflict to the conflicts feed. */
 async function refer({ partition }: Node, name: string): Promise<void> {
   const conflict = conflictsIn(partition, key(name)).find(({ isReferred }) => isReferred !== true);
   if (conflict === undefined) return;
@@ -390,7 +391,7 @@ async function swap({ partition }: Node, one: string, other: string): Promise<vo
   await transaction.commit();
 }
 
-/** What is known of all items together is what each of them says. */
+/** Checks that the totals of the partition equal the sums over its items. */
 function checkUnsettled(partition: Partition): void {
   const { unsettled } = partition;
   const left = IDS.flatMap((one) => {
@@ -438,7 +439,7 @@ async function play(steps: readonly Step[], mode: Mode): Promise<void> {
     await check(world);
     const [first, ...others] = world.nodes;
     for (const other of others) expect(other.bodies()).toEqual(first?.bodies());
-    // Whatever has expired is hidden at one moment for all, and nothing else is.
+    // Queries and point reads hide the same expired items, and no others.
     for (const node of world.nodes) {
       const alive = IDS.map((one) => node.partition.shown(node.partition.lookup(key(one))));
       const expected = alive.flatMap((put) => (put === undefined ? [] : [Buffer.from(put.body).toString()]));
@@ -468,8 +469,8 @@ async function withWorld(mode: Mode, tell: (world: World) => Promise<void>): Pro
   }
 }
 
-describe('an item that lost its value', () => {
-  test('comes back when its rival is deleted by somebody who had not seen it', () =>
+describe('an item that lost its unique value', () => {
+  test('reappears when its rival is deleted by a region that had not seen the item', () =>
     withWorld('rule decides', async (world) => {
       const [west, east, south] = [world.at(0), world.at(1), world.at(2)];
       await east.put('i1', { a: 'x', b: 1 });
@@ -483,7 +484,7 @@ describe('an item that lost its value', () => {
       for (const node of world.nodes) expect(node.shown()).toEqual(['i1']);
     }));
 
-  test('does not come back when its rival is deleted by somebody who had seen both', () =>
+  test('stays hidden when its rival is deleted by a region that had seen both', () =>
     withWorld('rule decides', async (world) => {
       const [west, east] = [world.at(0), world.at(1)];
       await east.put('i1', { a: 'x', b: 1 });
@@ -495,7 +496,7 @@ describe('an item that lost its value', () => {
       for (const node of world.nodes) expect(node.shown()).toEqual([]);
     }));
 
-  test('stays away over a restart, and ends once every region knows it', () =>
+  test('stays hidden after a restart, and is deleted once the conflict is stable', () =>
     withWorld('rule decides', async (world) => {
       const [west, east] = [world.at(0), world.at(1)];
       await east.put('i1', { a: 'x', b: 1 });
@@ -516,7 +517,7 @@ describe('an item that lost its value', () => {
       }
     }));
 
-  test('is kept for people where losers are, also when its rival is written', () =>
+  test('stays in the conflicts feed under manual resolution, even when its rival is written', () =>
     withWorld('people decide', async (world) => {
       const [west, east] = [world.at(0), world.at(1)];
       await east.put('i1', { a: 'x', b: 1 });
@@ -547,7 +548,7 @@ describe('an item that lost its value', () => {
       expect(east.shown()).toEqual(['i1']);
     }));
 
-  test('a value that was free because its holder had expired is not taken once the holder is shown again', () =>
+  test('a transaction cannot take the value of an expired item that has become visible again', () =>
     withWorld('rule decides', async (world) => {
       const west = world.at(0);
       await west.put('i0', { a: 'x', b: 2 }, { ttl: 10 });

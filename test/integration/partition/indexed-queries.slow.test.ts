@@ -39,7 +39,7 @@ const INDEXERS: readonly [Indexer, ...Indexer[]] = [
 ];
 
 describe('queries over a partition give what a scan of its items gives', () => {
-  test.each(seeds(7))('whatever the store has of it and however its index changes, seed %i', async (seed) => {
+  test.each(seeds(7))('for any mix of flushed writes and index changes, seed %i', async (seed) => {
     const world = new PartitionWorld(7_000 + seed, INDEXERS);
     await world.start();
     for (let i = 0; i < 30; i++) await Promise.all(randomItems(world.random, 2).map((one) => world.put(one)));
@@ -82,7 +82,7 @@ describe('queries over a partition give what a scan of its items gives', () => {
   });
 });
 
-test('a source shows the items of its moment, whatever others have read since', async () => {
+test('a query source shows its snapshot, whatever later sources have read', async () => {
   const world = new PartitionWorld(1, INDEXERS);
   await world.start();
   const versions = (source: QuerySource, numbers: readonly number[]) =>
