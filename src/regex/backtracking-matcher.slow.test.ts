@@ -29,7 +29,7 @@ function first(pattern: string, text: string, modifiers = ''): string | undefine
   return all(pattern, modifiers, text)[0]?.[0];
 }
 
-describe('finds what the automaton finds, where there is one', () => {
+describe('finds the same matches as the automaton, for patterns that have one', () => {
   test.each([
     '(a|b|ab)*c',
     '[a-z]+[0-9]',
@@ -67,7 +67,7 @@ describe('finds what the automaton finds, where there is one', () => {
   });
 });
 
-describe('finds what JavaScript finds, where it means the same', () => {
+describe('finds the same matches as JavaScript, where the syntax agrees', () => {
   test.each([
     'a(?=b)',
     'a(?!b)',
@@ -94,7 +94,7 @@ describe('finds what JavaScript finds, where it means the same', () => {
     '(?=.*a.*b)[^a]',
   ])('/%s/', (pattern) => {
     const random = randomSource(pattern.length + 7);
-    // With `u` it refuses to repeat a lookahead.
+    // With `u`, JavaScript refuses to repeat a lookahead.
     const theirs = new RegExp(pattern.replace('(?=a)*', ''), 'gu');
     for (let i = 0; i < 400; i++) {
       const text = textFrom(random);
@@ -146,7 +146,7 @@ test.each([
   '(?=a)a{2,1}',
   '(?=a)[b',
   '(?=a)\\p{No_such}',
-])('/%s/ is no pattern', (pattern) => {
+])('/%s/ is a syntax error', (pattern) => {
   expect(() => compileBacktracking(pattern, '')).toThrow(SyntaxError);
 });
 
@@ -154,7 +154,7 @@ test.each([
   '(?=a)(?:(?:(?:){9999}){9999}){9999}',
   '(?=a)(?:(?:(?:a?){0}){99999999}){99999999}',
   '(?=a)(?:a{1000}){1000}',
-])('/%s/ is made or refused at once', (pattern) => {
+])('/%s/ is compiled or refused quickly', (pattern) => {
   const startMs = performance.now();
   try {
     expect(first(pattern, 'a')).toBe('');
@@ -164,7 +164,7 @@ test.each([
   expect(performance.now() - startMs).toBeLessThan(1_000);
 });
 
-test('groups of nothing are repeated at no cost', () => {
+test('empty groups are repeated at no cost', () => {
   for (const nothing of ['()', '(()(?:){0})', '((?:))'])
     expect(
       finish(
@@ -173,7 +173,7 @@ test('groups of nothing are repeated at no cost', () => {
     ).toBe(true);
 });
 
-test('a search can be left in the middle, and ends when there are backtracking limit', () => {
+test('a search yields midway, and ends at the backtracking limit', () => {
   const search = new BacktrackingMatcher(compileBacktracking('^(?=(a+)+$)', ''), `${'a'.repeat(60)}b`);
   const steps = search.test();
   let pieces = 0;
@@ -186,7 +186,7 @@ test('a search can be left in the middle, and ends when there are backtracking l
   );
 });
 
-/** Pieces that a test for a pattern takes. */
+/** The number of slices that a search for the pattern takes. */
 function piecesOf(pattern: string, text: string): number {
   const steps = new BacktrackingMatcher(compileBacktracking(pattern, ''), text).test();
   let pieces = 1;
@@ -194,7 +194,7 @@ function piecesOf(pattern: string, text: string): number {
   return pieces;
 }
 
-test('what is compared again counts by its length', () => {
+test('comparing a backreference counts as work by its length', () => {
   const lower = String.prototype.toLowerCase;
   let lowered = 0;
   const spy = vi.spyOn(String.prototype, 'toLowerCase').mockImplementation(function (this: string) {
@@ -216,13 +216,13 @@ test('what is compared again counts by its length', () => {
   }
 });
 
-test('what atomic groups forget counts', () => {
+test('discarding the backtrack points of atomic groups counts as work', () => {
   const nested = (levels: number) => `${'(?>'.repeat(levels)}(a)*${')'.repeat(levels)}`;
   const text = 'a'.repeat(20_000);
   expect(piecesOf(nested(150), text)).toBeGreaterThan(2 * piecesOf(nested(1), text));
 });
 
-test('groups that took no part cost nothing at each place', () => {
+test('groups that did not participate cost nothing at each start position', () => {
   const fill = vi.spyOn(Array.prototype, 'fill');
   try {
     expect(piecesOf(`${'(b)'.repeat(1_300)}(?=b)`, 'a'.repeat(2_000))).toBe(1);

@@ -25,14 +25,14 @@ const pattern = fc.letrec<{ part: string }>((tie) => ({
       .tuple(tie('part'), fc.constantFrom('*', '+?', '?', '{3}', '{0,7}', '{2,}'))
       .map(([a, times]) => `(${a})${times}`),
     fc.array(tie('part'), { minLength: 1, maxLength: 4 }).map((parts) => parts.join('')),
-    // Of alternatives that are the same the compiler keeps one.
+    // The compiler keeps only one of several equal alternatives.
     fc
       .array(tie('part'), { minLength: 2, maxLength: 3 })
       .map((parts) => `(?:${parts.map((part, place) => `${place}${part}`).join('|')})`),
   ),
 })).part;
 
-test('what is estimated is what the compiler makes, but for some factor', () => {
+test('the estimated size is within a constant factor of the compiled size', () => {
   let largest = 0;
   fc.assert(
     fc.property(pattern, (source) => {
@@ -52,7 +52,7 @@ test('what is estimated is what the compiler makes, but for some factor', () => 
   expect(largest).toBeGreaterThan(100);
 });
 
-test('what repeats hundreds of thousands of times is told at once', () => {
+test('the size of huge repeats is estimated without compiling them', () => {
   expect(estimatedSize('.{1000}'.repeat(500))).toBe(500_000);
   expect(estimatedSize('((a{10}){10}){10}')).toBeGreaterThan(1_000);
   expect(estimatedSize('a{2,}b')).toBe(4);
