@@ -34,7 +34,7 @@ function inRange(pkRangeId: string, vector: [number, number][]): Progress {
   return { partitions: [{ container: 'c', pkRangeId, vector, ...figures }] };
 }
 
-test('a region is there once it has what the others had', async () => {
+test('a region has caught up once it has all writes that the others had', async () => {
   let own = at([1, 3]);
   let doneAtMs = 0;
   const runtime = runtimeOf((nowMs) => {
@@ -50,7 +50,7 @@ test('a region is there once it has what the others had', async () => {
   expect(doneAtMs).toBe(100);
 });
 
-test('what a lost region alone had is no goal any more once its loss is known', async () => {
+test('catching up stops waiting for writes that only a lost region had', async () => {
   let epoch = 1;
   let others = [at([1, 3]), at([1, 3], [2, 7])];
   const runtime = runtimeOf((nowMs) => {
@@ -62,7 +62,7 @@ test('what a lost region alone had is no goal any more once its loss is known', 
   expect(runtime.monotonicMs()).toBeLessThan(1_000);
 });
 
-test('where a range was split, those in its place have to have what it had', async () => {
+test('after a split, the children must reach the position of their parent', async () => {
   let others = at([1, 3]);
   let own = inRange('1', []);
   const runtime = runtimeOf((nowMs) => {
@@ -73,14 +73,14 @@ test('where a range was split, those in its place have to have what it had', asy
   expect(runtime.monotonicMs()).toBe(400);
 });
 
-test('what only a region has that has fallen silent is no goal for ever', async () => {
+test('catching up does not wait forever for writes that only a silent region has', async () => {
   const runtime = runtimeOf(() => undefined);
   const others = async () => [at([1, 3]), runtime.monotonicMs() < 100 ? at([2, 7]) : undefined];
   await catchUp({ runtime, own: () => at([1, 3]), others, epoch: () => 1 });
   expect(runtime.monotonicMs()).toBeLessThan(10_000);
 });
 
-test('a region takes the time it needs, however far the others go meanwhile', async () => {
+test('catching up aims at a fixed position, however far the others advance meanwhile', async () => {
   const runtime = runtimeOf(() => undefined);
   const own = () => at([1, 1 + runtime.monotonicMs()]);
   const others = async () => [at([1, 700_000 + runtime.monotonicMs()])];
@@ -88,7 +88,7 @@ test('a region takes the time it needs, however far the others go meanwhile', as
   expect(runtime.monotonicMs()).toBe(700_000);
 });
 
-test('a region that is stopped while it asks has not caught up with nobody', async () => {
+test('a region that is stopped while catching up fails, and does not count as caught up', async () => {
   let asked = 0;
   const runtime = runtimeOf(() => undefined);
   const waiting = catchUp({

@@ -16,7 +16,7 @@ import { LocalRegion } from './local-region.ts';
 const PATH = { database: 'd', container: 'c' };
 const runtime = createNodeRuntime();
 
-/** The only region of a Strong account; `onListen` takes place each time that it is about to be open. */
+/** The only region of a Strong account. `onListen` runs each time that it is about to open. */
 async function openAlone(
   onListen = (): void => undefined,
   disk = createNodeDisk(),
@@ -69,7 +69,7 @@ test.skipIf(process.platform === 'win32')('log and store are closed to other use
   for (const folder of ['log', 'store']) expect((await stat(join(root, folder))).mode & 0o077).toBe(0);
 });
 
-test('a region that is admitted while it builds its store anew serves once that is done', async () => {
+test('a region that is admitted while it rebuilds its store serves once that is done', async () => {
   let onListen = (): void => undefined;
   const { local } = await openAlone(() => onListen());
   onListen = () => local.admit();

@@ -17,7 +17,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-test('a region has another origin before anything of it is gone', async () => {
+test('a wipe renews the origin before it deletes any file', async () => {
   let seen: string[] = [];
   await wipeRegion(disk, root, async () => {
     seen = await readdir(join(root, 'log'));
@@ -26,12 +26,12 @@ test('a region has another origin before anything of it is gone', async () => {
   expect(await readdir(folder)).toEqual([]);
 });
 
-test('without another origin nothing is deleted', async () => {
+test('a wipe deletes nothing if renewing the origin fails', async () => {
   await expect(wipeRegion(disk, root, () => Promise.reject(new RangeError('no')))).rejects.toThrow('no');
   expect(await readdir(join(root, 'log'))).toEqual(['segment']);
 });
 
-test('what an earlier wipe left is no hindrance, nor a region without files', async () => {
+test('a wipe succeeds after an interrupted wipe, and on a region without files', async () => {
   await mkdir(`${root}+wiped/log`, { recursive: true });
   await wipeRegion(disk, root, async () => undefined);
   await wipeRegion(disk, root, async () => undefined);
@@ -45,7 +45,7 @@ test('a region whose folder has the longest name is wiped too', async () => {
   expect(await readdir(folder)).toEqual(['region']);
 });
 
-test('that a life has caught up is known until the next', async () => {
+test('the caught-up mark of an origin lasts until the next wipe', async () => {
   expect(await caughtUpOrigin(disk, root)).toBeUndefined();
   await markCaughtUp(disk, root, 4);
   await markCaughtUp(disk, root, 4);

@@ -53,7 +53,7 @@ test('cached keys serve through an outage, until the issuer withdraws them', asy
   expect(await verify()).toMatch(/^Unauthorized/);
 });
 
-test('an issuer that calls itself otherwise is reported with both names', async () => {
+test('an issuer that reports a different name is refused with both names', async () => {
   const { url, verify } = await startIssuer('/');
   expect(await verify()).toContain(`calls itself '${url}/', but --oidc-issuer is '${url}'`);
 });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { LogDamagedError } from '../../log/index.ts';
 import { LogScrub } from './log-scrub.ts';
 
-test('a log is read again a day after it was read, and damage is told each time, until it is stopped', async () => {
+test('the log is scrubbed daily, and damage is reported each time, until the job stops', async () => {
   const timers: { readonly delayMs: number; readonly task: () => void; isCancelled: boolean }[] = [];
   const told: string[] = [];
   let rounds = 0;

@@ -24,7 +24,7 @@ async function open(options: Parameters<typeof RegionDeployment.open>[0] = { mul
   await deployment.run(2_000);
 }
 
-test('ranges are merged when every region has what a token from before can name; all serve meanwhile', async () => {
+test('a merge waits until every region has the writes that old tokens name; all keep serving', async () => {
   await open();
   deployment.isolate('C');
   const { sessionToken } = await deployment.until(deployment.write('C', 'x', 'before'));
@@ -34,12 +34,12 @@ test('ranges are merged when every region has what a token from before can name;
   expect(rangeIds()).toEqual(['1', '2']);
   deployment.heal();
   while (rangeIds().length > 1) await deployment.run(10);
-  // As a client sends it that has no token of the new range: this says nothing of any partition.
+  // A client without a token of the new range sends this. It names no partition.
   const folded = sessionToken.replace(/^\d+/, '3');
   expect(await deployment.until(deployment.read('B', 'x', { sessionToken: folded }))).toBe('before');
 });
 
-test('a merge waits for a region that is down, and goes on without what that has lost', async () => {
+test('a merge waits for a region that is down, and proceeds once that region is wiped', async () => {
   await open();
   deployment.isolate('C');
   await deployment.until(deployment.write('C', 'x', 'lost'));
@@ -54,7 +54,7 @@ test('a merge waits for a region that is down, and goes on without what that has
   expect(rangeIds()).toEqual(['3']);
 });
 
-test('a region that is alone merges at once, and more throughput takes the range apart again', async () => {
+test('a single region merges at once, and more throughput splits the range again', async () => {
   await open({ regions: ['A'] });
   await begin('beginMerge', '1');
   await deployment.run(100);

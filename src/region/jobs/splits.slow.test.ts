@@ -70,7 +70,7 @@ test('a region that is down is not waited for, and splits the range when it come
   expect(await missing(world, 'C', [...names('a'), ...names('b')])).toEqual([]);
 });
 
-test('a range is split while a round of collection takes long', async () => {
+test('a range is split during a long round of garbage collection', async () => {
   const collect = vi.spyOn(PartitionHost.prototype, 'collect').mockReturnValue(new Promise(() => undefined));
   const world = await open({ multipleWriteRegions: true });
   await fill(world, 'A', names('a'));
@@ -82,9 +82,9 @@ test('a range is split while a round of collection takes long', async () => {
   expect(rangesOf(world)).toEqual(['1', '2']);
 });
 
-test('one that hears nobody waits for those that are at it all the same, for as long as they are', async () => {
+test('a split waits for regions that are still preparing, even if they hear no peer', async () => {
   const world = await open();
-  // In the place of its regions, of which C is gone: what takes long in one of them is up to the test.
+  // Stand-ins replace the regions, without C, so that the test controls how long each prepares.
   for (const region of world.names) {
     await world.until(world.region(region).abandon());
     world.crash(region);
@@ -121,7 +121,7 @@ test('one that hears nobody waits for those that are at it all the same, for as 
   expect(rangesOf(world)).toEqual(['1', '2']);
 });
 
-test('what a region that was cut off wrote to the range is in all regions in the end', async () => {
+test('writes of an isolated region to a range that was split reach all regions in the end', async () => {
   const world = await open({ multipleWriteRegions: true });
   world.isolate('C');
   await fill(world, 'C', names('alone'));
@@ -136,7 +136,7 @@ test('what a region that was cut off wrote to the range is in all regions in the
   for (const region of world.names) expect(await missing(world, region, all)).toEqual([]);
 });
 
-test.each(['Strong', 'BoundedStaleness'] as const)('at %s nobody is refused for it', async (level) => {
+test.each(['Strong', 'BoundedStaleness'] as const)('at %s a split refuses no write', async (level) => {
   const consistency = { level, stalenessOperations: 100, stalenessSeconds: 5 };
   const world = await open({ consistency });
   await fill(world, 'A', names('before'));
@@ -144,7 +144,7 @@ test.each(['Strong', 'BoundedStaleness'] as const)('at %s nobody is refused for 
   const writing = (async () => {
     for (let n = 0; !isOver; n++) await world.write('A', 'busy', n);
   })();
-  // More writes than any region may lack: nothing that the others have told of the range is forgotten.
+  // More writes than the staleness bound, so the reports about the parent range must be kept.
   await world.run(1_000);
   await beginSplit(world, '0');
   await world.run(1_000);
@@ -156,7 +156,7 @@ test.each(['Strong', 'BoundedStaleness'] as const)('at %s nobody is refused for 
   expect(await missing(world, 'B', [...names('before'), ...names('after')])).toEqual([]);
 });
 
-test('at Strong the token of a write that outlasts its range asks neither half for what the other has', async () => {
+test('at Strong the token of a write that commits after a split is valid in both children', async () => {
   const consistency = { level: 'Strong', stalenessOperations: 100, stalenessSeconds: 5 } as const;
   const world = await open({ consistency, link: { delayMs: 100, jitterMs: 0 } });
   await fill(world, 'A', names('before'));
@@ -164,7 +164,7 @@ test('at Strong the token of a write that outlasts its range asks neither half f
     const body = Buffer.from(JSON.stringify({ id, pk: id }));
     return world.items('A').upsert({ path: PATH, partitionKey: [id], body });
   };
-  // Once C is waited for no more, the last write of the whole is committed with the first one of a half.
+  // Once C leaves the quorum set, the last write of the parent commits with the first write of a child.
   world.network.cut('C', 'A');
   const early = write('early');
   await beginSplit(world, '0');

@@ -14,7 +14,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(join(path, '..', '..'), { recursive: true, force: true }));
 
-test('is made, used by one at a time, and used again', async () => {
+test('a data directory is created, used by one process at a time, and reopened', async () => {
   const data = await DataDirectory.open(disk, path);
   expect(await readFile(join(path, 'format'), 'utf8')).toBe('5\n');
   const first = await data.openAccount(runtime);
@@ -33,7 +33,7 @@ test('an older format stays until a server raises it', async () => {
   expect(await readFile(join(path, 'format'), 'utf8')).toBe('5\n');
 });
 
-test('a start that was cut short leaves nothing in the way', async () => {
+test('an interrupted first start does not block the next', async () => {
   await disk.makeDirectory(path);
   await writeFile(join(path, 'format.new'), '');
   await DataDirectory.open(disk, path);
@@ -46,7 +46,7 @@ test.each(['99\n', '0', '', 'one', '1.5'])('format %j is refused', async (text) 
   await expect(DataDirectory.open(disk, path)).rejects.toThrow(DataDirectoryError);
 });
 
-test('names of regions that differ are folders that differ, inside', async () => {
+test('different region names get different folders, inside the data directory', async () => {
   const data = await DataDirectory.open(disk, path);
   const names = ['West US', 'West-US', 'West_US', 'West%2DUS', 'Österreich', 'a.b', '..', 'West US 2'];
   const roots = names.map((name) => data.region(name).root);
@@ -56,7 +56,7 @@ test('names of regions that differ are folders that differ, inside', async () =>
     expect(join(root, '..')).toBe(join(path, 'regions'));
 });
 
-test('the longest names of regions have folders, each its own', async () => {
+test('very long region names get distinct folders', async () => {
   const data = await DataDirectory.open(disk, path);
   for (const last of ['東', '西']) await disk.makeDirectory(data.region('京'.repeat(63) + last).root);
   expect(await readdir(join(path, 'regions'))).toHaveLength(2);
@@ -64,7 +64,7 @@ test('the longest names of regions have folders, each its own', async () => {
   expect(data.region(fitting).root).toBe(`${path}/regions/${encodeURIComponent(fitting)}`);
 });
 
-test('is gone once destroyed', async () => {
+test('destroy removes the data directory', async () => {
   const data = await DataDirectory.open(disk, path);
   await writeFile(join(path, 'something'), 'x');
   await data.destroy();

@@ -175,7 +175,7 @@ test('by default the log is kept until the disk runs short', async () => {
 });
 
 test.each([[['A', 'B']], [['A', 'B', 'C']]])(
-  '%j all pass the limit apart, and every increment counts',
+  '%j all pass the limit while isolated, and every increment counts',
   async (regions) => {
     await open({ regions });
     await write('A', 'counter', 0);
