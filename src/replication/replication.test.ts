@@ -12,7 +12,7 @@ const ABC = ['A', 'B', 'C'];
 const has = (deployment: Deployment, name: string, origin: Origin, n: number) => (): boolean =>
   deployment.partition(name).vector.get(origin) >= n;
 
-// --- what it must do -------------------------------------------------------------------------------------
+// --- requirements ----------------------------------------------------------------------------------------
 
 describe('streams', () => {
   test('a new entry reaches all in one network delay, and the origin learns so in another', async () => {
@@ -57,7 +57,7 @@ describe('streams', () => {
     await deployment.until(has(deployment, 'B', 1, 1_000), 11);
   });
 
-  test('where writes wait for other regions, the next one gathers for less long', async () => {
+  test('the batching delay is shorter when writes wait for other regions', async () => {
     const secondArrivesAfterMs = async () => {
       const deployment = await Deployment.start({ names: ABC, latencyMs: 5, diskMs: 0.1 });
       await deployment.run(3_000);
@@ -140,7 +140,7 @@ describe('streams', () => {
 });
 
 describe('relaying', () => {
-  test('with A and C cut apart, each gets the other by B, in causal order', async () => {
+  test('with A and C cut apart, B relays their writes in causal order', async () => {
     const deployment = await Deployment.start({ names: ABC, latencyMs: 10 });
     await deployment.run(1_000);
     deployment.links.add({ kind: 'cut', from: 'A', to: 'C', direction: 'both' });
@@ -155,7 +155,7 @@ describe('relaying', () => {
     expect(await deployment.until(has(deployment, 'C', 1, 2))).toBeLessThan(25);
   });
 
-  test('a chain of five converges, and its ends know how far each other is', async () => {
+  test('a chain of five regions converges, and each end learns the vector of the other', async () => {
     const names = ['A', 'B', 'C', 'D', 'E'];
     const deployment = await Deployment.start({ names, latencyMs: 10, partitions: 3 });
     const chain = [
@@ -175,7 +175,7 @@ describe('relaying', () => {
     await deployment.until(() => knows('A', 5) && knows('E', 1) && knows('C', 1), 20_000);
   });
 
-  test('a one-way cut is gone round too', async () => {
+  test('writes are relayed around a one-way cut', async () => {
     const deployment = await Deployment.start({ names: ABC, latencyMs: 10 });
     deployment.links.add({ kind: 'cut', from: 'A', to: 'B', direction: 'one' });
     for (const name of ABC) deployment.write(name);
@@ -183,7 +183,7 @@ describe('relaying', () => {
     expect(deployment.replication('B').status().peers[0]).toMatchObject({ region: 'A', isConnected: false });
   });
 
-  test("a lost region's writes live on in whoever had them", async () => {
+  test('the writes of a wiped region survive in the regions that had them', async () => {
     const deployment = await Deployment.start({ names: ABC });
     deployment.links.add({ kind: 'cut', from: 'A', to: 'C', direction: 'both' });
     deployment.links.add({ kind: 'cut', from: 'B', to: 'C', direction: 'both' });
@@ -200,7 +200,7 @@ describe('relaying', () => {
   });
 });
 
-test('a region says what it has in a new epoch when all is durable that came in the one before', async () => {
+test('a region reports in a new epoch only after entries of the old one are durable', async () => {
   const deployment = await Deployment.start({ names: ['A', 'B', 'C'] });
   await deployment.run(500);
   deployment.links.add({ kind: 'cut', from: 'A', to: 'B', direction: 'both' });
@@ -251,7 +251,7 @@ describe('bounds', () => {
     },
   );
 
-  test('and a throttle that holds each for longer than a session waits', async () => {
+  test('items of 2 MB pass a throttle that delays each beyond the session timeout', async () => {
     const deployment = await Deployment.start({ names: ['A', 'B'] });
     deployment.links.add({ kind: 'throttle', from: 'A', to: 'B', entriesPerSecond: 0.05 });
     for (let n = 0; n < 3; n++) deployment.write('A', 1, 2_000_000);
@@ -276,7 +276,7 @@ describe('bounds', () => {
     await deployment.until(() => deployment.isConverged());
   });
 
-  test('entries that wait for others are bounded by the windows, and come through in the end', async () => {
+  test('entries that await dependencies are bounded by the windows, and are applied in the end', async () => {
     const deployment = await Deployment.start({ names: ABC, latencyMs: 5, partitions: 4 });
     await deployment.run(1_000);
     // C hears A at a trickle, while B, which hears everything, writes on top of it.
@@ -296,7 +296,7 @@ describe('bounds', () => {
     await deployment.until(() => deployment.isConverged(), 60_000);
   });
 
-  test('what a full window waits for is let in beside it', async () => {
+  test('a full window still admits the dependencies of its entries', async () => {
     const deployment = await Deployment.start({ names: ABC, latencyMs: 5 });
     await deployment.run(3_000);
     // The link from A to C lives, but hardly an entry passes; B has all of A's and builds on them.
@@ -319,8 +319,8 @@ describe('bounds', () => {
   });
 });
 
-describe('trouble', () => {
-  test('a stopped region says and hears nothing, and catches up when it goes on', async () => {
+describe('faults', () => {
+  test('a paused region neither sends nor receives, and catches up when it resumes', async () => {
     const deployment = await Deployment.start({ names: ABC });
     await deployment.run(1_000);
     deployment.replication('B').pause();
@@ -338,7 +338,7 @@ describe('trouble', () => {
     await deployment.until(() => deployment.isConverged(), 5_000);
   });
 
-  test('an isolated region converges soon after it is let back', async () => {
+  test('an isolated region converges soon after it is reconnected', async () => {
     const deployment = await Deployment.start({ names: ABC, latencyMs: 20 });
     const isolation = deployment.links.add({ kind: 'isolate', region: 'C' });
     for (let n = 0; n < 100; n++) for (const name of ABC) deployment.write(name);
@@ -348,7 +348,7 @@ describe('trouble', () => {
     expect(await deployment.until(() => deployment.isConverged())).toBeLessThan(3_000);
   });
 
-  test('a puller that comes again has given up its session before, heard or not', async () => {
+  test('a reconnecting puller replaces its old session, even if the source missed the close', async () => {
     const deployment = await Deployment.start({ names: ['A', 'B'] });
     for (let n = 0; n < 100; n++) deployment.write('A');
     await deployment.until(() => deployment.isConverged());
@@ -360,7 +360,7 @@ describe('trouble', () => {
     expect(deployment.replication('A').status().peers[0]).toMatchObject({ isPulling: true, entriesSent: 0 });
   });
 
-  test('a region that is a member no more gets nothing further', async () => {
+  test('a removed region gets no more entries', async () => {
     const deployment = await Deployment.start({ names: ABC });
     await deployment.run(1_000);
     deployment.removed.add('C');
@@ -375,7 +375,7 @@ describe('trouble', () => {
     await deployment.until(() => deployment.isConverged(), 3_000);
   });
 
-  test('a puller that is refused from afar is told why', async () => {
+  test('a refused puller gets the reason, also over a slow link', async () => {
     const deployment = await Deployment.start({ names: ['A', 'B'], latencyMs: 40 });
     deployment.removed.add('B');
     deployment.replication('A').membersChanged();

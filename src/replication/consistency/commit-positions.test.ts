@@ -4,7 +4,7 @@ import { CommitPositions } from './commit-positions.ts';
 
 const at = (n: number, other = 0) => new VersionVector([[1, n], ...(other > 0 ? [[2, other] as const] : [])]);
 
-test('a place in the log is committed when what it amounts to is', async () => {
+test('an LSN is committed once the commit point covers its version vector', async () => {
   const positions = new CommitPositions();
   positions.note(3, at(2, 1), 10);
   positions.note(5, at(4, 1), 20);
@@ -20,7 +20,7 @@ test('a place in the log is committed when what it amounts to is', async () => {
   expect(positions.waitingSinceMs).toBeUndefined();
 });
 
-test('what is known before it is here is committed as soon as it comes', () => {
+test('an entry that the commit point already covers is committed on arrival', () => {
   const positions = new CommitPositions();
   positions.learn(at(9));
   positions.note(9, at(9), 0);
@@ -30,7 +30,7 @@ test('what is known before it is here is committed as soon as it comes', () => {
   expect(positions.wait(10)).toBeDefined();
 });
 
-test('many marks are thinned without calling anything committed too early', () => {
+test('thinning many marks never reports an LSN as committed too early', () => {
   const positions = new CommitPositions();
   for (let n = 1; n <= 5_000; n++) positions.note(n, at(n), n);
   for (const n of [1, 2, 77, 1_000, 4_999, 5_000]) {
@@ -40,7 +40,7 @@ test('many marks are thinned without calling anything committed too early', () =
   expect(positions.lsn).toBe(5_000);
 });
 
-test('a wait that was given up is forgotten; released ones end', async () => {
+test('a release resolves the open waits, but not a cancelled one', async () => {
   const positions = new CommitPositions();
   positions.note(1, at(1), 0);
   let isDone = false;

@@ -5,7 +5,7 @@ import { assumedMs, boundedLeaseMs, STRONG_LEASE_MS } from './lease-terms.ts';
 
 const lease = (askedAtMs: number, leaseMs: number, revision = 0) => ({ askedAtMs, leaseMs, revision });
 
-test('a region that needs nobody is always sure of itself; one that needs some needs them all', () => {
+test('a region needs a lease from every grantor, and none if there is no grantor', () => {
   const holder = new LeaseHolder();
   holder.need([], 0);
   expect(holder.untilMs).toBe(Number.POSITIVE_INFINITY);
@@ -18,7 +18,7 @@ test('a region that needs nobody is always sure of itself; one that needs some n
   expect(holder.untilMs).toBe(2_050);
 });
 
-test('a late answer does not shorten a lease; another giver starts anew', () => {
+test('a late answer does not shorten a lease; a change of grantor discards it', () => {
   const holder = new LeaseHolder();
   holder.need([2], 0);
   holder.take(2, lease(500, 2_000));
@@ -29,7 +29,7 @@ test('a late answer does not shorten a lease; another giver starts anew', () => 
   expect(holder.untilMs).toBe(Number.NEGATIVE_INFINITY);
 });
 
-test('what others gave while a giver answered for its own writes lasts no longer than what that one gave', () => {
+test('a dropped grantor limits the lease until another grantor renews at the new revision', () => {
   const holder = new LeaseHolder();
   holder.need([2, 3], 0);
   holder.take(3, lease(0, 2_000));
@@ -42,12 +42,12 @@ test('what others gave while a giver answered for its own writes lasts no longer
   expect(holder.untilMs).toBe(3_500);
 });
 
-test('whatever the delays and within the drift bound, no lease outlives what its giver assumes', () => {
+test('with any delay and bounded drift, a lease ends before its grantor assumes so', () => {
   const drift = fc.double({ min: -0.0099, max: 0.0099, noNaN: true });
   const delay = fc.double({ min: 0, max: 5_000, noNaN: true });
   fc.assert(
     fc.property(drift, drift, delay, delay, (holderDrift, giverDrift, wayThere, startMs) => {
-      // True time is what the two clocks, running at these rates, are read at.
+      // Both clocks drift at these rates, and are compared in true time.
       const askedTrueMs = startMs;
       const givenTrueMs = askedTrueMs + wayThere;
       const holderEndTrueMs = askedTrueMs + STRONG_LEASE_MS / (1 + holderDrift);
@@ -57,7 +57,7 @@ test('whatever the delays and within the drift bound, no lease outlives what its
   );
 });
 
-test('a bounded lease ends before anything missing can be older than the bound', () => {
+test('a BoundedStaleness lease ends before a missing write can exceed the time bound', () => {
   expect(boundedLeaseMs(0, 10_000)).toBe(5_000);
   expect(boundedLeaseMs(9_000, 10_000)).toBeLessThan(1_000);
   expect(boundedLeaseMs(9_000, 10_000)).toBeGreaterThan(900);

@@ -7,13 +7,13 @@ import { Levels } from './levels.ts';
 const PARTITION = 7;
 const BOUND = { operationsMax: 100, lagMsMax: 300_000 };
 
-/** Region 1, which writes, as its levels see it. */
+/** Write region 1, with the state that its `Levels` reads. */
 class Writer {
   nowMs = 0;
   readonly vector = new VersionVector();
-  /** What region 3 had when merge state was dropped. */
+  /** Region 3's version vector at the last garbage collection. */
   restedOn: VersionVector | undefined;
-  /** How many writes region 3 had, as is on record. */
+  /** The stored count of writes that region 3 had. */
   heardBefore = 0;
   demand = DEMAND;
   readonly levels: Levels;
@@ -55,10 +55,7 @@ class Writer {
     this.levels.durable([PARTITION]);
   }
 
-  /**
-   * `origin` says that it has `n` of the writes. Gives the ages of those that it did not have, and their
-   * numbers.
-   */
+  /** `origin` reports `n` writes. Returns the ages and counts of the writes that it lacked until now. */
   hear(origin: Origin, n = this.#written): [ms: number, count: number][] {
     const ages: [number, number][] = [];
     const vector = new VersionVector([[1, n]]);
@@ -82,7 +79,7 @@ const DEMAND: LevelDemand = {
   quorum: { epoch: 1, origins: [1, 2, 3] },
 };
 
-test('what a region that is down had on its disk still counts when the membership changes', () => {
+test('the writes that a down region had reported still count after a membership change', () => {
   const writer = new Writer();
   writer.write(1_000);
   writer.hear(2);
@@ -98,7 +95,7 @@ test('what a region that is down had on its disk still counts when the membershi
   expect(writer.backlog()).toMatchObject({ origin: 3, operations: BOUND.operationsMax });
 });
 
-test('after a restart a region has at least what merge state was dropped on', () => {
+test('after a restart, a peer is assumed to have all writes up to the collection horizon', () => {
   const writer = new Writer(1_000);
   writer.hear(2);
   expect(writer.backlog()).toMatchObject({ origin: 3, operations: 1_000 });
@@ -128,18 +125,18 @@ test('a former write region keeps its share of K until its leases have run out',
   expect(writer.backlog()).toBeUndefined();
 });
 
-test('what is on record of a region counts until it says what it has, and never for its lease', () => {
+test("a peer's stored position counts until the peer reports, but never earns it a lease", () => {
   const writer = new Writer(1_000);
   writer.hear(2);
   writer.heardBefore = 1_000;
   expect(writer.backlog()).toBeUndefined();
   expect(writer.levels.leases.grant(3)).toBe(0);
-  // It has an older disk, which nobody could know.
+  // Region 3 came back with an older disk, which the writer could not know.
   writer.hear(3, 400);
   expect(writer.backlog()).toMatchObject({ origin: 3, operations: 600 });
 });
 
-test('a region that fell behind by more than K while it did not count gets no lease, young as that is', () => {
+test('a region that lags by more than K writes gets no lease, however recent they are', () => {
   const writer = new Writer();
   writer.write(BOUND.operationsMax + 2);
   writer.hear(3, 1);
@@ -152,7 +149,7 @@ test.each([
   { what: 'its holder did not count', change: { members: [2, 3] } },
   { what: 'another region shared K', change: { sharers: [2, 3] } },
   { what: 'K was lower', change: { operationsMax: 10 } },
-])('a lease does not outlast a time in which $what', ({ change }) => {
+])('a lease does not survive a period in which $what', ({ change }) => {
   const region = new Writer();
   const configure = (fields: Partial<LevelDemand> = {}) => {
     region.demand = { ...DEMAND, writers: [2], ...fields };
@@ -166,7 +163,7 @@ test.each([
   expect(region.levels.holdsLease()).toBe(false);
 });
 
-test('however long a region is out of reach, each write that it lacks counts, and for its age', () => {
+test('every write that an unreachable region lacks is counted with its age', () => {
   const writer = new Writer();
   const [soon, late] = [{ count: 0 }, { count: 0 }];
   const count = ([ms, times]: [number, number]) => {
@@ -189,7 +186,7 @@ test('however long a region is out of reach, each write that it lacks counts, an
   expect(writer.hear(3)).toEqual(missing);
   for (const age of missing) count(age);
   expect(soon.count + late.count).toBe(120_000);
-  // Those of the last five seconds are no later than some of the others.
+  // The writes of the last five seconds are not counted as late.
   expect(late.count / 60_000).toBeGreaterThan(0.98);
   expect(late.count / 60_000).toBeLessThan(1);
 });

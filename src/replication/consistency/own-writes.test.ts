@@ -3,21 +3,21 @@ import { expect, test } from 'vitest';
 import { runs } from '../../../test/kit/properties.ts';
 import { OwnWrites } from './own-writes.ts';
 
-test('the oldest write that somebody lacks', () => {
+test('ageAfter gives the age of the oldest unacknowledged write', () => {
   const own = new OwnWrites(5);
   own.note(6, 100);
   own.note(7, 100.5);
   own.note(9, 300);
   expect(own.ageAfter(9, 1_000)).toBe(0);
   expect(own.ageAfter(8, 1_000)).toBe(700);
-  // Shares a mark with the sixth: seems older, never younger.
+  // The seventh write shares a mark with the sixth, so it may seem older, but never younger.
   expect(own.ageAfter(6, 1_000)).toBe(900);
   expect(own.ageAfter(4, 1_000)).toBe(Number.POSITIVE_INFINITY);
   own.prune(7);
   expect(own.ageAfter(7, 1_000)).toBe(700);
 });
 
-test('how many writes became durable when', () => {
+test('each() lists how many writes became durable at each time', () => {
   const own = new OwnWrites(5);
   const told = (before: number, until = Number.POSITIVE_INFINITY) => {
     const told: [number, number][] = [];
@@ -27,7 +27,7 @@ test('how many writes became durable when', () => {
   own.note(8, 100);
   own.note(9, 100.5);
   own.note(20, 300);
-  // Nobody took notes of the first five.
+  // The first five writes have no recorded time.
   expect(told(0)).toEqual([
     [100, 4],
     [300, 11],
@@ -38,7 +38,7 @@ test('how many writes became durable when', () => {
   ]);
   expect(told(20)).toEqual([]);
   own.prune(9);
-  // Others' writes became durable.
+  // Only writes of other regions became durable.
   own.note(20, 400);
   expect(told(0)).toEqual([[300, 11]]);
   own.prune(20);
@@ -48,7 +48,7 @@ test('how many writes became durable when', () => {
   expect(own.copy().ageAfter(20, 1_000)).toBe(400);
 });
 
-test('ages are never younger than the truth nor much older, however many writes there are', () => {
+test('reported ages are never too low, and at most 4 percent too high, for any number of writes', () => {
   // Many at once, a steady flow, and silence.
   const gap = fc.oneof(fc.nat(40), fc.constant(10), fc.nat(100_000));
   fc.assert(
@@ -71,7 +71,7 @@ test('ages are never younger than the truth nor much older, however many writes 
   );
 });
 
-test('somebody who is always three seconds behind does not seem to fall back further and further', () => {
+test('the reported lag of a peer that stays three seconds behind does not grow', () => {
   const own = new OwnWrites(0);
   for (let n = 1; n <= 60_000; n++) {
     own.note(n, n * 10);

@@ -4,7 +4,7 @@ import { Quorum, type QuorumView } from './quorum.ts';
 
 const LEASE = assumedMs(STRONG_LEASE_MS);
 
-/** The write region 1 of an account of `size`, at time 0, and what it is told of the others. */
+/** The quorum of write region 1 in an account of `size` regions at time 0, and its view of the peers. */
 function open(size: number, set?: readonly number[]) {
   const members = Array.from({ length: size }, (_, index) => index + 1);
   const behind = new Set<number>();
@@ -16,10 +16,10 @@ function open(size: number, set?: readonly number[]) {
   const quorum = new Quorum(1);
   let epoch = 1;
   quorum.configure({ members, set: set ?? members, epoch }, 0);
-  /** The directory does what it is asked. */
+  /** Applies a quorum set, as the directory does when it accepts a proposal. */
   const decide = (origins: readonly number[], nowMs: number) =>
     quorum.configure({ members, set: origins, epoch: ++epoch }, nowMs);
-  /** All but `silent` ask, four times a second; gives the proposals and when they came. */
+  /** All regions but `silent` ask for a lease four times a second. Returns the proposals and their times. */
   const run = (fromMs: number, untilMs: number, silent: readonly number[] = []) => {
     const proposals: [number, readonly number[]][] = [];
     for (let nowMs = fromMs; nowMs < untilMs; nowMs += 250) {
@@ -34,7 +34,7 @@ function open(size: number, set?: readonly number[]) {
   return { quorum, view, behind, slow, decide, run };
 }
 
-describe('who is waited for', () => {
+describe('the quorum set', () => {
   test.each([
     [1, 1],
     [2, 2],
@@ -43,7 +43,7 @@ describe('who is waited for', () => {
     [5, 3],
     [6, 4],
     [7, 4],
-  ])('of %i regions at least %i stay in the set, whoever is silent', (size, least) => {
+  ])('of %i regions at least %i stay in the set, even if all peers are silent', (size, least) => {
     const { quorum, run } = open(size);
     const others = Array.from({ length: size - 1 }, (_, index) => index + 2);
     run(0, 60_000, others);
@@ -51,7 +51,7 @@ describe('who is waited for', () => {
     expect(quorum.set).toContain(1);
   });
 
-  test('a silent region leaves only when its last lease must have run out', () => {
+  test('a silent region leaves the set only after its last lease has expired', () => {
     const { quorum, run, view } = open(3);
     expect(run(0, 5_000)).toEqual([]);
     expect(quorum.ask(3, 5_000, view)).toBe(STRONG_LEASE_MS);
@@ -63,13 +63,13 @@ describe('who is waited for', () => {
     expect(quorum.waitedFor(20_000)).toEqual([2]);
   });
 
-  test('a new life of the write region waits for leases that an earlier one may have given', () => {
+  test('a restarted write region waits out the leases that it may have granted before', () => {
     const { run } = open(3);
     const [first] = run(0, 20_000, [2, 3]);
     expect(first?.[0]).toBeGreaterThan(LEASE);
   });
 
-  test('whoever may still hold a lease is waited for, in the set or not', () => {
+  test('writes wait for a region that may still hold a lease, even outside the set', () => {
     const { quorum, view, decide } = open(3);
     quorum.ask(3, 10_000, view);
     decide([1, 2], 10_100);
@@ -78,7 +78,7 @@ describe('who is waited for', () => {
     expect(quorum.ask(3, 10_200, view)).toBe(0);
   });
 
-  test('a proposal that came to nothing is made again', () => {
+  test('a withdrawn proposal is made again', () => {
     const { quorum, view } = open(3);
     expect(quorum.propose(10_000, view)).toEqual([1, 3]);
     expect(quorum.propose(10_250, view)).toBeUndefined();
@@ -88,7 +88,7 @@ describe('who is waited for', () => {
 });
 
 describe('leases', () => {
-  test('are for those in the set that have what is committed', () => {
+  test('go only to members of the set that have all committed writes', () => {
     const { quorum, view, behind } = open(3, [1, 2]);
     expect(quorum.ask(2, 0, view)).toBe(STRONG_LEASE_MS);
     expect(quorum.ask(3, 0, view)).toBe(0);
@@ -99,11 +99,11 @@ describe('leases', () => {
     newcomer.behind.delete(2);
     expect(newcomer.quorum.ask(2, 250, newcomer.view)).toBe(STRONG_LEASE_MS);
     behind.add(2);
-    // Nothing is committed without it, so it cannot have fallen behind.
+    // No write commits without region 2, so it cannot have fallen behind.
     expect(quorum.ask(2, 250, view)).toBe(STRONG_LEASE_MS);
   });
 
-  test('a region that holds up writes gets none, leaves, and returns when it keeps step', () => {
+  test('a region that delays writes gets no lease, leaves the set, and rejoins once caught up', () => {
     const { slow, behind, run } = open(3);
     run(0, 1_000);
     slow.add(2);

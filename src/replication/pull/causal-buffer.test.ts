@@ -19,7 +19,7 @@ function buffer(...applied: [Origin, number][]) {
   return { subject, offer };
 }
 
-test('what is deliverable goes out in the order it came', () => {
+test('deliverable entries are released in arrival order', () => {
   const { subject, offer } = buffer([1, 4]);
   expect(offer('a5', head(1, 5))).toBe(true);
   expect(offer('b1', head(2, 1, [1, 5]))).toBe(true);
@@ -40,7 +40,7 @@ test('an entry waits for its predecessor and for what its origin had seen', () =
   expect(subject.waitingBytes).toBe(0);
 });
 
-test('what is there already is refused, whether received, ready or waiting from the same session', () => {
+test('a duplicate is refused, whether the first is applied, ready or waiting in the same session', () => {
   const { offer } = buffer([1, 1]);
   expect(offer('a1', head(1, 1))).toBe(false);
   expect(offer('a2', head(1, 2))).toBe(true);
@@ -49,7 +49,7 @@ test('what is there already is refused, whether received, ready or waiting from 
   expect(offer('b2', head(2, 2))).toBe(false);
 });
 
-test('our own writes let entries go that depend on them', () => {
+test('a local write releases the entries that depend on it', () => {
   const { subject, offer } = buffer();
   offer('b1', head(2, 1, [9, 3]));
   subject.advance(new VersionVector([[9, 2]]));
@@ -59,7 +59,7 @@ test('our own writes let entries go that depend on them', () => {
 });
 
 describe('sessions', () => {
-  test('each that sent an entry has it in its window until it is received', () => {
+  test('an entry counts against the window of every session that sent it, until it is applied', () => {
     const { subject, offer } = buffer();
     offer('a2', head(1, 2), 'S');
     expect(offer('a2', head(1, 2), 'T')).toBe(true);
@@ -72,7 +72,7 @@ describe('sessions', () => {
     );
   });
 
-  test('an entry is kept while one that sent it lives, and forgotten after the last', () => {
+  test('a waiting entry is dropped only when all sessions that sent it have ended', () => {
     const { subject, offer } = buffer();
     offer('a2', head(1, 2), 'S');
     offer('a2', head(1, 2), 'T');
@@ -85,7 +85,7 @@ describe('sessions', () => {
     expect(text(subject.take()?.entries)).toEqual(['a1']);
   });
 
-  test('entries that came round another way give their windows back', () => {
+  test('an entry that was applied by another route frees its share of the window', () => {
     const { subject, offer } = buffer();
     offer('a2', head(1, 2), 'S');
     subject.advance(new VersionVector([[1, 2]]));
@@ -97,14 +97,14 @@ describe('sessions', () => {
 });
 
 describe('what is missing', () => {
-  test('names origins that something waits for, once it has waited long enough', () => {
+  test('reports the origins that an entry has awaited for long enough', () => {
     const { subject, offer } = buffer();
     offer('b3', head(2, 3, [1, 2]), 'S', 100);
     expect(subject.missing(99)).toEqual(new Set());
     expect(subject.missing(100)).toEqual(new Set([2, 1]));
   });
 
-  test('is not who waits himself, but who he waits for', () => {
+  test('reports the root dependency, not the blocked origins', () => {
     const { subject, offer } = buffer();
     offer('b1', head(2, 1, [1, 1]));
     offer('a1', head(1, 1, [3, 7]));
@@ -112,7 +112,7 @@ describe('what is missing', () => {
   });
 });
 
-test('an entry that waits does not keep the frame it came in', () => {
+test('a waiting entry is copied out of its frame', () => {
   const { subject } = buffer();
   const frame = Buffer.alloc(100_000, 'x');
   subject.offer(frame.subarray(10, 12), head(1, 2), 'S', 0);
@@ -132,7 +132,7 @@ test.each(Array.from({ length: 50 }, (_, seed) => seed))(
     for (let step = 0; step < 200; step++) {
       const origin = random.integer(1, 4);
       const vector = regions.get(origin) as VersionVector;
-      // Seeing what another region has, whole, keeps every context closed under causality.
+      // Joining another region's whole vector keeps every context causally closed.
       if (random.chance(0.3)) vector.join(regions.get(random.integer(1, 4)) as VersionVector);
       const n = vector.get(origin) + 1;
       entries.push({ dot: { origin, n }, context: vector.clone(), time: 0 });

@@ -30,8 +30,8 @@ async function expectWriteAtB(deployment: Deployment): Promise<void> {
   expect(deployment.partition('B', 1).tail()).toBe(1);
 }
 
-describe('what has gathered for a frame is sent', () => {
-  test('when the partition to be read next is dropped while others have their turn', async () => {
+describe('a partly filled frame is still sent', () => {
+  test('when the next partition to read is dropped while the feed yields', async () => {
     const deployment = await aboutToResume();
     const doomed = deployment.partition('A', 2);
     const read = doomed.read.bind(doomed);

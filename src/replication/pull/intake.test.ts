@@ -74,7 +74,7 @@ class Window implements EntryOwner {
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test('one batch is received at a time; what comes meanwhile makes the next', async () => {
+test('one batch is applied at a time, and entries that arrive meanwhile form the next', async () => {
   const { intake, batches } = world();
   const window = new Window();
   for (let n = 1; n <= 4; n++) intake.offer({ partition: 1, entries: [entry(2, n)] }, window);
@@ -91,7 +91,7 @@ test('one batch is received at a time; what comes meanwhile makes the next', asy
   expect(intake.receivingBytes).toBe(0);
 });
 
-test('what is there already, or of a partition that is not, is given back at once', () => {
+test('duplicates and entries of unknown partitions free the window at once', () => {
   const { intake, vector, batches } = world();
   const window = new Window();
   vector.advance(2, 1);
@@ -101,7 +101,7 @@ test('what is there already, or of a partition that is not, is given back at onc
   expect(batches).toEqual([]);
 });
 
-test('entries that wait for our own writes go on when these are durable', () => {
+test('entries that depend on local writes are applied once those are durable', () => {
   const { intake, vector, batches, heard, at } = world();
   intake.offer({ partition: 1, entries: [entry(2, 1, [[7, 1]])] }, new Window());
   expect(batches).toEqual([]);
@@ -117,7 +117,7 @@ test('entries that wait for our own writes go on when these are durable', () => 
   expect(intake.waitingBytes).toBe(0);
 });
 
-test('a partition that cannot receive is reported; after a reset entries may come again', async () => {
+test('a failure to apply is reported, and after a reset the entries are accepted again', async () => {
   const { intake, batches, failures } = world();
   const [before, after] = [new Window(), new Window()];
   intake.offer({ partition: 1, entries: [entry(2, 1)] }, before);
@@ -132,7 +132,7 @@ test('a partition that cannot receive is reported; after a reset entries may com
   expect(after.released).toBe(entry(2, 1).length);
 });
 
-test('a partition that is dropped, or a node that closes, fails in silence', async () => {
+test('a failure to apply is not reported after the partition is dropped or the node closes', async () => {
   const { intake, batches, failures } = world();
   intake.offer({ partition: 1, entries: [entry(2, 1)] }, new Window());
   intake.drop(1);
@@ -147,11 +147,11 @@ test('a partition that is dropped, or a node that closes, fails in silence', asy
   expect(batches).toHaveLength(2);
 });
 
-test('what a dropped partition had of a session does not stay in its window', async () => {
+test('dropping a partition frees all its entries from the session window', async () => {
   const { intake, batches } = world();
   const window = new Window();
   const entries = [entry(2, 1), entry(2, 2), entry(3, 1, [[7, 1]])];
-  // One is being received, one is ready to be, one waits for another.
+  // One entry is being applied, one is ready, and one waits for a dependency.
   for (const each of entries) intake.offer({ partition: 1, entries: [each] }, window);
   expect(batches.map(({ dots }) => dots)).toEqual([['2.1']]);
   intake.drop(1);
@@ -165,7 +165,7 @@ test.each([
   ['cut short', Buffer.from(entry(2, 1)).subarray(0, 3)],
   ['of no origin', entry(0, 1)],
   ['before the first', entry(2, 0)],
-])('an entry %s is damage, not a bug of ours', (_, bytes) => {
+])('an entry %s is reported as log damage, not as a bug', (_, bytes) => {
   const { intake } = world();
   expect(() => intake.offer({ partition: 1, entries: [bytes] }, new Window())).toThrow(LogDamagedError);
 });

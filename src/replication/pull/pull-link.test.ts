@@ -24,7 +24,7 @@ function entry(origin: Origin, seen = new VersionVector()): Uint8Array {
   });
 }
 
-/** A source (region B, origin 2) that says what the test wants it to say. */
+/** A scripted source (region B, origin 2). */
 class ScriptedSource {
   readonly heard: Message[] = [];
   /** When each session began, in milliseconds. */
@@ -132,7 +132,7 @@ const missing = entry(3);
 /** A write of B that builds on one of C, origin 3. */
 const building = entry(2, new VersionVector([[3, 1]]));
 
-/** Keeps C's write back unless the session began with asking for it. */
+/** Withholds C's write unless the session's hello asked for it. */
 function stubborn(message: Message, answer: Reply): void {
   if (message.kind === 'ask') answer.say({ ...ANSWER, entryFrames: 1 });
   if (message.kind !== 'hello') return;
@@ -141,7 +141,7 @@ function stubborn(message: Message, answer: Reply): void {
   else answer.give(building);
 }
 
-test('a source that holds back what is waited for is asked for it, then anew for everything', async () => {
+test('the puller asks for a withheld dependency, then opens a new session', async () => {
   const { run, source, vector } = await world(stubborn);
   await run(1_500);
   expect(source.heard).toContainEqual({ kind: 'want', origins: [2, 3] });
@@ -151,7 +151,7 @@ test('a source that holds back what is waited for is asked for it, then anew for
   expect(vector.toString()).toBe('2:1 3:1');
 });
 
-test('entries go on as soon as what they wait for is there, whichever way it came', async () => {
+test('waiting entries are applied as soon as their dependency arrives by any route', async () => {
   const { run, vector, replication, partition } = await world(stubborn);
   await run(100);
   expect(replication.status().waitingEntries).toBe(1);
@@ -161,7 +161,7 @@ test('entries go on as soon as what they wait for is there, whichever way it cam
   expect(replication.isIdle()).toBe(true);
 });
 
-test('a source that refuses is asked again, ever more seldom', async () => {
+test('the puller retries a refusing source with backoff', async () => {
   const { run, source, replication } = await world((message, answer) => {
     if (message.kind === 'hello') answer.say({ kind: 'refuse', reason: 'never heard of you' });
   });
@@ -177,7 +177,7 @@ test.each([
   ['no frame at all', (answer: Reply) => answer.channel.send(Buffer.from('GET / HTTP/1.1'))],
   ['no entry', (answer: Reply) => answer.give(Buffer.from('GET / HTTP/1.1'))],
   ['an entry cut short', (answer: Reply) => answer.give(missing.subarray(0, 5))],
-])('%s ends the session and harms nobody', async (_, send) => {
+])('%s ends the session without failing the region', async (_, send) => {
   const { run, source, replication, failures } = await world((message, answer) => {
     if (message.kind !== 'hello') return;
     answer.say(welcome);
@@ -189,11 +189,11 @@ test.each([
   expect(failures).toEqual([]);
 });
 
-test('nothing happens any more after close, or after a crash', async () => {
+test('the link sends and applies nothing after close or abandon', async () => {
   for (const end of ['close', 'abandon'] as const) {
     const { run, source, vector, replication } = await world((message, answer) => {
       if (message.kind === 'hello') answer.say(welcome);
-      // The first question comes with the beginning, the next after half a second.
+      // The first `ask` is sent when the session opens, the next after half a second.
       if (message.kind === 'ask' && source.heard.filter(({ kind }) => kind === 'ask').length > 1)
         answer.give(missing);
     });

@@ -10,7 +10,7 @@ import {
 } from '../transport/wire.ts';
 import { PullSession } from './pull-session.ts';
 
-// Vectors keep their numbers private, so a plain comparison would find any two of them alike.
+// Vectors keep their counters private, so the default comparison would find any two equal.
 expect.addEqualityTesters([
   (a, b) => (a instanceof VersionVector && b instanceof VersionVector ? a.equals(b) : undefined),
 ]);
@@ -45,7 +45,7 @@ const entries = (seq: number, ...texts: string[]): Buffer =>
   encodeEntries(seq, [{ partition: 1, entries: texts.map((text) => Buffer.from(text)) }]);
 
 describe('opening', () => {
-  test('says who it is, what it wants and where its partitions are', () => {
+  test('sends the identity of the puller, its wanted origins and its partition vectors', () => {
     const { session, sent, hear } = open();
     expect(sent()).toEqual([
       {
@@ -64,7 +64,7 @@ describe('opening', () => {
     expect(session.isLive).toBe(true);
   });
 
-  test('what the source knows this region to have had is handed on', () => {
+  test('passes on the vectors that the source remembers for this region', () => {
     const { hear } = open();
     const message: Message = { kind: 'known', rows: [{ partition: 1, vector: known }] };
     expect(hear(message)).toEqual([message]);
@@ -94,7 +94,7 @@ describe('opening', () => {
 });
 
 describe('entries', () => {
-  test('come in order, once, whatever the network did', () => {
+  test('are delivered once and in order, despite reordered and repeated frames', () => {
     const { session } = live();
     expect(session.handle(entries(2, 'bb'))).toEqual([]);
     expect(session.unreleasedBytes).toBeGreaterThan(2); // the frame that came early
@@ -108,7 +108,7 @@ describe('entries', () => {
     expect(session.unreleasedBytes).toBe(0);
   });
 
-  test('a frame that stays away ends the session, as does one that was announced and never seen', () => {
+  test('a gap in the frames ends the session, as does an announced frame that never arrives', () => {
     const gap = live().session;
     gap.handle(entries(2, 'x'));
     for (let tick = 0; tick < 4; tick++) gap.tick();
@@ -132,7 +132,7 @@ describe('entries', () => {
     expect(wait).toThrow(/last entries were lost/);
   });
 
-  test('entries that trickle in slowly are no reason to give up', () => {
+  test('slowly arriving entries do not time out the session', () => {
     const { session, hear } = live();
     for (let seq = 1; seq <= 10; seq++) {
       session.handle(entries(seq, 'x'));
@@ -154,7 +154,7 @@ describe('entries', () => {
 });
 
 describe('reports', () => {
-  test('tell once what was released and where partitions are now', () => {
+  test('carry the released bytes and the changed partition vectors once', () => {
     const { session, sent } = live();
     session.handle(entries(1, 'abc'));
     session.release(3);
@@ -168,7 +168,7 @@ describe('reports', () => {
     expect(sent()).toEqual([]);
   });
 
-  test('wants are told when they change', () => {
+  test('the wanted origins are sent only when they change', () => {
     const { session, sent } = live();
     session.want([2]);
     session.want([2, 3]);
@@ -177,7 +177,7 @@ describe('reports', () => {
   });
 });
 
-test('silence ends a live session; any frame breaks it', () => {
+test('a live session times out in silence, and any frame resets the timeout', () => {
   const { session, hear } = live();
   for (let round = 0; round < 5; round++) {
     for (let tick = 0; tick < 8; tick++) session.tick();
@@ -187,7 +187,7 @@ test('silence ends a live session; any frame breaks it', () => {
   expect(() => session.tick()).toThrow(/timed out/);
 });
 
-test('a frame that is still growing is no silence, one that has stopped is', () => {
+test('a partly received frame resets the timeout only while it grows', () => {
   const { session, hear } = live();
   hear({ kind: 'answer', askedAtMs: 0, wallMs: 0, clocks: [], leaseMs: 0, revision: 0, entryFrames: 1 });
   for (let bytes = 1; bytes <= 100; bytes++) session.tick(bytes);

@@ -10,19 +10,19 @@ const usual = {
   missed: [],
 };
 
-test('a region answers for its own writes only, when all can be reached', () => {
+test('while all regions are reachable, each is asked only for its own writes', () => {
   expect(wantedOrigins(usual)).toEqual([2]);
 });
 
-test('the writes of one that is out of reach are asked of everybody else', () => {
+test('the writes of an unreachable region are requested from the other regions', () => {
   expect(wantedOrigins({ ...usual, reachable: new Set([2, 3]) })).toEqual([2, 4]);
 });
 
-test('so are those that something waits for, and those whose home is gone', () => {
+test('the writes of awaited and of retired origins are requested from the other regions', () => {
   expect(wantedOrigins({ ...usual, missed: [4], retired: [17, 9] })).toEqual([2, 4, 9, 17]);
 });
 
-test('never our own: they were durable here before anybody else had them', () => {
+test('a region never requests its own writes', () => {
   expect(wantedOrigins({ ...usual, members: [1, 2, 3], missed: [1], reachable: new Set([2, 3]) })).toEqual([
     2,
   ]);

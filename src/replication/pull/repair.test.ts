@@ -5,7 +5,7 @@ const members = ['B', 'C', 'D'].map((region, index) => ({ region, origin: index 
 const [b, c, d] = members as [(typeof members)[0], (typeof members)[0], (typeof members)[0]];
 const neighbours = new Set(['B', 'C']);
 
-test('neighbours while all is well; everybody when one is out of reach, and for a while after', () => {
+test('a region pulls from all regions, not only neighbours, during and shortly after an outage', () => {
   const repair = new Repair();
   const reached = new Map([
     [2, 0],
@@ -23,7 +23,7 @@ test('neighbours while all is well; everybody when one is out of reach, and for 
   expect(repair.isWanted(d, neighbours)).toBe(false);
 });
 
-test('whoever asks for help gets it for as long as it asks', () => {
+test('a region links to a peer for as long as that peer asks for help', () => {
   const repair = new Repair();
   const reached = new Map([
     [2, 9_000],
@@ -39,7 +39,7 @@ test('whoever asks for help gets it for as long as it asks', () => {
   expect(repair.isWanted(d, neighbours)).toBe(false);
 });
 
-test('a call for help is passed on, one region less far each time', () => {
+test('a help request is forwarded with one hop less', () => {
   const [cutOff, between] = [new Repair(), new Repair()];
   expect(between.hops).toBe(0);
   cutOff.update(2_000, neighbours, members, new Map());
@@ -50,7 +50,7 @@ test('a call for help is passed on, one region less far each time', () => {
   expect(between.isWanted(d, neighbours), 'the way round may begin here').toBe(true);
 });
 
-test('calls of two who only hear each other end', () => {
+test('help requests that circulate between two regions die out', () => {
   const pair = [new Repair(), new Repair()] as const;
   const reached = new Map(members.map(({ origin }) => [origin, Number.POSITIVE_INFINITY]));
   pair[0].help(d.origin, 0, 99);
@@ -65,7 +65,7 @@ test('calls of two who only hear each other end', () => {
   expect(nowMs).toBeGreaterThan(2_000);
 });
 
-test('without a topology everybody is a neighbour', () => {
+test('without a topology every region is a neighbour', () => {
   const repair = new Repair();
   expect(repair.update(99_999, undefined, members, new Map())).toBe(false);
   expect([b, c, d].every((member) => repair.isWanted(member, undefined))).toBe(true);

@@ -5,7 +5,7 @@ import { Reports } from './reports.ts';
 const at = (...entries: [number, number][]): VersionVector => new VersionVector(entries);
 
 describe('rows', () => {
-  test('only grow, whatever order the news come in', () => {
+  test('only grow, in whatever order reports arrive', () => {
     const reports = new Reports();
     expect(reports.learn(1, 2, at([1, 5]), 0)).toBe(true);
     expect(reports.learn(1, 2, at([1, 3]), 0)).toBe(false);
@@ -14,7 +14,7 @@ describe('rows', () => {
     expect(reports.rows(2).size).toBe(0);
   });
 
-  test('do not change with the vector that was told', () => {
+  test('copy the reported vector', () => {
     const reports = new Reports();
     const told = at([1, 1]);
     reports.learn(1, 2, told, 0);
@@ -22,7 +22,7 @@ describe('rows', () => {
     expect(reports.rows(1).get(2)?.get(1)).toBe(1);
   });
 
-  test('go with their partition, and with their member', () => {
+  test('are removed with their partition or their member', () => {
     const reports = new Reports();
     for (const partition of [1, 2])
       for (const origin of [2, 3]) reports.learn(partition, origin, at([1, 1]), 0);
@@ -34,7 +34,7 @@ describe('rows', () => {
 });
 
 describe('known', () => {
-  test('is what counts and what counted once, until the storage life is over', () => {
+  test('joins current and discarded reports, until the origin is retired', () => {
     const reports = new Reports();
     reports.learn(1, 2, at([1, 5], [2, 1]), 0);
     reports.retain(new Set());
@@ -49,7 +49,7 @@ describe('known', () => {
     expect(reports.known(1, 2).toString()).toBe('2:7');
   });
 
-  test('goes with its partition', () => {
+  test('is cleared when its partition is forgotten', () => {
     const reports = new Reports();
     reports.learn(1, 2, at([1, 5]), 0);
     reports.retain(new Set());
@@ -59,7 +59,7 @@ describe('known', () => {
 });
 
 describe('lag', () => {
-  test('counts writes that are known of and missing, and how long the oldest has been', () => {
+  test('counts the known missing writes, and the age of the oldest', () => {
     const reports = new Reports();
     reports.learn(1, 2, at([2, 10]), 1_000);
     reports.hear(1, { origin: 2, n: 15 }, 1_400);
@@ -69,7 +69,7 @@ describe('lag', () => {
     expect(reports.lag(1, 3, at(), 1_500)).toEqual({ operations: 0, ms: 0 });
   });
 
-  test('stays exact at the ends however much is heard', () => {
+  test('keeps the count and the oldest age exact after many reports', () => {
     const reports = new Reports();
     for (let n = 1; n <= 1_000; n++) reports.hear(1, { origin: 2, n }, n);
     expect(reports.lag(1, 2, at(), 1_001)).toEqual({ operations: 1_000, ms: 1_000 });

@@ -8,7 +8,7 @@ const has = (n: number) =>
     [2, 99],
   ]);
 
-test('others may have what the region began with and what it has sent, and no more', () => {
+test('a peer that has more of our writes than we had or sent proves our disk outdated', () => {
   const told = new SentWatermarks(1);
   told.open(7, has(3));
   expect(told.problem(7, 2, has(3))).toBeUndefined();
@@ -19,11 +19,11 @@ test('others may have what the region began with and what it has sent, and no mo
   expect(told.problem(7, 2, has(6))?.message).toMatch(/sent 5 .* partition 7, .* origin 2 has 6/);
 });
 
-test('of a partition that is not open nothing is known', () => {
+test('a partition that is not open is not checked', () => {
   expect(new SentWatermarks(1).problem(7, 2, has(4))).toBeUndefined();
 });
 
-test('a region has what others know it to have had, or its disk is older', () => {
+test('a region that lacks writes which a peer knows it had has an outdated disk', () => {
   const known = new VersionVector([
     [1, 2],
     [3, 4],

@@ -17,7 +17,7 @@ import {
 } from '../transport/wire.ts';
 import { SourceSession } from './source-session.ts';
 
-// Vectors keep their numbers private, so a plain comparison would find any two of them alike.
+// Vectors keep their counters private, so the default comparison would find any two equal.
 expect.addEqualityTesters([
   (a, b) => (a instanceof VersionVector && b instanceof VersionVector ? a.equals(b) : undefined),
 ]);
@@ -67,7 +67,7 @@ class Logs implements PartitionTable {
 }
 
 interface Memory {
-  /** Of the puller, by the source. */
+  /** What the source knows the puller to have had. */
   readonly knownOf?: VersionVector;
 }
 
@@ -123,7 +123,7 @@ function dotsOf(frame: Uint8Array): string[] {
   );
 }
 
-describe('meeting', () => {
+describe('handshake', () => {
   test('a member is welcomed', () => {
     const { session, hear, hello } = open();
     hear(hello);
@@ -140,7 +140,7 @@ describe('meeting', () => {
     },
   );
 
-  test('nothing comes before hello, and nothing that only a source sends', () => {
+  test('the source refuses messages before hello, and messages that only a source may send', () => {
     expect(() => open().subscribe(1)).toThrow(/begins with hello/);
     const { hear, hello } = open();
     hear(hello);
@@ -148,10 +148,10 @@ describe('meeting', () => {
   });
 });
 
-describe('older disks', () => {
+describe('outdated disks', () => {
   const had = new VersionVector([[2, 2]]);
 
-  test('a puller that has less than it is known to have had is told so, and gets nothing', () => {
+  test('a puller that lacks writes it is known to have had is told so, and gets no entries', () => {
     const { table, session, hear, hello, subscribe, pump } = open([2], { knownOf: had });
     table.append(1, 2, 1);
     hear(hello);
@@ -170,7 +170,7 @@ describe('older disks', () => {
     expect(pump()).toEqual(['1/2.3']);
   });
 
-  test('a source that has less than it is known to have had sends nothing', () => {
+  test('a source that lacks writes it is known to have had sends no entries', () => {
     const { table, session, hear, hello, pump } = open();
     table.append(1, 2, 1);
     hear(hello);
@@ -180,7 +180,7 @@ describe('older disks', () => {
     session.markDropped(1);
   });
 
-  test('nor when the partition is opened after that', () => {
+  test('an outdated source also sends nothing for a partition that opens later', () => {
     const { table, session, hear, hello, pump } = open();
     hear(hello);
     hear({ kind: 'subscribe', rows: [{ partition: 1, vector: NOTHING, known: had }] });
@@ -191,7 +191,7 @@ describe('older disks', () => {
 });
 
 describe('entries', () => {
-  test('go in the order of the log, without what the puller has or does not want', () => {
+  test('are sent in log order, except those that the puller has or does not want', () => {
     const { table, hear, hello, pump } = open([2]);
     for (let n = 1; n <= 5; n++) {
       table.append(1, 2, n);
@@ -216,7 +216,7 @@ describe('entries', () => {
     expect(turns.join('')).toBe('111122223333111122223333');
   });
 
-  test('new ones follow when they are durable, in partitions that exist by then', () => {
+  test('new entries are sent once durable, for the partitions that are open then', () => {
     const { table, session, hear, hello, subscribe, pump } = open();
     hear(hello);
     subscribe(1);
@@ -249,7 +249,7 @@ describe('entries', () => {
     expect(pump()).toEqual([]);
   });
 
-  test('what the puller reports to have from elsewhere is not sent', () => {
+  test('entries that the puller reports having from another source are not sent', () => {
     const { table, hear, hello, subscribe, session, pump } = open([2, 3]);
     hear(hello);
     table.append(1, 2, 1);
@@ -284,7 +284,7 @@ describe('entries', () => {
     expect(session.isIdle).toBe(true);
   });
 
-  test('a read that was overtaken by events changes nothing', () => {
+  test('a read that completes after the wanted origins changed is ignored', () => {
     const { table, hear, hello, subscribe, session, pump } = open([2]);
     table.append(1, 3, 1);
     table.append(1, 2, 1);
@@ -304,7 +304,7 @@ function releasedBy(table: Logs, count: number): number {
   return (table.logs.get(1) ?? []).slice(0, count).reduce((sum, bytes) => sum + bytes.length, 0);
 }
 
-test('positions are told of what is wanted from here, once after each change', () => {
+test('the vectors of wanted origins are sent once after each change', () => {
   const { table, session, hear, hello, subscribe } = open([2, 3, 4]);
   table.append(1, 2, 1);
   hear(hello);
@@ -332,7 +332,7 @@ test('positions are told of what is wanted from here, once after each change', (
   expect(told()).toEqual([]);
 });
 
-test('a silent puller is given up, heard or not yet met', () => {
+test('a silent puller times out, before or after its hello', () => {
   for (const isMet of [true, false]) {
     const { session, hear, hello } = open();
     if (isMet) hear(hello);
@@ -341,7 +341,7 @@ test('a silent puller is given up, heard or not yet met', () => {
   }
 });
 
-test('what the puller gets from others is not read, until it wants that too', () => {
+test('entries of an unwanted origin are not read until the puller wants that origin', () => {
   const { table, session, hear, hello, subscribe, pump } = open([2]);
   table.append(1, 2, 1);
   hear(hello);

@@ -38,7 +38,7 @@ test('a gap may last for a while, then the session is over', () => {
   expect(() => subject.tick()).toThrow(ProtocolError);
 });
 
-test('what is held out of order is bounded in number and in bytes', () => {
+test('out-of-order frames are bounded in number and in bytes', () => {
   const many = new FrameSequence();
   const holdMany = (): void => {
     for (let seq = 2; seq < 20_000; seq++) many.accept(seq, frame(0));

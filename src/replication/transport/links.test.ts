@@ -53,7 +53,7 @@ async function world(options: { seed?: number; latencyMs?: (from: string, to: st
 const bytes = (text: string): Buffer => Buffer.from(text);
 const digits = [...'0123456789'];
 
-test('a channel that never says who opened it is closed, one that does stays', async () => {
+test('a channel that never names its opener is closed, and one that does stays open', async () => {
   const { local, connect, run, accepted, closed, runtime } = await world();
   let isClosed = false;
   void local.connect('B').then((channel) => {
@@ -81,7 +81,7 @@ describe('time', () => {
     expect(received).toEqual([{ text: 'x', atMs: 0 }]);
   });
 
-  test('latency is per direction, in both of a channel', async () => {
+  test('each direction of a channel has its own latency', async () => {
     const { connect, run, received, accepted, runtime } = await world({
       latencyMs: (from) => (from === 'A' ? 40 : 70),
     });
@@ -142,7 +142,7 @@ describe('time', () => {
 });
 
 describe('closing', () => {
-  test('what was sent before still arrives, in its time, and then the end', async () => {
+  test('frames sent before a close arrive with the usual latency, followed by the close', async () => {
     const { connect, run, received, closed } = await world({ latencyMs: () => 40 });
     const channel = await connect('A', 'B');
     channel.send(bytes('last word'));
@@ -164,7 +164,7 @@ describe('closing', () => {
     expect([received.length, closed, channel.queuedBytes]).toEqual([1, ['B'], 0]);
   });
 
-  test('a cut swallows the last word too, and the end is heard when the link is back', async () => {
+  test('a cut drops the last frame, and the close arrives once the link is restored', async () => {
     const { connect, links, run, received, closed } = await world({ latencyMs: () => 40 });
     const channel = await connect('A', 'B');
     channel.send(bytes('last word'));
@@ -179,7 +179,7 @@ describe('closing', () => {
 });
 
 describe('disorder', () => {
-  test('duplicates come besides the original', async () => {
+  test('duplicates arrive in addition to the original', async () => {
     const { connect, links, run, texts } = await world();
     const channel = await connect('A', 'B');
     links.add({ kind: 'duplicate', from: 'A', to: 'B', probability: 1 });
@@ -198,7 +198,7 @@ describe('disorder', () => {
     expect(texts().toSorted()).toEqual(digits);
   });
 
-  test('chance comes from the runtime only: one seed, one story', async () => {
+  test('the same seed gives the same delivery order', async () => {
     const story = async (seed: number): Promise<unknown> => {
       const { connect, links, run, received } = await world({ seed });
       const channel = await connect('A', 'B');
@@ -213,7 +213,7 @@ describe('disorder', () => {
 });
 
 describe('cuts', () => {
-  test('frames vanish silently, also those under way; a channel that lost some closes later', async () => {
+  test('frames are dropped silently, also in flight; a channel that lost some closes later', async () => {
     const { connect, links, run, received, closed, accepted } = await world({ latencyMs: () => 20 });
     const channel = await connect('A', 'B');
     let hasClosed = false;
@@ -239,7 +239,7 @@ describe('cuts', () => {
     expect(closed).toEqual(['B']);
   });
 
-  test('nobody connects over a cut, whichever way it is', async () => {
+  test('a connect fails over a cut in either direction', async () => {
     const { connect, links, runtime } = await world();
     links.add({ kind: 'cut', from: 'B', to: 'A', direction: 'one' });
     await expect(connect('A', 'B')).rejects.toThrow(/no answer from B/);
@@ -247,7 +247,7 @@ describe('cuts', () => {
     await expect(connect('A', 'C')).resolves.toBeDefined();
   });
 
-  test('the other side does not hear of a close either, until the link is back', async () => {
+  test('a close reaches the other side only after the link is restored', async () => {
     const { connect, links, run, closed } = await world();
     const channel = await connect('A', 'B');
     links.add({ kind: 'isolate', region: 'A' });

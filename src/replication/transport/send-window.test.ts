@@ -34,11 +34,11 @@ describe('the limit', () => {
     expect(window.frameBytes).toBe(256 * 1024);
   });
 
-  test('grows over a long way too: what counts is that releases do not become slower', () => {
+  test('also grows over a high-latency link, as long as releases do not slow down', () => {
     expect(exchange(new SendWindow())(30, 600)).toBeGreaterThanOrEqual(WINDOW_BYTES_MAX);
   });
 
-  test('shrinks when releases become slow, down to little', () => {
+  test('shrinks to its minimum when releases become slow', () => {
     const window = new SendWindow();
     const go = exchange(window);
     go(30, 5);
@@ -47,7 +47,7 @@ describe('the limit', () => {
     expect(window.frameBytes).toBe(512);
   });
 
-  test('is halved once for all that was under way', () => {
+  test('is halved only once for all frames that were in flight', () => {
     const window = new SendWindow();
     window.sendFrame(100, 0);
     window.release(100, 1);
@@ -58,7 +58,7 @@ describe('the limit', () => {
   });
 });
 
-test('a full window can be widened for what its contents wait for', () => {
+test('a full window can expand to admit the dependencies of its entries', () => {
   const window = new SendWindow();
   window.sendFrame(window.room, 0);
   expect(window.room).toBe(0);
@@ -69,7 +69,7 @@ test('a full window can be widened for what its contents wait for', () => {
   expect(window.room).toBeLessThanOrEqual(0);
 });
 
-test('old news is ignored, and nobody can release what was not sent', () => {
+test('a stale release is ignored, and releasing unsent bytes is a protocol error', () => {
   const window = new SendWindow();
   window.sendFrame(100, 0);
   window.release(60, 1);

@@ -12,7 +12,7 @@ import {
   readFrameHead,
 } from './wire.ts';
 
-// Vectors keep their numbers private, so a plain comparison would find any two of them alike.
+// Vectors keep their counters private, so the default comparison would find any two equal.
 expect.addEqualityTesters([
   (a, b) => (a instanceof VersionVector && b instanceof VersionVector ? a.equals(b) : undefined),
 ]);
@@ -50,26 +50,23 @@ const MESSAGES: Message[] = [
 ];
 
 describe('messages', () => {
-  test.each(MESSAGES)('$kind comes back as it was', (message) => {
+  test.each(MESSAGES)('$kind survives a round trip', (message) => {
     const frame = encodeMessage(200, message);
     expect(readFrameHead(frame)).toEqual({ isEntries: false, seq: 200 });
     expect(decodeMessage(frame)).toEqual(message);
     expect(countEntries(frame)).toBe(0);
   });
 
-  test.each(MESSAGES)(
-    '$kind that is cut short or too long breaks the protocol, and nothing else',
-    (message) => {
-      const frame = encodeMessage(1, message);
-      for (let length = 0; length < frame.length; length++) {
-        const cut = frame.subarray(0, length);
-        expect(() => [readFrameHead(cut), decodeMessage(cut)]).toThrow(ProtocolError);
-      }
-      expect(() => decodeMessage(Buffer.concat([frame, Buffer.from([0])]))).toThrow(ProtocolError);
-    },
-  );
+  test.each(MESSAGES)('$kind that is truncated or too long throws only ProtocolError', (message) => {
+    const frame = encodeMessage(1, message);
+    for (let length = 0; length < frame.length; length++) {
+      const cut = frame.subarray(0, length);
+      expect(() => [readFrameHead(cut), decodeMessage(cut)]).toThrow(ProtocolError);
+    }
+    expect(() => decodeMessage(Buffer.concat([frame, Buffer.from([0])]))).toThrow(ProtocolError);
+  });
 
-  test('an impossible vector, a foreign version, an unknown kind or lane break the protocol', () => {
+  test('an invalid vector, another version, or an unknown kind or lane throws ProtocolError', () => {
     const row = encodeMessage(1, {
       kind: 'subscribe',
       rows: [{ partition: 1, vector: new VersionVector([[1, 1]]), known: new VersionVector() }],
@@ -90,7 +87,7 @@ describe('entries', () => {
     { partition: 2 ** 32 - 1, entries: [Buffer.alloc(100_000, 7)] },
   ];
 
-  test('come back as they were, as views of the frame', () => {
+  test('survive a round trip, as views of the frame', () => {
     const frame = encodeEntries(77, sections);
     expect(readFrameHead(frame)).toEqual({ isEntries: true, seq: 77 });
     expect(countEntries(frame)).toBe(3);
@@ -99,14 +96,14 @@ describe('entries', () => {
     expect(decoded[0]?.entries[0]?.buffer).toBe(frame.buffer);
   });
 
-  test('a damaged frame breaks the protocol', () => {
+  test('a truncated frame throws ProtocolError', () => {
     const frame = encodeEntries(1, sections.slice(0, 1));
     for (let length = 4; length < frame.length; length++) {
       expect(() => decodeEntries(frame.subarray(0, length))).toThrow(ProtocolError);
     }
   });
 
-  test("another protocol's frame counts for no entries", () => {
+  test('a frame of another protocol counts as zero entries', () => {
     expect(countEntries(Buffer.from([1]))).toBe(0);
     expect(countEntries(Buffer.from([]))).toBe(0);
     expect(countEntries(Buffer.from('{}'))).toBe(0);

@@ -20,7 +20,7 @@ async function follow(region: string, etag?: string, itemCountMax = 100) {
 const write = (region: string, id: string, value: string) =>
   deployment.until(deployment.write(region, id, value));
 
-test('a reader who went back for a lost region is shown nothing older by one that is behind', async () => {
+test('a reader that rewound after a region loss gets no older version from a lagging region', async () => {
   deployment = await RegionDeployment.open({ multipleWriteRegions: true });
   const begun = await follow('A');
   await write('A', 'first', '1');
@@ -38,7 +38,7 @@ test('a reader who went back for a lost region is shown nothing older by one tha
   await deployment.wipe('B');
   deployment.heal();
   deployment.cut('B', 'C');
-  // C says where it is, and does not hear yet what it lacks.
+  // C reports its position, but does not receive the missing writes yet.
   deployment.network.clog('A', 'C');
   await deployment.start('B', { awaitsAdmission: true });
   await deployment.run(3_000);

@@ -10,7 +10,7 @@ afterEach(async () => {
   expect(deployment.failures).toEqual([]);
 });
 
-/** `_ts` of the item as a region shows it, less the true time. */
+/** The true time less the `_ts` of the item in a region. */
 async function ageMs(name: string, id: string): Promise<number> {
   const answer = await deployment.until(
     (async () => deployment.items(name).read({ path: PATH, partitionKey: ['p'], id }))(),
@@ -20,7 +20,7 @@ async function ageMs(name: string, id: string): Promise<number> {
   return trueMs - _ts * 1000;
 }
 
-test('a region whose clock jumps an hour ahead neither dates its writes so nor wins by it', async () => {
+test('a clock that jumps an hour ahead neither dates writes in the future nor wins conflicts', async () => {
   deployment = await RegionDeployment.open({ multipleWriteRegions: true });
   deployment.machine('A').setSkew(HOUR);
   deployment.isolate('A');
@@ -34,7 +34,7 @@ test('a region whose clock jumps an hour ahead neither dates its writes so nor w
     expect(await deployment.until(deployment.read(name, 'x'))).toBe('from B, later');
 });
 
-test.each([HOUR, -HOUR])('a clock that is %i ms wrong moves the dates of no region', async (skewMs) => {
+test.each([HOUR, -HOUR])('a clock that is %i ms wrong skews _ts in no region', async (skewMs) => {
   deployment = await RegionDeployment.open({ multipleWriteRegions: true });
   deployment.machine('A').setSkew(skewMs);
   await deployment.run(60_000);
@@ -53,7 +53,7 @@ test('when all clocks are set an hour ahead, all regions follow', async () => {
   expect(Math.abs(await ageMs('A', 'x'))).toBeLessThan(1_500);
 });
 
-test('a region that had a wrong clock before it met anybody drags nobody along', async () => {
+test('a region that starts isolated with a wrong clock does not skew the others', async () => {
   deployment = await RegionDeployment.open({ multipleWriteRegions: true });
   deployment.crash('A');
   deployment.isolate('A');
@@ -66,7 +66,7 @@ test('a region that had a wrong clock before it met anybody drags nobody along',
   expect(Math.abs(await ageMs('B', 'y'))).toBeLessThan(35_000);
 });
 
-test('a clock that was set right does not side with the next one that is wrong', async () => {
+test('the old readings of a corrected clock do not vouch for the next wrong one', async () => {
   deployment = await RegionDeployment.open({ multipleWriteRegions: true });
   for (const [name, skewMs] of [
     ['A', HOUR],
@@ -82,7 +82,7 @@ test('a clock that was set right does not side with the next one that is wrong',
   }
 });
 
-test('in a star, too, where the ends hear the middle only', async () => {
+test('a wrong clock is also corrected in a star, where the spokes hear only the hub', async () => {
   const topology = { kind: 'star', hub: 'A' } as const;
   deployment = await RegionDeployment.open({ multipleWriteRegions: true, topology });
   await deployment.run(2_000);
@@ -100,7 +100,7 @@ test('a region whose clock is an hour behind follows the others', async () => {
   expect(Math.abs(await ageMs('A', 'x'))).toBeLessThan(35_000);
 });
 
-test.each([HOUR, -HOUR])('a clock that is %i ms wrong at the start dates no write', async (skewMs) => {
+test.each([HOUR, -HOUR])('a clock that starts %i ms wrong does not skew _ts', async (skewMs) => {
   deployment = await RegionDeployment.open({ multipleWriteRegions: true, container: { defaultTtl: 60 } });
   deployment.crash('A');
   await deployment.start('A', { skewMs });
@@ -109,7 +109,7 @@ test.each([HOUR, -HOUR])('a clock that is %i ms wrong at the start dates no writ
   expect(Math.abs(await ageMs('B', 'x'))).toBeLessThan(35_000);
 });
 
-test('over slow links a fast clock takes no item away before its time, and a right one does after', async () => {
+test('over slow links a fast clock expires no item early, and a correct one expires it on time', async () => {
   const link = { delayMs: 700 };
   deployment = await RegionDeployment.open({
     multipleWriteRegions: true,
@@ -126,7 +126,7 @@ test('over slow links a fast clock takes no item away before its time, and a rig
   expect(deployment.region('B').status().partitions).toMatchObject([{ vector: [[1, 2]] }]);
 });
 
-test('when all start together, one clock that disagrees is not enough to go on', async () => {
+test('when all regions start together, a write waits until two clocks agree', async () => {
   deployment = await RegionDeployment.open({ multipleWriteRegions: true });
   for (const name of deployment.names) deployment.crash(name);
   await deployment.start('B');

@@ -1,7 +1,10 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { PATH, RegionDeployment, type RegionDeploymentOptions } from '../../kit/region-deployment.ts';
 
-/* What the levels promise when a second thing goes wrong before the first is over. A writes at first. */
+/**
+ * Tests the consistency guarantees when a second fault begins before the first is over. A is the first write
+ * region.
+ */
 
 const STRONG = { level: 'Strong', stalenessOperations: 100_000, stalenessSeconds: 300 } as const;
 const BOUNDED = { level: 'BoundedStaleness', stalenessOperations: 3, stalenessSeconds: 5 } as const;
@@ -13,7 +16,7 @@ const read = (region: string) => deployment.until(deployment.read(region, 'x'));
 const takeOffline = (region: string) => deployment.until(deployment.changes.takeOffline(region));
 const replaceDisk = (region: string) => deployment.until(deployment.replaceDisk(region));
 
-/** With 1 in every region. */
+/** Starts the regions, each with `x` = 1. */
 async function begin(options: RegionDeploymentOptions): Promise<void> {
   deployment = await RegionDeployment.open(options);
   await write('A', 1);
@@ -31,7 +34,7 @@ afterEach(async () => {
 });
 
 describe('a region with an empty disk', () => {
-  test('does not learn from a laggard alone what Strong has answered', async () => {
+  test('at Strong is not admitted after hearing only from a lagging region', async () => {
     await begin({ consistency: STRONG });
     deployment.crash('C');
     await deployment.run(8_000);
@@ -63,7 +66,7 @@ describe('a region with an empty disk', () => {
     expect(await read('A')).toBe(2);
   });
 
-  test('writes nothing at Strong that an unanswered delete of its last life would end', async () => {
+  test('at Strong is not admitted before it has an unacknowledged delete of its old origin', async () => {
     await begin({ consistency: STRONG });
     deployment.isolate('B');
     deployment
@@ -81,7 +84,7 @@ describe('a region with an empty disk', () => {
     expect(await read('C')).toBe(2);
   });
 
-  test('goes on without a silent region once that is given up', async () => {
+  test('stops waiting for a silent region once that is taken offline', async () => {
     await begin({ consistency: STRONG });
     deployment.crash('C');
     await replaceDisk('A');
@@ -90,7 +93,7 @@ describe('a region with an empty disk', () => {
     expect(await read('A')).toBe(1);
   });
 
-  test('does not take an offline region to be within the bound', async () => {
+  test('does not assume that an offline region is within the staleness bound', async () => {
     await begin({ consistency: BOUNDED });
     deployment.crash('C');
     await takeOffline('C');
@@ -104,7 +107,7 @@ describe('a region with an empty disk', () => {
     expect(await read('A')).toBe(2);
   });
 
-  test('does not wait for what only an offline region has', async () => {
+  test('does not wait for writes that only an offline region has', async () => {
     await begin({ consistency: STRONG });
     deployment.isolate('A');
     deployment.write('A', 'y', 9).catch(() => undefined);
@@ -128,7 +131,7 @@ describe('a region with an empty disk', () => {
     expect(deployment.isAdmitted('A')).toBe(true);
   });
 
-  test('has no role to hand over before it has caught up', async () => {
+  test('cannot hand over the write role before it has caught up', async () => {
     await begin({ consistency: BOUNDED });
     deployment.isolate('B');
     await write('A', 2);
@@ -139,7 +142,7 @@ describe('a region with an empty disk', () => {
   });
 });
 
-test('at Strong a removal that is refused leaves the region fit to take over', async () => {
+test('at Strong a region whose removal was refused can still take over', async () => {
   await begin({ consistency: STRONG, regions: ['A', 'B'] });
   deployment.crash('A');
   expect(await deployment.refusal(deployment.changes.remove('B', { isForced: false }))).toBe(
@@ -149,14 +152,14 @@ test('at Strong a removal that is refused leaves the region fit to take over', a
   expect(await read('B')).toBe(1);
 });
 
-test('regions meet over links whose round trip is longer than any silence they bear', async () => {
+test('regions connect over links whose round trip exceeds the silence timeout', async () => {
   await begin({ link: { delayMs: 1_400 } });
   await deployment.run(10_000);
   expect(await read('B')).toBe(1);
 });
 
 describe('the staleness bound', () => {
-  test('counts the writes of the write region before', async () => {
+  test('counts the writes of the previous write region', async () => {
     await begin({ consistency: BOUNDED });
     deployment.isolate('C');
     await write('A', 2);
@@ -166,7 +169,7 @@ describe('the staleness bound', () => {
     expect(await deployment.refusal(() => deployment.write('B', 'x', 5))).toBe('StalenessBoundReached');
   });
 
-  test('holds while a region catches up with the write region before', async () => {
+  test('holds while a region catches up with the previous write region', async () => {
     await begin({ consistency: { ...BOUNDED, stalenessOperations: 1_000 } });
     deployment.isolate('C');
     const bulk = Array.from({ length: 60 }, (_, n) => deployment.write('A', `bulk${n}`, 'z'.repeat(400_000)));
@@ -203,7 +206,7 @@ describe('the staleness bound', () => {
     expect(await deployment.refusal(() => items.batch({ ...batch, consistency: 'Session' }))).toBeUndefined();
   });
 
-  test('goes before priority when the write region is lost', async () => {
+  test('outranks failover priority when the write region is lost', async () => {
     await begin({ consistency: BOUNDED });
     deployment.isolate('B');
     await write('A', 2);
@@ -221,7 +224,7 @@ describe('when the level is raised', () => {
       deployment.directory.execute({ kind: 'changeConsistency', consistency, isUnsafe: true }),
     );
 
-  test.each([STRONG, BOUNDED])('no longer lease from before is held at $level', async (consistency) => {
+  test.each([STRONG, BOUNDED])('a longer, earlier lease is void at $level', async (consistency) => {
     await begin({ consistency: { ...BOUNDED, stalenessSeconds: 300 } });
     await raise(consistency);
     await deployment.run(5_000);
@@ -231,7 +234,7 @@ describe('when the level is raised', () => {
     expect(await deployment.refusal(deployment.read('C', 'x'))).toBe('ServiceUnavailable');
   });
 
-  test('no region is of the quorum set before it has what was answered', async () => {
+  test('no region joins the quorum set before it has all acknowledged writes', async () => {
     await begin({});
     deployment.isolate('A');
     await write('A', 2);
@@ -252,11 +255,11 @@ describe('when one of several write regions is removed while it is cut off', () 
     await begin({ consistency: BOUNDED, multipleWriteRegions: true });
     deployment.isolate('C');
     await write('C', 2);
-    // What it lacks keeps it from serving again at once.
+    // Lacking this write keeps C from serving again at once.
     await deployment.until(deployment.write('A', 'y', 1));
   });
 
-  test('it holds the others to the bound until it has left', async () => {
+  test('its writes count against the bound of the others until it has left', async () => {
     const removal = remove();
     await deployment.run(8_000);
     expect(await refusal()).toBe('ServiceUnavailable');
@@ -266,7 +269,7 @@ describe('when one of several write regions is removed while it is cut off', () 
     expect([await read('A'), await read('B')]).toEqual([2, 2]);
   });
 
-  test('it goes on doing so when the removal has failed', async () => {
+  test('its writes still count against the bound after the removal has failed', async () => {
     expect(await deployment.refusal(remove)).toBe('ServiceUnavailable');
     expect(await refusal()).toBe('ServiceUnavailable');
     deployment.heal();
@@ -274,14 +277,14 @@ describe('when one of several write regions is removed while it is cut off', () 
     expect([await read('A'), await read('B'), await read('C')]).toEqual([2, 2, 2]);
   });
 
-  test('a removal by force ends that', async () => {
+  test('a forced removal lets the others read again', async () => {
     expect(await deployment.refusal(remove)).toBe('ServiceUnavailable');
     expect(await deployment.until(remove(true))).toEqual({ isDrained: false });
     await deployment.run(1_000);
     expect(await read('A')).toBe(1);
   });
 
-  test('so does giving it up, which loses nothing', async () => {
+  test('taking it offline lets the others read again, and loses no write', async () => {
     expect(await deployment.refusal(remove)).toBe('ServiceUnavailable');
     await takeOffline('C');
     await deployment.run(1_000);
@@ -292,7 +295,7 @@ describe('when one of several write regions is removed while it is cut off', () 
     expect([await read('A'), await read('B'), await read('C')]).toEqual([2, 2, 2]);
   });
 
-  test('nobody waits for one that was given up before', async () => {
+  test('the others do not wait for it if it was taken offline before', async () => {
     await takeOffline('C');
     const removal = remove(true);
     await deployment.run(8_000);

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import type { FeedResult, Items } from '../../../src/engine/index.ts';
 import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 
-/* What levels.test.ts asks of reads of one item, asked of the answers that come in pages. */
+/** The consistency checks of levels.slow.test.ts, applied to paged reads. */
 
 const STRONG = { level: 'Strong', stalenessOperations: 100_000, stalenessSeconds: 300 } as const;
 
@@ -47,7 +47,7 @@ describe.each(Object.entries(FEEDS))('%s', (_, feed) => {
     expect(seen).toEqual([['x'], ['x']]);
   });
 
-  test('at Strong shows what was answered, from another region if need be, or nothing at all', async () => {
+  test('at Strong shows acknowledged writes, forwarding if needed, or is refused', async () => {
     deployment = await RegionDeployment.open({ consistency: STRONG });
     deployment.cut('A', 'C');
     await deployment.until(deployment.write('A', 'x', 1));

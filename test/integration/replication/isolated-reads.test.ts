@@ -18,7 +18,7 @@ async function refused(name: string, context: object = {}): Promise<[string | un
   return [code, deployment.runtime.elapsedMs - startMs];
 }
 
-test('with a token that nobody within reach can serve is 404/1002, however many are out of reach', async () => {
+test('a read whose token no reachable region can serve gets 404/1002, however many are cut off', async () => {
   deployment = await RegionDeployment.open({ regions: REGIONS, multipleWriteRegions: true });
   // So that there are connections that fall silent.
   deployment.cut('A', 'F');
@@ -35,7 +35,7 @@ test('with a token that nobody within reach can serve is 404/1002, however many 
   }
 });
 
-test('that nobody with a lease can answer is 503, however many are out of reach', async () => {
+test('a read that reaches no lease holder gets 503, however many regions are cut off', async () => {
   deployment = await RegionDeployment.open({
     regions: REGIONS,
     consistency: { level: 'BoundedStaleness', stalenessOperations: 100_000, stalenessSeconds: 5 },
@@ -49,7 +49,7 @@ test('that nobody with a lease can answer is 503, however many are out of reach'
   expect(ms).toBeLessThan(4_500);
 });
 
-test("without a lease does not pass on another region's early 404/1002", async () => {
+test("a region without a lease does not pass on another region's early 404/1002", async () => {
   deployment = await RegionDeployment.open({
     regions: ['A', 'B', 'C'],
     multipleWriteRegions: true,

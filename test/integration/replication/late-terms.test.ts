@@ -2,12 +2,15 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { AccountState, Directory } from '../../../src/account/index.ts';
 import { RegionDeployment } from '../../kit/region-deployment.ts';
 
-/* Regions in processes of their own hear of a change one after the other. Here A, which writes, is last. */
+/**
+ * Regions in separate processes learn of an account change one after the other. Here the write region A is
+ * last.
+ */
 
 const LOOSE = { level: 'BoundedStaleness', stalenessOperations: 1_000, stalenessSeconds: 60 } as const;
 
 let deployment: RegionDeployment;
-/** What A knows, and has yet to hear; undefined while it hears at once. */
+/** The state that A knows, and the changes held back from it. Undefined while changes reach it at once. */
 let behind: { readonly state: AccountState; readonly news: (() => void)[] } | undefined;
 
 function late(directory: Directory): Directory {
@@ -42,7 +45,7 @@ afterEach(async () => {
   expect(deployment.failures).toEqual([]);
 });
 
-test.each([false, true])('no lease on the old terms counts, also after a restart: %s', async (restarts) => {
+test.each([false, true])('a lease under the old bounds is void; restarted: %s', async (restarts) => {
   if (restarts) deployment.crash('C');
   await deployment.start('C');
   await deployment.run(2_000);
@@ -51,7 +54,7 @@ test.each([false, true])('no lease on the old terms counts, also after a restart
   expect(await deployment.refusal(deployment.read('C', 'x'))).toBe('ServiceUnavailable');
 });
 
-test('leases count again once their giver has heard', async () => {
+test('leases count again once their grantor has learned the new bounds', async () => {
   await deployment.run(2_000);
   const news = behind?.news ?? [];
   behind = undefined;

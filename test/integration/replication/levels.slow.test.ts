@@ -25,7 +25,7 @@ describe('Strong', () => {
     for (const name of deployment.names) expect(await deployment.until(deployment.read(name, 'x'))).toBe(1);
   });
 
-  test('a region that starts is not asked before it keeps count of what is committed', async () => {
+  test('a starting region takes no forwarded reads before it tracks the commit point', async () => {
     await open({ consistency: STRONG });
     deployment.crash('A');
     const listens: string[] = [];
@@ -34,7 +34,7 @@ describe('Strong', () => {
     expect(listens).toEqual([replication, forwarding]);
   });
 
-  test('nobody is shown a write that some region lacks, nor told that it is there', async () => {
+  test('an uncommitted write is revealed neither by a read nor by a Conflict', async () => {
     await open({ consistency: STRONG });
     deployment.cut('A', 'C');
     const writing = deployment.write('A', 'x', 1);
@@ -49,7 +49,7 @@ describe('Strong', () => {
     );
     await deployment.run(200);
     expect(seen).toEqual([]);
-    // C, which lacks it, holds a lease and may go on showing what was before.
+    // C lacks the write but holds a lease, so it may still show the old state.
     expect(await deployment.until(deployment.read('C', 'x'))).toBeUndefined();
     await deployment.until(writing);
     expect(await creating).toBe('Conflict');
@@ -57,7 +57,7 @@ describe('Strong', () => {
     expect(seen).toEqual([1, 1]);
   });
 
-  test('the token of an answer names nothing that could still be lost', async () => {
+  test('the session token of a response names no write that could still be lost', async () => {
     await open({ consistency: STRONG });
     await deployment.until(deployment.write('A', 'x', 1));
     const target = { path: PATH, partitionKey: ['p'], id: 'x' };
@@ -71,13 +71,13 @@ describe('Strong', () => {
     expect(await token({})).toBe(before);
     const shown = await token({ consistency: 'Session' });
     expect(shown).not.toBe(before);
-    // A session that was shown it all the same does not go back.
+    // A session that has seen the write at a weaker level does not go back.
     expect(await token({ sessionToken: shown })).toBe(shown);
     await deployment.until(writing);
     expect(await token({})).toBe(shown);
   });
 
-  test('a region that fell silent is waited for until its lease is over, and reads nothing by then', async () => {
+  test('writes wait for a silent region until its lease expires, and it stops reading by then', async () => {
     await open({ consistency: STRONG });
     await deployment.until(deployment.write('A', 'x', 1));
     deployment.isolate('C');
@@ -95,7 +95,7 @@ describe('Strong', () => {
     expect(deployment.region('C').status().partitions[0]?.lease.held).toBe(true);
   });
 
-  test('a region that lost the write region alone goes on reading, by way of another one', async () => {
+  test('a region that is cut off only from the write region reads through another region', async () => {
     await open({ consistency: STRONG });
     await deployment.until(deployment.write('A', 'x', 1));
     deployment.cut('A', 'C');
@@ -106,7 +106,7 @@ describe('Strong', () => {
     expect(deployment.runtime.elapsedMs - startMs).toBeLessThan(500);
   });
 
-  test('of two regions none can be spared: the outcome of a write is unknown then, and it may come true', async () => {
+  test('with one of two regions cut off, a write times out and may still take effect', async () => {
     await open({ consistency: STRONG, regions: ['A', 'B'] });
     deployment.isolate('B');
     expect(await deployment.refusal(deployment.write('A', 'x', 1))).toBe('RequestTimeout');
@@ -116,13 +116,13 @@ describe('Strong', () => {
     expect(await deployment.until(deployment.read('B', 'x'))).toBe(1);
   });
 
-  test('one region alone waits for nobody', async () => {
+  test('a single region commits without waiting', async () => {
     await open({ consistency: STRONG, regions: ['A'] });
     await deployment.until(deployment.write('A', 'x', 1));
     expect(await deployment.until(deployment.read('A', 'x'))).toBe(1);
   });
 
-  test('a write region that crashed shows nothing that the others may lack', async () => {
+  test('a restarted write region shows no write that the others may lack', async () => {
     await open({ consistency: STRONG });
     deployment.cut('A', 'C');
     const writing = deployment.refusal(deployment.write('A', 'x', 1));
@@ -181,7 +181,7 @@ describe('Strong', () => {
     expect(await deployment.until(deployment.read('C', 'x'))).toBe(2);
   });
 
-  test('a write region that lost its disk vouches for nothing before it knows what it had answered', async () => {
+  test('a write region that lost its disk grants no lease until it has its old writes back', async () => {
     await open({ consistency: STRONG });
     deployment.isolate('C');
     await deployment.until(deployment.write('A', 'x', 1));
@@ -192,7 +192,7 @@ describe('Strong', () => {
     deployment.cut('A', 'B');
     await deployment.start('A', { awaitsAdmission: true });
     await deployment.run(10_000);
-    // C keeps step with A, which has nothing; but C must not come to speak for what it lacks.
+    // C is in step with the empty A, but must not join the quorum set while it lacks writes.
     expect(deployment.directory.state.quorum.origins).toEqual([4, 2]);
     for (const name of ['B', 'C'])
       expect(await deployment.refusal(deployment.read(name, 'x'))).toBe('ServiceUnavailable');
@@ -241,7 +241,7 @@ describe('BoundedStaleness', () => {
       await deployment.run(2_000);
     }
 
-    test('waits for the others to make room', async () => {
+    test('waits for the other regions to catch up', async () => {
       await fill(20);
       await deployment.until(deployment.items('A').deletePartitionKey(scope));
       expect(await left()).toBe(0);
@@ -259,13 +259,13 @@ describe('BoundedStaleness', () => {
     });
   });
 
-  test('a region that is down lacks what it lacks, also when the origin restarts and another one joins', async () => {
+  test('the lag of a down region still counts after the writer restarts and a region joins', async () => {
     await open({ consistency: bounded(5, 300) });
     for (let value = 1; value <= 9; value++) {
       await deployment.until(deployment.write('A', 'x', value));
       await deployment.run(100);
     }
-    // Regions tell each other of third ones once a second.
+    // Regions relay the positions of third regions once a second.
     await deployment.run(1_500);
     deployment.crash('C');
     await deployment.until(deployment.write('A', 'x', 10));
@@ -293,7 +293,7 @@ describe('BoundedStaleness', () => {
     expect(await deployment.refusal(deployment.write('A', 'x', 15))).toBe('StalenessBoundReached');
   });
 
-  test('and after T seconds; the region that is behind reads no longer than that', async () => {
+  test('after a lag of T seconds, writes are refused and the lagging region stops reading', async () => {
     await open({ consistency: bounded(100_000, 10) });
     await deployment.until(deployment.write('A', 'x', 1));
     await deployment.run(1_000);
@@ -331,7 +331,7 @@ describe('BoundedStaleness', () => {
     for (const name of deployment.names) await deployment.until(deployment.write(name, 'more', 4));
   });
 
-  test('a region without a lease asks one that has its own', async () => {
+  test('a region without a lease forwards reads to a region that has one', async () => {
     await open({ consistency: bounded(100_000, 4) });
     deployment.cut('A', 'C');
     await deployment.until(deployment.write('A', 'x', 1));
@@ -355,7 +355,7 @@ describe('BoundedStaleness', () => {
   });
 });
 
-test('an operation that cannot end is answered in time all the same', async () => {
+test('an operation that cannot finish times out on time', async () => {
   await open({ consistency: STRONG, regions: ['A', 'B'], operationTimeoutMs: 700 });
   deployment.isolate('B');
   const startMs = deployment.runtime.elapsedMs;
@@ -373,7 +373,7 @@ describe('session tokens', () => {
     deployment.crash('A');
     const read = (name: string) => deployment.refusal(deployment.read(name, 'x', { sessionToken }));
     const patientMs = deployment.runtime.elapsedMs;
-    // While A may come back it is waited for, and asked.
+    // While A may still return, a read waits for it and forwards to it.
     expect(await read('B')).toBe('ReadSessionNotAvailable');
     expect(deployment.runtime.elapsedMs - patientMs).toBeGreaterThan(900);
     await deployment.wipe('A');
@@ -384,7 +384,7 @@ describe('session tokens', () => {
       const startMs = deployment.runtime.elapsedMs;
       expect(await read(name)).toBe('ReadSessionNotAvailable');
       expect(deployment.runtime.elapsedMs - startMs).toBeLessThan(100);
-      // The new life has written more than the lost one had: that makes no old token good.
+      // The new origin has written more than the lost one, which must not make an old token valid.
       for (let value = 0; value < 3; value++) await deployment.until(deployment.write('A', 'y', value));
     }
     const fresh = await deployment.until(deployment.write('A', 'x', 'new'));

@@ -89,7 +89,7 @@ test.each(['latest', 'all'])('in mode %s, two ETags differ by the writes between
   expect((await drain('B', etag, { mode })).items).toHaveLength(10);
 });
 
-test('a number is exact in its region after a restart, and repeats little in another', async () => {
+test('a numeric ETag is exact in its region after a restart, and repeats little in another', async () => {
   await open();
   await writeAll(['B'], 'quiet', 30);
   await writeAll(['A'], 'busy', 30);

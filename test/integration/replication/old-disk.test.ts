@@ -14,7 +14,7 @@ afterEach(() => deployment.close());
 const write = (id: string) => deployment.until(deployment.write('A', id, id));
 const read = (name: string, id: string) => deployment.until(deployment.read(name, id));
 
-test('a region on an older copy of its disk is found out, tells nobody anything, and is wiped', async () => {
+test('a region on an older copy of its disk is detected, replicates nothing, and can be wiped', async () => {
   await write('before');
   const restore = deployment.copyDisk('A');
   await write('after');
@@ -37,7 +37,9 @@ test('a region on an older copy of its disk is found out, tells nobody anything,
   }
 });
 
-/** All have the item; then it is deleted, and no region keeps a mark of that but C's copy of its disk. */
+/**
+ * Creates an item, copies the disk of C, then deletes the item and lets all regions collect the tombstone.
+ */
 async function deleteBehindCopy(): Promise<() => void> {
   await write('x');
   await deployment.run(2_000);
@@ -55,7 +57,7 @@ async function deleteBehindCopy(): Promise<() => void> {
   return restore;
 }
 
-test('one that wrote nothing since the copy was made is found out before an entry passes', async () => {
+test('an outdated disk is detected before any entry replicates, even if it lost no own write', async () => {
   const restore = await deleteBehindCopy();
   const known = deployment.region('C').status().partitions[0]?.vector;
   deployment.crash('C');
@@ -86,7 +88,7 @@ test('one that wrote nothing since the copy was made is found out before an entr
   }
 });
 
-test('others know it also when the membership has changed since', async () => {
+test('an outdated disk is also detected after the membership has changed', async () => {
   const restore = await deleteBehindCopy();
   deployment.isolate('C');
   deployment.crash('C');
@@ -104,9 +106,9 @@ test('others know it also when the membership has changed since', async () => {
   for (const name of ['A', 'B']) expect(await read(name, 'x')).toBeUndefined();
 });
 
-test('what was forgotten on the word of a region is known of it after a restart', async () => {
+test('an outdated disk is detected from the collection horizon after all regions restart', async () => {
   const restore = await deleteBehindCopy();
-  // Stores are fed by then, and with them goes how far they have forgotten.
+  // By then the stores are flushed, together with their collection horizons.
   await deployment.run(3_000);
   for (const name of deployment.names) deployment.crash(name);
   restore();
@@ -119,12 +121,12 @@ test('what was forgotten on the word of a region is known of it after a restart'
   for (const name of ['A', 'B']) expect(await read(name, 'x')).toBeUndefined();
 });
 
-test('a region that has forgotten too much for what another let in makes its views anew', async () => {
+test('a region rebuilds its views when a relayed write needs merge state that it collected', async () => {
   const restore = await deleteBehindCopy();
   deployment.crash('C');
   restore();
   deployment.isolate('C');
-  // B begins anew and remembers nothing of C.
+  // B is wiped, and so knows nothing of the position of C.
   deployment.crash('B');
   await deployment.wipe('B');
   await deployment.start('B');
@@ -149,7 +151,7 @@ test('a region that has forgotten too much for what another let in makes its vie
   }
 });
 
-test('a store that is built anew from its log, and a power cut, are no older disk', async () => {
+test('a rebuilt store and a power loss are not mistaken for an outdated disk', async () => {
   await write('x');
   await deployment.run(2_000);
   for (const name of deployment.names) {
@@ -164,7 +166,7 @@ test('a store that is built anew from its log, and a power cut, are no older dis
   for (const name of deployment.names) expect(await read(name, 'y')).toBe('y');
 });
 
-test('a copy that lacks nothing that anybody was told is as good as the disk', async () => {
+test('an older copy is accepted if it lacks only writes that were never replicated', async () => {
   await write('before');
   await deployment.run(1_000);
   deployment.isolate('A');
@@ -182,7 +184,7 @@ test('a copy that lacks nothing that anybody was told is as good as the disk', a
   for (const name of deployment.names) expect(await read(name, 'later')).toBe('later');
 });
 
-test('it is found out although its range was split after it had used the numbers again', async () => {
+test('an outdated disk is detected even after it reused counters and its range was split', async () => {
   const restore = deployment.copyDisk('A');
   await write('lost');
   await deployment.run(1_000);

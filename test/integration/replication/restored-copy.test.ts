@@ -8,7 +8,7 @@ afterEach(async () => {
   expect(deployment.failures).toEqual([]);
 });
 
-/** What a reader is shown who goes on from `etag`, and where it is then. */
+/** The changes after `etag`, and the next etag. */
 async function follow(region: string, etag?: string) {
   const start = etag === undefined ? ({ kind: 'beginning' } as const) : ({ kind: 'etag', etag } as const);
   const request = { path: PATH, mode: 'latest', start } as const;
@@ -24,7 +24,7 @@ async function write(region: string, ids: readonly string[]): Promise<string | u
   return sessionToken;
 }
 
-test.each(['A', 'A,B,C'])('an older copy of everything gives no number out twice (%s)', async (names) => {
+test.each(['A', 'A,B,C'])('restoring all regions reuses no write position (%s)', async (names) => {
   const regions = names.split(',');
   deployment = await RegionDeployment.open({ multipleWriteRegions: true, regions });
   await write('A', ['a1', 'a2']);

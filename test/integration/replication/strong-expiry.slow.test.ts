@@ -25,7 +25,7 @@ async function values(name: string): Promise<unknown[]> {
   return rows.map((row) => JSON.parse(String(row)));
 }
 
-test('an item that one region has told to be gone is shown by no other', async () => {
+test('an item that one region has reported as expired is shown by no other', async () => {
   await open({ link: { delayMs: 150 } });
   await deployment.until(deployment.write('A', 'x', 1));
   while ((await read('A')) !== undefined) await deployment.run(5);
@@ -33,7 +33,7 @@ test('an item that one region has told to be gone is shown by no other', async (
   expect(await deployment.until(values('C'))).toEqual([]);
 });
 
-test('an item is not gone while its renewal is on the way', async () => {
+test('an item does not expire while its renewal is in flight', async () => {
   await open();
   await deployment.until(deployment.write('A', 'x', 1));
   await deployment.run(1_500);
@@ -47,11 +47,11 @@ test('an item is not gone while its renewal is on the way', async () => {
   await deployment.until(renewing);
 });
 
-test('items end on time while a region is down, and no clock that is set back brings them back', async () => {
+test('items expire on time while a region is down, and stay expired if clocks are set back', async () => {
   await open();
   deployment.crash('C');
   await deployment.run(5_000);
-  // The store has the one when its time is up, and not yet the other.
+  // One item is flushed when it expires, and the other is still dirty.
   for (const ttl of [1, 5]) {
     const body = Buffer.from(JSON.stringify({ id: 'x', pk: 'p', value: 1, ttl }));
     await deployment.until(deployment.items('A').create({ ...SCOPE, body }));
@@ -64,7 +64,7 @@ test('items end on time while a region is down, and no clock that is set back br
   for (const name of ['A', 'B']) expect(await read(name)).toBeUndefined();
 });
 
-test('a write region that is left alone ends items, also after a restart', async () => {
+test('a write region without peers expires items, also after a restart', async () => {
   await open({ regions: ['A', 'B'] });
   deployment.crash('A');
   await deployment.until(deployment.changes.takeOffline('A'));
@@ -76,7 +76,7 @@ test('a write region that is left alone ends items, also after a restart', async
   expect(await read('B')).toBeUndefined();
 });
 
-test('what expired at a weaker level ends when the level is raised, and the rule holds again after', async () => {
+test('expiry keeps working when the level is raised to Strong and lowered again', async () => {
   const session = { ...STRONG, level: 'Session' } as const;
   const change = (consistency: typeof STRONG | typeof session) =>
     deployment.until(
@@ -150,7 +150,7 @@ async function trouble(): Promise<void> {
   if (kind === 'cut') deployment.cut(writer, other);
   if (kind === 'isolate') deployment.isolate(other);
   if (kind === 'crash') deployment.crash(other);
-  // One that does not keep step is refused.
+  // A failover to a lagging region is refused.
   if (kind === 'failover') await changes.failOver(other).catch(() => undefined);
   await runtime.sleep(random.between(200, 3_000), 'trouble');
   deployment.heal();
@@ -173,7 +173,7 @@ test.each(Array.from({ length: runs(12) }, (_, seed) => seed))(
     };
     const watch = async (name: string) => {
       const invokedAtMs = runtime.elapsedMs;
-      // What is asked of a region that loses its power is never answered.
+      // A request to a region that loses power is never answered.
       const looking = deployment.isUp(name)
         ? look(name, random.chance(0.3)).catch(() => undefined)
         : undefined;

@@ -32,7 +32,7 @@ const TOPOLOGIES: readonly Topology[] = [
 ];
 
 describe.each(TOPOLOGIES)('%j', (topology) => {
-  test('everything comes everywhere, also when any one link or region is lost', async () => {
+  test('every write reaches every region, also when any one link or region is lost', async () => {
     await open({ topology });
     for (const name of REGIONS) await deployment.until(deployment.write(name, name, 'first'));
     await deployment.run(3_000);
@@ -55,7 +55,7 @@ describe.each(TOPOLOGIES)('%j', (topology) => {
   });
 });
 
-test('a link that leads nowhere else joins what fell apart, however far from the break it is', async () => {
+test('a spare link reconnects a broken chain, however far from the break it is', async () => {
   await open({ topology: { kind: 'chain' } });
   const chain = REGIONS.slice(1).map((name, place) => `${REGIONS[place]} ${name}`);
   const up = new Set([...chain.filter((_, place) => place !== 2), `${REGIONS[0]} ${REGIONS[5]}`]);
@@ -110,7 +110,7 @@ describe('how soon writes are visible', () => {
     }
   });
 
-  test('a write is not taken to be missing while the word of it is being relayed', async () => {
+  test('a write does not count as missing while its acknowledgement is being relayed', async () => {
     await writeSteadily(130);
     for (const { region, missing } of figures()) expect(missing.sum, region).toBe(0);
     deployment.isolate('E');
