@@ -21,7 +21,7 @@ test('a bare container is shown with all defaults, in the original order', () =>
   );
 });
 
-test('what is shown defines the same container again', () => {
+test('the body of a container normalizes to the same definition', () => {
   const definition = define({
     defaultTtl: -1,
     uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/a', '/b/c'] }] },
@@ -70,7 +70,7 @@ describe('partition key definitions', () => {
     [{ paths: ['/_ts'] }, 'the server sets it'],
   ])('%j is refused', (partitionKey, reason) => refused({ partitionKey }, reason));
 
-  test('a missing key is legal only for clients that know none', () => {
+  test('a missing partition key is allowed only for legacy clients', () => {
     expect(() => normalizeContainer({ id: 'c' })).toThrow('partitionKey');
     const legacy = normalizeContainer({ id: 'c' }, { allowMissingKey: true });
     const shown = { paths: ['/_partitionKey'], kind: 'Hash', systemKey: true };
@@ -341,7 +341,7 @@ describe('other policies', () => {
     [encrypted('/p', 1), "no client encryption key 'key'"],
   ])('%j is refused', (extra, reason) => refused(extra, reason));
 
-  test('a conflict path that is none falls back to the time', () => {
+  test('an invalid conflict resolution path falls back to /_ts', () => {
     const policy = { mode: 'lastWriterWins', conflictResolutionPath: 'score' };
     expect(define({ conflictResolutionPolicy: policy }).conflictResolutionPolicy).toEqual({
       mode: 'LastWriterWins',
@@ -357,7 +357,7 @@ describe('other policies', () => {
     expect(() => normalizeContainer(body(1), options)).toThrow('version 2');
   });
 
-  test('properties that nobody knows are not kept', () => {
+  test('unknown properties are dropped', () => {
     expect(containerBody(define({ colour: 'red', _rid: 'x' }))).not.toHaveProperty('colour');
     expect(containerBody(define({ _rid: 'x' }))).not.toHaveProperty('_rid');
   });
@@ -376,7 +376,7 @@ describe('a replacement', () => {
     return changed;
   };
 
-  test('may leave out what cannot change, and drops the rest that it leaves out', () => {
+  test('may omit immutable properties, and resets the others that it omits', () => {
     const changed = replaceBy({ id: 'c', partitionKey: { paths: ['/k'] } });
     expect(changed.partitionKey).toEqual(old.partitionKey);
     expect(changed.others).toEqual(old.others);

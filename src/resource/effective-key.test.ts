@@ -254,7 +254,7 @@ describe('the middle of a range', () => {
     }
   });
 
-  test('cuts what has one first key, and no whole key', () => {
+  test('splits within one first-level key, but never within a full key', () => {
     const definition = hierarchical(2);
     let range = partitionKeyRange(definition, ['tenant']);
     const keys = [0, 1, 2, 3].map((at) => effectivePartitionKey(definition, ['tenant', at]));

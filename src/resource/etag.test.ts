@@ -16,7 +16,7 @@ test('a quoted GUID', () => {
   );
 });
 
-test('holds all of its source, so that no two writes share one', () => {
+test('encodes its whole source, so that no two writes share an etag', () => {
   fc.assert(
     fc.property(source, (each) => {
       const digits = BigInt(`0x${formatEtag(each).replace(/["-]/g, '')}`);

@@ -12,7 +12,7 @@ function patched(item: JsonObject, ...operations: JsonObject[]): JsonObject {
   return after;
 }
 
-/** So many arrays, each in another one. */
+/** Arrays nested to this depth. */
 function nested(levels: number): Json {
   let value: Json = [];
   for (let level = 1; level < levels; level++) value = [value];
@@ -40,7 +40,7 @@ function isRefused(attempt: () => unknown): boolean {
   }
 }
 
-describe('what an operation does', () => {
+describe('patch operations', () => {
   test.each<[string, JsonObject, JsonObject, JsonObject]>([
     ['add makes a member', {}, { op: 'add', path: '/a', value: 1 }, { a: 1 }],
     ['add overwrites a member', { a: 1 }, { op: 'add', path: '/a', value: 2 }, { a: 2 }],
@@ -66,7 +66,7 @@ describe('what an operation does', () => {
     expect(patched(item, operation)).toEqual(expected);
   });
 
-  test('operations follow each other, and the item stays as it was', () => {
+  test('operations apply in order, and the original item is not modified', () => {
     const item = { a: [1], n: 1 };
     const after = patched(
       item,
@@ -78,7 +78,7 @@ describe('what an operation does', () => {
     expect(item).toEqual({ a: [1], n: 1 });
   });
 
-  test('the operations stay as they were, so a patch that is decided again does the same', () => {
+  test('the operations are not modified, so a retried patch gives the same result', () => {
     const { operations } = parsePatch(
       [
         { op: 'set', path: '/a', value: { n: 1, list: [] } },
@@ -101,7 +101,7 @@ describe('what an operation does', () => {
   });
 });
 
-describe('refused', () => {
+describe('invalid patches', () => {
   test.each<[string, JsonObject, JsonObject]>([
     ['add beyond the end', { a: [1] }, { op: 'add', path: '/a/2', value: 1 }],
     ['add at no index', { a: [1] }, { op: 'add', path: '/a/x', value: 1 }],
@@ -156,7 +156,7 @@ describe('refused', () => {
     expect(isRefused(() => parsePatch(body, KEYS))).toBe(true);
   });
 
-  test('as many levels as an item may have are not', () => {
+  test('a value at the maximum nesting depth is accepted', () => {
     const operation = { op: 'set', path: '/a', value: nested(127) };
     expect(parsePatch([operation], KEYS).operations).toHaveLength(1);
     const large = { a: Number.POSITIVE_INFINITY };
@@ -167,12 +167,12 @@ describe('refused', () => {
     expect(edits[1], 'what is there is told as others will read it').toMatchObject({ value: null });
   });
 
-  test('ten are not too many', () => {
+  test('ten operations are accepted', () => {
     const list = Array.from({ length: 10 }, (_, n) => ({ op: 'set', path: `/a${n}`, value: 1 }));
     expect(parsePatch(list, KEYS).operations).toHaveLength(10);
   });
 
-  test('beside the partition key there is room', () => {
+  test('a sibling of the partition key path may be patched', () => {
     expect(patched({ deep: { key: 1 } }, { op: 'set', path: '/deep/other', value: 2 })).toEqual({
       deep: { key: 1, other: 2 },
     });
@@ -205,7 +205,7 @@ describe('the edits that replicate', () => {
     expect(edits).toEqual([{ kind: 'set', path: ['a', 'list'], value: [{ n: 2 }] }]);
   });
 
-  test('what a later operation overwrites is left out', () => {
+  test('an edit that a later operation overwrites is left out', () => {
     const edits = editsOf(
       { a: { b: 1, c: 1 }, d: 1 },
       { op: 'incr', path: '/a/b', value: 1 },
@@ -223,7 +223,7 @@ describe('the edits that replicate', () => {
     ]);
   });
 
-  test('a move removes here and sets there', () => {
+  test('a move becomes a remove and a set', () => {
     expect(editsOf({ a: { x: 1 } }, { op: 'move', from: '/a', path: '/b' })).toEqual([
       { kind: 'remove', path: ['a'] },
       { kind: 'set', path: ['b'], value: { x: 1 } },

@@ -67,13 +67,13 @@ describe('reading', () => {
     );
   });
 
-  test('makes values of the members that are wanted, and of no others', () => {
+  test('parses only the wanted members', () => {
     const text = '{"id":"a","p":1,"q":{"id":2},"\\u0070":{"k":[3]},"\\u0072":4,"_x":5,"ttl":6}';
     const { members } = readItem(Buffer.from(text), wantedMembers([['p', 'k'], ['absent'], []]));
     expect(members).toEqual({ id: 'a', p: { k: [3] }, ttl: 6 });
   });
 
-  test('gives a view of what was received when nothing is to be cut', () => {
+  test('returns a view of the received bytes when nothing is removed', () => {
     const received = Buffer.from(' {"id":"a"} ');
     expect(readItem(received).text.buffer).toBe(received.buffer);
   });
@@ -101,7 +101,7 @@ describe('reading', () => {
     expect(() => readItem(received)).toThrow('not UTF-8');
   });
 
-  test('refuses more than 2 MiB, and nothing of just that size', () => {
+  test('refuses more than 2 MiB, and accepts exactly that size', () => {
     const frame = '{"id":"a","x":""}';
     const sized = (bytes: number) => frame.replace('""', `"${'x'.repeat(bytes - frame.length)}"`);
     expect(read(sized(ITEM_BYTES_MAX)).text).toHaveLength(ITEM_BYTES_MAX);
@@ -110,7 +110,7 @@ describe('reading', () => {
     );
   });
 
-  test('takes the largest item back as it was read: system properties do not count', () => {
+  test('accepts the largest item as it was read, since system properties do not count', () => {
     const sized = (bytes: number) => Buffer.from(`${'{"id":"a","x":"'.padEnd(bytes - 2, 'x')}"}`);
     const sentBack = (bytes: number) => readItem(withSystemProperties(sized(bytes), system));
     expect(sentBack(ITEM_BYTES_MAX).text.equals(sized(ITEM_BYTES_MAX))).toBe(true);
@@ -151,7 +151,7 @@ describe('a number', () => {
     `[${'1,'.repeat(300)}1e2]`,
     '"1e400"',
     'true',
-  ])('that a double holds, if only nearly, keeps its text: %s', (number) => {
+  ])('that a double holds, even with rounding, keeps its text: %s', (number) => {
     expect(read(`{"id":"a","x":${number}}`).text.toString()).toBe(`{"id":"a","x":${number}}`);
   });
 });
@@ -197,7 +197,7 @@ test('the time to live of an item', () => {
   }
 });
 
-test('long strings end where they end, whatever is escaped in them', () => {
+test('the end of a long string is found, whatever is escaped in it', () => {
   const unit = fc.constantFrom('"', '\\', '\n', '[', ',', '['.repeat(47), '['.repeat(130), '\\'.repeat(30));
   fc.assert(
     fc.property(fc.array(fc.string({ unit })), (texts) => {

@@ -11,7 +11,7 @@ function isTaken(text: Buffer): boolean {
     return true;
   } catch (error) {
     if (!(error instanceof DatabaseError)) throw error;
-    // It says so of numbers only, which are JSON.
+    // This error is only for out-of-range numbers, which are valid JSON.
     return error.message.includes('out of range') && isParsed(text);
   }
 }
@@ -25,7 +25,7 @@ function isParsed(text: Buffer): boolean {
   }
 }
 
-test('whatever is done to JSON, it is taken exactly when JSON.parse takes it', () => {
+test('mutated JSON is accepted exactly when JSON.parse accepts it', () => {
   const byte = fc.oneof(fc.constantFrom(...Buffer.from('{}[]",:\\ -+.0123eEutn\0\n\v\x1f\x7f')), fc.nat(255));
   const edit = fc.tuple(fc.nat(), fc.nat(2), fc.array(byte, { maxLength: 2 }));
   fc.assert(
@@ -42,7 +42,7 @@ test('whatever is done to JSON, it is taken exactly when JSON.parse takes it', (
   );
 });
 
-test('so are all short texts of the signs that matter', () => {
+test('all short texts of syntax characters are accepted exactly when JSON.parse accepts them', () => {
   const signs = [...'{}[]",:\\-.01e '];
   const wrong: string[] = [];
   for (
@@ -55,7 +55,7 @@ test('so are all short texts of the signs that matter', () => {
   expect(wrong).toEqual([]);
 });
 
-test.each([0x21, 0x23, 0x5d, 0x80, 0xff])('no byte hides in a long string of the byte %i', (filler) => {
+test.each([0x21, 0x23, 0x5d, 0x80, 0xff])('no byte is missed in a long string of the byte %i', (filler) => {
   const wrong: number[][] = [];
   for (let place = 62; place < 70; place++) {
     for (let byte = 0; byte < 256; byte++) {
@@ -67,7 +67,7 @@ test.each([0x21, 0x23, 0x5d, 0x80, 0xff])('no byte hides in a long string of the
   expect(wrong).toEqual([]);
 });
 
-test('members of the outermost object are told, and no others', () => {
+test('only the members of the outermost object are reported', () => {
   const text = Buffer.from(' { "a" : {"b":1} ,"c":[{"d":2}] } ');
   const told: string[] = [];
   checkJson(text, (nameFrom, nameTo, from, to) => {
@@ -76,14 +76,14 @@ test('members of the outermost object are told, and no others', () => {
   expect(told).toEqual(['"a"', '{"b":1}', '"c"', '[{"d":2}]']);
 });
 
-test('escapes are checked without making a text of each', () => {
+test('escapes are checked without decoding them to strings', () => {
   const text = Buffer.from(`"${'\\u4e2d\\n'.repeat(100)}"`);
   const decode = vi.spyOn(text, 'toString');
   checkJson(text);
   expect(decode).not.toHaveBeenCalled();
 });
 
-test('every byte is taken in an escape where JSON.parse takes it', () => {
+test('a byte in an escape is accepted exactly when JSON.parse accepts it', () => {
   const wrong: number[][] = [];
   for (let place = 2; place < 7; place++) {
     for (let byte = 0; byte < 256; byte++) {

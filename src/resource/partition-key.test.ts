@@ -93,6 +93,6 @@ test('undefined, null and the empty string are three keys', () => {
   expect(samePartitionKey(['a'], ['a', 'b'])).toBe(false);
 });
 
-test('paths part at slashes outside quotes', () => {
+test('paths split at slashes outside quotes', () => {
   expect(splitPath('/a/"b/c"/"d\\"e"/f')).toEqual(['a', 'b/c', 'd"e', 'f']);
 });

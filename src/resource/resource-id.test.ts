@@ -35,7 +35,7 @@ test.each(['a/b', 'a\\b', 'a#b'])('an item of another data model may not be call
   expect(() => checkItemId(id, MODEL_ID_BYTES_MAX)).toThrow(badRequest);
 });
 
-test('a missing id is told so', () => {
+test('a missing id is refused with the message of the service', () => {
   for (const check of [checkItemId, checkResourceId]) {
     expect(() => check(undefined)).toThrow(
       "The input content is invalid because the required properties - 'id; ' - are missing",

@@ -47,7 +47,7 @@ describe('rids', () => {
     ['conflict', 4, 'conflicts'],
     ['partitionKeyRange', 5, 'pkranges'],
     ['schema', 9, 'schemas'],
-  ] as const)('%s is told by the nibble %i', (kind, nibble, segment) => {
+  ] as const)('%s is identified by the nibble %i', (kind, nibble, segment) => {
     const database = databaseRid(7);
     const container = containerRid(database, 3);
     const rid = childRid(kind, container, 258);
@@ -67,7 +67,7 @@ describe('rids', () => {
     expect(new Set(all).size).toBe(128);
   });
 
-  test('of two containers, made in turns, never mix', () => {
+  test('of two containers never mix when they are created alternately', () => {
     const [a, b] = [containerRid(databaseRid(1), 1), containerRid(databaseRid(2), 1)];
     for (const container of [a, b, a]) {
       expect(parseRid(documentRid(container, 5, 1))).toMatchObject({ container, number: 5 });

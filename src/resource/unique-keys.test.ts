@@ -18,11 +18,11 @@ describe('the unique keys of a container', () => {
     ['no policy', {}],
     ['a policy without keys', { uniqueKeyPolicy: { uniqueKeys: [] } }],
     ['an empty policy', { uniqueKeyPolicy: {} }],
-  ])('are none with %s', (_, others) => {
+  ])('are absent with %s', (_, others) => {
     expect(uniqueKeysOf({ others })).toBeUndefined();
   });
 
-  test('are of paths that users set', () => {
+  test('must not name system properties', () => {
     expect(() => checkUniqueKeys({ uniqueKeys: [{ paths: ['/a', '/_ts'] }] })).toThrow(
       "'/_ts' is set by the system",
     );
@@ -30,7 +30,7 @@ describe('the unique keys of a container', () => {
   });
 });
 
-describe('what items have at unique keys', () => {
+describe('the stored text of a unique value', () => {
   const keys = [[['a']], [['b', 'c'], ['d']]];
   const texts = (item: JsonObject) => uniqueTexts(keys, item, () => item);
   const long = 'x'.repeat(1000);
