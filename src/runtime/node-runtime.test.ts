@@ -46,14 +46,14 @@ test('soon runs after the promises that are ready, before timers that are not', 
   expect(order).toEqual(['now', 'promise', 'soon', 'after']);
 });
 
-test('the clock is in Unix milliseconds, GUIDs are lower case and differ, chance stays below 1', () => {
+test('the clock is in Unix milliseconds, GUIDs are lower case and differ, random() is below 1', () => {
   expect(runtime.nowMs()).toBeGreaterThan(Date.UTC(2024, 0, 1));
   expect(runtime.uuid()).toMatch(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
   expect(runtime.uuid()).not.toBe(runtime.uuid());
   for (let i = 0; i < 100; i++) expect(runtime.random()).toBeLessThan(1);
 });
 
-test('a waiting timer holds the process', () => {
+test('a pending timer keeps the process alive', () => {
   const holders = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
   const before = holders();
   const cancel = createNodeRuntime().after(60_000, () => undefined);

@@ -29,7 +29,7 @@ test('a skew moves the wall clock alone', () => {
   expect(clocks.runtime.monotonicMs()).toBe(1_000);
 });
 
-test('a drift makes all clocks and timers run fast, and what it gained stays', () => {
+test('a drift speeds up all clocks and timers, and the gained time stays', () => {
   const { at, delays, clocks } = open();
   clocks.adjust({ skewMs: 0, ppm: 1e5 });
   at.ms += 10_000;

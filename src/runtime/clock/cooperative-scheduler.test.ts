@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import { CooperativeScheduler } from './cooperative-scheduler.ts';
 
-/** A process whose clock stands still unless it is moved, and whose events are run one by one. */
+/** A process whose clock moves only when the test moves it, and whose events run one by one. */
 function standing() {
   const events: (() => void)[] = [];
   const process = {
     ms: 0,
     monotonicMs: () => process.ms,
     soon: (task: () => void) => void events.push(task),
-    /** Lets promises come to rest and runs what waits then; false when nothing does. */
+    /** Lets promises settle, then runs the waiting tasks. Returns false if there are none. */
     async event(onEvent: () => void): Promise<boolean> {
       await new Promise((resolve) => setImmediate(resolve));
       const due = events.splice(0);
@@ -40,15 +40,15 @@ async function pieces(process: ReturnType<typeof standing>, count: number, msOfP
   return perEvent;
 }
 
-test('who works for long lets others run when its time is over', async () => {
+test('a long job yields when its time slice is over', async () => {
   expect(await pieces(standing(), 9, 1)).toEqual([2, 2, 2, 2, 1]);
 });
 
-test('and after some pieces when the clock stands still', async () => {
+test('a long job yields after a fixed number of steps if the clock stands still', async () => {
   expect(await pieces(standing(), 40, 0)).toEqual([16, 16, 8]);
 });
 
-test('of several, one goes on at a time', async () => {
+test('of several long jobs, only one resumes in each event', async () => {
   const process = standing();
   const turns = new CooperativeScheduler(process);
   const events: string[] = [''];

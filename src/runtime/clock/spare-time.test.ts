@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { SpareTime } from './spare-time.ts';
 
-/** An event loop that is turned by hand. Its story has a letter for each piece of work, and a word a turn. */
+/** A manually driven event loop. Its trace has a letter for each piece of work, and a word for each turn. */
 class Loop {
   readonly spareTime = new SpareTime({ monotonicMs: () => this.#ms, soon: (task) => this.#due.push(task) });
   #ms = 1;
@@ -17,7 +17,10 @@ class Loop {
     }
   }
 
-  /** Until no job is left. Requests take `requestsMs` of each turn; one without work is told as a dot. */
+  /**
+   * Runs until no job is left. Requests take `requestsMs` of each turn, and a turn without work shows as a
+   * dot.
+   */
   async run(requestsMs: number): Promise<string[]> {
     const words: string[] = [];
     while (this.#due.length > 0) {
@@ -37,19 +40,19 @@ test('an idle loop is used in every turn, for a short slice', async () => {
   expect(await loop.run(0.01)).toEqual(['aaa', 'aaa', 'a']);
 });
 
-test('by a clock that stands still a slice is one piece', async () => {
+test('if the clock stands still, a slice is one piece of work', async () => {
   const loop = new Loop();
   void loop.job('a', 3, 0);
   expect(await loop.run(0)).toEqual(['a', 'a', 'a']);
 });
 
-test('a job that claims nothing leaves a busy loop alone, and still ends', async () => {
+test('a job that claims no share runs rarely in a busy loop, but still ends', async () => {
   const loop = new Loop();
   void loop.job('a', 2, 0.25);
   expect((await loop.run(0.9)).join('')).toBe('....a....a');
 });
 
-test('what is claimed is given, also to the job before it, but in no slice above 2 ms', async () => {
+test('a claimed share is granted, also to the job ahead, in slices of at most 2 ms', async () => {
   const loop = new Loop();
   void loop.job('a', 6, 0.25);
   void loop.job('b', 3, 0.25, () => 0.75);

@@ -33,7 +33,7 @@ describe.runIf(process.platform === 'linux')('gradual deletion', () => {
     await rm(directory, { recursive: true, force: true });
   });
 
-  test('a deleted file is given back a piece at a time, and then let go', async ({ signal }) => {
+  test('a deleted file is truncated a piece at a time, and then closed', async ({ signal }) => {
     await make('1', 6 * MIB);
     watch();
     await expect.poll(held, PATIENCE).toEqual(['1']);
@@ -56,7 +56,7 @@ describe.runIf(process.platform === 'linux')('gradual deletion', () => {
     expect((await stat(join(directory, 'copy'))).size).toBe(6 * MIB);
   });
 
-  test('the first of the chosen files are held, and one that makes way keeps its bytes', async () => {
+  test('only the first matching files are held open, and a displaced one keeps its bytes', async () => {
     await Promise.all([make('2'), make('3', 6 * MIB), make('4'), make('other')]);
     watch(2);
     await expect.poll(held, PATIENCE).toEqual(['2', '3']);
@@ -65,7 +65,7 @@ describe.runIf(process.platform === 'linux')('gradual deletion', () => {
     expect((await stat(join(directory, '3'))).size).toBe(6 * MIB);
   });
 
-  test('nothing is open after the end, of the living or the deleted', async () => {
+  test('closing releases all files, deleted or not', async () => {
     await Promise.all([make('1'), make('2', 6 * MIB)]);
     const watching = watch();
     await expect.poll(held, PATIENCE).toEqual(['1', '2']);

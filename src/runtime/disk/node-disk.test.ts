@@ -65,7 +65,7 @@ test('names: sorted, renamed, removed, and empty for a missing folder', async ()
   expect(await disk.list(inner)).toEqual([]);
 });
 
-test('one holder at a time, in this process too, by whatever name', async () => {
+test('a lock has one holder at a time, also within a process and through a symlink', async () => {
   const path = join(directory, 'lock');
   const release = await disk.lock(path);
   expect(release).toBeDefined();
@@ -81,7 +81,7 @@ test('one holder at a time, in this process too, by whatever name', async () => 
   await again?.();
 });
 
-test('of many that try at once exactly one gets it', async () => {
+test('of many concurrent attempts exactly one gets the lock', async () => {
   const path = join(directory, 'lock');
   const locks = await Promise.all(Array.from({ length: 20 }, () => disk.lock(path)));
   const held = locks.filter((release) => release !== undefined);
@@ -104,7 +104,7 @@ test.runIf(process.platform === 'linux')('a file lock survives a second attempt 
   expect(await isHeld()).toBe(false);
 });
 
-test("a damaged lock, and the file of an earlier version, are in nobody's way", async () => {
+test('a damaged lock, or the lock file of an earlier version, does not block locking', async () => {
   const path = join(directory, 'lock');
   await writeFile(path, '');
   await (await disk.lock(path))?.();

@@ -10,7 +10,7 @@ const PLAIN =
 
 const bytesOf = (text: string) => Buffer.from(text, 'latin1');
 
-/** What node:http makes of the bytes. */
+/** How node:http parses the bytes. */
 function readByNode(bytes: Buffer): Promise<unknown> {
   return new Promise((resolve) => {
     const server = createServer({ requireHostHeader: false }, async (request) => {
@@ -23,7 +23,7 @@ function readByNode(bytes: Buffer): Promise<unknown> {
   });
 }
 
-test('whatever is plain means to node:http what it means here, whichever head came before', async () => {
+test('every head that the fast reader accepts parses as in node:http, whatever came before', async () => {
   const piece = fc.oneof(
     fc.constantFrom('', ' ', '\t', '\r', '\n', '\r\n', ':', ': ', '0', '+', 'a', 'B'),
     fc.nat(255).map((code) => String.fromCharCode(code)),
@@ -56,11 +56,11 @@ test.each([
   'a: b\nc: d',
   '__proto__: x',
   'constructor: x',
-])('not plain: %j', (lines) => {
+])('the fast reader declines %j', (lines) => {
   expect(new HeadReader().read(bytesOf(`POST / HTTP/1.1\r\n${lines}\r\n\r\n`))).toBeUndefined();
 });
 
-test('no beginning of a known head is taken for all of it', () => {
+test('a prefix of a cached head is not taken for the whole head', () => {
   const reader = new HeadReader();
   expect(reader.read(bytesOf(PLAIN))?.headBytes).toBe(PLAIN.length);
   for (let end = 0; end < PLAIN.length; end++)

@@ -4,7 +4,7 @@ import { ResponseWriter } from './http-response-writer.ts';
 
 const undated = (bytes: Buffer) => bytes.toString('latin1').replace(/date: \w{3}, .* GMT\r\n/, '');
 
-test('an answer', () => {
+test('a response is serialized with its status line, headers and body', () => {
   const text = new ResponseWriter().write(
     { status: 201, headers: ['a', 'é'], body: '{}' },
     2,
@@ -16,7 +16,7 @@ test('an answer', () => {
   );
 });
 
-test('nothing of an answer shows in a later one', () => {
+test('nothing of a response leaks into a later one', () => {
   const value = fc.constantFrom('', 'a', 'b', 'ab', 'long'.repeat(20));
   const pairs = fc.array(fc.tuple(fc.constantFrom('a', 'b', 'ab'), value), { maxLength: 4 });
   const answers = fc.tuple(fc.constantFrom(200, 204), pairs, value, fc.boolean());

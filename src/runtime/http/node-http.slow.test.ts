@@ -24,7 +24,7 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((listener) => listener.close()));
 });
 
-/** Tells back what it was given. */
+/** Echoes the request. */
 const mirror: HttpHandler = ({ method, target, secure, body, headers }) => ({
   status: 200,
   headers: JSON_TYPE,
@@ -130,7 +130,7 @@ describe('HTTP and HTTPS on one port', () => {
     expect(sockets.size).toBe(1);
   });
 
-  test('a first byte that comes alone', async () => {
+  test('a request that arrives byte by byte is served', async () => {
     const { port } = await listen();
     const socket = connect({ port, host: '127.0.0.1', noDelay: true });
     const text = 'GET /slow HTTP/1.1\r\nConnection: close\r\n\r\n';
@@ -142,7 +142,7 @@ describe('HTTP and HTTPS on one port', () => {
     expect(await received).toContain('"/slow"');
   });
 
-  test('clients that say nothing, or break off, harm nobody', async () => {
+  test('silent and aborting clients do not affect others', async () => {
     const { port } = await listen();
     const silent = connect({ port, host: '127.0.0.1' });
     const rude = connect({ port, host: '127.0.0.1' }, () => rude.resetAndDestroy());
@@ -190,7 +190,7 @@ describe('answers', () => {
   test.each([
     ['plain', 'POST / HTTP/1.1\r\nhost: h\r\ncontent-length: 0\r\n\r\n'],
     ['in chunks', 'POST / HTTP/1.1\r\nhost: h\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n'],
-  ])('one that is the last says so and ends its connection; asked %s', async (_, request) => {
+  ])('an answer marked as last closes its connection; asked %s', async (_, request) => {
     const { port } = await listen(() => ({ status: 403, headers: [], body: 'gone', isLast: true }));
     const received = await raw(port, request);
     expect(received).toMatch(/^HTTP\/1.1 403 .*\r\nconnection: close\r\n.*gone$/is);
@@ -218,7 +218,7 @@ describe('answers', () => {
   });
 });
 
-describe.each([false, true])('a connection that ceases to be plain loses nothing; secure: %s', (secure) => {
+describe.each([false, true])('a connection that leaves the fast path loses nothing; secure: %s', (secure) => {
   const post = (body: string) => `POST / HTTP/1.1\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
   const LAST =
     'POST / HTTP/1.1\r\nconnection: close\r\ntransfer-encoding: chunked\r\n\r\n1\r\nz\r\n0\r\n\r\n';
@@ -249,7 +249,7 @@ describe.each([false, true])('a connection that ceases to be plain loses nothing
   });
 });
 
-test('a short answer that the system does not take at once is not overwritten by the next', async () => {
+test('a short answer that the kernel does not accept at once is not overwritten by the next', async () => {
   let onAsked: () => void = () => undefined;
   const { port } = await listen(({ target }) => {
     onAsked();
@@ -273,7 +273,7 @@ test('a short answer that the system does not take at once is not overwritten by
   expect(bodies.filter((body, place) => body !== ''.padEnd(8_000, sent[place]))).toEqual([]);
 });
 
-test('a connection that cannot be accepted costs that connection alone', async () => {
+test('a failed accept affects only that connection', async () => {
   const { port } = await listen();
   const accepted = nextAccepted();
   await ask(port);
@@ -338,7 +338,7 @@ describe('limits', () => {
     expect(seen).toEqual([]);
   });
 
-  test.each([false, true])('what is not HTTP gets a body that says so; secure: %s', async (secure) => {
+  test.each([false, true])('input that is not HTTP gets a 400 with a body; secure: %s', async (secure) => {
     const { port } = await listen();
     expect(await raw(port, 'nonsense\r\n\r\n', secure)).toMatch(
       /^HTTP\/1.1 400 .*\r\n\r\n\{"refused":400\}$/s,
@@ -353,7 +353,7 @@ describe('limits', () => {
     expect(seen).toEqual([]);
   });
 
-  test('who was too slow loses the connection, whether they end it or not', async () => {
+  test('a client that timed out loses its connection, even if it does not close it', async () => {
     const { port } = await listen();
     const accepted = nextAccepted();
     const socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true });
@@ -376,14 +376,14 @@ describe('limits', () => {
     expect(await raw(port, text).catch(() => 'cut off')).toMatch(/refused":431|cut off/);
   });
 
-  test('no header is lost behind many others: a page could hide so what its browser adds', async () => {
+  test('no header is lost behind many others, so a page cannot hide those of its browser', async () => {
     const { port } = await listen();
     const many = Object.fromEntries(Array.from({ length: 2_100 }, (_, n) => [`h${n}`, '1']));
     const answer = await ask(port, { headers: { ...many, 'x-custom': 'last' } });
     expect(JSON.parse(answer.text).custom).toBe('last');
   });
 
-  test('without a refusal of its own the listener says it plainly', async () => {
+  test('without a custom refusal, the listener sends a plain one', async () => {
     const listener = await listenHttp({ host: '127.0.0.1', port: 0, handler: mirror, bodyBytesMax: 10 });
     open.push(listener);
     const answer = await ask(listener.port, { method: 'POST', body: 'more than ten bytes' });
@@ -399,7 +399,7 @@ describe('limits', () => {
 });
 
 describe('closing', () => {
-  test.each([false, true])('finishes what is under way, then lets go; secure: %s', async (secure) => {
+  test.each([false, true])('finishes open requests, then frees the port; secure: %s', async (secure) => {
     let finish: () => void = () => undefined;
     const arrived = deferred();
     const listener = await listen(async () => {
@@ -425,7 +425,7 @@ describe('closing', () => {
   });
 
   test.each(['', 'GET / HTTP/1.1\r\n\r\n'])(
-    'a large answer reaches a slow reader whole who goes on with %j',
+    'a slow reader gets a large answer whole, and sends %j meanwhile',
     async (more) => {
       const body = Buffer.alloc(20_000_000, 'x');
       const listener = await listen(() => ({ status: 200, headers: [], body }));
@@ -467,21 +467,18 @@ describe('closing', () => {
     expect(received.length).toBeGreaterThan(body.length);
   });
 
-  test.each([100, 20_000_000])(
-    'a body of %i bytes is let go of when it has left, not before',
-    async (length) => {
-      const sent = deferred();
-      const body = Buffer.alloc(length, 'x');
-      const onSent = (): void => {
-        body.fill('y'); // whoever reads it after this gets what was not sent
-        sent.resolve();
-      };
-      const listener = await listen(() => ({ status: 200, headers: [], body, onSent }));
-      const { text } = await ask(listener.port);
-      await sent.promise;
-      expect(text).toBe('x'.repeat(length));
-    },
-  );
+  test.each([100, 20_000_000])('a body of %i bytes is released only after it was sent', async (length) => {
+    const sent = deferred();
+    const body = Buffer.alloc(length, 'x');
+    const onSent = (): void => {
+      body.fill('y'); // a body that is read after this has the wrong bytes
+      sent.resolve();
+    };
+    const listener = await listen(() => ({ status: 200, headers: [], body, onSent }));
+    const { text } = await ask(listener.port);
+    await sent.promise;
+    expect(text).toBe('x'.repeat(length));
+  });
 
   test.each([
     ['was made', 100_000, 0],
@@ -506,7 +503,7 @@ describe('closing', () => {
     await open.pop()?.close();
   });
 
-  test('kept connections do not hold it up', async () => {
+  test('idle keep-alive connections do not delay it', async () => {
     const listener = await listen();
     const agent = new Agent({ keepAlive: true });
     agents.push(agent);
@@ -515,7 +512,7 @@ describe('closing', () => {
     const startMs = performance.now();
     await listener.close();
     await listener.close();
-    // They would be cut after ten.
+    // Otherwise they would be cut after ten seconds.
     expect(performance.now() - startMs).toBeLessThan(5_000);
   });
 });

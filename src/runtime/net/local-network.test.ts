@@ -30,7 +30,7 @@ test('frames arrive later, whole, in order and without being copied', async () =
   expect(near.queuedBytes).toBe(0);
 });
 
-test('what comes before there is a handler waits for it', async () => {
+test('frames that arrive before there is a handler wait for it', async () => {
   const { near, far } = await pair();
   far.send(Buffer.from('early'));
   far.close();
@@ -42,7 +42,7 @@ test('what comes before there is a handler waits for it', async () => {
   expect(got).toEqual(['early', 'closed']);
 });
 
-test('closing is heard on the other side only, once, and sending on is harmless', async () => {
+test('only the other side hears a close, once, and later sends are harmless', async () => {
   const { near, far } = await pair();
   const closed: string[] = [];
   near.onFrame(() => closed.push('frame'));
@@ -59,7 +59,7 @@ test('closing is heard on the other side only, once, and sending on is harmless'
   expect(closed).toEqual(['far']);
 });
 
-test('nobody answers where nobody listens, or listens any more', async () => {
+test('connecting fails where no listener is, or is any more', async () => {
   const { subject, listener } = await pair();
   await expect(subject.connect('C')).rejects.toThrow(/'C'/);
   await expect(subject.listen('B', () => undefined)).rejects.toThrow(/already/);

@@ -69,7 +69,7 @@ describe('frames', () => {
     await until(() => near.queuedBytes === 0);
   });
 
-  test('however TCP cuts them up', async () => {
+  test('arrive whole however TCP splits them', async () => {
     const got: string[] = [];
     const { address } = await listen((channel) => channel.onFrame((frame) => got.push(frame.toString())));
     const socket = dial(address, Buffer.alloc(0));
@@ -106,7 +106,7 @@ describe('frames', () => {
     expect(got).toEqual(['early']);
   });
 
-  test('that nobody takes are counted as queued', async () => {
+  test('that the peer does not read are counted as queued', async () => {
     const { near } = await pair();
     for (let n = 0; n < 20; n++) near.send(Buffer.alloc(1_000_000));
     expect(near.queuedBytes).toBeGreaterThan(1_000_000);
@@ -127,7 +127,7 @@ describe('frames', () => {
 });
 
 describe('channels', () => {
-  test('deliver what was sent before they close, and tell the other side once', async () => {
+  test('deliver the frames sent before a close, and notify the other side once', async () => {
     const { near, far } = await pair();
     const heard: string[] = [];
     far.onFrame((frame) => heard.push(frame.toString()));
@@ -142,7 +142,7 @@ describe('channels', () => {
     expect(heard).toEqual(['last', 'closed']);
   });
 
-  test('deliver it also when they close before the other side has shown its proof', async () => {
+  test('deliver their frames even if they close before the other side has authenticated', async () => {
     const heard: string[] = [];
     const { address } = await listen((channel) => {
       channel.onFrame((frame) => heard.push(frame.toString()));
@@ -188,12 +188,12 @@ describe('channels', () => {
   });
 });
 
-describe('strangers', () => {
+describe('unauthenticated peers', () => {
   test.each<[string, (port: number) => Buffer]>([
     ['no proof', () => Buffer.alloc(100)],
     ['half a proof', (port) => proofAt(port).subarray(0, 16)],
     ['the proof for another port', (port) => proofAt(port + 1)],
-  ])('with %s are not accepted, and hear nothing', async (_, first) => {
+  ])('with %s are not accepted, and receive nothing', async (_, first) => {
     const accept = vi.fn();
     const { address } = await listen(accept);
     const socket = dial(address, first(portOf(address))).end();
@@ -201,7 +201,7 @@ describe('strangers', () => {
     expect([accept.mock.calls.length, socket.bytesRead]).toEqual([0, 0]);
   });
 
-  test('that say nothing are dropped after a while, and nobody else is', async () => {
+  test('that stay silent are dropped after a timeout, and authenticated ones are not', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     const { address } = await listen((channel) => channel.onFrame((frame) => channel.send(frame)));
     const silent = dial(address, Buffer.alloc(0));
@@ -213,7 +213,7 @@ describe('strangers', () => {
     await once(known, 'data');
   });
 
-  test('that listen are not believed, though they repeat what they heard', async () => {
+  test('that listen cannot authenticate by echoing the proof', async () => {
     const server = createServer((socket) => socket.on('error', () => undefined).pipe(socket));
     await once(server.listen(0, '127.0.0.1'), 'listening');
     opened.push({ close: () => server.close() });
@@ -226,7 +226,7 @@ describe('strangers', () => {
     expect(heard).toEqual(['closed']);
   });
 
-  test('that listen are told nothing but the proof, though the channel is closed', async () => {
+  test('that listen receive only the proof, even when the channel closes', async () => {
     const server = createServer();
     await once(server.listen(0, '127.0.0.1'), 'listening');
     opened.push({ close: () => server.close() });

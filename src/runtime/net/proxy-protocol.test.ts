@@ -67,7 +67,7 @@ describe.each([
       expect(await clientSeen(header)).toBeUndefined();
   });
 
-  test('believes no other address', async () => {
+  test('ignores the header from an address that is not a listed proxy', async () => {
     expect(await clientSeen(TEXT, { proxies: ['10.0.0.0/8'] })).not.toBe('192.0.2.7');
   });
 });

@@ -10,7 +10,7 @@ const certificates = await createDevelopmentCertificates({
 });
 
 describe('development certificates', () => {
-  test('say what they are for', () => {
+  test('have the expected usage, host names and validity', () => {
     const leaf = new X509Certificate(certificates.cert);
     const ca = new X509Certificate(certificates.authority.cert);
     expect(ca.ca).toBe(true);
