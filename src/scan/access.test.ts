@@ -11,7 +11,7 @@ const scan = (name: string): ScanAccess => ({
   isExact: true,
 });
 
-test('what has to be looked at stays so, however terms are put together', () => {
+test('an inexact access stays inexact in any union or intersection', () => {
   const either = union([scan('a'), scan('b')]);
   expect(either).toMatchObject({ kind: 'or', isExact: true });
   const filtered = intersection([either, UNKNOWN]);
@@ -26,7 +26,7 @@ test('what has to be looked at stays so, however terms are put together', () => 
   expect(intersection([filtered, scan('c')])).toMatchObject({ kind: 'and', isExact: false });
 });
 
-test('many points of a path are taken together, piece by piece as at one go', () => {
+test('many point lookups on a path are combined, with the same result in steps as at once', () => {
   const terms = Array.from({ length: 3_000 }, (_, i): ScanAccess => {
     const from = Buffer.of(i >> 8, i & 0xff);
     return { ...scan(i % 3 === 0 ? 'a' : 'b'), range: { from, to: from }, isExact: i !== 4 };
