@@ -54,7 +54,7 @@ function failureOf(outcome: ScriptOutcome): Extract<ScriptOutcome, { kind: 'fail
 
 const SET = 'getContext().getResponse().setBody';
 
-describe('what a body may be', () => {
+describe('accepted script bodies', () => {
   test.each([
     ['a function', `function (a, b) { ${SET}(a + b); }`],
     ['a named function', `function sum(a, b) { ${SET}(a + b); }`],
@@ -81,7 +81,7 @@ describe('what a body may be', () => {
 });
 
 describe('response and log', () => {
-  test('what was set last counts, and appending makes text', async () => {
+  test('the last setBody wins, and appendValue concatenates', async () => {
     expect(await bodyOf(`function () { ${SET}(1); ${SET}({ a: [null] }); }`)).toEqual({ a: [null] });
     const append = `var r = getContext().getResponse(); r.setBody('a'); r.appendValue('Body', 'b');`;
     expect(await bodyOf(`function () { ${append} }`)).toBe('ab');
@@ -95,7 +95,7 @@ describe('response and log', () => {
     expect((await check(source)).outcome.log).toBe('');
   });
 
-  test('the log has an end', async () => {
+  test('the log is truncated at its limit', async () => {
     const source = `function () { for (var i = 0; i < 10000; i++) console.log('0123456789'); }`;
     expect((await check(source, { isLogging: true })).outcome.log.length).toBe(4096);
   });
@@ -104,7 +104,7 @@ describe('response and log', () => {
 describe('collection', () => {
   const keep = (request: HostRequest): HostResult => ({ resource: request.body });
 
-  test('calls of one turn go together, callbacks run in order', async () => {
+  test('calls of one turn are batched, and their callbacks run in order', async () => {
     const source = `function () {
       var c = getContext().getCollection(), seen = [];
       for (var i = 0; i < 3; i++) c.createDocument(c.getSelfLink(), { id: 'd' + i }, function (e, d) {
@@ -118,7 +118,7 @@ describe('collection', () => {
     expect(turns).toBe(1);
   });
 
-  test('a callback may ask again', async () => {
+  test('a callback may make another call', async () => {
     const source = `function () {
       var c = __;
       c.readDocument(c.getAltLink() + '/docs/a', { etag: 'x' }, function (e, d) {
@@ -141,7 +141,7 @@ describe('collection', () => {
     expect(outcome).toMatchObject({ body: [409, '{"Errors":["taken"]}', true] });
   });
 
-  test('a failure without a callback, or thrown on, ends the run and what was behind it', async () => {
+  test('an unhandled or rethrown failure ends the run, and skips later callbacks', async () => {
     const behind = `__.createDocument('l', {}, function () { throw new Error('too late'); });`;
     for (const first of ['', ', function (e) { if (e) throw e; }']) {
       const { outcome } = await check(
@@ -154,13 +154,13 @@ describe('collection', () => {
     }
   });
 
-  test('the object that was given may change afterwards', async () => {
+  test('a document is copied when the call is made', async () => {
     const source = `function () { var d = { id: 'a' }; __.createDocument('l', d); d.id = 'b'; }`;
     const { asked } = await check(source, {}, keep);
     expect(asked[0]?.body).toEqual({ id: 'a' });
   });
 
-  test('beyond the number of requests nothing is accepted', async () => {
+  test('calls beyond the request limit are not accepted', async () => {
     const source = `function () {
       var n = 0; while (__.deleteDocument('l', {}, function () {})) n++; ${SET}(n);
     }`;
@@ -175,13 +175,13 @@ describe('collection', () => {
       'a callback',
       `function () { __.createDocument('l', {}, async () => { await new Promise(() => {}); }); }`,
     ],
-  ])('%s that waits for what can never come has failed', async (_, source) => {
+  ])('%s that awaits a promise which never settles fails', async (_, source) => {
     const { outcome } = await check(source);
     expect(failureOf(outcome)).toMatchObject({ reason: 'exception' });
     expect(failureOf(outcome).message).toContain('never settled');
   });
 
-  test('one that awaits its calls ends with the last, or at the first that is not accepted', async () => {
+  test('an async script ends after its last call, or at the first that is not accepted', async () => {
     const source = `async function (count) {
       for (var n = 1; n <= count; n++) {
         await new Promise((resolve) => __.createDocument('l', {}, resolve));
@@ -193,7 +193,7 @@ describe('collection', () => {
     expect(await bodyOf(source, { arguments: [5], limits })).toBe(3);
   });
 
-  test('a script that forges a request gets an answer like any other', async () => {
+  test('a script that tampers with built-ins to forge a request fails', async () => {
     const source = `function () { JSON.stringify = null; Array.prototype.join = null; __.deleteDocument('l'); }`;
     const { outcome } = await check(source);
     expect(outcome.kind).toBe('failed');
@@ -262,7 +262,7 @@ describe('limits', () => {
     ['a loop that catches', 'function () { for (;;) { try { for (;;) {} } catch (e) {} } }'],
     ['a regular expression', `function () { /(a+)+b/.test('a'.repeat(50)); }`],
     ['a promise that never rests', 'async function () { for (;;) await 1; }'],
-  ])('time ends %s', async (_, source) => {
+  ])('the time limit ends %s', async (_, source) => {
     const startMs = runtime.monotonicMs();
     expect((await check(source, { limits })).outcome).toMatchObject({ kind: 'failed', reason: 'time' });
     expect(runtime.monotonicMs() - startMs).toBeLessThan(2000);
@@ -278,7 +278,7 @@ describe('limits', () => {
     ['strings', `function () { var a = []; for (;;) a.push('x'.repeat(10000) + a.length); }`],
     ['objects', 'function () { var a = []; for (;;) a.push({ a: a }); }'],
     ['buffers', 'function () { var a = []; for (;;) a.push(new Uint8Array(1 << 20)); }'],
-  ])('memory ends %s, flat outside', async (_, source) => {
+  ])('the memory limit ends %s, and the host stays small', async (_, source) => {
     const run = { limits: { ...SCRIPT_LIMITS, memoryBytes: 32 << 20 } };
     const before = process.memoryUsage().rss;
     expect((await check(source, run)).outcome).toMatchObject({ kind: 'failed', reason: 'memory' });
@@ -308,7 +308,7 @@ describe('limits', () => {
     expect(failureOf(outcome).message).toContain('too large');
   });
 
-  test('brackets in a text are no values', async () => {
+  test('brackets inside a string do not count as values', async () => {
     const body = await bodyOf(`function () { ${SET}('\\\\"' + '['.repeat(1e6)); }`);
     expect(String(body).length).toBe(1e6 + 2);
   });
@@ -321,7 +321,7 @@ describe('limits', () => {
 });
 
 describe('isolation', () => {
-  test('there is nothing but the language', async () => {
+  test('no host globals are available', async () => {
     const names = [
       'require',
       'process',
@@ -344,7 +344,7 @@ describe('isolation', () => {
     ]);
   });
 
-  test('time and chance are the host’s', async () => {
+  test('the clock and Math.random come from the host', async () => {
     const fixed = createInProcessRunner({
       nowMs: () => 86_400_000,
       monotonicMs: () => 0,
@@ -369,7 +369,7 @@ test('runs can share an instance, each in a realm of its own', async () => {
   for (let n = 0; n < 20; n++) expect(await shared.run(run, async () => [])).toMatchObject({ body: 1 });
 });
 
-test('a realm that is used again has the limits and the log of its new run; one that failed is not', async () => {
+test('a reused realm gets fresh limits and a fresh log, and a failed realm is not reused', async () => {
   const instance = await loadInstance(SCRIPT_LIMITS.memoryBytes);
   const reusing = createInProcessRunner(runtime, { instance, reusesRealms: true });
   const source = `function (fails) { globalThis.n = (globalThis.n || 0) + 1; ${SET}(n); console.log(n);

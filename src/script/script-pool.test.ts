@@ -11,7 +11,7 @@ const runtime = createNodeRuntime();
 
 let pool: ScriptRunner;
 let threads: number;
-/** How long a new thread takes before it hears anything. */
+/** How long a new thread takes before it receives messages. */
 let startingMs: number;
 /** The sources of the runs that reached a thread. */
 let begun: string[];
@@ -63,7 +63,7 @@ test('threads are started only for what is run', async () => {
   expect(threads).toBe(1);
 });
 
-test('a run whose host does not answer ends in its time, and leaves its thread to the next', async () => {
+test('a run whose host does not answer times out, and frees its thread for the next', async () => {
   const stuck = run('asks', BRIEF, () => new Promise(() => undefined));
   const next = run('ends');
   expect(await stuck).toMatchObject({ kind: 'failed', reason: 'time' });
@@ -71,7 +71,7 @@ test('a run whose host does not answer ends in its time, and leaves its thread t
   expect(threads).toBe(1);
 });
 
-test('a host that fails when the run is over troubles nobody', async () => {
+test('a host failure after the end of its run is harmless', async () => {
   const late = sleep(runtime, 60);
   const host = () => late.then(() => Promise.reject(new RangeError('late')));
   expect(await run('asks', BRIEF, host)).toMatchObject({ reason: 'time' });
@@ -90,12 +90,12 @@ test('a run whose caller stops waiting before it has a thread never begins', asy
   const patient = run('patient', { limits: { ...SCRIPT_LIMITS, timeMs: 90 } });
   expect(await Promise.race([abandoned, first.then(() => 'first')])).toMatchObject({ reason: 'time' });
   expect(waits.ms).toBeGreaterThan(10);
-  // Without such an end, time counts from the first instruction.
+  // Without `endMs`, the time limit counts from the first instruction.
   expect(await patient).toMatchObject({ kind: 'done' });
   expect(begun).toEqual(['asks', 'patient']);
 });
 
-test('a run ends in its time also when its thread is late, which gets no other run meanwhile', async () => {
+test('a run times out even if its thread hangs, and that thread gets no other run meanwhile', async () => {
   const outcome = await Promise.race([run('silent', BRIEF), sleep(runtime, 500)]);
   expect(outcome).toMatchObject({ reason: 'time' });
   expect(await run('next', { endMs: runtime.monotonicMs() + 20 })).toMatchObject({ reason: 'time' });
@@ -104,7 +104,7 @@ test('a run ends in its time also when its thread is late, which gets no other r
   expect(threads).toBe(2);
 });
 
-test('a thread that is slow to start takes none of a run’s own time, and serves the next', async () => {
+test('a slow thread start does not count against a run’s time limit', async () => {
   startingMs = 200;
   const waits = new ThreadWaits(runtime);
   const hurried = run('hurried', { endMs: runtime.monotonicMs() + 20, waits });
