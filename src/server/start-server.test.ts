@@ -36,13 +36,13 @@ test("the process ends when the account's log cannot be written", async () => {
   expect(lines.join()).toMatch(/^stopping: .*EIO/);
 });
 
-test('a server that is closed leaves the exit code to whoever closed it', async () => {
+test('closing a server does not exit the process', async () => {
   const { server, exit } = await start();
   await server.close();
   expect(exit).not.toHaveBeenCalled();
 });
 
-test("a staleness bound that is not the account's is refused, and none need be named", async () => {
+test("a --staleness that differs from the account's is refused, and it may be omitted", async () => {
   const data = await mkdtemp(join(tmpdir(), 'orrery-data-'));
   onTestFinished(() => rm(data, { recursive: true, force: true }));
   const startAndClose = async (...flags: string[]) => {

@@ -50,7 +50,7 @@ test('is renewed for another host and before it runs out, by the same authority'
   expect(await authority()).toBe(trusted);
 });
 
-test('a certificate with the key of another is made anew', async () => {
+test('a certificate with the key of another is regenerated', async () => {
   await load();
   await copyFile(join(folder, 'server-key.pem'), join(folder, 'old-key'));
   await load(['db.example']);
@@ -58,7 +58,7 @@ test('a certificate with the key of another is made anew', async () => {
   expect(await isSound(await load(['db.example']))).toBe(true);
 });
 
-test.each(['server.pem', 'server-key.pem'])('a damaged %s is made anew', async (name) => {
+test.each(['server.pem', 'server-key.pem'])('a damaged %s is regenerated', async (name) => {
   await load();
   const trusted = await authority();
   await writeFile(join(folder, name), 'damaged');
@@ -66,7 +66,7 @@ test.each(['server.pem', 'server-key.pem'])('a damaged %s is made anew', async (
   expect(await authority()).toBe(trusted);
 });
 
-test('a certificate of another authority is made anew', async () => {
+test('a certificate of another authority is regenerated', async () => {
   await load();
   const other = await mkdtemp(join(tmpdir(), 'orrery-tls-'));
   await loadCertificate(disk, other, { hosts: [], nowMs: NOW });
@@ -75,7 +75,7 @@ test('a certificate of another authority is made anew', async () => {
   expect(await isSound(await load())).toBe(true);
 });
 
-test('an authority that runs out is made anew', async () => {
+test('an expiring authority is regenerated', async () => {
   await load();
   const endMs = Date.parse(new X509Certificate(await authority()).validTo);
   await load([], endMs - 30 * 86_400_000);
@@ -83,19 +83,19 @@ test('an authority that runs out is made anew', async () => {
   expect(Date.parse(new X509Certificate(await authority()).validTo)).toBeGreaterThan(endMs + 1);
 });
 
-test('an authority with the key of another is made anew', async () => {
+test('an authority with the key of another is regenerated', async () => {
   await load();
   await copyFile(join(folder, 'server-key.pem'), join(folder, 'ca-key.pem'));
   expect(await isSound(await load(['db.example']))).toBe(true);
 });
 
-test.each(['ca.pem', 'ca-key.pem'])('an authority with a damaged %s is made anew', async (name) => {
+test.each(['ca.pem', 'ca-key.pem'])('an authority with a damaged %s is regenerated', async (name) => {
   await load();
   await writeFile(join(folder, name), 'damaged');
   expect(await isSound(await load(['db.example']))).toBe(true);
 });
 
-test('an authority whose key is of no use stays as long as nothing is to be signed', async () => {
+test('an authority with a damaged key is kept while nothing needs signing', async () => {
   const first = await load();
   await writeFile(join(folder, 'ca-key.pem'), 'damaged');
   expect(await load()).toEqual(first);

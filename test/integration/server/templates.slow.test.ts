@@ -158,7 +158,7 @@ test('expressions', async () => {
   expect(outputs.all.value).toEqual(cases.map(([, expected]) => expected));
 });
 
-test('what a dry run can see is refused before anything changes', async () => {
+test('errors that a dry run can find are refused before anything changes', async () => {
   const { ask, read } = await start('--allowed-regions', 'West US');
   const after = (...more) => ({ resources: [database('first'), ...more] });
   const computing = (value, variables = {}) =>
