@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Binder } from './binder.ts';
 
-test('a fault is noted once, without a look at all that were noted before', () => {
+test('a repeated error is recorded once, without scanning all earlier errors', () => {
   const binder = new Binder();
   let looks = 0;
   for (let i = 0; i < 2_000; i++) {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { TEXT_AT_ONCE } from '../syntax/parser.ts';
 import { CompiledTexts } from './compiled-texts.ts';
 
-test('a text that came once is forgotten soon; one that comes again is kept', () => {
+test('a text seen once is evicted soon, and one seen again stays cached', () => {
   const texts = new CompiledTexts<number>();
   const others = (from: number) => {
     for (let i = from; i < from + 100; i++) texts.set(`other ${i}`, i);
@@ -16,7 +16,7 @@ test('a text that came once is forgotten soon; one that comes again is kept', ()
   expect(texts.get('once')).toBe(2);
 });
 
-test('a long text is kept at once', () => {
+test('a long text is cached on first use', () => {
   const texts = new CompiledTexts<number>();
   const long = 'x'.repeat(TEXT_AT_ONCE + 1);
   texts.set(long, 1);

@@ -28,14 +28,14 @@ test.each<[query: string, why: RegExp]>([
   ['SELECT VALUE COUNT(1) FROM c', /must not call COUNT/],
   ['SELECT VALUE ST_AREA(c.shape) FROM c', /must not call ST_AREA/],
   ['SELECT VALUE FullTextContains(c.text, "a") FROM c', /must not call FULLTEXTCONTAINS/],
-])('%s is no definition', (query, why) => {
+])('%s is refused as a definition', (query, why) => {
   const define = () => compileComputedProperties([{ name: 'cp_x', query }]);
   expect(define).toThrow(DatabaseError);
   expect(define).toThrow(why);
   expect(define).toThrow(/'cp_x'/);
 });
 
-test('a text is compiled once, for each container by itself', () => {
+test('a query text is compiled once for each container', () => {
   const one = compileComputedProperties([{ name: 'cp', query: 'SELECT VALUE c.a FROM c' }]);
   const other = compileComputedProperties([{ name: 'cp', query: 'SELECT VALUE c.b FROM c' }]);
   const text = 'SELECT VALUE c.cp FROM c';
@@ -43,7 +43,7 @@ test('a text is compiled once, for each container by itself', () => {
   expect(other.compile(text)).not.toBe(one.compile(text));
 });
 
-test('a query may not grow without bounds by the definitions that it names', () => {
+test('inlining computed properties may not grow a query without bound', () => {
   const query = `SELECT VALUE c.a = "${'x'.repeat(100_000)}" FROM c`;
   const computed = compileComputedProperties([{ name: 'cp', query }]);
   const naming = (times: number) => `SELECT VALUE [c.a${', c.cp'.repeat(times)}] FROM c`;
@@ -51,7 +51,7 @@ test('a query may not grow without bounds by the definitions that it names', () 
   expect(() => computed.compile(naming(11))).toThrow(/names computed properties too often/);
 });
 
-test('conditions of patches are kept by their size with the definitions that they name', () => {
+test('cached patch conditions count the size of the computed properties that they inline', () => {
   const query = `SELECT VALUE c.a = "${'x'.repeat(50_000)}" FROM c`;
   const properties = compileComputedProperties([{ name: 'cp', query }]);
   let compiled = 0;

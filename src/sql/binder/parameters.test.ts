@@ -6,7 +6,7 @@ import { parameterSize, prepareParameters } from './parameters.ts';
 const nested = (depth: number): Json => (depth === 0 ? 1 : [nested(depth - 1)]);
 const sizeOf = (value: Json) => parameterSize({ name: '@p', value });
 
-test('a value that no parameter can have is refused, wherever in it that is', () => {
+test('an out-of-range or too deeply nested parameter is refused, at any depth', () => {
   for (const value of [Infinity, [1, { a: [-Infinity] }]])
     expect(() => sizeOf(value)).toThrow("'@p' holds a number");
   expect(() => sizeOf(nested(VALUE_DEPTH_MAX + 1))).toThrow('nested too deeply');
@@ -14,7 +14,7 @@ test('a value that no parameter can have is refused, wherever in it that is', ()
   expect(sizeOf([['abc', null], { a: 'de', b: true }])).toBe(4 + 9 + 3 + 9);
 });
 
-test('others have their turn while a long list is looked at, and only once', async () => {
+test('checking a long list yields to other work, and is done only once', async () => {
   let turns = 0;
   const turn = async () => {
     turns++;

@@ -14,7 +14,7 @@ test.each<[query: string, ...paths: string[]]>([
   ['SELECT VALUE x.a FROM (SELECT c.a, c.b FROM c) AS x', 'a', 'b'],
   ['SELECT VALUE udf.f(c.n) FROM c WHERE RAND() < 0.5', 'n'],
   ['SELECT DISTINCT VALUE c.a FROM c', 'a'],
-])('%s looks at some properties', (query, ...paths) => {
+])('%s reads only the listed paths', (query, ...paths) => {
   expect(compileQuery(query).touched?.map((path) => path.join('.'))).toEqual(paths);
 });
 
@@ -32,7 +32,7 @@ test.each([
   'SELECT VALUE MAKELIST(c) FROM c',
   'SELECT VALUE c.constructor FROM c',
   `SELECT ${Array.from({ length: 33 }, (_, n) => `c.p${n}`)} FROM c`,
-])('%s looks at more', (query) => {
+])('%s reads the whole item', (query) => {
   expect(compileQuery(query).touched).toBeUndefined();
 });
 
@@ -41,6 +41,6 @@ test.each<[query: string, paths: string[] | undefined]>([
   ['SELECT VALUE t FROM c JOIN t IN c.tags WHERE t.n = c.m AND c.a = 1', ['a']],
   ['SELECT c.id FROM c WHERE EXISTS(SELECT VALUE t FROM t IN c.tags WHERE c.z = 1)', ['tags', 'z']],
   ['SELECT c.id FROM c WHERE c.a = 1 AND c != {}', undefined],
-])('the condition of %s looks at %j', (query, paths) => {
+])('the condition of %s reads %j', (query, paths) => {
   expect(compileQuery(query).reader.tested?.map((path) => path.join('.'))).toEqual(paths);
 });

@@ -50,7 +50,7 @@ const NOTHING_TO_DO = {
 const ORDERED = { orderBy: ['Ascending'], orderByExpressions: ['c.a'] };
 const FILTER = '({documentdb-formattableorderbyquery-filter})';
 
-describe('what a client has to do', () => {
+describe('the queryInfo of a plan', () => {
   test.each<[query: string, info: JsonObject]>([
     ['SELECT * FROM c', {}],
     ['SELECT VALUE c.a FROM c WHERE c.b = 1', { hasSelectValue: true }],
@@ -250,7 +250,7 @@ describe('what a client has to do', () => {
   });
 });
 
-describe('where the rows are', () => {
+describe('the queryRanges of a plan', () => {
   const point = (key: Json, definition = BY_PK) => {
     const epk = effectivePartitionKey(definition, [key as string]);
     return { min: epk, max: epk, isMinInclusive: true, isMaxInclusive: true };
@@ -307,7 +307,7 @@ describe('where the rows are', () => {
     expect(plan(`SELECT * FROM c WHERE ${condition}`, parameters).queryRanges).toEqual(ranges);
   });
 
-  test('without a condition, without items', () => {
+  test('a query without a condition needs all ranges, and one without FROM only the first', () => {
     expect(plan('SELECT * FROM c').queryRanges).toEqual(FULL);
     expect(plan('SELECT 1').queryRanges).toEqual(FIRST);
   });
@@ -317,7 +317,7 @@ describe('where the rows are', () => {
     expect(queryRanges).toEqual([point('x', NESTED)]);
   });
 
-  test('hierarchies: full keys are points, prefixes are ranges that swallow their points', () => {
+  test('hierarchical keys: full keys are points, prefixes are ranges that absorb their points', () => {
     const ranges = (condition: string) =>
       plan(`SELECT * FROM c WHERE ${condition}`, {}, HIERARCHY).queryRanges;
     const epk = effectivePartitionKey(HIERARCHY, ['t', 'u', 's']);
@@ -332,7 +332,7 @@ describe('where the rows are', () => {
   });
 });
 
-describe('what a client must be able to do', () => {
+describe('the query features that a plan requires', () => {
   const ALL =
     'Aggregate, CountIf, DCount, Distinct, GroupBy, ListAndSetAggregate, MultipleAggregates, MultipleOrderBy, ' +
     'NonValueAggregate, OffsetAndLimit, OrderBy, Top';
@@ -354,7 +354,7 @@ describe('what a client must be able to do', () => {
     expect(planWith(query, ALL).dCountInfo).toBeNull();
   });
 
-  test('distinct rows are counted by clients that say they can', () => {
+  test('a count of distinct rows is left to clients that support DCount', () => {
     const info = planWith('SELECT COUNT(1) AS n FROM (SELECT DISTINCT VALUE c.a FROM c) AS s', ALL);
     expect(info).toMatchObject({
       ...{ distinctType: 'Unordered', aggregates: [], dCountInfo: { dCountAlias: 'n' } },
@@ -376,7 +376,7 @@ describe('what a client must be able to do', () => {
     'SELECT VALUE COUNT(1) FROM (SELECT DISTINCT s.n FROM (SELECT COUNT(1) AS n FROM c GROUP BY c.a) AS s)',
     'SELECT TOP 1 VALUE COUNT(1) FROM (SELECT DISTINCT c.a FROM c)',
     'SELECT VALUE COUNT(1) FROM (SELECT DISTINCT c.a FROM c) OFFSET 0 LIMIT 1',
-  ])('but not rows that rest on other ranges, nor within a window: %s', (query) => {
+  ])('DCount is not used for rows that depend on other ranges, or in a window: %s', (query) => {
     const { dCountInfo, rewrittenQuery } = planWith(query, ALL);
     expect(dCountInfo).toBeNull();
     expect(isPlannedAsOne({ query: String(rewrittenQuery), parameters: [] })).toBe(true);
@@ -386,7 +386,7 @@ describe('what a client must be able to do', () => {
 test.each([
   'SELECT TOP 3 VALUE s.a FROM (SELECT DISTINCT c.a FROM c WHERE c.pk = @n) AS s -- all',
   'SELECT VALUE COUNT(1) FROM c GROUP BY c.a ORDER BY c.a DESC OFFSET 1 LIMIT 2',
-])('what only the server can put together is asked of one range, in the name of all: %s', (query) => {
+])('a query that only the server can combine is sent to one range, for all: %s', (query) => {
   const { queryInfo, queryRanges } = plan(query);
   const { rewrittenQuery, ...rest } = queryInfo;
   expect({ rewrittenQuery: '', ...rest }).toEqual({ ...NOTHING_TO_DO, hasSelectValue: true, offset: 0 });
@@ -396,7 +396,7 @@ test.each([
   expect(compileQuery(String(rewrittenQuery)).tree).toEqual(compileQuery(query).tree);
 });
 
-test('what spans ranges cannot be served by reading them one after the other', () => {
+test('a query that combines rows across ranges cannot be served range by range', () => {
   const servable = (query: string) => isServableAcrossPartitions(compileQuery(query));
   expect(servable('SELECT * FROM c WHERE c.a = 1')).toBe(true);
   expect(servable('SELECT VALUE c.a FROM c')).toBe(true);
@@ -428,7 +428,7 @@ describe('rewritten queries run', () => {
     );
   }
 
-  test('an order gives _rid, sort values and payload, also from the middle on', () => {
+  test('an ordered query gives _rid, sort values and payload, also with a resume filter', () => {
     const query = 'SELECT VALUE c.b FROM c ORDER BY c.a';
     expect(run(query, 'true')).toEqual([
       { _rid: 'r4', orderByItems: [{}], payload: 'z' },
@@ -442,7 +442,7 @@ describe('rewritten queries run', () => {
     ]);
   });
 
-  test('texts and names that look like the place of the filter stay what they are', () => {
+  test('strings and names that look like the filter placeholder are left unchanged', () => {
     const text = '{documentdb-formattableorderbyquery-filter}';
     const query = `SELECT '${text}' AS f, c["${text}"], c.id FROM c WHERE c.id != "\\\\${text}" ORDER BY c.a LIMIT 1`;
     expect(run(query.replace('LIMIT', 'OFFSET 0 LIMIT'), 'true')).toEqual([
@@ -462,7 +462,7 @@ describe('rewritten queries run', () => {
     expect(run(query.replace('OFFSET', 'ORDER BY c.a OFFSET'), 'true')).toHaveLength(4);
   });
 
-  test('aggregates give the parts that clients add up', () => {
+  test('aggregates give the partial results that clients combine', () => {
     expect(run('SELECT VALUE AVG(c.a) FROM c', '')).toEqual([[{ item: { sum: 6, count: 3 } }]]);
     expect(run('SELECT VALUE MAX(c.none) FROM c', '')).toEqual([[{ item2: { count: 0 } }]]);
     expect(run('SELECT SUM(c.b), COUNT(c.b) AS n FROM c', '')).toEqual([
@@ -484,7 +484,7 @@ describe('lists in memory', () => {
       NO_ENVIRONMENT,
     );
 
-  test('filters, orders by several expressions, windows', () => {
+  test('support filters, orders by several expressions, and windows', () => {
     expect(run('SELECT * from root where root.resource = @link', 'dbs/a/')).toEqual([
       JSON.stringify(offers[0]),
     ]);
@@ -597,7 +597,7 @@ describe('orders by score', () => {
     });
   });
 
-  test('RANK: what has a negative weight counts from its end', () => {
+  test('RANK: a negative weight reverses the order of its score', () => {
     const scores =
       'FullTextScore(c.t, "a"), VectorDistance(c.v, [1]), VectorDistance(c.e, [1, 2]), VectorDistance(c.w, [1])';
     const { hybridSearchQueryInfo } = planOf(
@@ -624,7 +624,7 @@ describe('orders by score', () => {
     ]);
   });
 
-  test('RANK by vectors alone needs no statistics; without a window as many rows come as clients sort', () => {
+  test('RANK by vectors alone needs no statistics, and without a window takes 50,000 rows', () => {
     const query = 'SELECT c.id FROM c ORDER BY RANK RRF(VectorDistance(c.v, [1]), VectorDistance(c.w, [1]))';
     expect(planOf(query).hybridSearchQueryInfo).toMatchObject({
       requiresGlobalStatistics: false,
@@ -655,11 +655,11 @@ describe('orders by score', () => {
     'SELECT c.id, FullTextScore(c.t, "a") AS s FROM c',
     'SELECT * FROM c WHERE FullTextScore(c.t, "a") > 1',
     'SELECT * FROM c ORDER BY FullTextScore(c.t, "a")',
-  ])('%s: no row has a value that stands for a rank', (query) => {
+  ])('%s: a rank score is refused outside ORDER BY RANK', (query) => {
     expect(() => compileQuery(query)).toThrow(/SC2240.*only allowed in the ORDER BY RANK clause/);
   });
 
-  test('no range can serve a rank by itself', () => {
+  test('ORDER BY RANK cannot be served range by range', () => {
     const query = compileQuery('SELECT * FROM c ORDER BY RANK FullTextScore(c.t, "a")');
     expect(isServableAcrossPartitions(query)).toBe(false);
   });

@@ -353,7 +353,7 @@ describe('refusals', () => {
   });
 });
 
-test('results that would fill the memory are no results', () => {
+test('oversized results are undefined or refused', () => {
   const text = 'x'.repeat(5_000_000);
   expect(evaluate('LENGTH(CONCAT(@t, @t, @t, @t))', { '@t': text })).toBe('undefined');
   expect(evaluate('LENGTH(CONCAT(@t, @t, @t))', { '@t': text })).toBe('15000000');
@@ -409,14 +409,14 @@ test('every function survives every combination of odd arguments', () => {
   expect(Object.keys(Object.prototype)).toEqual([]);
 });
 
-test('a call has no more arguments than the stack takes', () => {
+test('a call with too many arguments is refused before the stack overflows', () => {
   const call = (count: number) => `CONTAINS_ANY_CI(@t${',""'.repeat(count - 1)})`;
   const parameters = { '@t': 'x'.repeat(200) };
   expect(evaluate(call(16_000), parameters)).toBe('true');
   expect(() => evaluate(call(60_000), parameters)).toThrow('more than 16000 arguments');
 });
 
-test('a number that no double can hold is not made of a text either', () => {
+test('parsing JSON text with an out-of-range number gives undefined', () => {
   expect(evaluate('StringToArray("[1, [1e400]]")')).toBe('undefined');
   expect(evaluate('IS_NUMBER(StringToObject(\'{"a": -1e400}\').a)')).toBe('false');
 });

@@ -12,7 +12,7 @@ function textOf(members: number, name: (i: number) => string): string {
 }
 
 const shuffled = (i: number) => `k${(i * 7_919) % 10_007}`;
-/** Places, among them the last there is, and what only looks like one. */
+/** Array indexes, including the largest, and names that only look like one. */
 const mixed = (i: number) =>
   [`${(i * 7_919) % 10_007}`, `0${i}`, `${2 ** 32 - 100 + (i % 200)}`, `${i}e3`, `-${i}`, `${i}0000000000`][
     i % 6
@@ -28,7 +28,7 @@ const cases: [string, string, boolean][] = [
   ['that are few', textOf(4_000, (i) => `name-${i}`), false],
 ];
 
-describe('names of objects that are parsed in pieces are those of the platform', () => {
+describe('an object parsed in steps has the key order of JSON.parse', () => {
   test.each(cases)('%s', (_, text, isAtHand) => {
     const object = finish(parseSteps(text)) as JsonObject;
     const whole = JSON.parse(text) as JsonObject;

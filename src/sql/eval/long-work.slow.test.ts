@@ -25,7 +25,7 @@ const ITEM: JsonObject = {
 };
 const SOURCE = new ArraySource([ITEM], NO_POLICY);
 
-/** The rows, and how often others had their turn. */
+/** The rows, and how often the query yielded. */
 async function run(query: string, pause?: () => Promise<void>) {
   let turns = 0;
   const { rows } = await page(SOURCE, query, {
@@ -38,7 +38,7 @@ async function run(query: string, pause?: () => Promise<void>) {
   return { rows: rows.map((row) => JSON.parse(row.toString()) as Json), turns };
 }
 
-describe('what takes long for one row is left in the middle', () => {
+describe('long work on one row yields midway', () => {
   test.each<[string, number]>([
     ['ARRAY_LENGTH(SetUnion(c.list, c.list))', 40_000],
     ['ARRAY_LENGTH(SetIntersect(c.objects, c.objects))', 900],
@@ -91,7 +91,7 @@ describe('what takes long for one row is left in the middle', () => {
     expect(rows).toHaveLength(rowCount);
   });
 
-  test('who waits no more ends it', async () => {
+  test('a cancelled query stops at its next yield', async () => {
     let turns = 0;
     const pause = () => (++turns > 20 ? Promise.reject(new Error('nobody waits')) : Promise.resolve());
     const endless = 'ARRAY_LENGTH(ARRAY(SELECT VALUE x * y FROM x IN c.list JOIN y IN c.few))';
@@ -102,20 +102,20 @@ describe('what takes long for one row is left in the middle', () => {
     ]);
   });
 
-  test('lists are bounded while they are made, and so are rows', async () => {
+  test('a subquery is bounded in bytes and in rows while it runs', async () => {
     const objects = 'ARRAY(SELECT x, y FROM x IN c.list JOIN y IN c.few JOIN z IN c.few)';
     await expect(run(`SELECT VALUE ${objects} FROM c`)).rejects.toThrow(/more than 64 MB/);
     const rows = '(SELECT VALUE COUNT(1) FROM x IN c.list JOIN y IN c.few JOIN z IN c.few)';
     await expect(run(`SELECT VALUE ${rows} FROM c`)).rejects.toThrow(/more than 2000000 rows/);
   });
 
-  test('what chance gave stays in an evaluation that is made again', async () => {
+  test('RAND keeps its values when an evaluation is replayed', async () => {
     const query = 'SELECT VALUE [RAND() < 2, LENGTH(REVERSE(c.text)) > 0, RAND() < 2] FROM c';
     expect((await run(query)).rows).toEqual([[true, true, true]]);
   });
 });
 
-describe('in pieces and at once, values are the same', () => {
+describe('evaluation in steps equals evaluation at once', () => {
   /** Values of all kinds from a seed. */
   function valueFrom(seed: number, depth = 3): Json {
     const next = (seed * 1_103_515_245 + 12_345) & 0x7fffffff;
@@ -211,7 +211,7 @@ describe('evaluation by replay', () => {
     throw new Error('not at once');
   };
 
-  test('calls of one place are told apart by their order, and done once', () => {
+  test('calls at one call site are told apart by their order, and run once', () => {
     const work = new LongWork();
     let started = 0;
     const evaluate = () =>
@@ -226,7 +226,7 @@ describe('evaluation by replay', () => {
     expect(started).toBe(3);
   });
 
-  test('small calls before are not done for ever again', () => {
+  test('cheap calls before a yield are not repeated on every replay', () => {
     const work = new LongWork();
     let done = 0;
     const evaluate = () =>
@@ -246,7 +246,7 @@ describe('evaluation by replay', () => {
     expect(done).toBeLessThan(110);
   });
 
-  test('effort that nobody noted does not end in a circle', () => {
+  test('unrecorded effort does not cause endless replays', () => {
     const work = new LongWork();
     const evaluate = () => {
       work.effort += 16_000;
@@ -260,7 +260,7 @@ describe('evaluation by replay', () => {
     expect(new LongWork().valueOf(1, 1e9, () => 5, never)).toBe(5);
   });
 
-  test('draws of chance stand', () => {
+  test('random draws are not repeated on replay', () => {
     const work = new LongWork();
     let draws = 0;
     const evaluate = () => [work.drawnAt(1, () => ++draws), work.valueOf(2, 1e9, never, () => slow('x'))];
@@ -275,7 +275,7 @@ test('a set of large values is made for a group with a large key', async () => {
   expect(rows).toEqual([1]);
 });
 
-test('a long set in a pattern of LIKE is gone through while others have their turn', async () => {
+test('matching a long character set of LIKE yields to other work', async () => {
   let turns = 0;
   const pause = async () => void turns++;
   const parameters = { '@p': `%[${'0'.repeat(30_000)}]` };
@@ -285,7 +285,7 @@ test('a long set in a pattern of LIKE is gone through while others have their tu
   expect(turns).toBeGreaterThan(20);
 });
 
-describe('making regular expressions ready counts as work', () => {
+describe('compiling regular expressions counts as work', () => {
   const large = (i: number) => `a{500}${i}`;
   const patterns = count(24).map(large);
   async function turnsOf(query: string, items: JsonObject[]): Promise<number> {
@@ -320,12 +320,12 @@ describe('making regular expressions ready counts as work', () => {
     expect(await turnsOf(query, items)).toBeGreaterThan(5);
   });
 
-  test('a pattern that stays counts once', async () => {
+  test('a repeated pattern counts once', async () => {
     const items = count(24).map(() => ({ p: large(0) }));
     expect(await turnsOf('SELECT VALUE RegexMatch("", c.p) FROM c', items)).toBeLessThan(2);
   });
 
-  test('one pattern does not put off a condition, which a batch would have to refuse', () => {
+  test('one pattern does not defer a condition, which a batch would have to refuse', () => {
     expect(matchesCondition('FROM c WHERE RegexMatch(c.t, "c{900}")', { t: 'c' }, NO_ENVIRONMENT)).toBe(
       false,
     );
@@ -334,7 +334,7 @@ describe('making regular expressions ready counts as work', () => {
   test.each([
     'RegexMatch(c.long, "^[a-z]{1,255}$")',
     'RegexMatch(c.short, "^[a-z]{1,200}$") AND RegexMatch(c.short, "^[a-y]{1,200}$")',
-  ])('%s is put off no more the first time than later', (where) => {
+  ])('%s is not deferred, on its first use or later', (where) => {
     const item = { long: 'a'.repeat(40), short: 'a' };
     const holds = () => matchesCondition(`FROM c WHERE ${where}`, item, NO_ENVIRONMENT);
     expect([holds(), holds()]).toEqual([true, true]);

@@ -105,12 +105,12 @@ describe('queries that need nothing but properties are answered by indexes', () 
     expect(await rows(source, query, { itemCountMax: 1, carryOvers: new CarryOvers() })).toEqual(expected);
   });
 
-  test('DISTINCT of many values reads items first: a page may soon be full', async () => {
+  test('DISTINCT over many values reads items first, since the page may fill early', async () => {
     const objects = Array.from({ length: 20_000 }, (_, i): JsonObject => ({ id: String(i), code: i % 100 }));
     const source = new ArraySource(objects, DEFAULT_POLICY);
     const { rows: full } = await page(source, 'SELECT DISTINCT VALUE c.code FROM c', { itemCountMax: 100 });
     expect(full.map(Number)).toEqual(Array.from({ length: 100 }, (_, i) => i));
-    // Sixteen values are looked up before.
+    // Sixteen values are looked up in the index first.
     expect(source.postingsRead).toBeLessThan(2_000);
     const [before, loadsBefore] = [source.postingsRead, source.loads];
     const all = await rows(source, 'SELECT DISTINCT VALUE c.code FROM c', { itemCountMax: 1_000 });
@@ -152,7 +152,7 @@ describe('queries that need nothing but properties are answered by indexes', () 
     holds.mockRestore();
   });
 
-  test('DISTINCT turns to them where few rows are new', async () => {
+  test('DISTINCT switches to the indexes when few rows are new', async () => {
     const { found, loads } = await answered('SELECT DISTINCT c.kind, c.deep.er FROM c');
     expect(found).toHaveLength(20);
     expect(loads).toBeLessThan(400);
@@ -161,7 +161,7 @@ describe('queries that need nothing but properties are answered by indexes', () 
     expect(source.loads, 'all are new').toBe(600);
   });
 
-  test.each(seeds(20))('whatever is asked, rows are those of a scan, in its order, seed %i', async (seed) => {
+  test.each(seeds(20))('random queries give the rows of a scan, in its order, seed %i', async (seed) => {
     const random = randomSource(seed);
     const objects = randomItems(random, 150 + random(300));
     const sources = [DEFAULT_POLICY, EXPLICIT_POLICY, NO_POLICY].map(

@@ -97,7 +97,7 @@ describe('every class of query gives the rows of plain loops', () => {
   });
 });
 
-describe('what an index has found is not looked for again on each page', () => {
+describe('index results are reused across pages', () => {
   const objects = Array.from({ length: 3_000 }, (_, n) => ({ id: String(n), n: n % 7, s: `s${n % 11}` }));
   const ids = Array.from({ length: 2_500 }, (_, n) => `"${n}"`);
 
@@ -125,7 +125,7 @@ describe('what an index has found is not looked for again on each page', () => {
     expect(source.postingsRead, 'without anything kept').toBeGreaterThan(4 * once);
   });
 
-  test('unless something was written meanwhile', async () => {
+  test('index results are looked up again after a write', async () => {
     const source = new ArraySource(objects, DEFAULT_POLICY);
     const query = `SELECT VALUE c.id FROM c WHERE c.id IN (${ids})`;
     const options = { itemCountMax: 1_000, carryOvers: new CarryOvers() };
@@ -140,7 +140,7 @@ describe('what an index has found is not looked for again on each page', () => {
   });
 });
 
-describe('ways of reading', () => {
+describe('access paths', () => {
   const objects = Array.from({ length: 6_000 }, (_, i) => ({
     id: String(i),
     pk: String(i % 10),
@@ -169,7 +169,7 @@ describe('ways of reading', () => {
       expect([...source.items.values()].some((item) => item.text === text)).toBe(true);
   });
 
-  test('the smaller of two conditions is read whole, the larger one only so far', async () => {
+  test('the more selective of two conditions is read whole, the other only in part', async () => {
     const {
       rows: count,
       loads,
@@ -209,7 +209,7 @@ describe('ways of reading', () => {
     expect(postings).toBeLessThan(3_000);
   });
 
-  test('a wide range with a second condition that keeps little is gathered after all', async () => {
+  test('a wide range with a selective second condition switches back to the index', async () => {
     const { rows: count, loads } = await cost(
       'SELECT * FROM c WHERE c.rank > 10 AND c.rank < 4000 AND LENGTH(c.rare) = 3',
     );
@@ -242,7 +242,7 @@ describe('ways of reading', () => {
     expect(loads).toBe(50);
   });
 
-  test('an order with a filter that keeps little asks the other index', async () => {
+  test('an order with a selective filter uses the index of the filter', async () => {
     const query =
       'SELECT * FROM c WHERE c.kind < 40 AND c.rare = c.rare AND ENDSWITH(c.rare, "yes") ORDER BY c.rank';
     const expected = evaluateOverResources({ query, parameters: [] }, objects, NO_ENVIRONMENT);
@@ -258,13 +258,13 @@ describe('ways of reading', () => {
     }
   });
 
-  test('offsets of whole items are passed over without loading', async () => {
+  test('OFFSET skips whole items without loading them', async () => {
     const { texts, loads } = await cost('SELECT c.id FROM c OFFSET 5000 LIMIT 2');
     expect(texts.map(String)).toEqual(['{"id":"5000"}', '{"id":"5001"}']);
     expect(loads).toBe(2);
   });
 
-  test('a partition key confines, by whichever way is cheaper', async () => {
+  test('a partition key limits a query by the cheaper access path', async () => {
     const epkRange = { min: '3', max: '30' };
     const { rows: count, loads } = await cost('SELECT * FROM c WHERE c.kind = 3', { epkRange });
     expect([count, loads]).toEqual([50, 50]);
@@ -327,7 +327,7 @@ describe('paging', () => {
     }
   });
 
-  test('bytes end a page, and a single row is never too large', async () => {
+  test('the byte limit ends a page, but a single row always fits', async () => {
     const query = 'SELECT * FROM c';
     const parts = await pages(source, query, { bytesMax: 700 });
     expect(parts.flat()).toEqual(await rows(source, query));
@@ -370,7 +370,7 @@ describe('paging', () => {
     expect(ids).toEqual(wanted.map(({ id }) => id));
   });
 
-  test('items that go away and come between pages neither repeat nor hide others', async () => {
+  test('items deleted or added between pages neither repeat nor hide others', async () => {
     for (const direction of ['ASC', 'DESC']) {
       const query = `SELECT VALUE c.id FROM c ORDER BY c.text ${direction}`;
       const first = await page(source, query, { itemCountMax: 6 });
@@ -382,7 +382,7 @@ describe('paging', () => {
     }
   });
 
-  test('long work lets others run', async () => {
+  test('long queries yield to other work', async () => {
     let pauses = 0;
     const many = new ArraySource(
       Array.from({ length: 5_000 }, (_, i) => ({ id: String(i), n: i })),
@@ -409,7 +409,7 @@ describe('paging', () => {
   });
 });
 
-/** As it was, but one item cannot be found any more. */
+/** The same source, with one item deleted. */
 class GoneSource extends ArraySource {
   readonly #gone: string;
 
@@ -443,7 +443,7 @@ describe('continuations', () => {
     DEFAULT_POLICY,
   );
 
-  test('a place that an earlier version wrote down is refused', async () => {
+  test('a continuation in the format of an earlier version is refused', async () => {
     const continuation = Buffer.from([2, 0, 0, 0, 0, 0]).toString('base64url');
     await expect(page(source, 'SELECT * FROM c', { continuation })).rejects.toThrow(
       'Invalid Continuation Token',
@@ -451,12 +451,12 @@ describe('continuations', () => {
   });
 });
 
-describe('what clients run for an order', () => {
+describe('the rewritten ORDER BY query of clients', () => {
   const textOf = (filter: string) =>
     'SELECT c._rid, [{"item": c.n}] AS orderByItems, c AS payload FROM c ' +
     `WHERE (c.n != 3) AND (${filter}) ORDER BY c.n ASC`;
 
-  test('goes on with another filter from the same place', async () => {
+  test('resumes from the same continuation with another filter', async () => {
     const source = new ArraySource(
       Array.from({ length: 40 }, (_, n) => ({ id: String(n), n: n % 20 })),
       DEFAULT_POLICY,
@@ -602,7 +602,7 @@ describe('full-text conditions', () => {
     expect(await values(indexed, query.replace('c.id', 'COUNT(1)'))).toEqual([expected.length]);
   });
 
-  test('what is rare is found without reading the rest', async () => {
+  test('a rare word is found without loading other items', async () => {
     indexed.loads = 0;
     expect(
       await values(indexed, 'SELECT VALUE c.id FROM c WHERE FullTextContains(c.rare, "zebras")'),

@@ -9,7 +9,7 @@ import { CarryOvers } from './carry-over.ts';
 
 const callFunctions: FunctionCaller = async (calls) => calls.map(({ operands: [x] }) => Number(x) + 1);
 
-/** How many promises come into being while `run` does its work. */
+/** Counts the promises that `run` creates. */
 async function promisesOf(run: () => Promise<unknown>): Promise<number> {
   let count = 0;
   const hook = createHook({
@@ -26,7 +26,7 @@ async function promisesOf(run: () => Promise<unknown>): Promise<number> {
   return count;
 }
 
-describe('promises come with chunks of items and not with each', () => {
+describe('promises are created for each chunk of items, not for each item', () => {
   const FEW = 500;
   const MANY = 10 * FEW;
   const ordered = { ...DEFAULT_POLICY, compositeIndexes: [[{ path: '/s' }, { path: '/n' }]] };
@@ -41,7 +41,7 @@ describe('promises come with chunks of items and not with each', () => {
     few: sourceOf(FEW, policy),
     many: sourceOf(MANY, policy),
   }));
-  /** Others have their turn after 32 items, and 128 are loaded at once: some promises each time. */
+  /** The query yields after 32 items, and loads 128 at once. Each of these creates some promises. */
   const PER_ITEM_MAX = 0.5;
 
   test.each([
@@ -70,7 +70,7 @@ describe('promises come with chunks of items and not with each', () => {
     }
   });
 
-  test('on later pages of what was sorted', async () => {
+  test('on later pages of a sorted result', async () => {
     const query = 'SELECT VALUE c.id FROM c WHERE c.n >= 0 ORDER BY c.s, c.n';
     const { many } = sources[1] ?? { many: sourceOf(MANY, ordered) };
     const options = { carryOvers: new CarryOvers(), itemCountMax: 1_000 };
@@ -132,7 +132,7 @@ describe('queries that call functions', () => {
     }
   });
 
-  test('ask for the elements of an array together', async () => {
+  test('batch the calls for the elements of an array', async () => {
     const source = new ArraySource(items(2, { tags: Array.from({ length: 50 }, (_, n) => n) }), NO_POLICY);
     const caller = vi.fn(callFunctions);
     const query = 'SELECT VALUE t FROM c JOIN t IN c.tags WHERE udf.f(t) > 49';
@@ -140,7 +140,7 @@ describe('queries that call functions', () => {
     expect(caller).toHaveBeenCalledTimes(1);
   });
 
-  test('ask for many groups together', async () => {
+  test('batch the calls for many groups', async () => {
     const source = new ArraySource(items(300), NO_POLICY);
     const caller = vi.fn(callFunctions);
     const query = 'SELECT VALUE udf.f(c.n) FROM c GROUP BY c.n';
@@ -155,7 +155,7 @@ describe('queries that call functions', () => {
     ['SELECT VALUE udf.f(RAND()) - 1 FROM c', 200, 200],
     ['SELECT VALUE udf.f(RAND())', 1, 1],
     ['SELECT VALUE udf.f(RAND()) FROM c GROUP BY c.n', 200, 200],
-  ])('get what they need when chance decides about it: %s', async (query, from, to) => {
+  ])('get their results when RAND decides which calls are made: %s', async (query, from, to) => {
     let state = 1;
     const random = () => {
       state = (state * 48_271) % 2_147_483_647;

@@ -70,13 +70,13 @@ describe('ORDER BY RANK in one request', () => {
     }
   });
 
-  test('of nothing there is nothing', async () => {
+  test('no matching items give no rows', async () => {
     const query = 'SELECT * FROM c WHERE c.n > 99 ORDER BY RANK FullTextScore(c.t, "lake")';
     for (const source of [...sources, new ArraySource([], DEFAULT_POLICY)])
       expect(await rows(source, query)).toEqual([]);
   });
 
-  test('a row to which chance gives no value is left out', async () => {
+  test('a row that RAND makes undefined is left out', async () => {
     let draws = 0;
     const environment = beginEnvironment({ nowMs: () => 0, random: () => ((++draws) ** 2 % 11) / 11 });
     const query =
@@ -110,7 +110,7 @@ describe('ORDER BY RANK in one request', () => {
   });
 });
 
-describe('a plan that would be many times as long as its query is not made', () => {
+describe('a plan many times longer than its query is refused', () => {
   const many = (text: string, times: number) => Array.from({ length: times }, () => text).join(', ');
 
   test.each([

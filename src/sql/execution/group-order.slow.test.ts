@@ -24,7 +24,7 @@ const PEOPLE: readonly JsonObject[] = [
   { id: '6', city: 'Bern', age: 30 },
 ];
 
-/** The rows must not depend on index, page size, or on what a page leaves to the next one. */
+/** The rows must not depend on the index, the page size, or the state carried between pages. */
 async function check(items: readonly JsonObject[], query: string, expected: readonly Json[]): Promise<void> {
   for (const policy of [DEFAULT_POLICY, NO_POLICY]) {
     const source = new ArraySource(items, policy);
@@ -70,7 +70,7 @@ describe('groups come in the order of what they are grouped by', () => {
     expect(evaluateOverResources({ query, parameters: [] }, PEOPLE, NO_ENVIRONMENT)).toEqual(whole);
   });
 
-  test('whatever the values are', async () => {
+  test('for values of any type', async () => {
     const random = randomSource(11);
     const long = 'x'.repeat(600);
     const choices: readonly (Json | undefined)[] = [
@@ -98,7 +98,7 @@ describe('groups come in the order of what they are grouped by', () => {
   });
 });
 
-test('a page goes on behind the value where the one before ended, whatever was written meanwhile', async () => {
+test('a page resumes after the last value of the previous one, despite writes in between', async () => {
   const query = 'SELECT VALUE c.n FROM c GROUP BY c.n ORDER BY c.n';
   const numbered = (...numbers: number[]) =>
     new ArraySource(

@@ -43,7 +43,7 @@ describe('a page that looks ahead', () => {
     }
   });
 
-  test.each(['', 'ORDER BY c.n'])('looks only so far: %s', async (order) => {
+  test.each(['', 'ORDER BY c.n'])('limits its lookahead: %s', async (order) => {
     const many = Array.from({ length: 3_000 }, (_, i) => ({ id: String(i), n: i, m: i < 3 ? 1 : 2 }));
     const query = `SELECT VALUE c.n FROM c WHERE c.id != "" AND c.m + c.n * 0 = 1 ${order}`;
     const options = { itemCountMax: 3, looksAhead: true };
@@ -59,7 +59,7 @@ test.each([
   'SELECT DISTINCT VALUE c FROM c ORDER BY c.n',
   'SELECT DISTINCT VALUE c FROM c ORDER BY c.n, c.m DESC',
   'SELECT DISTINCT VALUE x FROM c JOIN x IN (SELECT VALUE [c, c.n, c.m])',
-])('%s: a row for which there was no room is new on the next page', async (query) => {
+])('%s: a row that did not fit is returned on the next page', async (query) => {
   for (const kept of [{}, { carryOvers: new CarryOvers() }]) {
     const parts = await pages(source, query, { bytesMax: 700, ...kept });
     expect(parts.length).toBeGreaterThan(5);
@@ -72,7 +72,7 @@ test.each([
   'SELECT c.i, c.x FROM c JOIN t IN c.tags',
   'SELECT c.x FROM c ORDER BY c.i',
   'SELECT c.i, MAX(c.x) AS x FROM c GROUP BY c.i',
-])('%s: a page is bounded in bytes, whatever letters its rows have', async (query) => {
+])('%s: a page is bounded in bytes, also with multibyte characters', async (query) => {
   const letters = Array.from({ length: 12 }, (_, i) => ({ i, x: '日'.repeat(1_000), tags: [1, 2] }));
   const parts = await pages(new ArraySource(letters, DEFAULT_POLICY), query, { bytesMax: 10_000 });
   const sizes = parts.map((part) => Buffer.byteLength(part.join('')));
@@ -90,7 +90,7 @@ test.each([
   'SELECT c.n, COUNT(1) AS count FROM c GROUP BY c.n',
   'SELECT c.id FROM c OFFSET 3 LIMIT 11',
   'SELECT 1 AS one',
-])('%s: behind rows of other ranges there is no room for a row that is too long', async (query) => {
+])('%s: after rows of other ranges, an oversized row moves to the next page', async (query) => {
   for (const kept of [{}, { carryOvers: new CarryOvers() }]) {
     const options = { bytesMax: 2, ...kept };
     const none = await page(source, query, { ...options, isBegun: true });
@@ -102,7 +102,7 @@ test.each([
   }
 });
 
-test('the commas between rows count', async () => {
+test('the commas between rows count towards the byte limit', async () => {
   const few = new ArraySource([{ i: 1 }, { i: 2 }, { i: 3 }], DEFAULT_POLICY);
   const sizes = async (bytesMax: number) =>
     (await pages(few, 'SELECT VALUE c.i FROM c', { bytesMax })).map((part) => part.length);
@@ -110,7 +110,7 @@ test('the commas between rows count', async () => {
   expect(await sizes(4)).toEqual([2, 1]);
 });
 
-describe('one small item with a text that a row has many times', () => {
+describe('a row that repeats a long string of one item', () => {
   const x = 'x'.repeat(100_000);
   const large = new ArraySource([{ i: 1, x, o: JSON.stringify({ [x]: 1 }), tags: [1] }], DEFAULT_POLICY);
   const times = (count: number, text: string) => Array.from({ length: count }, () => text).join(', ');
@@ -132,7 +132,7 @@ describe('one small item with a text that a row has many times', () => {
     await expect(page(large, query)).rejects.toThrow('too large: it has more than 4456448 characters');
   });
 
-  test('a page is given', async () => {
+  test('is returned while it is just below the size limit', async () => {
     for (const query of [`SELECT VALUE [${times(43, 'c.x')}] FROM c`, `SELECT ${named(43)} FROM c`]) {
       const [row] = (await page(large, query)).rows;
       expect(row?.length).toBeGreaterThan(4_300_000);

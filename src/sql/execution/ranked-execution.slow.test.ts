@@ -158,7 +158,7 @@ test.each(['flat', 'diskANN'] as const)(
   },
 );
 
-describe('what an index saves', () => {
+describe('the reads that a vector index saves', () => {
   const items = randomItems(7, 2_000);
   const source = new VectorSource(items, EMBEDDING);
   const query = (where: string) =>
@@ -189,7 +189,7 @@ describe('what an index saves', () => {
   });
 });
 
-test('items without a vector fill what an index leaves, and only as many are read as needed', async () => {
+test('items without a vector fill the remaining rows, and only as many are read as needed', async () => {
   const items = Array.from({ length: 2_000 }, (_, n) => ({
     ...{ id: String(n), pk: 'p' },
     ...(n % 700 === 1 ? { v: [-n, 0, 0, 0] } : {}),
@@ -201,7 +201,7 @@ test('items without a vector fill what an index leaves, and only as many are rea
   expect(source.loads).toBeLessThan(300);
 });
 
-test('rows change between pages: what is gone is left out, what does not fit any more too', async () => {
+test('an item that is deleted between pages is left out', async () => {
   const items = randomItems(3, 50).map((item) => ({ ...item, v: [Number(item.id), 0, 0, 0] }));
   const source = new VectorSource(items, EMBEDDING);
   const query =

@@ -24,19 +24,19 @@ test.each<[where: string, advised: readonly string[]]>([
   ['c.a > 1 AND c.b = 2 AND c.o.x = "y"', ['b,o.x,a']],
   ['c.a = 1 AND c.b > 2 AND c.d < 3', ['a,b', 'a,d']],
   ['c.a = 1 AND STARTSWITH(c.b, "x") AND c.n % 2 = 0', ['a,b']],
-  // One range tells nothing of another; nor do unions, arrays and values that are cut.
+  // A composite index does not help with two ranges, unions, arrays or truncated values.
   ['c.a > 1 AND c.b > 2', []],
   ['c.a = 1 OR c.b = 2', []],
   ['c.a = 1 AND ARRAY_CONTAINS(c.b, 2)', []],
   ['c.a = 1 AND c.b = {x: 1}', []],
 ])('for %s', (where, advised) => {
   expect(advice(where)).toEqual(advised);
-  // Whoever follows it hears no more of it.
+  // Once the advised index exists, the advice disappears.
   const followed = advised.map((paths) => paths.split(',').map((path) => `/${path.replace('.', '/')}`));
   expect(advice(where, followed)).toEqual([]);
 });
 
-test('an index that answers only a part of the condition does not do', () => {
+test('an index that covers only a part of the condition does not silence the advice', () => {
   expect(advice('c.a = 1 AND c.b = 2 AND c.d = 3', [['/a', '/b']])).toEqual(['a,b,d']);
   expect(advice('c.a = 1 AND c.b = 2', [['/b', '/a', '/d']])).toEqual([]);
 });

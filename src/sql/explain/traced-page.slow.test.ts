@@ -17,7 +17,7 @@ const ITEMS = Array.from({ length: 3_000 }, (_, n): JsonObject => {
 });
 const INDEXED = new ArraySource(ITEMS, DEFAULT_POLICY);
 
-/** A page, by a clock that goes on by a millisecond whenever it is asked. */
+/** Runs a page with a clock that advances one millisecond on each reading. */
 async function traced(source: ArraySource, query: string, options: RunOptions = {}) {
   const detail: TraceDetail = 'plan';
   let ms = 0;
@@ -32,10 +32,10 @@ test.each([
   ['SELECT VALUE c.id FROM c WHERE c.kids[0].g = 1', ['/kids/[]/g/?']],
   ['SELECT VALUE c.id FROM c WHERE c.kids[0].g IN (1, 5)', ['/kids/[]/g/?']],
   ['SELECT VALUE c.id FROM c JOIN k IN c.kids WHERE k.g = 1', ['/kids/[]/g/?']],
-  // The properties in place of the items were tried: the index of `kids` does not tell them.
+  // A column scan was tried first, but the index of `kids` cannot answer it.
   ['SELECT VALUE COUNT(1) FROM c WHERE c.kids[0].g = 1', ['/kids/[]/g/?']],
   ['SELECT DISTINCT VALUE c.kids[0].g FROM c', []],
-  // One item is known; what else is asked is seen from it.
+  // The first condition finds one item, and the second is tested on that item.
   ['SELECT VALUE c.id FROM c WHERE c.n = 5 AND c.third = 2', ['/n/?']],
   // There are too many on either side before any item is read, and most of the items are rows.
   ['SELECT VALUE c.id FROM c WHERE c.n >= 0 OR c.third = 1', []],
@@ -48,7 +48,7 @@ test.each([
   expect((await traced(INDEXED, query)).explanation.usedIndexes).toEqual(used);
 });
 
-test('a composite index with few rows among many entries is given up', async () => {
+test('a composite index with few rows among many entries is abandoned', async () => {
   const order = [{ path: '/third' }, { path: '/n' }];
   const source = new ArraySource(ITEMS, { ...DEFAULT_POLICY, compositeIndexes: [order] });
   const query = 'SELECT VALUE c.id FROM c WHERE c.n + c.even > 2997 ORDER BY c.third, c.n';
@@ -68,7 +68,7 @@ test('an index that would help is named as it would be used', async () => {
   expect(explanation).toMatchObject({ usedIndexes: [], missingIndexes: ['/kids/[]/g/?'] });
 });
 
-test('nodes of the plan tell what was read of them', async () => {
+test('each node of the plan reports its reads', async () => {
   const query = 'SELECT VALUE c.id FROM c WHERE (c.n < 5 OR c.n > 2990) AND c.even = 0';
   const { explanation } = await traced(INDEXED, query);
   const [either, even] = explanation.plan.terms ?? [];
@@ -102,16 +102,16 @@ test.each<[string, Readonly<Record<string, number>>]>([
     { 'offset and limit': 7, project: 17, sort: 50, filter: 50, parse: 67 },
   ],
   ['SELECT TOP 7 VALUE c.n FROM c', { 'offset and limit': 7, project: 7, parse: 7 }],
-])('%s tells the rows of its operators', async (query, rows) => {
+])('%s reports the row counts of its operators', async (query, rows) => {
   const { explanation, totalMs } = await traced(INDEXED, query);
   expect(Object.fromEntries(explanation.operators.map((each) => [each.operator, each.rows]))).toEqual(rows);
   for (const { ms } of explanation.operators) expect(ms).toBeGreaterThan(0);
-  // No moment counts twice.
+  // No time is counted twice.
   const all = [...explanation.operators, ...explanation.steps];
   expect(all.reduce((sum, { ms }) => sum + ms, 0)).toBeLessThanOrEqual(totalMs);
 });
 
-test('functions are asked for before their rows are made, which are told once', async () => {
+test('rows are counted once, although function calls are collected in an earlier pass', async () => {
   const query = 'SELECT VALUE udf.f(c.n) FROM c WHERE c.n < 5 AND udf.f(c.even) = 0';
   const callFunctions: FunctionCaller = (calls) => Promise.resolve(calls.map(({ operands }) => operands[0]));
   const { explanation } = await traced(INDEXED, query, { callFunctions });
@@ -125,7 +125,7 @@ test('functions are asked for before their rows are made, which are told once', 
   ]);
 });
 
-test('what an operator puts off counts for it', async () => {
+test('deferred work is charged to its operator', async () => {
   const query = 'SELECT VALUE c.id FROM c WHERE ARRAY_LENGTH(ARRAY(SELECT VALUE x FROM x IN c.list)) > 9';
   const list = Array.from({ length: 200_000 }, (_, i) => i);
   const { explanation } = await traced(new ArraySource([{ id: '1', list }], NO_POLICY), query, {
@@ -139,7 +139,7 @@ test('what an operator puts off counts for it', async () => {
   expect(turns?.ms).toBeGreaterThan(5);
 });
 
-test('rows are the same whether somebody asks for the plan or not', async () => {
+test('tracing does not change the rows', async () => {
   for (let seed = 1; seed <= 300; seed++) {
     const random = randomSource(seed);
     const source = new ArraySource(randomItems(random, 40), DEFAULT_POLICY);

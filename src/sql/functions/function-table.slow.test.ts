@@ -53,7 +53,7 @@ function countsOf(found: BuiltInFunction): number[] {
 }
 
 test.each(FUNCTIONS.map((found) => [found.name, found] as const))(
-  '%s: what a call remembers of one row changes nothing in the next',
+  '%s: state cached from one row does not affect the next',
   (_, found) => {
     const random = randomSource(found.name.length * 31 + found.name.charCodeAt(0));
     const shared = evaluatorOf(found);
@@ -65,7 +65,7 @@ test.each(FUNCTIONS.map((found) => [found.name, found] as const))(
       const value = shared(...operands);
       expect(value).toEqual(evaluatorOf(found)(...operands));
       expect(JSON.stringify(operands), 'arguments are left alone').toBe(before);
-      // What leaves a function has to be JSON.
+      // Every result must be valid JSON.
       if (value !== undefined)
         expect(parseWithLongs(stringifyWithLongs(value))).toEqual(value === 0 ? 0 : value);
     }

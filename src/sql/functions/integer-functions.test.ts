@@ -34,7 +34,7 @@ test.each([
   expect(await rows(source, query)).toEqual([row]);
 });
 
-test('a client that puts ranges together is sent all digits too', async () => {
+test('the rewritten query of a client also keeps all digits', async () => {
   const query = 'SELECT IntAdd(c.n, 1) AS n, c.u FROM c ORDER BY c.t';
   const target = {
     partitionKey: { paths: ['/id'], kind: 'Hash', version: 2 },
@@ -47,7 +47,7 @@ test('a client that puts ranges together is sent all digits too', async () => {
   expect(row).toContain('{"n":9007199254740993}');
 });
 
-test('what stands beside an integer of many digits may be long', async () => {
+test('a large row with a long integer is serialized in steps', async () => {
   const list = Array.from({ length: 50_000 }, (_, n) => n);
   const source = new ArraySource([{ n: 2 ** 53, list }], DEFAULT_POLICY);
   let pauses = 0;

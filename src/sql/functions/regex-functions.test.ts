@@ -10,7 +10,7 @@ function call(name: string, ...operands: Value[]): Value {
   return found.bind()(...operands);
 }
 
-test('one evaluator takes other patterns and modifiers as they come', () => {
+test('one evaluator handles changing patterns and modifiers', () => {
   const found = findFunction('REGEXMATCH');
   if (found?.volatility !== 'immutable') throw new TypeError('it is a function of its arguments');
   const match = found.bind();
@@ -47,7 +47,7 @@ test('a long text with a final line feed is searched in linear time', () => {
   expect(call('REGEXEXTRACT', `${'a'.repeat(50_000)} ab\n`, '(a+)+b$')).toBe('ab');
 });
 
-test('patterns that make others search for ever are done in a moment', () => {
+test('patterns with catastrophic backtracking finish quickly', () => {
   const text = `${'a'.repeat(50_000)}b`;
   const startMs = performance.now();
   for (const pattern of ['^(a+)+$', '^(a|aa)+$', '(a*)*c', '(.*a.*a.*)+c']) {
@@ -56,7 +56,7 @@ test('patterns that make others search for ever are done in a moment', () => {
   expect(performance.now() - startMs).toBeLessThan(10_000);
 });
 
-test('a search that would be long all the same is refused', () => {
+test('a search that would be slow even in linear time is refused', () => {
   const pattern = '[a-j]{1,400}[yz]';
   expect(call('REGEXMATCH', 'abc', pattern)).toBe(false);
   expect(() => call('REGEXMATCH', 'a'.repeat(100_000), pattern)).toThrow(/too large for a text that long/);
@@ -64,7 +64,7 @@ test('a search that would be long all the same is refused', () => {
   expect(() => call('REGEXMATCH', 'a', '.{999}'.repeat(500))).toThrow('it repeats too much');
 });
 
-test('all matches are sought in pieces if each of them reads the rest of the text', () => {
+test('extracting all matches runs in steps if each match reads the rest of the text', () => {
   const found = findFunction('REGEXEXTRACTALL');
   if (found?.volatility !== 'immutable' || found.long === undefined)
     throw new TypeError('it has a long form');

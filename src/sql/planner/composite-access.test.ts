@@ -27,7 +27,7 @@ test.each<[where: string, loads: number]>([
   ['c.a = 3 AND c.b > 10 AND c.b <= 14', 4],
   ['c.a = 3 AND c.b >= 10 AND c.b < 12 AND c.o.x = 1', 10],
   ['c.o.x = 1 AND c.b = 7 AND c.a > 2', 25],
-])('WHERE %s reads what a composite index tells of it together', async (where, loads) => {
+])('WHERE %s reads only the matching range of a composite index', async (where, loads) => {
   const objects = Array.from(
     { length: 900 },
     (_, i): JsonObject => ({
@@ -82,7 +82,7 @@ test.each(seeds(20))('ranges of every kind, seed %i', async (seed) => {
     const count = query.replace('c.id', 'COUNT(1)');
     expect(await rows(byIndex, count), count).toEqual(await rows(byScan, count));
     pairs.compared(byIndex);
-    // Orders that indexes have, one of them from its end.
+    // Orders that the indexes support, one of them in reverse.
     for (const order of ['c.b, c.a', 'c.a DESC, c.b']) {
       const ordered = `SELECT VALUE [c.b, c.a, c.id] FROM c WHERE ${where.join(' AND ')} ORDER BY ${order}`;
       expect(await rows(byIndex, ordered), ordered).toEqual(await rows(sortable, ordered));

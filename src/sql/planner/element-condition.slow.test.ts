@@ -65,7 +65,7 @@ test.each([
   'SELECT VALUE c.id FROM c WHERE EXISTS(SELECT VALUE t FROM t IN c.tags WHERE ARRAY_CONTAINS(c.kids, {g: 9}, true))',
   'SELECT VALUE c.id FROM c WHERE EXISTS(SELECT VALUE t FROM t IN c.tags WHERE t = null AND EXISTS(SELECT * FROM k IN c.kids WHERE k.g < 9))',
   'SELECT VALUE c.id FROM c WHERE EXISTS(SELECT VALUE k FROM k IN c.kids WHERE k.g < 20 AND EXISTS(SELECT * FROM t IN k.toys WHERE t.n > 50 OR k.name = "kid"))',
-])('%s: what an index of elements does not say is not taken from it', async (query) => {
+])('%s: the index of elements is not used where it would give wrong rows', async (query) => {
   const found = await rows(new ArraySource(ITEMS, DEFAULT_POLICY), query);
   expect(found).toEqual(await rows(new ArraySource(ITEMS, NO_POLICY), query));
   expect(found.length).toBeGreaterThan(10);

@@ -26,7 +26,7 @@ test('a query that comes again with the same parameters is not planned again', (
 });
 
 test.each(['c.a < GetCurrentTimestamp() + @p', 'c.a = RAND()', 'ST_DISTANCE(c.a, @p) < 1', 'udf.f(c.a) = 1'])(
-  'what %s allows is found out each time',
+  'the access path of %s is planned anew each time',
   (condition) => {
     const text = `SELECT * FROM c WHERE c.b = 1 AND ${condition}`;
     expect(planOf(text)).not.toBe(planOf(text));
@@ -35,7 +35,7 @@ test.each(['c.a < GetCurrentTimestamp() + @p', 'c.a = RAND()', 'ST_DISTANCE(c.a,
 
 const VALUES: readonly Value[] = [1, 5, 'a', 'a%', 'a_b', null, true, [1, 'a'], { b: 1 }, 1, 'a'.repeat(300)];
 
-/** Filters cannot be compared, but what they say can. */
+/** Filter functions cannot be compared, so their results are. */
 function sayingsOf(access: Access): unknown {
   if (access.kind === 'and' || access.kind === 'or') return { ...access, terms: access.terms.map(sayingsOf) };
   if (access.kind !== 'filter') return access;
@@ -56,7 +56,7 @@ test.each([
   'EXISTS(SELECT VALUE e FROM e IN c.list WHERE e = @p AND e > 0) AND c.b = 1',
   '(c.a = 1 AND @p = 1) OR c.b = @p',
   '@p = 1 AND c.b = 1',
-])('with other parameters %s allows what it would if they had come first', (condition) => {
+])('rebinding %s to other parameters equals planning it afresh', (condition) => {
   const text = `SELECT * FROM c WHERE ${condition}`;
   for (const value of VALUES) {
     for (const indexes of value === 5 ? [other, indexer] : [indexer]) {

@@ -73,7 +73,7 @@ describe('printing and parsing again gives the same tree', () => {
     let count = 0;
     for (const seed of seeds(2_000)) {
       const text = `SELECT * FROM c WHERE ${randomExpression(randomSource(seed), 4)}`;
-      // Some are not sentences: the left side of a comparison may have come out as `a IN (b)`.
+      // Some texts are not valid queries: the left side of a comparison may have come out as `a IN (b)`.
       if (!isQuery(text)) continue;
       const printed = printQuery(parseQuery(text));
       expect(shape(printed), text).toEqual(shape(text));
@@ -156,7 +156,7 @@ describe('precedence', () => {
   });
 });
 
-describe('faults of the text', () => {
+describe('syntax errors', () => {
   test.each([
     ['(', '('],
     ['SELECT FROM c', 'FROM'],
@@ -202,7 +202,7 @@ describe('faults of the text', () => {
     ['SELECT 1abc FROM c', 'SC1011', '1abc'],
     ['SELECT 1e999 FROM c', 'SC1011', '1e999'],
     ['SELECT "open FROM c', 'SC1012', '"open FROM c'],
-  ])('%s ends too early, or has a part that is no word of the language', (text, code, part) => {
+  ])('%s ends too early, or has an invalid token', (text, code, part) => {
     const messages: Record<string, string> = {
       SC1002: 'Syntax error, unexpected end-of-file.',
       SC1010: `Syntax error, invalid token '${part}'.`,
@@ -225,7 +225,7 @@ describe('faults of the text', () => {
     ['choices', `SELECT ${'1 ? 2 : '.repeat(50_000)} 3 FROM c`],
     ['subqueries', `SELECT ${'(SELECT VALUE '.repeat(20_000)}1`],
     ['a very long text', `SELECT "${'x'.repeat(600_000)}"`],
-  ])('too many %s are refused before the stack ends', (_, text) => {
+  ])('too many %s are refused before the stack overflows', (_, text) => {
     expect(catchError(text).code).toBe('BadRequest');
   });
 
@@ -245,7 +245,7 @@ function catchError(text: string): DatabaseError {
   throw new DatabaseError('InternalServerError', `${text.slice(0, 100)} was parsed`);
 }
 
-test('no scrambled text does anything but run or fail as a bad request', () => {
+test('a scrambled query either runs or fails with BadRequest', () => {
   const words = EXAMPLES.join(' ').split(/\b/);
   let parsed = 0;
   let executed = 0;
@@ -254,7 +254,7 @@ test('no scrambled text does anything but run or fail as a bad request', () => {
     const isExample = random(2) === 0;
     const example = isExample ? (EXAMPLES[random(EXAMPLES.length)] ?? '') : grammarQuery(random, 2);
     const parts = example.split(/\b/);
-    // What the grammar allows is also run as it is: most of it means nothing.
+    // Grammatical queries also run unchanged, although most of them are meaningless.
     for (let edits = random(3) + (isExample ? 1 : 0); edits > 0; edits--) {
       const at = random(parts.length);
       if (random(2) === 0) parts.splice(at, 1);
@@ -276,7 +276,7 @@ test('no scrambled text does anything but run or fail as a bad request', () => {
   expect(Object.keys(Object.prototype)).toEqual([]);
 });
 
-test('what later stages may complain about knows its place', () => {
+test('nodes that later stages may report errors for have their location', () => {
   const text =
     'SELECT c.a, (SELECT 1) FROM (SELECT VALUE 1) AS s ORDER BY c.a + 1 DESC, c.b OFFSET 1 LIMIT 2';
   const tree = parseQuery(text);
@@ -295,7 +295,7 @@ test('what later stages may complain about knows its place', () => {
   expect([offset && at(offset), limit && at(limit)]).toEqual(['1', '2']);
 });
 
-test('trees behind subqueries count towards the height of the whole', () => {
+test('the height of a subquery counts towards the height of the whole tree', () => {
   const sum = (inner: string) => `SELECT VALUE ${inner}${' + 1'.repeat(600)}`;
   expect(isQuery(sum('1'))).toBe(true);
   expect(isQuery(sum(`(${sum('1')})`))).toBe(false);

@@ -10,11 +10,11 @@ function overEachOther(count: number, times: number): string {
   return query;
 }
 
-test('queries in FROM hand on values that they have nested', async () => {
+test('subqueries in FROM pass on the nested values that they build', async () => {
   expect(await rows(source, overEachOther(30, 10))).toEqual([wrapped('1', 300)]);
 });
 
-test('but not so deep that the stack would overflow', async () => {
+test('values nested more than 512 deep by subqueries are refused', async () => {
   await expect(rows(source, overEachOther(30, 150))).rejects.toThrow('more than 512 deep');
   const joins = Array.from({ length: 9 }, (_, i) => `JOIN (SELECT VALUE ${wrapped(`a${i}`, 150)}) a${i + 1}`);
   const joined = `SELECT VALUE a9 FROM a0 ${joins.join(' ')}`;

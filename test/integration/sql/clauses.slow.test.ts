@@ -247,7 +247,7 @@ checks('aggregates over rows of arrays', [
   ['SELECT DISTINCT COUNT(1) AS n FROM f', { n: 4 }],
 ]);
 
-describe('queries over queries that have to be read to their end', () => {
+describe('queries over subqueries that must be read to their end', () => {
   test.each<[query: string, ...expected: Json[]]>([
     ['SELECT VALUE COUNT(1) FROM (SELECT DISTINCT VALUE f.n FROM f) AS s', 3],
     ['SELECT COUNT(1) AS n FROM (SELECT DISTINCT f.address.city FROM f) AS s WHERE s.city != "NY"', { n: 1 }],
@@ -271,7 +271,7 @@ describe('queries over queries that have to be read to their end', () => {
   });
 });
 
-test('a query without items has its one row, or those of its arrays', async () => {
+test('a query that reads no items returns its one row, or the rows of its arrays', async () => {
   const source = new ArraySource(FAMILIES, DEFAULT_POLICY);
   expect(
     await values(source, 'SELECT 1 AS a, ARRAY(SELECT VALUE x FROM x IN (SELECT VALUE [1, 2])) AS b'),
@@ -314,7 +314,7 @@ test.each([
   expect(() => planForClient({ query, parameters: [] }, PLAN_TARGET)).toThrow(expected);
 });
 
-test('a member of an object that the text makes is a path, as LINQ writes them', async () => {
+test('a member of an object literal counts as a path, as LINQ writes them', async () => {
   const source = new ArraySource(FAMILIES, DEFAULT_POLICY);
   const made = '{"k": f.id, "n": f.n}';
   const plain = await values(source, 'SELECT VALUE f.id FROM f ORDER BY f.n DESC');
@@ -325,13 +325,13 @@ test('a member of an object that the text makes is a path, as LINQ writes them',
     'hybridSearchQueryInfo',
   );
   await expect(page(source, `SELECT * FROM f ORDER BY ${made}["none"]`)).rejects.toThrow('"code":2206');
-  // Of two members with one name, the last one counts that has a value.
+  // Of two members with one name, the last one that has a value counts.
   expect(await values(source, `SELECT VALUE {"k": f.id, "k": f.none}["k"] FROM f`)).toEqual(
     await values(source, 'SELECT VALUE f.id FROM f'),
   );
 });
 
-test('one row needs no order, though it may name one', async () => {
+test('ORDER BY is ignored for a single aggregate row', async () => {
   const source = new ArraySource(FAMILIES, DEFAULT_POLICY);
   expect(await values(source, 'SELECT VALUE COUNT(1) FROM f ORDER BY f.n DESC')).toEqual([4]);
   const joined = 'SELECT VALUE COUNT(1) FROM f JOIN t IN f.tags';
@@ -384,7 +384,7 @@ describe('ORDER BY several properties', () => {
     }
   });
 
-  test('pages go on behind an item that is gone or has moved', async () => {
+  test('pages resume after an item that was deleted or has moved', async () => {
     const source = new ArraySource(items, policy);
     const query = 'SELECT VALUE c.id FROM c ORDER BY c.a, c.b.c DESC';
     const first = await page(source, query, { itemCountMax: 5 });
@@ -395,7 +395,7 @@ describe('ORDER BY several properties', () => {
   });
 });
 
-describe('pages among the rows of an item', () => {
+describe('pages that end within the rows of one item', () => {
   const items = [10, 0, 3].map((count, id) => ({
     id: String(id),
     list: Array.from({ length: count }, (_, n) => n),
@@ -470,7 +470,7 @@ describe('DISTINCT and GROUP BY over pages', () => {
     const query = 'SELECT VALUE c.k FROM c GROUP BY c.k';
     const first = await page(changing, query, { itemCountMax: 10 });
     const given = first.rows.map(String);
-    // The first item of the first group: another item of that group stands for it now.
+    // Deletes the first item of the first group, so that another item now represents that group.
     changing.items.delete(3);
     const rest = await values(changing, query, { continuation: first.continuation ?? '' });
     const missing = items.map(({ k }) => k).filter((k) => !given.includes(String(k)));
@@ -478,7 +478,7 @@ describe('DISTINCT and GROUP BY over pages', () => {
   });
 });
 
-describe('what a page leaves to the next one', () => {
+describe('the state that a page carries over to the next', () => {
   const items = Array.from({ length: 2_000 }, (_, n) => ({
     id: String(n),
     k: (n * 7) % 500,
@@ -518,7 +518,7 @@ describe('what a page leaves to the next one', () => {
   test.each(QUERIES)('%s: later pages read nothing again', async (query) => {
     const source = new ArraySource(items, policy);
     const plain = (await pages(source, query, { itemCountMax: 40 })).flat();
-    // What needs no items reads their properties instead.
+    // A query that needs no items reads postings instead.
     const reads = () => source.loads || source.postingsRead;
     const without = reads();
     source.loads = 0;
@@ -558,7 +558,7 @@ describe('what a page leaves to the next one', () => {
     expect(kept.take('key', 11_000)).toBeUndefined();
   });
 
-  test('little is kept, and nothing for long', () => {
+  test('carried-over state is bounded in size and in age', () => {
     const kept = new CarryOvers();
     const large = () => {
       const memory = new QueryMemory();
@@ -649,7 +649,7 @@ describe('user-defined functions', () => {
     ['groups', '(SELECT VALUE SUM(udf.double(x)) FROM x IN c.list)', 2_999 * 3_000],
     ['calls of calls', '(SELECT VALUE MAX(udf.double(udf.double(x))) FROM x IN c.list)', 4 * 2_999],
     ['joins', '(SELECT VALUE COUNT(udf.double(x + y)) FROM x IN c.few JOIN y IN c.few)', 400],
-  ])('so are those of subqueries: %s', async (_, selected, expected) => {
+  ])('calls in subqueries are batched too: %s', async (_, selected, expected) => {
     const numbers = (length: number) => Array.from({ length }, (_, n) => n);
     const source = new ArraySource([{ id: '1', list: numbers(3_000), few: numbers(20) }], DEFAULT_POLICY);
     const { callFunctions, batches } = caller();
@@ -657,7 +657,7 @@ describe('user-defined functions', () => {
     expect(batches.length).toBeLessThan(12);
   });
 
-  test('are refused where nobody runs them, and when there are too many', async () => {
+  test('are refused without a caller for them, and when there are too many', async () => {
     const source = new ArraySource(FAMILIES, DEFAULT_POLICY);
     await expect(page(source, 'SELECT VALUE udf.f(f.n) FROM f')).rejects.toThrow(
       'udf.f cannot be called here',
@@ -674,7 +674,7 @@ describe('user-defined functions', () => {
 });
 
 describe('bounds', () => {
-  test('what would fill the memory is refused', async () => {
+  test('a query that would keep more than 64 MB is refused', async () => {
     const items = Array.from({ length: 40 }, (_, n) => ({ id: String(n), text: 'x'.repeat(1_000_000) + n }));
     const source = new ArraySource(items, NO_POLICY);
     await expect(page(source, 'SELECT MAKELIST(c.text) AS all FROM c')).rejects.toThrow(
@@ -695,7 +695,7 @@ describe('bounds', () => {
     await expect(page(source, query)).rejects.toThrow('rows for a single row');
   });
 
-  test('a long product of arrays lets others run', async () => {
+  test('a long cross product of arrays yields to other work', async () => {
     const list = Array.from({ length: 400 }, (_, n) => n);
     const source = new ArraySource([{ id: '1', list }], DEFAULT_POLICY);
     let pauses = 0;

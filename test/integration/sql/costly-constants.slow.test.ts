@@ -9,7 +9,7 @@ const TURNS_MIN = 20;
 
 const source = new ArraySource([{ id: 'a', n: 1, v: [1, 0] }], DEFAULT_POLICY);
 
-describe('what takes long and needs no row is worked out while others have their turn', () => {
+describe('evaluating a costly constant yields to other work', () => {
   test.each([
     `WHERE NOT ${COSTLY}`,
     `WHERE c.n = (${COSTLY} ? 0 : 1)`,
@@ -49,7 +49,7 @@ describe('what takes long and needs no row is worked out while others have their
   });
 });
 
-test('options of VectorDistance that take long are checked by the execution, not with the text', async () => {
+test('costly options of VectorDistance are checked at execution, not at compile time', async () => {
   const costly = `REPLICATE("a", 10000) LIKE "${parameters['@p']}"`;
   const options = `${costly} ? {} : {unknown: 1}`;
   const query = `SELECT VALUE VectorDistance(c.v, [1, 0], false, ${options}) FROM c`;
@@ -59,11 +59,11 @@ test('options of VectorDistance that take long are checked by the execution, not
 });
 
 test.each([`${COSTLY} ? [0, 1] : [1, 0]`, `[1, 0], false, ${COSTLY} ? {} : {}`])(
-  'an order by VectorDistance(c.v, %s) is prepared while others have their turn',
+  'preparing an order by VectorDistance(c.v, %s) yields to other work',
   async (operands) => {
     let turns = 0;
     const query = `SELECT TOP 1 VALUE c.id FROM c ORDER BY VectorDistance(c.v, ${operands})`;
-    // Without items, all turns are those of the preparation.
+    // Without items, only the preparation can yield.
     await page(new ArraySource([], DEFAULT_POLICY), query, { parameters, pause: async () => void turns++ });
     expect(turns).toBeGreaterThan(TURNS_MIN);
   },

@@ -20,7 +20,7 @@ function scopeOf(where: string, meter: PostingMeter) {
   return { source: SOURCE, access, epkRange: undefined, after: -1, meter };
 }
 
-test('what is gathered counts in the memory of the query, and only as long as it is kept', async () => {
+test('gathered candidates count towards query memory only while they are kept', async () => {
   const memory = new QueryMemory();
   const meter = new PostingMeter({ memory });
   const found = await gatherCandidates(scopeOf('c.a < 100 OR c.b < 50', meter), 100_000);
@@ -28,7 +28,7 @@ test('what is gathered counts in the memory of the query, and only as long as it
   expect(memory.used).toBe(8 * (found?.numbers.length ?? 0));
 });
 
-test('what does not fit into the memory of the query is refused', async () => {
+test('gathering more candidates than fit in query memory is refused', async () => {
   const memory = new QueryMemory();
   memory.take(64 * 1024 * 1024 - 1_000);
   const meter = new PostingMeter({ memory });
@@ -38,7 +38,7 @@ test('what does not fit into the memory of the query is refused', async () => {
   expect(few?.numbers.length).toBe(10);
 });
 
-test('a page that could do without gives gathering up when time is short', async () => {
+test('a page that can fall back to a scan stops gathering when time is short', async () => {
   const query = `SELECT VALUE c.id FROM c WHERE ${PAIRS}`;
   const whole = await pages(SOURCE, query);
   SOURCE.postingsRead = 0;
@@ -51,7 +51,7 @@ test('a page that could do without gives gathering up when time is short', async
   expect((await pages(SOURCE, query, { isLate: () => true })).flat()).toEqual(whole.flat());
 });
 
-test('long chains of conditions are thought of in part', async () => {
+test('the planner estimates only a part of a long chain of conditions', async () => {
   let estimates = 0;
   class Estimating extends ArraySource {
     override estimate(scope: Parameters<ArraySource['estimate']>[0]) {
@@ -78,7 +78,7 @@ test('conditions on the values of one property go through its index once', async
   expect(SOURCE.postingsRead).toBeLessThan(2 * ITEMS.length);
 });
 
-test('work of which nobody waits for the end does not go on', async () => {
+test('a cancelled query stops, and closes its cursors', async () => {
   let asked = 0;
   const pause = () => (++asked < 3 ? Promise.resolve() : Promise.reject(new Error('nobody waits')));
   const query = 'SELECT VALUE COUNT(1) FROM c WHERE c.a + 1 > c.b';

@@ -11,7 +11,7 @@ const collectGarbage = runInNewContext('gc') as () => void;
 const WHOLES = 100;
 const LENGTH = 100_000;
 
-/** As an item's text comes, of which nobody else has anything. */
+/** A freshly parsed text that shares no memory with another, as the text of an item is. */
 const wholeOf = (i: number): string =>
   JSON.parse(
     `"${i} bicycle by the lake, ${'and a long way round; '.repeat(LENGTH / 22)}, home by bicycle ${i}"`,
@@ -29,7 +29,7 @@ test.each<[string, ...Value[]]>([
   ['RTRIM', '0123456789 ,;abcdeghilmnortuwy'],
   ['REGEXEXTRACT', '[0-9]+ bicycle by the'],
   ['REGEXEXTRACTALL', 'home by [a-z]+'],
-])('what %s cuts from a text does not keep the text', (name, ...operands) => {
+])('a substring from %s does not retain the whole text', (name, ...operands) => {
   const found = findFunction(name);
   if (found?.volatility !== 'immutable') throw new TypeError(name);
   const steps = found.long?.().steps;
@@ -46,14 +46,14 @@ test.each<[string, ...Value[]]>([
   collectGarbage();
   const before = process.memoryUsage().heapUsed;
   for (let i = 1; i <= WHOLES; i++) cut(i);
-  // What is called last may be remembered by the function.
+  // The function may cache its last argument.
   collectGarbage();
   const grown = process.memoryUsage().heapUsed - before;
   expect(kept.every((each) => typeof each === 'string' && each.length > 12 && each.length < 100)).toBe(true);
   expect(grown, 'bytes').toBeLessThan((WHOLES * LENGTH) / 10);
 });
 
-test('the parts of a long text are the same by themselves', () => {
+test('STRINGSPLIT of a long text equals String.split', () => {
   const split = findFunction('STRINGSPLIT');
   if (split?.volatility !== 'immutable') throw new TypeError('STRINGSPLIT');
   const texts = [

@@ -1,6 +1,6 @@
 /**
- * Whole expressions over large values, evaluated in pieces (as queries of items are) and at one go (as those
- * of databases and offers are): the same rows and the same refusals.
+ * Whole expressions over large values, evaluated in steps (as queries of items are) and at once (as those of
+ * databases and offers are), must give the same rows and the same refusals.
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -160,7 +160,7 @@ function expressionOf(kind: Kind, choose: (below: number) => number, depth: numb
   });
 }
 
-// Evenly drawn: what fast-check thinks of as likely faults would be the first forms again and again.
+// Draws without bias: the bias of fast-check would pick the first forms again and again.
 const expressions = fc.noBias(fc.array(fc.nat(1_000_000), { minLength: 60, maxLength: 60 })).map((draws) => {
   let place = 0;
   const choose = (below: number) => (draws[place++ % draws.length] as number) % below;
@@ -178,7 +178,7 @@ async function outcomeOf(rows: () => Promise<readonly string[]> | readonly strin
   }
 }
 
-test('expressions have the same value at one go and left in the middle', async () => {
+test('expressions have the same value when evaluated at once and in steps', async () => {
   let turns = 0;
   let refused = 0;
   const property = fc.asyncProperty(expressions, async (expression) => {

@@ -114,7 +114,7 @@ describe('a limit stops the reads', () => {
     expect(found).toEqual(all.slice(Number(skip), Number(skip) + Number(take)));
   });
 
-  test('so does the size of a page', async () => {
+  test('the page size also stops the reads', async () => {
     const query = 'SELECT * FROM c WHERE c.tenant = "t3" ORDER BY c.at';
     expect((await measured(query, { itemCountMax: 10 })).loads).toBe(10);
   });

@@ -17,7 +17,7 @@ const MANY = new ArraySource(
   NO_POLICY,
 );
 
-describe('what is kept counts by its size', () => {
+describe('retained values count towards the memory limit by size', () => {
   test.each([
     ['texts in a list', 'ARRAY(SELECT VALUE CONCAT(c.text, ToString(x)) FROM x IN c.few)'],
     ['arrays in a list', 'ARRAY(SELECT VALUE ARRAY_SLICE(c.list, x) FROM x IN c.few)'],
@@ -29,20 +29,20 @@ describe('what is kept counts by its size', () => {
     await expect(page(ONE, query)).rejects.toThrow(TOO_MUCH);
   });
 
-  test('the greatest texts of groups', async () => {
+  test('the MAX strings of groups count', async () => {
     const grouped = 'SELECT c.id, MAX(c.text) AS t FROM c GROUP BY c.id';
     await expect(page(MANY, `SELECT VALUE COUNT(1) FROM (${grouped})`)).rejects.toThrow(TOO_MUCH);
     const few = await page(MANY, 'SELECT c.a, MAX(c.text) AS t FROM c GROUP BY c.a');
     expect(few.rows, 'what is no longer the greatest does not count').toHaveLength(5);
   });
 
-  test('a row may be as long as rows may be', async () => {
+  test('a row of almost the maximum size is allowed', async () => {
     const text = `CONCAT(${count(4).map(() => 'c.text')})`;
     const { rows } = await page(ONE, `SELECT DISTINCT ${text} AS t FROM c`);
     expect(rows[0]?.length).toBeGreaterThan(4_000_000);
   });
 
-  test('only as long as it is kept', async () => {
+  test('a value counts only while it is retained', async () => {
     const sum = '(SELECT VALUE SUM(LENGTH(CONCAT(c.text, "x"))) FROM x IN c.few)';
     const list = 'ARRAY(SELECT VALUE y FROM y IN c.list)';
     const lists = `(SELECT VALUE SUM(ARRAY_LENGTH(${list})) FROM x IN c.few WHERE x < 15)`;
@@ -55,7 +55,7 @@ describe('queries that run at the same time', () => {
   const QUERY =
     'SELECT VALUE ARRAY_LENGTH(ARRAY(SELECT VALUE CONCAT(c.text, ToString(x)) FROM x IN c.few WHERE x < 25)) FROM c';
 
-  test('keep no more than eight of the largest, and small ones go on', async () => {
+  test('share the memory of eight of the largest, and small ones still run', async () => {
     const large = count(9).map(() => new QueryMemory({ isShared: true }));
     const take = () => {
       for (const memory of large) memory.take(60_000_000);
@@ -66,7 +66,7 @@ describe('queries that run at the same time', () => {
     for (const memory of large) memory.end();
   });
 
-  test('what a page leaves to the next one counts again there', () => {
+  test('count the state carried over from a page again when they resume', () => {
     const pages = count(9).map(() => new QueryMemory({ isShared: true }));
     for (const memory of pages) {
       memory.take(60_000_000);
@@ -77,7 +77,7 @@ describe('queries that run at the same time', () => {
     for (const memory of pages) memory.end();
   });
 
-  test('nothing is left of those that have ended', async () => {
+  test('release all their memory when they end', async () => {
     for (const _ of count(12)) expect((await page(ONE, QUERY)).rows).toEqual(['25']);
   });
 });
@@ -118,7 +118,7 @@ describe('an order by long texts is read in passes that fit', () => {
     expect(found).toEqual(expected.map(({ id }) => id));
   });
 
-  test('texts that only items tell apart must fit all together', async () => {
+  test('texts that the index cannot tell apart must all fit in memory', async () => {
     const alike = items.map(({ id, text }) => ({ id, text: `${text.slice(5)}${text.slice(5)}${id}` }));
     const query = 'SELECT VALUE c.id FROM c ORDER BY c.text';
     await expect(page(new ArraySource(alike, DEFAULT_POLICY), query)).rejects.toThrow(TOO_MUCH);
@@ -131,8 +131,8 @@ test('arrays of a subquery that are joined count before they are put together', 
   await expect(page(source, query, { parameters: { '@list': count(100_000) } })).rejects.toThrow(TOO_MUCH);
 });
 
-test('a value is measured no further than any query may keep', () => {
-  // As of `[c.list, c.list, …]`, which is made in no time.
+test('measuring a value stops at the memory limit of a query', () => {
+  // Like `[c.list, c.list, …]`, which is cheap to build.
   const size = sizeOf(count(100).map(() => LARGE.list ?? null));
   expect(() => new QueryMemory().take(size)).toThrow(TOO_MUCH);
   expect(size).toBeLessThan(70_000_000);
@@ -161,7 +161,7 @@ describe('texts that are much longer than what they are made of', () => {
   });
 });
 
-test('what is made of parameters once counts, also when an index is asked for it', async () => {
+test('a constant built from parameters counts, also when it is used for an index lookup', async () => {
   const source = new ArraySource([{ id: '1', a: 1 }], DEFAULT_POLICY);
   const terms = count(40).map((i) => `c.a = CONCAT(@t, "${i}")`);
   const parameters = { '@t': 'x'.repeat(2_000_000) };

@@ -7,14 +7,14 @@ const POLICY = {
   ...DEFAULT_POLICY,
   compositeIndexes: [[{ path: '/text' }, { path: '/n' }]],
 };
-/** Texts that an index does not tell apart, in another order than that of insertion. */
+/** Texts that an index cannot tell apart, in an order other than that of insertion. */
 const OBJECTS = Array.from(
   { length: 20 },
   (_, i): JsonObject => ({ id: String(i), n: 1, text: LONG + String.fromCharCode(97 + ((i * 7) % 20)) }),
 );
 const FIRST = 6;
 
-/** Ids of a first page, and of all pages behind it when the items have become others. */
+/** The ids of the first page, and of all later pages after `change` has modified the items. */
 async function idsAround(
   query: string,
   change: (object: JsonObject, isSeen: boolean) => JsonObject,
@@ -33,13 +33,13 @@ describe.each(['ORDER BY c.text', 'ORDER BY c.text DESC'])(
   (order) => {
     const query = `SELECT VALUE c.id FROM c ${order}`;
 
-    test('go on behind a page whose items are all gone', async () => {
+    test('resume after a page whose items were all deleted', async () => {
       const all = await rows(new ArraySource(OBJECTS, POLICY), query);
       const { seen, rest } = await idsAround(query, (object, isSeen) => (isSeen ? {} : object));
       expect([...seen, ...rest].map((id) => JSON.stringify(id))).toEqual(all);
     });
 
-    test('go on from where the last item stood, wherever it stands now', async () => {
+    test('resume from the old position of the last item, even if it has moved', async () => {
       const end = LONG + (order.endsWith('DESC') ? 'A' : 'z');
       const { seen, rest } = await idsAround(query, (object) => object);
       const last = seen[FIRST - 1];
@@ -51,7 +51,7 @@ describe.each(['ORDER BY c.text', 'ORDER BY c.text DESC'])(
   },
 );
 
-test('an order of several terms misses none when the last item has moved on', async () => {
+test('an order of several terms misses no row when the last item has moved', async () => {
   const query = 'SELECT VALUE c.id FROM c ORDER BY c.text, c.n';
   const { seen, rest } = await idsAround(query, (object) => object);
   const last = seen[FIRST - 1];
@@ -61,7 +61,7 @@ test('an order of several terms misses none when the last item has moved on', as
   expect(changed.rest).toEqual(expect.arrayContaining([...rest, last]));
 });
 
-test('equal rows of an order of several terms come once when the last of a page has gone', async () => {
+test('ties in an order of several terms come once when the last item of a page has moved', async () => {
   const equal = OBJECTS.map((object): JsonObject => ({ ...object, text: 'as long as texts often are' }));
   for (const direction of ['', ' DESC']) {
     const query = `SELECT VALUE c.id FROM c WHERE c.n = 1 ORDER BY c.text${direction}, c.n${direction}`;
@@ -77,7 +77,7 @@ test('equal rows of an order of several terms come once when the last of a page 
   }
 });
 
-test('a long text comes before the terms behind it, also when the last of a page has gone', async () => {
+test('a long text outranks later sort terms, also when the last item of a page has changed', async () => {
   // The first item behind the page has a lower second term than the last one on it.
   const terms = [0, 0, 0, 0, 0, 5, 1];
   const uneven = OBJECTS.map((object, i): JsonObject => ({ ...object, n: terms[(i * 7) % 20] ?? 9 }));
@@ -92,11 +92,11 @@ test('a long text comes before the terms behind it, also when the last of a page
   expect(changed.rest).toEqual(expect.arrayContaining(rest));
 });
 
-/** Alike in more than a continuation has of a text. */
+/** Texts whose common prefix is longer than a continuation can hold. */
 const ALIKE = OBJECTS.map((object): JsonObject => ({ ...object, text: LONG + LONG + object.text }));
 
 test.each(['c.text, c.n', 'c.text DESC, c.n DESC', 'c.text', 'c.text DESC'])(
-  'no row comes again, and none is left out, when the last ones of a page have gone: %s',
+  'no row is repeated or skipped when the last items of a page have moved: %s',
   async (order) => {
     const query = `SELECT VALUE c.id FROM c ORDER BY ${order}`;
     const { seen, rest } = await idsAround(query, (object) => object, ALIKE);
@@ -105,13 +105,13 @@ test.each(['c.text, c.n', 'c.text DESC, c.n DESC', 'c.text', 'c.text DESC'])(
       const change = (object: JsonObject): JsonObject =>
         gone.includes(object.id as string) ? { id: object.id as string, text: '' } : object;
       const changed = await idsAround(query, change, ALIKE);
-      // What they have become stands before the place; the other way round behind it.
+      // The changed items now sort before the position, or after it in a descending order.
       expect(changed.rest.filter((id) => !gone.includes(id))).toEqual(rest);
     }
   },
 );
 
-test('nor when pages have one row each', async () => {
+test('no row is repeated or skipped with pages of one row', async () => {
   const query = 'SELECT VALUE c.id FROM c ORDER BY c.text, c.n';
   const all = await rows(new ArraySource(OBJECTS, POLICY), query);
   const found: string[] = [];
@@ -125,7 +125,7 @@ test('nor when pages have one row each', async () => {
     });
     const ids = next.rows.map(String);
     found.push(...ids);
-    // Every other one goes as soon as it was given.
+    // Every second item is removed as soon as it was returned.
     if (found.length % 2 === 0)
       objects = objects.map((one) => (ids.includes(JSON.stringify(one.id)) ? { id: 'gone', text: '' } : one));
     continuation = next.continuation;
@@ -134,7 +134,7 @@ test('nor when pages have one row each', async () => {
 });
 
 test.each([3, 4, 5])(
-  'rows of an item come once, also when another comes to stand before the rest of them: pages of %i',
+  'the rows of an item come once, even if another item moves before the rest: pages of %i',
   async (itemCountMax) => {
     const objects = OBJECTS.map((object, i): JsonObject => ({ ...object, n: i + 1, t: [1, 2, 3, 4] }));
     const query = 'SELECT VALUE [c.id, t] FROM c JOIN t IN c.t ORDER BY c.n';
@@ -151,7 +151,7 @@ test.each([3, 4, 5])(
 test.each([
   ['c.text >= @bound ORDER BY c.text', '', 'n', 'x'],
   ['c.text <= @bound ORDER BY c.text DESC', 'm', 'b', 'a'],
-])('a place among long texts does not widen a condition that has moved on: %s', async (rest, ...texts) => {
+])('a continuation among long texts does not widen a tighter resume filter: %s', async (rest, ...texts) => {
   const [before, bound, text] = texts;
   const source = new ArraySource([...OBJECTS, { id: 'short', text }], POLICY);
   const query = `SELECT VALUE c.id FROM c WHERE ${rest}`;

@@ -55,7 +55,7 @@ function ungrouped(reference: string): string {
 }
 
 // As the service's own answers in the tests that its makers publish with their .NET client.
-describe('faults have the published words, and the place in the text that the service names', () => {
+describe('errors have the messages and locations of the service', () => {
   test.each<[query: string, faults: Fault[]]>([
     [
       'SELECT BADFUNC(r.age) FROM r',

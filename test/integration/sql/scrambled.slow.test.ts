@@ -29,7 +29,7 @@ function scrambled(random: Random): string {
     const word = WORDS[random(WORDS.length)] ?? '';
     if (random(6) === 0)
       parts.splice(at, random(2), random(2) === 0 ? word : ` ${randomCondition(random, 1)} `);
-    // A name for a name and a sign for a sign more often gives a query again.
+    // Replacing a name by a name, and a symbol by a symbol, more often gives a valid query.
     else if (/\w/.test(word) === /\w/.test(parts[at] ?? '')) parts[at] = word;
   }
   return parts.join('');

@@ -51,7 +51,7 @@ test.each<[where: string, p: Json | undefined, count: number]>([
   ['StringEquals(c.name, @p)', `${LONG}1`, 1],
   ['StringEquals(c.name, @p)', 7, 0],
   ['StringEquals(c.name, @p)', null, 0],
-])('%s with %j reads what it finds', async (where, p, count) => {
+])('%s with %j reads little more than its matches', async (where, p, count) => {
   const options = p === undefined ? {} : { parameters: { '@p': p } };
   const query = `SELECT VALUE c.id FROM c WHERE ${where}`;
   const expected = await values(SCANNED, query, options);
@@ -87,7 +87,7 @@ describe('items without a property', () => {
     ['NOT IS_STRING(c.name)', 5],
     ['(c.o.x ?? "none") = "none"', 5],
     ['NOT IS_DEFINED(c.id)', 0],
-  ])('WHERE %s reads those alone, and counts them without any', async (where, count) => {
+  ])('WHERE %s loads only those items, and counts them without loading', async (where, count) => {
     const source = new ArraySource(items, DEFAULT_POLICY);
     const query = `SELECT VALUE c.id FROM c WHERE ${where}`;
     const expected = await values(new ArraySource(items, NO_POLICY), query);
@@ -98,7 +98,7 @@ describe('items without a property', () => {
     expect(source.loads).toBe(count);
   });
 
-  test('are looked for only where that costs less than reading what other conditions leave', async () => {
+  test('are looked up only when that is cheaper than loading the matches of other conditions', async () => {
     const source = new ArraySource(items, DEFAULT_POLICY);
     const found = await values(
       source,

@@ -71,7 +71,7 @@ test.each<[string, Json]>([
   ['ST_DISTANCE(c.line, c.circle)', shapeDistance(shapeOf(ITEM.line), shapeOf(ITEM.circle))],
   ['ST_DISTANCE(c.opposite, c.circle)', shapeDistance(shapeOf(ITEM.opposite), shapeOf(ITEM.circle))],
   ['ST_DISTANCE(c.circle, c.opposite)', shapeDistance(shapeOf(ITEM.circle), shapeOf(ITEM.opposite))],
-])('%s lets others have their turn', async (expression, value) => {
+])('%s yields to other work', async (expression, value) => {
   const { rows, turns } = await run(expression);
   expect(rows).toEqual([value]);
   expect(turns).toBeGreaterThan(2);
@@ -87,18 +87,18 @@ test.each<[string, readonly Json[]]>([
   expect((await run(expression)).rows).toEqual(rows);
 });
 
-test('a large geometry to be looked for in an index is read while others have their turn', async () => {
+test('looking up a large geometry in an index yields to other work', async () => {
   const spatialIndexes = [{ path: '/opposite/*', types: ['Point'] }];
   const where = 'ST_DISTANCE(c.opposite, @circle) < 10';
   const plain = await run('c.id', where);
   const indexed = await run('c.id', where, { ...DEFAULT_POLICY, spatialIndexes });
   expect(indexed.rows).toEqual(plain.rows);
   expect(indexed.rows).toEqual([]);
-  // No item is near enough to be read: what takes turns is the search.
+  // No item is near enough to be loaded, so the yields come from the search.
   expect(indexed.turns).toBeGreaterThan(2);
 });
 
-test('what one text gave on the Earth is not taken for a plane', async () => {
+test('a geometry parsed for Geography is not reused for Geometry', async () => {
   const line = { type: 'LineString', coordinates: ITEM.line.coordinates.slice(0, 100) };
   const parameters = { '@line': line, '@point': { type: 'Point', coordinates: [-90, 43] } };
   const distance = async (geospatialType: GeospatialType) => {

@@ -71,7 +71,7 @@ describe('statistics of texts', () => {
   });
 });
 
-test('an index with more words of English, as earlier versions made it, is asked nothing', () => {
+test('an index with the English stop words of earlier versions is not used', () => {
   const now = compileIndexingPolicy(POLICY);
   const earlier = compileIndexRules(now.rules.replaceAll(/,\\?"SMART\\?"/g, ''));
   const words = (rules: string) =>
@@ -86,7 +86,7 @@ test('an index with more words of English, as earlier versions made it, is asked
   }
 });
 
-describe('the best texts', () => {
+describe('the top-ranked texts', () => {
   test.each(seeds(15))('are those of a scan, seed %i', async (seed) => {
     const random = randomSource(900 + seed);
     const objects = randomTexts(random, 40 + random(200));
@@ -127,7 +127,7 @@ describe('the best texts', () => {
     expect(source.loads).toBeLessThan(150);
   });
 
-  test('texts are read for a phrase while others have their turn', async () => {
+  test('reading texts for a phrase yields to other work', async () => {
     const text = `река гора ${'дом дерево '.repeat(300)}`;
     const objects = Array.from({ length: 300 }, (_, i) => ({ id: String(i), t: text }));
     const score = '_FullTextScore(c.t, ["река гора", "дом"], 300, 180000, [300, 300])';
@@ -157,7 +157,7 @@ describe('the best texts', () => {
   });
 
   test.each(['', ' WHERE c.k < 5'])(
-    'of phrases beside words only texts are read that have all words of one%s',
+    'a phrase search loads only the texts that have all words of a phrase%s',
     async (where) => {
       const objects = Array.from({ length: 2_000 }, (_, i) => ({
         id: String(i),

@@ -30,8 +30,8 @@ const SOURCE = new ArraySource(ITEMS, POLICY);
 const numbers = (count: number, step: number) => Array.from({ length: count }, (_, i) => i * step);
 
 /**
- * What a query reads before it asks whether others have waited: an item costs some microseconds, and so do
- * sixteen entries of an index. 200 are a fraction of a millisecond.
+ * The most that a query may read between two yields. An item costs some microseconds, and so do sixteen index
+ * entries. 200 such units are a fraction of a millisecond.
  */
 const UNITS_MAX = 200;
 const ENTRIES_PER_UNIT = 16;
@@ -53,7 +53,7 @@ async function longestTurn(query: string, parameters: JsonObject = {}): Promise<
   return longest;
 }
 
-describe('others have their turn while a query runs', () => {
+describe('a running query yields to other work', () => {
   test.each([
     `SELECT VALUE COUNT(1) FROM c WHERE c.id IN (${numbers(16_000, 1).map((id) => `"${id}"`)}) AND c.a > 1`,
     `SELECT VALUE COUNT(1) FROM c WHERE ${numbers(4_000, 3)
@@ -74,32 +74,29 @@ describe('others have their turn while a query runs', () => {
     expect(await longestTurn(query)).toBeLessThan(UNITS_MAX);
   });
 
-  test('each item that a long parameter is compared with counts more', async () => {
+  test('it yields more often when each item is compared with a long parameter', async () => {
     const parameters = { '@list': numbers(2_000, 2) };
     const longest = await longestTurn('SELECT * FROM c WHERE ARRAY_CONTAINS(@list, c.a + 0.5)', parameters);
     expect(longest, 'others are loaded 128 at a time').toBeLessThan(110);
   });
 });
 
-test.each(['c.a', 'c.s'])(
-  'each value counts more for which many expressions are evaluated: %s',
-  async (path) => {
-    const long = numbers(900, 1)
-      .map(() => path)
-      .join('+');
-    let turns = 0;
-    const pause = () => {
-      turns++;
-      return Promise.resolve();
-    };
-    const small = new ArraySource(ITEMS.slice(0, 2_000), DEFAULT_POLICY);
-    await page(small, `SELECT VALUE COUNT(1) FROM c WHERE ${long} = -1`, { pause });
-    expect(small.loads).toBe(0);
-    expect(turns).toBeGreaterThan(path === 'c.a' ? 20 : 40);
-  },
-);
+test.each(['c.a', 'c.s'])('it yields more often when each value needs many expressions: %s', async (path) => {
+  const long = numbers(900, 1)
+    .map(() => path)
+    .join('+');
+  let turns = 0;
+  const pause = () => {
+    turns++;
+    return Promise.resolve();
+  };
+  const small = new ArraySource(ITEMS.slice(0, 2_000), DEFAULT_POLICY);
+  await page(small, `SELECT VALUE COUNT(1) FROM c WHERE ${long} = -1`, { pause });
+  expect(small.loads).toBe(0);
+  expect(turns).toBeGreaterThan(path === 'c.a' ? 20 : 40);
+});
 
-test('each row counts more that many expressions make', async () => {
+test('it yields more often when each row needs many expressions', async () => {
   const item = { id: '1', list: numbers(500, 1), few: numbers(4, 1) };
   const source = new ArraySource([item], NO_POLICY);
   const turnsOf = async (selected: string) => {
@@ -132,7 +129,7 @@ describe('within one row', () => {
     ['copies of arrays', `ARRAY_LENGTH([${slices}])`, 20],
     ['comparisons', `(SELECT VALUE COUNT(1) FROM x IN c.few WHERE c.text < ${shorter})`, 60],
     ['long texts', `CONCAT(${eight})`, 20],
-  ])('%s are left in the middle', async (_, selected, least) => {
+  ])('%s yield midway', async (_, selected, least) => {
     let turns = 0;
     const pause = () => {
       turns++;
@@ -143,7 +140,7 @@ describe('within one row', () => {
   });
 });
 
-test('each item counts more for which many expressions are evaluated', async () => {
+test('a query yields more often when each item needs many expressions', async () => {
   const sum = numbers(900, 1)
     .map(() => 'c.a')
     .join('+');
@@ -158,10 +155,10 @@ test('each item counts more for which many expressions are evaluated', async () 
   expect(turns).toBeGreaterThan(20);
 });
 
-describe('long texts', () => {
+describe('long query texts', () => {
   const text = `SELECT * FROM c WHERE ARRAY_CONTAINS([${numbers(80_000, 1)}], c.a)`;
 
-  test('are read while others have their turn, and then found', async () => {
+  test('are parsed with yields, and then cached', async () => {
     let turns = 0;
     const turn = () => {
       turns++;
@@ -178,7 +175,7 @@ describe('long texts', () => {
     expect(computed.prepare(text, turn)).toBeUndefined();
   });
 
-  /** Turns of others; a text of so many characters has as many before its tree is there. */
+  /** Counts how often `work` yields. */
   const turnsOf = async (work: (turn: () => Promise<void>) => unknown): Promise<number> => {
     let turns = 0;
     await work(() => {
@@ -228,12 +225,12 @@ describe('long texts', () => {
         .join(' OR ')}) AS s`,
     ],
     ['keys of groups', `SELECT COUNT(1) FROM c GROUP BY ${numbers(9_000, 1).map((n) => `c.a${n}`)}`],
-  ])('%s is compiled piece by piece', async (_, wide) => {
+  ])('%s is compiled in steps', async (_, wide) => {
     const reading = await turnsOf((turn) => parseInTurns(wide, turn));
     expect(await turnsOf((turn) => prepareQuery(wide, turn))).toBeGreaterThan(reading + 10);
   });
 
-  test('conditions are read piece by piece, into the tree that they are at one go', async () => {
+  test('conditions are parsed in steps, into the same tree as at once', async () => {
     const terms = numbers(4_000, 1).map((n) => `c.a != ${n}`);
     const condition = `${terms.join(' AND ')} OR ${terms.join(' OR ')} AND c.b`;
     const chains = `SELECT * FROM c WHERE ${condition}`;
@@ -243,7 +240,7 @@ describe('long texts', () => {
     expect(await turnsOf((turn) => parseInTurns(chains, turn))).toBeGreaterThan(atOnce + 20);
   });
 
-  test('an object is read piece by piece, into the tree that it is at one go', async () => {
+  test('an object is parsed in steps, into the same tree as at once', async () => {
     const members = `{${numbers(9_000, 1).map((n) => `a${n}: c.a${n}`)}}`;
     const object = `SELECT VALUE ${members}.a7 FROM c`;
     expect(await parseInTurns(object, () => Promise.resolve())).toEqual(parseQuery(object));
@@ -267,7 +264,7 @@ describe('long texts', () => {
     const values = numbers(6_000, 1).map((n) => (n % 7 === 0 ? `-${n}` : n % 5 === 0 ? `"t${n}"` : `${n}`));
     const text = `SELECT * FROM c WHERE ${conditionOf(values.join())}`;
     expect(await parseInTurns(text, () => Promise.resolve())).toEqual(parseQuery(text));
-    // Reading the tokens alone takes a turn for each 512: a value and a comma are two.
+    // Tokenizing alone yields after every 512 tokens. A value and a comma are two.
     const turnsOfTokens = (2 * text.split(',').length) / 512;
     expect(await turnsOf((turn) => parseInTurns(text, turn))).toBeGreaterThan(1.5 * turnsOfTokens);
   });
@@ -279,14 +276,14 @@ describe('long texts', () => {
     expect(() => parseQuery(text)).toThrow(String(error).replace(/^\w+: /, ''));
   });
 
-  test('a long sum finds its part that is a key of its group', async () => {
+  test('a group key is recognized inside a long sum', async () => {
     const sum = numbers(900, 1).map(() => `ARRAY_LENGTH([${'1, '.repeat(19)}1])`);
     const text = `SELECT VALUE c.b + 1 + ${sum.join(' + ')} FROM c GROUP BY c.b + 1`;
     const small = new ArraySource(ITEMS.slice(0, 1), DEFAULT_POLICY);
     expect((await page(small, text)).rows.map(String)).toEqual([String(1 + 20 * 900)]);
   });
 
-  test('what is larger than the keys of groups is not spelled out to see whether it is one', () => {
+  test('an expression larger than every group key is not serialized for comparison', () => {
     const binder = new Binder();
     const value: Expression = { kind: 'constant', value: 1 };
     const key: Expression = { kind: 'binary', operator: '+', left: value, right: value };
@@ -303,7 +300,7 @@ describe('long texts', () => {
     expect(asking.next().done).toBe(false);
   });
 
-  test('conditions are bound, and key ranges found, piece by piece', async () => {
+  test('conditions are bound, and key ranges found, in steps', async () => {
     const many = `SELECT * FROM c WHERE ${numbers(4_000, 1)
       .map((n) => `(c.id = "${n}" AND c.pk = "${n}")`)
       .join(' OR ')}`;
@@ -342,11 +339,11 @@ describe('long texts', () => {
     );
   });
 
-  test('short ones need nobody to wait', () => {
+  test('short texts are compiled synchronously', () => {
     expect(prepareQuery('SELECT * FROM c WHERE c.turn = 1', () => Promise.resolve())).toBeUndefined();
   });
 
-  test('are refused as others are', async () => {
+  test('are refused with the same errors as short ones', async () => {
     await expect(prepareQuery(`${text} AND`, () => Promise.resolve())).rejects.toThrow(/SC1002/);
     const many = `SELECT * FROM c WHERE c.a IN (${numbers(16_001, 1)})`;
     await expect(prepareQuery(many, () => Promise.resolve())).rejects.toThrow(/more than 16000 values/);
@@ -356,7 +353,7 @@ describe('long texts', () => {
   });
 });
 
-test('a large item becomes text piece by piece, which takes long where it is not ASCII', async () => {
+test('a large item is decoded in steps, since non-ASCII text is slow to decode', async () => {
   const source = new ArraySource([{ id: '1', text: 'река '.repeat(200_000) }], NO_POLICY);
   let [longest, sinceTurn] = [0, 0];
   const note = <T>(bytes: number, text: T): T => {

@@ -26,7 +26,7 @@ const ITEMS = Array.from(
 
 const pairs = new IndexedPairs();
 
-describe('conditions on one property are told by its values', () => {
+describe('conditions on one property are answered from its indexed values', () => {
   test.each<[where: string, count: number, loads: number]>([
     ['CONTAINS(c.name, "99")', 57, 0],
     ['c.name LIKE "%99%"', 57, 0],
@@ -46,7 +46,7 @@ describe('conditions on one property are told by its values', () => {
     expect(source.loads).toBeLessThanOrEqual(loads);
   });
 
-  test('what values cannot tell is not forgotten beside several conditions on one property', async () => {
+  test('a term that the index cannot answer still applies beside those that it can', async () => {
     const source = new ArraySource(ITEMS, DEFAULT_POLICY);
     const where = 'CONTAINS(c.name, "9") AND (CONTAINS(c.name, "99") AND c["group"] = LENGTH(c.note))';
     expect(await rows(source, `SELECT VALUE c.id FROM c WHERE ${where}`)).toEqual([
@@ -57,7 +57,7 @@ describe('conditions on one property are told by its values', () => {
   });
 
   test.each(['NOT IS_DEFINED(c.none)', '(c.none ?? 1) = 1', 'IS_DEFINED(c.none) = false', 'c.name != c.id'])(
-    '%s: items that have no entry are not forgotten',
+    '%s: items without an index entry are still found',
     async (where) => {
       const found = await rows(
         new ArraySource(ITEMS, DEFAULT_POLICY),
@@ -67,7 +67,7 @@ describe('conditions on one property are told by its values', () => {
     },
   );
 
-  test('pages that are full soon read no index for it, rare rows are looked up', async () => {
+  test('a page that fills early scans items, and rare rows are looked up in the index', async () => {
     const many = Array.from({ length: 40_000 }, (_, i): JsonObject => ({ id: String(i), n: i }));
     const source = new ArraySource(many, DEFAULT_POLICY);
     await page(source, 'SELECT VALUE c.id FROM c WHERE c.n % 2 = 0', { itemCountMax: 100 });
@@ -77,7 +77,7 @@ describe('conditions on one property are told by its values', () => {
     expect(source.loads).toBeLessThan(4_000);
   });
 
-  test('what cannot be evaluated is an error where a row is met, and only there', async () => {
+  test('a condition that cannot be evaluated fails only if a row reaches it', async () => {
     const source = new ArraySource(ITEMS, DEFAULT_POLICY);
     const refused = 'RegexMatch(c.name, "(?R)b")';
     await expect(rows(source, `SELECT VALUE c.id FROM c WHERE ${refused}`)).rejects.toThrow(
@@ -86,7 +86,7 @@ describe('conditions on one property are told by its values', () => {
     expect(await rows(source, `SELECT VALUE c.id FROM c WHERE c.id = "none" AND ${refused}`)).toEqual([]);
   });
 
-  test.each(seeds(15))('whatever they are, seed %i', async (seed) => {
+  test.each(seeds(15))('random conditions give the rows of a scan, seed %i', async (seed) => {
     const random = randomSource(300 + seed);
     const one = <T>(list: readonly T[]): T => list[random(list.length)] as T;
     const scalar = () => JSON.stringify(one(SCALARS));
