@@ -72,7 +72,7 @@ test('content and order survive closing and opening', async () => {
   await store.close();
 });
 
-test.runIf(process.platform === 'linux')('a full disk is no damage: the store waits for room', async () => {
+test.runIf(process.platform === 'linux')('a full disk on opening is not reported as damage', async () => {
   await fill(3);
   // Opening writes the name of its manifest into a file of one of these names.
   for (let number = 1; number < 50; number++)
@@ -86,7 +86,7 @@ test.runIf(process.platform === 'linux')('a full disk is no damage: the store wa
   await store.close();
 });
 
-test('a store that is open cannot be opened or destroyed by somebody else', async () => {
+test('an open store cannot be opened again or destroyed', async () => {
   const store = await openLevelStore({ directory });
   await expect(openLevelStore({ directory })).rejects.toThrow(StoreLockedError);
   await expect(destroyLevelStore(directory)).rejects.toThrow(StoreLockedError);
@@ -105,7 +105,7 @@ test('destroying what is not there is no error', async () => {
   await destroyLevelStore(directory);
 });
 
-describe('damage is found on opening, and a store can be built anew', () => {
+describe('damage is found on opening, and a store can be rebuilt', () => {
   test.each<[string, () => Promise<void>]>([
     ['empty CURRENT', () => truncate(join(directory, 'CURRENT'), 0)],
     ['CURRENT without its line end', () => writeFile(join(directory, 'CURRENT'), 'MANIFEST-000001')],
@@ -124,7 +124,7 @@ describe('damage is found on opening, and a store can be built anew', () => {
 
   test('a damaged record in the middle of the write-ahead log', async () => {
     const store = await openLevelStore({ directory });
-    // More than one 32 KiB block each: the engine's reader finds its feet again after the bad one.
+    // Each is larger than one 32 KiB block, so LevelDB's reader resynchronizes after the bad one.
     for (let i = 0; i < 5; i++) await store.write([{ key: key(i), value: Buffer.alloc(50_000, i) }]);
     await store.close();
     await flip(await fileNamed(/\.log$/), 120_000);
@@ -139,7 +139,7 @@ describe('damage is found on opening, and a store can be built anew', () => {
     await expectRebuildable();
   });
 
-  test('a damaged record of the write-ahead log that very many follow', async () => {
+  test('a damaged record of the write-ahead log with very many records after it', async () => {
     const store = await openLevelStore({ directory });
     for (let i = 0; i < 5; i++) await store.write([{ key: key(i), value: Buffer.alloc(50_000, i) }]);
     for (let i = 5; i < 1100; i++) await store.write([{ key: key(i), value: Buffer.of(1) }]);
@@ -195,7 +195,7 @@ test('a newer format is refused and left alone; an older one is upgraded or refu
   await reopened.close();
 });
 
-test('thousands of writes hand on their mark', async () => {
+test('a store reopens intact after thousands of overlapping writes', async () => {
   const store = await openLevelStore({ directory });
   const calls: Promise<void>[] = [];
   for (let i = 0; i < 1100; i++) {
@@ -216,7 +216,7 @@ test.runIf(process.platform === 'linux')('a mapped table that is deleted can sti
   const first = await openLevelStore({ directory });
   await first.write(Array.from({ length: 8 }, (_, i) => ({ key: key(i), value })));
   await first.close();
-  // Opening makes one table of the write-ahead log. The engine maps it; who keeps it open is the store.
+  // Opening turns the write-ahead log into one table. LevelDB maps it, and the store keeps it open.
   const store = await openLevelStore({ directory });
   const tables = () => openFilesIn(directory).filter((name) => name.endsWith('.ldb'));
   await expect.poll(tables, { timeout: 10_000 }).toHaveLength(1);

@@ -35,7 +35,7 @@ function manualRuntime() {
 
 const one = (key: string, value: string) => [{ key: Buffer.from(key), value: Buffer.from(value) }];
 
-test('what was resolved survives a crash; what was under way is absent, and never ends', async () => {
+test('a resolved write survives a crash; one in flight is absent, and never resolves', async () => {
   const { runtime, advance } = manualRuntime();
   const state = new MemoryStoreState();
   const crashed = createMemoryStore({ state, runtime, writeMsMax: 40 });

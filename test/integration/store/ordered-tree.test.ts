@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { OrderedTree, type TreeRoot, treeGet, treeScan } from '../../kit/ordered-tree.ts';
 import { seeds } from '../../kit/properties.ts';
 
-/** A small linear congruential generator: the same story for the same seed. */
+/** A small linear congruential generator, so that a seed repeats its run. */
 function numbers(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {
@@ -15,7 +15,7 @@ const key = (n: number) => Buffer.from(String(n).padStart(5, '0'));
 const EVERYTHING = { from: Buffer.from('0'), to: Buffer.from(':'), reverse: false };
 const story = (root: TreeRoot) => treeScan(root, EVERYTHING, 1e9).map(([k, v]) => `${k}=${v}`);
 
-test.each(seeds(3))('every snapshot of a growing and shrinking tree keeps its story (seed %i)', (seed) => {
+test.each(seeds(3))('every snapshot of a growing and shrinking tree keeps its content (seed %i)', (seed) => {
   const next = numbers(seed);
   const tree = new OrderedTree();
   const model = new Map<string, string>();

@@ -67,7 +67,7 @@ describe.each([
     expect(await store.getMany([])).toEqual([]);
   });
 
-  test('takes plain Uint8Arrays and keeps nothing of them', async () => {
+  test('accepts plain Uint8Arrays and copies them', async () => {
     const store = await open();
     const key = Uint8Array.of(1, 2);
     const value = Uint8Array.of(3, 4);
@@ -108,7 +108,7 @@ describe.each([
     await snapshot.close();
   });
 
-  test('shows a whole range of keys without anything of its own', async () => {
+  test('a scan of all keys shows no internal key of the store', async () => {
     const store = await open();
     await store.write([{ key: Buffer.alloc(7, 0xff), value: Buffer.of(1) }]);
     const snapshot = store.snapshot();
