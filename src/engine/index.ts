@@ -75,6 +75,7 @@ export type {
   ModifyTarget,
   PartitionScope,
   PutChange,
+  ReadManyResult,
   Retried,
   RetryRequest,
   RetryResult,

@@ -136,6 +136,10 @@ interface InTransaction {
 export interface ReadManyRequest extends RequestContext, InTransaction {
   readonly path: ContainerPath;
   readonly keys: readonly { readonly partitionKey: PartitionKey; readonly id: string }[];
+  /** Asks for `ReadManyResult.version` in place of keys. A request's repeated checks are not charged. */
+  readonly version?: 'first' | 'repeated' | undefined;
+  /** With `version`: the keys that the router expects in this shard; see `RetryRequest.epkRanges`. */
+  readonly epkRanges?: readonly EpkRange[];
 }
 
 export interface ReadManyResult extends FeedResult {
@@ -143,6 +147,11 @@ export interface ReadManyResult extends FeedResult {
   readonly rows: readonly Buffer[];
   /** For each row, the index of its key. */
   readonly keyIndexes: readonly number[];
+  /**
+   * If two reads give the same version, every read between them has seen the same items of the container.
+   * Undefined if the engine cannot promise that, for example because items expire.
+   */
+  readonly version?: string | undefined;
 }
 
 export interface PathOrder {

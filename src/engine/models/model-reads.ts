@@ -1,4 +1,5 @@
 /** `scan` and `readMany`: finds the partitions, honours the session token, and builds the result. */
+
 import type { Directory, PartitionRecord } from '../../account/index.ts';
 import { asBuffer, assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -35,6 +36,7 @@ import { beginPace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import type { AttemptFences } from './attempt-fences.ts';
+import { versionOf } from './container-versions.ts';
 import { compileRegex } from './filter-regex.ts';
 import { scanInKeyOrder } from './key-order-scan.ts';
 import { chooseOrderIndex } from './order-index.ts';
@@ -94,6 +96,7 @@ export class ModelReads {
   }
 
   async readMany(request: ReadManyRequest): Promise<ReadManyResult> {
+    if (request.version !== undefined) return this.#readVersion(request);
     const handle = this.#options.items.owner(request.path, request);
     const pace = beginPace(this.#options, this.#turns.begin());
     let epk = '';
@@ -129,6 +132,27 @@ export class ModelReads {
     for (const [partition, lsn] of newestRead) await partition.settled(lsn);
     const head = this.#headOf(handle, parts, scanCharge(targets.length, bytes, 0));
     return { ...head, rows, keyIndexes, continuation: undefined, metrics: undefined };
+  }
+
+  async #readVersion(request: ReadManyRequest): Promise<ReadManyResult> {
+    const { items, directory, runtime } = this.#options;
+    const { epkRanges = [EVERYTHING] } = request;
+    const handle = items.owner(request.path, request);
+    const records = new Set(epkRanges.flatMap((range) => partitionsOverlapping(handle, range)));
+    const parts = await this.#reach(handle, records, { kind: 'readMany', request });
+    if (!Array.isArray(parts)) return parts as ReadManyResult;
+    // At this level a read between two versions may be served by another region, which can be behind.
+    const isBounded = directory.state.consistency.level === 'BoundedStaleness';
+    const partitions = parts.map(({ partition }) => partition);
+    const head = this.#headOf(handle, parts, request.version === 'first' ? scanCharge(0, 0, 0) : 0);
+    const version = isBounded ? undefined : versionOf(partitions, runtime);
+    return Object.assign(head, {
+      rows: [],
+      keyIndexes: [],
+      version,
+      continuation: undefined,
+      metrics: undefined,
+    });
   }
 
   async readRetry(request: RetryRequest): Promise<RetryResult> {

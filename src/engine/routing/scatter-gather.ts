@@ -3,9 +3,11 @@
 import { shardOf, shardsOf } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import type { EpkRange } from '../../resource/index.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import type { ContainerPath, ContainerUsage } from '../engine.ts';
 import type { ReadManyRequest, ReadManyResult, RetryRequest, RetryResult } from '../model-operations.ts';
+import { joinVersions } from '../models/container-versions.ts';
 import { roundCharge } from '../requests/charge.ts';
 import type { Addressed } from './shard-calls.ts';
 import { type ShardRouter, shardFor } from './shard-router.ts';
@@ -69,14 +71,30 @@ export async function whereFound<R>(
   throw notFound;
 }
 
+/** The shards may learn of a move before the router, and then none would answer for the partition. */
+function withRanges(router: ShardRouter, target: Addressed): Addressed & { epkRanges: EpkRange[] } {
+  const container = router.containerOf(target.path);
+  const own = container.partitions.filter((partition) => shardOf(container, partition) === target.shard);
+  return { ...target, epkRanges: own.map(({ range }) => range) };
+}
+
+async function readVersion(router: ShardRouter, request: ReadManyRequest): Promise<ReadManyResult> {
+  const answers = await askAll(router, request.path, (one) =>
+    router.call('readMany', { ...request, ...withRanges(router, one) }),
+  );
+  return {
+    ...(answers[0] as ReadManyResult),
+    version: joinVersions(answers.map(({ version }) => version)),
+    sessionToken: answers.map(({ sessionToken }) => sessionToken).join(','),
+    charge: roundCharge(answers.reduce((sum, { charge }) => sum + charge, 0)),
+  };
+}
+
 /** The answer of the shard that has the retry record, if one does, with the session tokens of all. */
 export async function readRetry(router: ShardRouter, request: RetryRequest): Promise<RetryResult> {
-  const answers = await askAll(router, request.path, (one) => {
-    // The shards may learn of a move before the router, and then none would answer for the partition.
-    const container = router.containerOf(request.path);
-    const own = container.partitions.filter((partition) => shardOf(container, partition) === one.shard);
-    return router.call('readRetry', { ...request, ...one, epkRanges: own.map(({ range }) => range) });
-  });
+  const answers = await askAll(router, request.path, (one) =>
+    router.call('readRetry', { ...request, ...withRanges(router, one) }),
+  );
   const sessionToken = answers.map((answer) => answer.sessionToken).join(',');
   const highestClaim = Math.max(...answers.map((answer) => answer.highestClaim ?? 0));
   return { ...answers.reduce((a, b) => (a.rows.length > 0 ? a : b)), sessionToken, highestClaim };
@@ -84,6 +102,7 @@ export async function readRetry(router: ShardRouter, request: RetryRequest): Pro
 
 /** Asks each shard for its own keys. */
 export async function readMany(router: ShardRouter, request: ReadManyRequest): Promise<ReadManyResult> {
+  if (request.version !== undefined) return readVersion(router, request);
   const container = router.containerOf(request.path);
   if (request.keys.length === 0) return router.call('readMany', request);
   const all = request.keys.map((key, index) => ({ ...key, index, shard: shardFor(container, key) }));
