@@ -9,6 +9,7 @@ import {
   StatementWriteError,
 } from '../protocol/index.ts';
 import { GremlinError } from './errors.ts';
+import { HopCache } from './graph/hop-cache.ts';
 import { Layout } from './graph/layout.ts';
 import { Locks } from './graph/locks.ts';
 import { ScanScheduler } from './graph/scan-scheduler.ts';
@@ -63,9 +64,8 @@ function storedRows({ engine }: ApiContext, { database, container, text }: State
 /** The Gremlin API of one region. */
 export function createGremlinApi(context: ApiContext): ConnectionApi {
   const pool: MemoryPool = { bytes: 0 };
-  const scans = new ScanScheduler(context);
-  const locks = new Locks();
-  const createExecution = (): Execution => new Execution(context, pool, scans, locks);
+  const shared = { pool, scans: new ScanScheduler(context), locks: new Locks(), hops: new HopCache(pool) };
+  const createExecution = (): Execution => new Execution(context, shared);
   const statements = new Set<Execution>();
   return {
     accept: (connection) => new Session(context, connection, createExecution),

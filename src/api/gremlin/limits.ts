@@ -14,6 +14,8 @@ export const LIMITS = {
   valueBytes: 32 * MIB,
   traversalBytes: 256 * MIB,
   regionBytes: 384 * MIB,
+  /** The part of `regionBytes` that the hop cache may take. */
+  cacheBytes: 64 * MIB,
   requestsPerConnection: 128,
   /** How often a request or a step runs before a write conflict reaches the client. */
   attempts: 32,

@@ -2,7 +2,15 @@
 import { isSharedDouble } from '../../../base/index.ts';
 import { ANY_ELEMENT, type Filter, type FilterPath, type PartitionKey } from '../../../resource/index.ts';
 import type { Predicate } from '../language/predicate.ts';
-import { isRounded, isScalar, plainValue, type Scalar, unfold, type Value } from '../language/values.ts';
+import {
+  isRounded,
+  isScalar,
+  keyOf,
+  plainValue,
+  type Scalar,
+  unfold,
+  type Value,
+} from '../language/values.ts';
 import type { Layout } from './layout.ts';
 
 /** A condition on a property, `id` or `label`. Without a predicate, the property must exist. */
@@ -76,6 +84,15 @@ export function filtersOf(conditions: readonly Condition[], isEdge: boolean): Fi
     const nested = lower([name, ANY_ELEMENT, '_value'], predicate);
     return plain && nested ? { kind: 'or', terms: [nested, plain] } : [];
   });
+}
+
+/** A text that two lists of conditions share only if the same elements meet them. */
+export function conditionsKey(conditions: readonly Condition[]): string {
+  const textOf = ({ name, operand, terms }: Predicate): string =>
+    `${name}(${terms.length > 0 ? terms.map(textOf) : keyOf(operand)})`;
+  return conditions
+    .map(({ name, predicate }) => `${keyOf(name)} ${predicate ? textOf(predicate) : ''}`)
+    .join();
 }
 
 /** Whether many elements that fail the condition may pass its filter. */

@@ -16,7 +16,9 @@ import { Predicate } from '../language/predicate.ts';
 import { Edge, type Element, elementKey, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
 import { GROWTH } from '../traversal/demand.ts';
+import { CacheAccess } from './cache-access.ts';
 import { type Condition, filtersOf, isLoose, pinnedPartitions, pinnedValues } from './conditions.ts';
+import type { HopCache } from './hop-cache.ts';
 import { type ItemKey, isReborn, Layout } from './layout.ts';
 import { fieldExtractor, partialElement } from './partial-elements.ts';
 import { ReadSet } from './read-set.ts';
@@ -58,6 +60,8 @@ export class Graph {
   readonly filters: Filter[] = [];
   /** Keeps one object per element for the whole request, so that a traversal sees its own updates. */
   keepsIdentity = false;
+  /** Undefined unless `useCache` has switched it on. */
+  hops: CacheAccess | undefined;
   onRead: ((operation: StoreOperation) => void) | undefined;
   readonly #budget: Budget;
   readonly #scans: ScanScheduler;
@@ -79,6 +83,19 @@ export class Graph {
     this.items = engine.items;
     this.path = path;
     this.#budget = budget;
+  }
+
+  /** Only for a request that does not write. Strategies change what a hop gives, and rule the cache out. */
+  useCache(cache: HopCache): void {
+    if (this.scope.length > 0 || this.layout.systemProperties.size > 0) return;
+    this.hops = new CacheAccess(cache, async (isRepeated) => {
+      const request = { path: this.path, keys: [], version: isRepeated ? 'repeated' : 'first' } as const;
+      const result = await this.steps.read(() => this.items.readMany(request));
+      this.charge += result.charge;
+      // The elements that the request has read so far may be of an earlier version.
+      if (!isRepeated) this.#clearElements();
+      return result;
+    });
   }
 
   trackReads(): void {
@@ -115,7 +132,8 @@ export class Graph {
 
   /** Announces a lookup, so that it shares the scan of the traversal's first `findById`. */
   expectId(id: string): void {
-    if (this.#expectedIds.length < EXPECTED_IDS_MAX) this.#expectedIds.push(id);
+    // An early scan could precede the version under which its result is cached.
+    if (this.hops === undefined && this.#expectedIds.length < EXPECTED_IDS_MAX) this.#expectedIds.push(id);
   }
 
   /**
@@ -291,12 +309,14 @@ export class Graph {
     element.bytes = bytes;
     this.#cacheBytes += bytes;
     if (this.keepsIdentity) this.#budget.reserve(2 * bytes);
-    else if (this.#cacheBytes > CACHE_BYTES) {
-      this.#cache.clear();
-      this.#cacheBytes = 0;
-    }
+    else if (this.#cacheBytes > CACHE_BYTES) this.#clearElements();
     this.#cache.set(element.key, element);
     return element;
+  }
+
+  #clearElements(): void {
+    this.#cache.clear();
+    this.#cacheBytes = 0;
   }
 
   forget(key: string): void {
@@ -340,6 +360,7 @@ export class Graph {
     isCrossPartition: boolean,
   ): Promise<number> {
     const size = rows.reduce((sum, row) => sum + row.length, 0);
+    this.hops?.noteRead();
     this.charge += charge;
     this.examined += examinedCount ?? rows.length;
     this.onRead?.({ count: rows.length, size, time: this.#budget.elapsedMs - startMs, isCrossPartition });

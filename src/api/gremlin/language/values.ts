@@ -215,10 +215,10 @@ const measured = new WeakMap<object, { readonly bytes: number; readonly depth: n
 /** The estimated bytes of a value once serialized. Refuses a value that is too large or too deep. */
 export function weigh(value: Value): number {
   if (typeof value === 'string') return 16 + value.length;
+  if (value instanceof Element) return 100 + value.bytes;
   if (value === null || typeof value !== 'object' || value instanceof Token || value instanceof Date)
     return 16;
   if (value instanceof TypedNumber) return value.isRounded ? 500 : 16;
-  if (value instanceof Element) return 100 + value.bytes;
   if (value instanceof Property) return 100 + weigh(value.value);
   const known = measured.get(value);
   if (known !== undefined) return known.bytes;

@@ -1,4 +1,5 @@
 /** Steps that keep or discard traversers. */
+
 import { fail } from '../errors.ts';
 import type { Condition } from '../graph/conditions.ts';
 import { Predicate } from '../language/predicate.ts';
@@ -12,10 +13,12 @@ import {
   isComplete,
   mapValues,
   type PerTraverser,
+  type Projection,
   perBatch,
   projectRows,
 } from '../traversal/flow.ts';
 import { define, modulated, type StepTable, stringsOf } from '../traversal/step.ts';
+import type { Traverser } from '../traversal/traverser.ts';
 import { selection } from './label.ts';
 import { quantifying } from './list.ts';
 import { tokenValue } from './map.ts';
@@ -107,19 +110,24 @@ const dedup = modulated('Scope? String*', ['by'], (step, compiler) => {
   if (step.args[0] === token('local')) return mapValues((value) => setOf(unfold(value)));
   const by = compiler.ring(step)(0);
   const labels = stringsOf(step);
-  const columns = labels.length > 0 ? labels.map((label) => selection(label, by)) : [by];
+  const columns = labels.map((label) => selection(label, by));
+  const rowsOf: Projection = async (batch, frame) =>
+    (await projectRows(columns, batch, frame)).map((row) => (isComplete(row) ? row : undefined));
+  const distinguish = labels.length > 0 ? rowsOf : by;
   return perBatch(async (batch, frame) => {
     const seen = frame.seen.get(step) ?? new Set();
     frame.seen.set(step, seen);
-    const rows = await projectRows(columns, batch, frame);
-    return batch.flatMap((traverser, at) => {
-      const row = rows[at] ?? [];
-      const key = isComplete(row) && `${traverser.origin}${keyOf(row)}`;
-      if (!key || seen.has(key)) return [];
+    const values = await distinguish(batch, frame);
+    const firsts: Traverser[] = [];
+    for (const [at, traverser] of batch.entries()) {
+      const value = values[at];
+      const key = value === undefined ? undefined : traverser.keyIn(keyOf(value));
+      if (key === undefined || seen.has(key)) continue;
       seen.add(key);
       frame.holding.add(key);
-      return traverser.copy(1);
-    });
+      firsts.push(traverser.bulk === 1 ? traverser : traverser.copy(1));
+    }
+    return firsts;
   });
 });
 

@@ -3,7 +3,7 @@
 import { rounded } from '../../../base/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import { fail } from '../errors.ts';
-import type { Condition } from '../graph/conditions.ts';
+import { type Condition, conditionsKey } from '../graph/conditions.ts';
 import type { Direction, Graph } from '../graph/graph.ts';
 import type { ItemKey } from '../graph/layout.ts';
 import { Predicate } from '../language/predicate.ts';
@@ -33,7 +33,7 @@ import {
 import { define, type Step, type StepDefinition, type StepTable, stringsOf } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 import { conditionsOf } from './filter.ts';
-import { hopping, hoppingLazily } from './hop.ts';
+import { CACHED_LIST_MAX, hopOf, hopping, hoppingLazily } from './hop.ts';
 import { growingBarrier, lazyBarrier, MERGED_MAX } from './order.ts';
 
 /** Removes the filters that directly follow a step, and returns their conditions. */
@@ -121,11 +121,32 @@ async function lookUp(
   );
 }
 
+/** A single start of hops is cached with them. */
+async function cachedLookUp(
+  run: Run,
+  isEdge: boolean,
+  addresses: (string | ItemKey)[],
+  conditions: Condition[],
+): Promise<readonly Element[]> {
+  const [address] = addresses;
+  const { hops } = run.graph;
+  if (hops === undefined || address === undefined || addresses.length > 1)
+    return lookUp(run, isEdge, addresses, conditions);
+  const isId = typeof address === 'string';
+  const read = `${isEdge ? 'E' : 'V'} by ${isId ? 'id' : 'key'} ${conditionsKey(conditions)}`;
+  const key = isId ? address : elementKey(address.partitionKey, address.id);
+  const cached = (await hops.graph())?.lists(read)?.get(key);
+  if (cached !== undefined) return cached;
+  const found = await lookUp(run, isEdge, addresses, conditions);
+  if (found.length <= CACHED_LIST_MAX) (await hops.graph())?.put(read, key, found);
+  return found;
+}
+
 /** Moves each traverser to each of the elements. */
 async function* moveToAll(
   input: Flow,
   { demand }: Frame,
-  find: () => AsyncIterable<Element[]> | Iterable<Promise<Element[]>>,
+  find: () => AsyncIterable<Element[]> | Iterable<Promise<readonly Element[]>>,
 ): Flow {
   for await (const batch of input) {
     for await (const page of find()) {
@@ -169,7 +190,7 @@ function source(isEdge: boolean): StepDefinition {
     }
     const reduced = isStart && !isEdge ? reducedFields(following) : undefined;
     const find = () => {
-      if (args.length > 0) return [lookUp(run, isEdge, addresses, conditions)];
+      if (args.length > 0) return [cachedLookUp(run, isEdge, addresses, conditions)];
       return reduced ? graph.findCovered(conditions, reduced) : graph.find(isEdge, conditions, wanted);
     };
     return (input, frame) => moveToAll(input, frame, find);
@@ -185,7 +206,7 @@ function hop(directions: Direction[], stopsAtEdge: boolean): StepDefinition {
     const conditions = stopsAtEdge ? takeConditions(following) : [];
     if (step.args.length > 0)
       conditions.push({ name: 'label', predicate: new Predicate('within', stringsOf(step)) });
-    const plan = { directions, conditions, stopsAtEdge };
+    const plan = hopOf(directions, conditions, stopsAtEdge);
     const operator = wanted < Infinity ? hoppingLazily(plan, wanted) : hopping(plan);
     // Merging equal traversers between hops keeps their number below the number of vertices.
     const merges =

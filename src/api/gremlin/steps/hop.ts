@@ -1,10 +1,10 @@
 /** `out()`, `inE()` and the like: the reads behind a hop. */
 import { fail } from '../errors.ts';
-import type { Condition } from '../graph/conditions.ts';
+import { type Condition, conditionsKey } from '../graph/conditions.ts';
 import type { Direction } from '../graph/graph.ts';
 import { type Edge, type Element, textOf, type Value, Vertex } from '../language/values.ts';
 import type { Holding } from '../traversal/budget.ts';
-import { ReadAhead } from '../traversal/demand.ts';
+import { GROWTH, ReadAhead } from '../traversal/demand.ts';
 import {
   BATCH_SIZE,
   type Batch,
@@ -20,65 +20,133 @@ import type { Traverser } from '../traversal/traverser.ts';
 const EDGES_PER_SCAN = 8;
 const PAUSE_MAX = 256;
 
-export interface Hop {
-  readonly directions: readonly Direction[];
+/** The neighbours of a vertex with more edges are read each time. */
+export const CACHED_LIST_MAX = 1_000;
+/** What a hop that streams may hold for the cache, in bytes of items. */
+const CACHED_LIST_BYTES_MAX = 2 ** 20;
+
+interface Hop {
+  /** Each direction, with the name of its lists in the cache. */
+  readonly sides: readonly { readonly direction: Direction; readonly read: string }[];
   readonly conditions: readonly Condition[];
   readonly stopsAtEdge: boolean;
 }
 
-/** By the key of the vertex at which the hop starts. */
-type Targets = Map<string, Element[]>;
+export function hopOf(
+  directions: readonly Direction[],
+  conditions: readonly Condition[],
+  stopsAtEdge: boolean,
+): Hop {
+  const suffix = `${stopsAtEdge ? 'E' : ''} ${conditionsKey(conditions)}`;
+  const sides = directions.map((direction) => ({ direction, read: direction + suffix }));
+  return { sides, conditions, stopsAtEdge };
+}
+
+/** For each direction of a hop, its results by the key of the vertex at which it starts. */
+type Targets = readonly ReadonlyMap<string, readonly Element[]>[];
 
 function vertexOf(value: Value): Vertex {
   return value instanceof Vertex ? value : fail('runtime', `'${textOf(value)}' is not a vertex.`);
 }
 
-function addTarget(targets: Targets, edge: Edge, direction: Direction, { stopsAtEdge }: Hop): Element {
-  const [near, far] = direction === 'out' ? [edge.outV, edge.inV] : [edge.inV, edge.outV];
-  const target = stopsAtEdge ? edge : far;
-  const list = targets.get(near.key);
-  if (list === undefined) targets.set(near.key, [target]);
-  else list.push(target);
-  return target;
+function startOf(edge: Edge, direction: Direction): Vertex {
+  return direction === 'out' ? edge.outV : edge.inV;
 }
 
-function successorsOf(traverser: Traverser, targets: Targets, { stopsAtEdge }: Hop): Traverser[] {
-  const vertex = traverser.value as Vertex;
-  return (targets.get(vertex.key) ?? []).map((target) => {
+function targetOf(edge: Edge, direction: Direction, { stopsAtEdge }: Hop): Element {
+  if (stopsAtEdge) return edge;
+  return direction === 'out' ? edge.inV : edge.outV;
+}
+
+function addSuccessors(
+  successors: Traverser[],
+  traverser: Traverser,
+  targets: readonly Element[],
+  hop: Hop,
+): Traverser[] {
+  const cameFrom = hop.stopsAtEdge ? (traverser.value as Vertex) : undefined;
+  for (const target of targets) {
     const moved = traverser.moveTo(target);
-    moved.cameFrom = stopsAtEdge ? vertex : undefined;
-    return moved;
-  });
+    moved.cameFrom = cameFrom;
+    successors.push(moved);
+  }
+  return successors;
+}
+
+function successorsOf(traverser: Traverser, targets: Targets, hop: Hop): Traverser[] {
+  const { key } = traverser.value as Vertex;
+  const successors: Traverser[] = [];
+  for (const lists of targets) addSuccessors(successors, traverser, lists.get(key) ?? [], hop);
+  return successors;
 }
 
 /** The edges of a single vertex are already in order, so they stream. `wanted` sizes the first page. */
-async function* hopOne(traverser: Traverser, { run }: Frame, hop: Hop, wanted?: number): Flow {
-  const vertices = [vertexOf(traverser.value)];
-  for (const direction of hop.directions) {
-    for await (const edges of run.graph.edgesOf(vertices, direction, hop.conditions, wanted)) {
-      const targets: Targets = new Map();
-      for (const edge of edges) addTarget(targets, edge, direction, hop);
-      yield successorsOf(traverser, targets, hop);
+async function* hopOne(traverser: Traverser, { run: { graph } }: Frame, hop: Hop, wanted = BATCH_SIZE): Flow {
+  const vertex = vertexOf(traverser.value);
+  for (const { direction, read } of hop.sides) {
+    const cached = (await graph.hops?.graph())?.lists(read)?.get(vertex.key);
+    if (cached !== undefined) {
+      // In the pages of a scan, because batches affect the order in which later steps give their results.
+      for (let start = 0, size = wanted; start < cached.length; start += size, size *= GROWTH)
+        yield addSuccessors([], traverser, cached.slice(start, start + size), hop);
+      continue;
     }
+    const all: Element[] = [];
+    let bytes = 0;
+    const isCacheable = (): boolean => all.length <= CACHED_LIST_MAX && bytes <= CACHED_LIST_BYTES_MAX;
+    for await (const edges of graph.edgesOf([vertex], direction, hop.conditions, wanted)) {
+      const own = edges.filter((edge) => startOf(edge, direction).key === vertex.key);
+      const targets = own.map((edge) => targetOf(edge, direction, hop));
+      if (graph.hops !== undefined && isCacheable()) {
+        all.push(...targets);
+        for (const edge of own) bytes += edge.bytes + edge.outV.bytes + edge.inV.bytes;
+      }
+      yield addSuccessors([], traverser, targets, hop);
+    }
+    if (isCacheable()) (await graph.hops?.graph())?.put(read, vertex.key, all);
   }
 }
 
-/** One index scan per direction for a whole batch. Undefined if it has more than `edgesMax` edges. */
+/**
+ * One index scan per direction for the vertices of a batch that are not cached. Undefined if the batch has
+ * more than `edgesMax` edges.
+ */
 async function targetsOf(
   batch: Batch,
-  { run }: Frame,
+  { run: { graph } }: Frame,
   hop: Hop,
   { holding, edgesMax = Infinity }: { readonly holding: Holding; readonly edgesMax?: number },
 ): Promise<Targets | undefined> {
-  const vertices = batch.map(({ value }) => vertexOf(value));
-  const targets: Targets = new Map();
+  const targets: Targets[number][] = [];
   let count = 0;
-  for (const direction of hop.directions) {
-    for await (const edges of run.graph.edgesOf(vertices, direction, hop.conditions, edgesMax - count + 1)) {
+  for (const { direction, read } of hop.sides) {
+    const cached = (await graph.hops?.graph())?.lists(read);
+    const lists = new Map<string, readonly Element[]>();
+    const missing: Vertex[] = [];
+    for (const { value } of batch) {
+      const vertex = vertexOf(value);
+      if (lists.has(vertex.key)) continue;
+      const list = cached?.get(vertex.key);
+      lists.set(vertex.key, list ?? []);
+      if (list === undefined) missing.push(vertex);
+      else count += list.length;
+    }
+    targets.push(lists);
+    if (count > edgesMax) return undefined;
+    if (missing.length === 0) continue;
+    const filling = new Map(missing.map(({ key }) => [key, lists.get(key) as Element[]]));
+    for await (const edges of graph.edgesOf(missing, direction, hop.conditions, edgesMax - count + 1)) {
       count += edges.length;
       if (count > edgesMax) return undefined;
-      for (const edge of edges) holding.add(addTarget(targets, edge, direction, hop));
+      for (const edge of edges) {
+        const target = targetOf(edge, direction, hop);
+        holding.add(target);
+        filling.get(startOf(edge, direction).key)?.push(target);
+      }
     }
+    const cache = await graph.hops?.graph();
+    for (const [key, list] of cache ? filling : [])
+      if (list.length <= CACHED_LIST_MAX) cache?.put(read, key, list);
   }
   return targets;
 }

@@ -12,6 +12,8 @@ export const TRAVERSER_BYTES = 200;
 /** The memory that all traversals of a region hold. */
 export interface MemoryPool {
   bytes: number;
+  /** Frees the part of `bytes` that is cached. */
+  reclaim?: () => void;
 }
 
 export class Budget {
@@ -63,6 +65,7 @@ export class Budget {
     if (this.#isClosed) return;
     if (this.#bytes + bytes > LIMITS.traversalBytes)
       fail('memory', `A traversal may hold ${LIMITS.traversalBytes} bytes.`);
+    if (bytes > 0 && this.#pool.bytes + bytes > LIMITS.regionBytes) this.#pool.reclaim?.();
     if (bytes > 0 && this.#bytes + bytes > WORK_PER_SLICE && this.#pool.bytes + bytes > LIMITS.regionBytes)
       fail('memory', `The running traversals of a region may hold ${LIMITS.regionBytes} bytes together.`);
     this.#bytes += bytes;

@@ -1,10 +1,12 @@
 /** Runs the traversals of one request. */
 
+import { clusterVersionOf } from '../../../account/index.ts';
 import type { ContainerPath } from '../../../engine/index.ts';
 import { type ApiContext, policyAdditions, RequestSteps } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Graph } from '../graph/graph.ts';
 import { GraphWriter } from '../graph/graph-writer.ts';
+import type { HopCache } from '../graph/hop-cache.ts';
 import type { Layout } from '../graph/layout.ts';
 import type { Locks } from '../graph/locks.ts';
 import { WriteConflict } from '../graph/read-set.ts';
@@ -17,6 +19,7 @@ import {
   type Call,
   type Traversal,
   unknownMethod,
+  uses,
   WRITING,
 } from '../language/syntax.ts';
 import { Edge, type Element, type ValueMap } from '../language/values.ts';
@@ -30,6 +33,7 @@ import { configureSource } from './source.ts';
 import { checkServiceSupport } from './strict.ts';
 import { Traverser } from './traverser.ts';
 
+const HOPS = /^(out|in|both)E?$/;
 const START_STEPS = new Set(['V', 'E', 'addV', 'addE', 'inject', 'mergeV', 'mergeE', 'union']);
 
 /** The graph that a client has signed in to. */
@@ -52,6 +56,14 @@ export interface Results {
   readonly omitsProperties: boolean;
 }
 
+/** What the requests of a region share. */
+interface Shared {
+  readonly pool: MemoryPool;
+  readonly scans: ScanScheduler;
+  readonly locks: Locks;
+  readonly hops: HopCache;
+}
+
 export class Execution {
   readonly budget: Budget;
   /** Whether the request has a step that changes the graph. */
@@ -64,11 +76,13 @@ export class Execution {
   readonly #graphs: Graph[] = [];
   readonly #writers: GraphWriter[] = [];
   readonly #locks: Locks;
+  readonly #hops: HopCache;
   readonly #steps: RequestSteps;
   /** The request units of earlier attempts. */
   #earlierCharge = 0;
 
-  constructor(context: ApiContext, pool: MemoryPool, scans: ScanScheduler, locks: Locks) {
+  constructor(context: ApiContext, { pool, scans, locks, hops }: Shared) {
+    this.#hops = hops;
     this.#locks = locks;
     this.#steps = new RequestSteps(context.runtime);
     this.#scans = scans;
@@ -166,6 +180,13 @@ export class Execution {
     }
   }
 
+  /** `--strict` charges every hop, as Azure does. A node of an earlier version gives no versions. */
+  #mayCache(calls: readonly Call[]): boolean {
+    const { strict, engine } = this.#context;
+    if (this.writes || strict || clusterVersionOf(engine.account) < 2) return false;
+    return calls.some(({ name, args }) => HOPS.test(name) || uses(args, HOPS));
+  }
+
   #compile(calls: readonly Call[], grant: Grant, script: string | undefined): Results {
     const { budget } = this;
     const graph = this.#open(grant);
@@ -189,6 +210,7 @@ export class Execution {
     const first = steps[0] ?? fail('compile', 'The traversal has no steps.');
     if (!START_STEPS.has(first.name)) unknownMethod(first);
     const profiler = steps.at(-1)?.name === 'executionProfile' ? new Profiler(run) : undefined;
+    if (profiler === undefined && this.#mayCache(steps)) graph.useCache(this.#hops);
     const operator = new TraversalCompiler(run).compile(profiler ? steps.slice(0, -1) : steps, {
       isRoot: true,
       profiler,

@@ -83,6 +83,12 @@ export class Traverser {
 
   /** Equal for traversers that differ only in bulk and sack. Traversers with a path are not merged. */
   mergeKey(): string | undefined {
-    return this.path ? undefined : `${this.origin} ${this.cameFrom?.key} ${keyOf(this.value)}`;
+    if (this.path) return undefined;
+    return this.keyIn(this.cameFrom ? `@${this.cameFrom.key} ${keyOf(this.value)}` : keyOf(this.value));
+  }
+
+  /** Confines a key to the traverser's origin. For the first origin that needs no new string. */
+  keyIn(key: string): string {
+    return this.origin === 0 ? key : `${this.origin} ${key}`;
   }
 }

@@ -34,9 +34,16 @@ async function graphOf(container, count, pairs) {
   return (script) => regions.until(gremlinClient(endpoint('A'), container).submit(script));
 }
 
-/** The items that a script loads, by scans and by key, and its scans. */
+let measurements = 0;
+
+/** The items that a script loads, by scans and by key, and its scans. The hop cache starts empty. */
 async function measure(run, script) {
+  const [read, measurement] = [items.readMany, measurements++];
   const [scan, readMany] = [vi.spyOn(items, 'scan'), vi.spyOn(items, 'readMany')];
+  readMany.mockImplementation(async (request) => {
+    const result = await read(request);
+    return { ...result, version: result.version && `${result.version} ${measurement}` };
+  });
   try {
     const result = await run(script);
     const pages = [scan, readMany].flatMap(({ mock }) => mock.settledResults.map(({ value }) => value));
