@@ -1,82 +1,125 @@
-// Gremlin beside the NoSQL API. The driver comes from `npm ci --prefix conformance`.
-// Reads, at each given number of edges: `node bench/apis/gremlin.mjs [SECONDS] [EDGES...]`.
+// Gremlin beside Gremlin Server with TinkerGraph, which needs Java. The driver comes from `npm ci --prefix conformance`.
+// Reads: `node bench/apis/gremlin.mjs [SECONDS] [EDGES]`.
 // Adding an edge, at 6,000 and 60,000 edges: `node bench/apis/gremlin.mjs add-edge [CALLERS]`.
 import assert from 'node:assert';
 import { randomUUID } from 'node:crypto';
-import { connect, createGraph, GRAPHSON_2, submit } from '../../conformance/harness/gremlin.mjs';
-import { compareOperations, reportMemory } from '../lib/api-bench.mjs';
+import {
+  authenticatorFor,
+  connect,
+  createGraph,
+  GRAPHSON_2,
+  gremlin,
+  submit,
+} from '../../conformance/harness/gremlin.mjs';
+import { startGremlinServer } from '../../conformance/harness/tinkerpop.mjs';
+import { compareOperations, reportMemory, WARM_CALLS } from '../lib/api-bench.mjs';
 import { cpuSeconds, processTree, settled } from '../lib/process-figures.mjs';
 import { printComparison } from '../lib/ratios.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 import { call } from '../lib/wire.mjs';
 
-const EDGES_PER_GROUP = 1_000;
-const LINK = 'dbs/graphs/colls/bench';
+const { statics: __, scope, t } = gremlin.process;
+const range = (count) => [...Array(count).keys()];
+
+const DEGREE = 4;
+const LOAD_BATCH = 100;
 const VERTICES = 1_000;
 const MEASURED_EDGES = 6_000;
 /** Longer than an item waits for its flush, which belongs to the cost of a write. */
 const FLUSH_MS = 2_300;
-
-/** A group has 100 members, 10 hubs with an edge to each member, and a root with an edge to one hub. */
-const ADD_GROUP = `g.inject(members).unfold().addV('member').property('pk', pk).property('group', pk).property('name', 'a member').fold().as('all')
-  .constant(hubs).unfold().addV('hub').property('pk', pk).property(id, identity()).as('hub').select('all').unfold().addE('has').from('hub').count()
-  .addV('root').property('pk', pk).property(id, pk).addE('has').to(V([pk, hub])).iterate()`;
 
 const ADD_EDGE = {
   'addE(), ends by id': "g.V(a).addE('knows').to(g.V(b)).property('weight', n)",
   'addE(), ends by key and id': "g.V([pa, a]).addE('knows').to(g.V([pb, b])).property('weight', n)",
 };
 
-async function compareReads(server, [seconds = 2, ...sizes]) {
-  await createGraph(`http://127.0.0.1:${server.port}`, 'bench', '/pk');
-  const client = connect(server.apis.gremlin, 'bench', { mimeType: GRAPHSON_2 });
-  const traverse = (script, more) => (pk) => submit(client, script, { pk, hub: `${pk}-0`, ...more });
-  const sqlFilter = async (pk) => {
-    const headers = {
-      'content-type': 'application/query+json',
-      'x-ms-documentdb-isquery': 'true',
-      'x-ms-documentdb-partitionkey': `["${pk}"]`,
-      'x-ms-max-item-count': 1_000,
-    };
-    const body = {
-      query: 'SELECT * FROM c WHERE c["group"][0]._value = @pk',
-      parameters: [{ name: '@pk', value: pk }],
-    };
-    return (
-      await call(server.port, {
-        method: 'POST',
-        target: `/${LINK}/docs`,
-        type: 'docs',
-        link: LINK,
-        headers,
-        body,
-      })
-    ).Documents;
-  };
-  const traversals = {
-    'has(), 100 vertices': traverse("g.V().has('group', pk)"),
-    'one hop, 100 vertices': traverse('g.V([pk, hub]).out()'),
-    'two hops, 100 vertices': traverse('g.V([pk, pk]).out().out()'),
-  };
-  let groups = 0;
-  for (const edges of sizes.length > 0 ? sizes : [100_000, 1_000_000]) {
-    for (; groups * EDGES_PER_GROUP < edges; groups++) {
-      const hubs = Array.from({ length: 10 }, (_, at) => `g${groups}-${at}`);
-      await traverse(ADD_GROUP, { hubs, members: [...Array(100).keys()] })(`g${groups}`);
-    }
-    await settled(server.pid);
-    const targets = [
-      { name: 'Gremlin', pid: server.pid, client: (name, pk) => traversals[name](pk) },
-      { name: 'an SQL filter for 100 items', pid: server.pid, client: (_name, pk) => sqlFilter(pk) },
-    ];
-    const operations = {};
-    for (const name of Object.keys(traversals))
-      operations[name] = async (run, n) =>
-        assert.equal((await run(name, `g${(n * 37) % groups}`)).length, 100);
-    await compareOperations(`Gremlin, ${edges} edges`, targets, operations, { seconds, callers: 8 });
-    await reportMemory(targets);
+/** Each vertex has four edges to vertices that look random. */
+const sinkOf = (edge, vertices) => (Math.imul(edge + 1, 0x9e3779b1) >>> 0) % vertices;
+
+async function loadPeople(g, vertices) {
+  for (let start = 0; start < vertices; start += LOAD_BATCH) {
+    const rows = range(Math.min(LOAD_BATCH, vertices - start)).map((n) => start + n);
+    const people = rows.map((n) => ({ id: `v${n}`, pk: `p${n % 50}`, name: `person ${n}`, group: n % 50 }));
+    let adding = g.inject(people).unfold().addV('person').property(t.id, __.select('id'));
+    for (const key of ['pk', 'name', 'group']) adding = adding.property(key, __.select(key));
+    await adding.iterate();
   }
-  await client.close();
+  for (let start = 0; start < vertices; start += LOAD_BATCH) {
+    const adding = range(Math.min(LOAD_BATCH, vertices - start)).map((at) => {
+      const sinks = range(DEGREE).map((n) => `v${sinkOf(DEGREE * (start + at) + n, vertices)}`);
+      return g
+        .V(`v${start + at}`)
+        .as('a')
+        .V(...sinks)
+        .addE('knows')
+        .from_('a')
+        .iterate();
+    });
+    await Promise.all(adding);
+  }
+}
+
+/** Both servers get bytecode in GraphBinary, so that neither compiles a script. */
+async function compareReads(server, [seconds = 2, edges = 20_000]) {
+  const vertices = Math.ceil(edges / DEGREE);
+  const peer = await startGremlinServer();
+  await createGraph(`http://127.0.0.1:${server.port}`, 'bench', '/pk');
+  const remotes = [
+    new gremlin.driver.DriverRemoteConnection(server.apis.gremlin, {
+      authenticator: authenticatorFor('bench'),
+    }),
+    new gremlin.driver.DriverRemoteConnection(peer.url),
+  ];
+  const [ours, theirs] = remotes.map((one) =>
+    gremlin.process.AnonymousTraversalSource.traversal().withRemote(one),
+  );
+  for (const g of [ours, theirs]) await loadPeople(g, vertices);
+  await settled(server.pid);
+  const person = (g, n) => g.V(`v${(n * 37) % vertices}`);
+  const twoHops = (g, n) => person(g, n).out().out().values('name').toList();
+  const fourHops = (g, n) => person(g, n).out().out().out().out().dedup().count().toList();
+  const reads = {
+    'one vertex': (g, n) => person(g, n).values('name').toList(),
+    'has(), 100 vertices': (g, n) =>
+      g
+        .V()
+        .has('group', n % 50)
+        .limit(100)
+        .count()
+        .toList(),
+    'two hops': twoHops,
+    'four hops, dedup().count()': fourHops,
+    'shortest path': (g, n) =>
+      person(g, n)
+        .repeat(__.out().simplePath())
+        .until(__.hasId(`v${sinkOf(n % 100, vertices)}`))
+        .limit(1)
+        .path()
+        .count(scope.local)
+        .toList(),
+  };
+  for (const [name, read] of Object.entries(reads))
+    assert.deepEqual((await read(ours, 7)).sort(), (await read(theirs, 7)).sort(), name);
+  const targets = [
+    { name: 'Orrery', pid: server.pid, client: ours },
+    { name: 'Gremlin Server', pid: peer.pid, client: theirs },
+  ];
+  // The JVM compiles late, and `compareOperations` warms only the first server by count.
+  for (const { client } of targets) {
+    for (let n = 0; n < 2 * WARM_CALLS; n += 50)
+      await Promise.all(range(50).map((at) => (at % 4 === 0 ? fourHops : twoHops)(client, n + at)));
+  }
+  const [title, settings] = [`Gremlin, ${edges} edges`, { seconds, callers: 8 }];
+  await compareOperations(title, targets, reads, settings);
+  // Each write empties Orrery's cache of hops.
+  const afterWrite = async (g, n) => {
+    await person(g, n).property('seen', n).iterate();
+    await twoHops(g, n);
+  };
+  await compareOperations(title, targets, { 'a write, then two hops': afterWrite }, settings);
+  await reportMemory(targets);
+  await Promise.all(remotes.map((remote) => remote.close()));
+  await peer.stop();
 }
 
 /** The bindings of the n-th edge. */

@@ -9,7 +9,7 @@ const APIS = {
   gridfs: { title: 'GridFS, files of # MiB', peer: 'mongod', program: 'mongod' },
   table: { title: 'Table, # entities', peer: 'Azurite', program: 'azurite-table' },
   cassandra: { title: 'Cassandra, # rows', peer: 'Cassandra', program: 'mvn' },
-  gremlin: { title: 'Gremlin, # edges', peer: "Orrery's NoSQL API" },
+  gremlin: { title: 'Gremlin, # edges', peer: 'Gremlin Server', program: 'mvn' },
 };
 
 /** A comparison; see `lib/ratios.mjs`. */

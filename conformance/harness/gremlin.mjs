@@ -2,6 +2,8 @@
 import { CosmosClient } from '@azure/cosmos';
 import gremlin from 'gremlin';
 
+export { gremlin };
+
 export const GRAPHSON_2 = 'application/vnd.gremlin-v2.0+json';
 /** The default account key. */
 export const KEY = 'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mGGyPMbIZnqyMsEcaGQy67XIw/Jw==';
