@@ -32,7 +32,15 @@ export type ApiAddressOf = (
 export interface RegionApisOptions
   extends Pick<
     ApiContext,
-    'engine' | 'runtime' | 'onFault' | 'slowLog' | 'spillFolder' | 'stageBytesMax' | 'nodes' | 'shard'
+    | 'engine'
+    | 'runtime'
+    | 'onFault'
+    | 'warn'
+    | 'slowLog'
+    | 'spillFolder'
+    | 'stageBytesMax'
+    | 'nodes'
+    | 'shard'
   > {
   readonly keys: () => AccountKeys;
   readonly access?: AccessControl;
@@ -237,6 +245,7 @@ export class RegionApis {
       nodes: this.#options.nodes,
       shard: this.#options.shard,
       onFault,
+      warn: this.#options.warn,
       slowLog,
       spillFolder,
       stageBytesMax,

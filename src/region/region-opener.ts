@@ -154,6 +154,7 @@ export class RegionOpener {
       endpoints,
       settings: this.#options.settings,
       slowLog: this.#host.slowLog,
+      warn: (line: string) => this.#options.logger.warn(line, { region: this.#options.region }),
       onFault: (error: unknown) => {
         if (isOver()) return;
         if (error instanceof StoreFailedError || error instanceof AssertionError) fail(error);
@@ -173,8 +174,7 @@ export class RegionOpener {
     });
     apis.watchTtlIndexes();
     const provider = { engine, runStatement: apis.runProviderStatement.bind(apis, engine) };
-    const warn = (line: string) => this.#options.logger.warn(line, { region: this.#options.region });
-    return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement, provider, warn }) };
+    return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement, provider }) };
   }
 
   /** Handles a failure of the open region. Reopening recovers a failed store, but not a failed log. */

@@ -59,6 +59,8 @@ export interface ApiContext {
   readonly spillFolder?: SpillFolder | undefined;
   /** The memory at which a stage of a query spills to disk, in place of the API's own limit. */
   readonly stageBytesMax?: number | undefined;
+  /** Writes a warning to the server's log. */
+  readonly warn?: ((line: string) => void) | undefined;
   /** Reports an unexpected error: one that is neither a DatabaseError nor caused by the client. */
   readonly onFault: (error: unknown) => void;
 }

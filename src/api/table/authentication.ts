@@ -22,13 +22,22 @@ export function authenticate(context: ApiContext, request: TableRequest): Grant 
   const isSas = authorization === undefined && request.query.has('sig');
   const key = isSas ? verifySas(context, request) : verifySharedKey(context, request, authorization ?? '');
   const grant = isSas ? grantOfSas(request, context.runtime.nowMs()) : FULL_ACCESS;
-  // The signature covers the name in lower case, so it does not say which of these tables it was made for.
-  if (grant.table !== undefined && isAmbiguous(context.engine, grant.table))
-    throw new TableError(
-      'AuthorizationFailure',
-      `Several tables differ from '${grant.table}' only in case, so a table SAS opens none of them.`,
-    );
+  if (grant.table !== undefined) checkUnambiguous(context, grant.table);
   return key.isReadOnly ? readOnly(grant) : grant;
+}
+
+/** The names that each instance of the API has warned of. */
+const warned = new WeakMap<ApiContext, Set<string>>();
+
+/** A SAS signs the name in lower case, so it does not say which of several such tables it was made for. */
+function checkUnambiguous(context: ApiContext, table: string): void {
+  if (!isAmbiguous(context.engine, table)) return;
+  const problem = `Several tables differ from '${table}' only in case, so a table SAS`;
+  if (context.strict) throw new TableError('AuthorizationFailure', `${problem} opens none of them.`);
+  const names = warned.get(context) ?? new Set();
+  if (!names.has(table))
+    context.warn?.(`${problem} for one opens all. Rename them, or refuse it by --strict.`);
+  warned.set(context, names.add(table));
 }
 
 async function grantOfToken({ access }: ApiContext, token: string): Promise<Grant> {

@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { KEYS, openApiDeployment } from '../../../kit/api-deployment.ts';
 import { tableClient } from '../../../kit/table-client.ts';
 
@@ -49,7 +49,15 @@ test("an entity's ttl counts once its table has a default time to live", async (
   for (const client of [a, b]) expect(await rowKeys(client)).toEqual(['replaced', 'text', 'zero']);
 });
 
-test("a table's SAS opens no table while another differs from it only in case", async () => {
+test.each([
+  [false, 200, 1],
+  [true, 403, 0],
+])('with strict %s, the SAS of tables that differ only in case gets %i', async (strict, status, warnings) => {
+  const warn = vi.fn();
+  const options = { regions: ['A'], settings: { strict }, context: { warn } };
+  const { regions, endpoint } = await openApiDeployment('table', options);
+  onTestFinished(() => regions.close());
+  const change = (...request) => regions.until(tableClient(endpoint('A')).send(...request));
   const se = new Date(endpoint('A').nowMs() + 3_600_000).toISOString();
   const signed = ['r', '', se, '/table/localhost/mixed', '', '', '', '2019-02-02', '', '', '', ''].join('\n');
   const sig = createHmac('sha256', Buffer.from(KEYS.primary, 'base64')).update(signed).digest('base64');
@@ -58,11 +66,12 @@ test("a table's SAS opens no table while another differs from it only in case", 
     const request = { method: 'GET', target, headers: {}, body: Buffer.alloc(0), secure: false };
     return (await regions.until(endpoint('A').handle(request))).status;
   };
-  await statusOf(a, 'POST', '/Tables', { TableName: 'Mixed' });
+  await change('POST', '/Tables', { TableName: 'Mixed' });
   expect(await read('Mixed')).toBe(200);
-  await statusOf(a, 'POST', '/Tables', { TableName: 'MIXED' });
-  expect([await read('Mixed'), await read('MIXED')]).toEqual([403, 403]);
-  await statusOf(a, 'DELETE', "/Tables('MIXED')");
+  await change('POST', '/Tables', { TableName: 'MIXED' });
+  expect([await read('Mixed'), await read('MIXED')]).toEqual([status, status]);
+  expect(warn).toHaveBeenCalledTimes(warnings);
+  await change('DELETE', "/Tables('MIXED')");
   expect(await read('Mixed')).toBe(200);
 });
 
