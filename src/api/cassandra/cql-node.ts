@@ -19,7 +19,7 @@ interface Prepared {
 
 type SchemaListener = (change: SchemaChange) => void;
 
-/** In characters of statement text; each statement also counts for its plan. */
+/** Limits of the cache of prepared statements, in characters of text. Each entry also counts `plan` more. */
 const PREPARED_WEIGHT = { total: 4 << 20, plan: 400, textMax: 1 << 20 };
 const SCHEMA_POLL_MS = 250;
 
@@ -50,7 +50,7 @@ export class CqlNode implements Node {
       for (const listener of this.#listeners) listener(change);
   }
 
-  /** Reports schema changes made in any region. */
+  /** Calls `listener` for each schema change, whichever region made it. */
   subscribe(listener: SchemaListener): Cancel {
     if (this.#listeners.size === 0) this.#poll();
     this.#listeners.add(listener);
@@ -82,7 +82,7 @@ export class CqlNode implements Node {
     return plan;
   }
 
-  /** The id is the same in every region. */
+  /** Compiles and caches a statement. Its id is a hash of keyspace and text, so all regions agree on it. */
   prepare(text: string, keyspace: string | undefined): { id: Buffer; plan: Plan } {
     if (text.length > PREPARED_WEIGHT.textMax) refuse('A prepared statement is limited to 1 MiB');
     const plan = this.compile(text, keyspace);
@@ -98,7 +98,7 @@ export class CqlNode implements Node {
     return { id, plan };
   }
 
-  /** Compiles the statement again if the schema has changed. */
+  /** The plan of a prepared statement, compiled again if the schema has changed. */
   planOf(id: Buffer): Plan {
     const prepared = this.#prepared.get(id.toString('latin1'));
     if (prepared === undefined)
@@ -111,7 +111,7 @@ export class CqlNode implements Node {
     return prepared.plan;
   }
 
-  /** Checks that the session may run the plan. */
+  /** Creates the state of one request. Refuses a write on a connection with a read-only key. */
   request(
     plan: Pick<Plan, 'isRead'>,
     session: Session,

@@ -17,14 +17,14 @@ export const ERROR_CODES = {
 } as const;
 
 interface Details {
-  /** Of a syntax error: the offset in the statement. */
+  /** For a syntax error: its offset in the statement. */
   readonly position?: number;
-  /** What already exists. */
+  /** For `alreadyExists`: the keyspace and table that exist. */
   readonly keyspace?: string;
   readonly table?: string;
   /** The function that failed, and the types of its arguments. */
   readonly call?: { readonly name: string; readonly types: readonly string[] };
-  /** Of the statement that is not prepared. */
+  /** For `unprepared`: the id of the unknown statement. */
   readonly id?: Buffer;
 }
 

@@ -6,7 +6,7 @@ export interface Release {
   readonly protocolVersion: number;
 }
 
-/** cqlsh sends DESCRIBE only to Cassandra 4 and later. */
+/** Announced unless `--strict` is set, because cqlsh sends DESCRIBE only to Cassandra 4 and later. */
 const CURRENT: Release = { version: '5.0.0', cqlVersion: '3.4.7', protocolVersion: 5 };
 const AZURE: Release = { version: '3.11.2', cqlVersion: '3.4.4', protocolVersion: 4 };
 

@@ -1,4 +1,4 @@
-/** What a statement runs with, and what it gives. */
+/** The inputs of a running statement (node, session, options and bound values) and its results. */
 import type { Json } from '../../base/index.ts';
 import type { CellTime } from '../../resource/index.ts';
 import type { ApiContext, RequestSteps } from '../protocol/index.ts';
@@ -6,7 +6,7 @@ import type { Catalog, SchemaChange } from './schema/catalog.ts';
 import type { Table } from './schema/table.ts';
 import type { CqlType } from './types/cql-type.ts';
 
-/** By protocol code. */
+/** Indexed by their codes in the protocol. */
 export const CONSISTENCY_LEVELS = [
   'ANY',
   'ONE',
@@ -34,12 +34,12 @@ export interface Session {
   /** The address that the client connected to. */
   readonly host: string;
   readonly port: number;
-  /** Whether that is the global port, which follows the first region through failovers. */
+  /** Whether `port` is the global port, which after a failover leads to the new first region. */
   readonly isGlobal: boolean;
   keyspace: string | undefined;
   isReadOnly: boolean;
   isClosed: boolean;
-  /** The DRIVER_NAME of STARTUP. */
+  /** The DRIVER_NAME option of the STARTUP message. */
   driverName?: string | undefined;
 }
 
@@ -48,12 +48,14 @@ export interface QueryOptions {
   readonly consistency?: (typeof CONSISTENCY_LEVELS)[number];
   readonly pageSize?: number | undefined;
   readonly pagingState?: Buffer | undefined;
-  /** A full page gets a paging state only if rows follow. */
+  /** If set, a full page gets a paging state only if more rows follow. */
   readonly avoidsEmptyPage?: boolean;
-  /** The caller reads the rows, so none may be encoded. */
+  /** The caller needs the rows as values, not already encoded for the wire. */
   readonly needsValues?: boolean;
   readonly timestamp?: CellTime | undefined;
-  /** Unix seconds that replace the clock in deciding what has expired, and when new cells do. */
+  /**
+   * The client's `now_in_seconds`. It replaces the clock for testing expiry and for the expiry of new cells.
+   */
   readonly nowSeconds?: number | undefined;
 }
 
@@ -64,13 +66,15 @@ export interface Request {
   /** By bind marker; undefined where unset. */
   readonly values: readonly (Json | undefined)[];
   readonly nowSeconds: number;
-  /** Every write, and every read that can follow one, runs as one of these. */
+  /**
+   * Runs each write, and each read that may follow one, so that no client retries a partly applied request.
+   */
   readonly steps: RequestSteps;
   /** The request units spent so far. */
   charge: number;
   /** The items that were loaded so far. */
   examined: number;
-  /** A reading of the monotonic clock. */
+  /** When the request arrived, by the monotonic clock. */
   readonly arrivedMs: number;
 }
 

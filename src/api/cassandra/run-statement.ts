@@ -26,7 +26,9 @@ function displayed(type: CqlType, value: Json | undefined): Json {
   ) as Json;
 }
 
-/** As `SELECT JSON`, with only the columns that the item holds: static columns have an item of their own. */
+/**
+ * A stored item in the form of `SELECT JSON`, with only its own columns: static columns are in another item.
+ */
 function storedRows(node: CqlNode, table: Table, text: string): Json[] {
   const stored = parseItem(Buffer.from(text));
   const item = liveItem(table, stored, Math.floor(node.context.runtime.nowMs() / 1000));

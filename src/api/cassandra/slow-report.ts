@@ -1,17 +1,14 @@
-/** Reports a slow statement. */
+/** Adds slow statements to the log of slow operations, with `?` in place of their constants. */
 import { listShape, withShortLists } from '../protocol/index.ts';
 import { type Token, Tokens } from './cql/tokens.ts';
 import type { Plan } from './plan/plan.ts';
 import type { Request, Result } from './request.ts';
 
 const TOKENS_MAX = 2000;
-/** A longer statement is not split into tokens a second time, which would hold up other clients. */
+/** The shape of a longer statement is not computed: tokenizing it again would hold up other clients. */
 const SHAPED_LENGTH_MAX = 256 * 1024;
 
-/**
- * Adds a statement on rows, or a batch of them, to the slow operations if it is one. `result` is undefined if
- * it failed.
- */
+/** Logs a statement or batch on a user's table if it was slow. `result` is undefined if it failed. */
 export function noteIfSlow(request: Request, plans: readonly Plan[], result: Result | undefined): void {
   const { slowLog, runtime } = request.node.context;
   const durationMs = runtime.monotonicMs() - request.arrivedMs;
@@ -33,7 +30,7 @@ export function noteIfSlow(request: Request, plans: readonly Plan[], result: Res
   });
 }
 
-/** Under overload every run of a prepared statement is slow. */
+/** Shapes are cached, because under overload every run of a prepared statement is slow. */
 const shapes = new WeakMap<Plan, string>();
 
 function shapeOfPlan(plan: Plan): string {

@@ -4,7 +4,10 @@ import { parseName, parseOrdering, parseType } from './parse-term.ts';
 import type { ColumnSyntax, CqlStatement, Definition } from './syntax.ts';
 import type { Tokens } from './tokens.ts';
 
-/** Parses a statement with IF EXISTS on a view, function, aggregate or trigger. Undefined for any other. */
+/**
+ * Parses DROP or ALTER … IF EXISTS of a view, function, aggregate or trigger. Orrery has no such objects, so
+ * the statement does nothing. Undefined for any other statement.
+ */
 export function parseAbsent(tokens: Tokens, kind: Definition['kind']): CqlStatement | undefined {
   const accepts = (...object: string[]) => tokens.accept(...object, 'if', 'exists');
   if (kind !== 'create' && accepts('materialized', 'view')) {
@@ -113,7 +116,7 @@ function parseAlteration(tokens: Tokens, definition: Definition): void {
   if (verb === 'add') definition.added = list(parseColumn);
   else if (verb === 'drop') definition.dropped = list(parseName);
   else definition.renamed = tokens.separated(() => [tokens.name(), tokens.expect('to').name()], 'and');
-  // Schema dumps carry the time of a drop. A dropped column loses its cells of all times.
+  // Schema dumps have USING TIMESTAMP here. It is ignored: a dropped column loses all its cells.
   if (verb === 'drop' && tokens.accept('using', 'timestamp') && tokens.take().kind !== 'integer')
     tokens.fail();
 }

@@ -31,7 +31,7 @@ export function parseTerm(tokens: Tokens): Term {
   return parseChain(tokens, product(), () => tokens.sign(), product);
 }
 
-/** Operations of one precedence, from left to right. Each is a level of nesting. */
+/** Parses left-associative operators of one precedence. Each counts towards the limit on nesting. */
 function parseChain(
   tokens: Tokens,
   left: Term,

@@ -46,7 +46,7 @@ function parseStatement(tokens: Tokens): CqlStatement {
 const parseWhere = (tokens: Tokens): Relation[] => tokens.expect('where').separated(parseRelation, 'and');
 
 function parseSelect(tokens: Tokens): Select {
-  // Both modifiers are also valid column names.
+  // JSON and DISTINCT are also valid column names, so the next token decides.
   const modifier = (word: string) =>
     !['from', ',', 'as', '.', '+', '/', '%'].some((next) => tokens.is(next, 1)) && tokens.accept(word);
   const selector = () => ({

@@ -6,10 +6,10 @@ export interface QualifiedName {
   readonly name: string;
 }
 
-/** A type as written. `frozen` is a name with one part. */
+/** A type as written. `frozen<T>` has the name `frozen` and the one part `T`. */
 export interface TypeSyntax extends QualifiedName {
   readonly parts: readonly TypeSyntax[];
-  /** Of a vector. */
+  /** The number of elements, if the type is a vector. */
   readonly dimension?: number;
 }
 
@@ -22,7 +22,7 @@ export type Term =
   | { readonly kind: 'marker'; readonly index: number; readonly name: string | undefined }
   /** A tuple of one item also stands for parentheses. */
   | { readonly kind: 'list' | 'set' | 'tuple'; readonly items: readonly Term[] }
-  /** Also a user-defined value, whose keys parse as columns. */
+  /** Also the literal of a user-defined type, whose field names are parsed as `column` terms. */
   | { readonly kind: 'map'; readonly entries: readonly (readonly [Term, Term])[] }
   | { readonly kind: 'call'; readonly name: string; readonly items: readonly Term[] }
   | { readonly kind: 'hint' | 'cast'; readonly of: Term; readonly type: TypeSyntax }
@@ -117,11 +117,11 @@ export interface IndexSyntax {
   readonly name: string | undefined;
   readonly column: string;
   readonly part: string | undefined;
-  /** The implementation after USING. */
+  /** The index class after USING. */
   readonly using: string | undefined;
 }
 
-/** A CREATE, ALTER or DROP statement. The clauses that it lacks are empty. */
+/** A CREATE, ALTER or DROP statement. Clauses that the statement does not have are empty. */
 export interface Definition {
   readonly kind: 'create' | 'alter' | 'drop';
   readonly object: 'keyspace' | 'table' | 'type' | 'index';

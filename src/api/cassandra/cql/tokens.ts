@@ -30,7 +30,7 @@ const PATTERNS: readonly [Token['kind'] | 'space', RegExp][] = [
   ['symbol', /[<>!+-]=|\.\.|[-+*/%=<>()[\]{},.;:?]/y],
 ];
 
-/** A name as a statement must spell it. */
+/** A name, in double quotes if CQL needs them. */
 export function quoteName(name: string): string {
   return /^[a-z][a-z\d_]*$/.test(name) && !RESERVED.has(name) ? name : `"${name.replaceAll('"', '""')}"`;
 }
@@ -138,21 +138,21 @@ export class Tokens {
     return this.accept('.') ? { keyspace: name, name: this.name() } : { name };
   }
 
-  /** One item or more. */
+  /** Parses one or more items with `separator` between them. */
   separated<T>(parse: (tokens: Tokens) => T, separator = ','): T[] {
     const items = [parse(this)];
     while (this.accept(separator)) items.push(parse(this));
     return items;
   }
 
-  /** Any number of items with commas, then the closing symbol. */
+  /** Parses zero or more comma-separated items, then the symbol `close`. */
   until<T>(close: string, parse: (tokens: Tokens) => T): T[] {
     const items = this.is(close) ? [] : this.separated(parse);
     this.expect(close);
     return items;
   }
 
-  /** Bounds the parser's recursion. */
+  /** Runs `parse` one level deeper, and refuses nesting that could overflow the stack. */
   nested<T>(parse: () => T): T {
     if (++this.#depth > DEPTH_MAX) this.fail(`nesting is limited to ${DEPTH_MAX} levels`);
     const result = parse();

@@ -30,13 +30,13 @@ const NEEDS_FILTERING =
   'use ALLOW FILTERING';
 
 export interface BoundAccess extends Access {
-  /** Applies the restrictions that the access does not guarantee. */
+  /** Tests a row against the restrictions that the key or index lookup does not guarantee. */
   matches(row: Row): boolean;
   /** The columns that `matches` reads. */
   readonly tested: readonly Column[];
 }
 
-/** The kind of index that serves a restriction other than a bound. */
+/** The `StoredIndex.part` that serves an `=`, IN or CONTAINS restriction. Undefined for an inequality. */
 function indexPartOf({ form, operator, left }: Restriction): string | undefined {
   if (form !== 'column') return form === 'element' ? 'entries' : undefined;
   if (operator === '=' || operator === 'in') return isCollection(left.type) ? 'full' : '';
@@ -44,7 +44,10 @@ function indexPartOf({ form, operator, left }: Restriction): string | undefined 
   return operator === 'contains key' ? 'keys' : undefined;
 }
 
-/** The index that permits a restriction without ALLOW FILTERING. Bounds need a storage-attached one. */
+/**
+ * The index that permits a restriction without ALLOW FILTERING. An inequality needs a storage-attached index
+ * (SAI).
+ */
 function indexOf({ stored }: Table, restriction: Restriction): StoredIndex | undefined {
   const isRange = restriction.form === 'column' && isBound(restriction);
   const wanted = isRange ? '' : indexPartOf(restriction);
@@ -54,7 +57,10 @@ function indexOf({ stored }: Table, restriction: Restriction): StoredIndex | und
   return indexes.find(({ attached }) => attached) ?? (isRange ? undefined : indexes[0]);
 }
 
-/** False where equal values need not be equal JSON scalars, or the value is not in the row's item. */
+/**
+ * Whether the engine's index can find the matches. It cannot if equal values may differ as JSON (decimals,
+ * and types that are not scalar), or for a static column, which is stored in another item than the row.
+ */
 function isIndexable({ columns: [{ kind }], operandType }: Restriction): boolean {
   return kind !== 'static' && Boolean(operandType.scalar) && operandType.kind !== 'decimal';
 }
@@ -76,7 +82,7 @@ function allOf(terms: Filter[]): Filter | undefined {
   return terms.length > 1 ? { kind: 'and', terms } : terms[0];
 }
 
-/** The types whose JSON numbers sort as CQL sorts them. Their other values, if any, are strings. */
+/** Types stored as JSON numbers that sort in CQL's order. A value that no JSON number holds is a string. */
 const NUMBER_ORDERED = new Set(
   'tinyint smallint int bigint varint float double timestamp date time'.split(' '),
 );
@@ -85,7 +91,7 @@ function isIndexOrdered({ form, columns: [{ kind, type }] }: Restriction): boole
   return form === 'column' && kind !== 'static' && (isText(type) || NUMBER_ORDERED.has(type.kind));
 }
 
-/** For each column whose index can serve bounds, those bounds. */
+/** The inequalities that an index can serve, grouped by column. */
 function indexedBounds({ stored }: Table, restrictions: readonly Restriction[]): Restriction[][] {
   const bounds = restrictions.filter(isBound).filter(isIndexOrdered);
   return [...new Set(stored.indexes.map(({ column }) => column))]
@@ -93,7 +99,7 @@ function indexedBounds({ stored }: Table, restrictions: readonly Restriction[]):
     .filter((ofColumn) => ofColumn.length > 0);
 }
 
-/** A superset of the rows within the bounds of one column, if the index can give one. */
+/** An index filter for a superset of the rows within one column's bounds. Empty if none is possible. */
 function rangeFilter(bounds: readonly Restriction[], request: Request): Filter[] {
   const [{ property, type }] = (bounds[0] as Restriction).columns;
   const path = [property];
@@ -105,11 +111,11 @@ function rangeFilter(bounds: readonly Restriction[], request: Request): Filter[]
   }
   const range: Filter = { kind: 'and', terms };
   if (isText(type)) return [range];
-  // The strings are huge integers, infinities, negative zero and the value of zero bytes.
+  // Also match every value stored as a string: huge integers, infinities, negative zero and the empty value.
   return [{ kind: 'or', terms: [range, { kind: 'range', path, from: { value: '', isInclusive: true } }] }];
 }
 
-/** The statement that creates an index for a query which scans the whole table. */
+/** For a query that scans the whole table, the CREATE INDEX statement that would help it, if any. */
 export function suggestedIndex(table: Table, { all, partition }: Where): string | undefined {
   if (partition || table.hasCounters) return undefined;
   const candidates = [
@@ -148,7 +154,7 @@ export function compileAccess(
       return [restriction, index && analyzerOf(index)];
     }),
   );
-  // The stored index has the text as it was written, so a comparison of analyzed text scans.
+  // The index holds text as it was written. A restriction whose index folds case or accents needs a scan.
   const indexed = unserved.filter(
     (each) => !isBound(each) && isIndexable(each) && indexOf(table, each) && !analyzers.get(each),
   );

@@ -54,7 +54,7 @@ function floatSum(type: CqlType, isAverage: boolean): Accumulator {
 
 function exactSum(type: CqlType, isAverage: boolean): Accumulator {
   let [sum, scale, count] = [0n, 0, 0];
-  // Small integers add up without a bigint each.
+  // Safe integers are summed as a number, which avoids creating a bigint for each value.
   let small = 0;
   return {
     add(value) {

@@ -1,4 +1,8 @@
-/** Compiles assignments and deletions of columns to edits of cells. */
+/**
+ * Compiles the SET clause of an UPDATE, and the columns of an INSERT or DELETE, to edits of cells. A cell is
+ * a value with a write timestamp and an expiry. A column has one cell, or one for each element if it is a
+ * collection or user-defined type that is not frozen. A cell with a null value is a tombstone.
+ */
 import type { Json } from '../../../base/index.ts';
 import {
   type Cell,
@@ -32,7 +36,7 @@ export interface Edit {
   readonly row: CellRow;
   readonly time: CellTime;
   readonly expiry: number;
-  /** The list elements that the statement has written so far, which its later operations see. */
+  /** The list elements that the statement has written so far. Its later assignments must see them. */
   readonly listWrites: [column: Column, key: string, cell: Cell][];
 }
 
@@ -40,16 +44,16 @@ type Apply = (edit: Edit, value: Json) => void;
 
 export interface ColumnWrite {
   readonly column: Column;
-  /** Undefined leaves the column as it is. */
+  /** Gives undefined for an unset bind marker, which leaves the column as it is. */
   readonly value: Evaluate<Json | undefined>;
   readonly apply: Apply;
-  /** Whether `apply` may refuse this value. */
+  /** Whether `apply` may throw for this value. A write to several partitions then does a dry run first. */
   readonly mayRefuse?: ((value: Json) => boolean) | undefined;
 }
 
 interface Operation extends Pick<ColumnWrite, 'apply' | 'mayRefuse'> {
   readonly receiver: ColumnSpec;
-  /** Refuses a bad subscript before anything is written. */
+  /** Evaluates the subscript, so that a bad one is refused before anything is written. */
   readonly checkKey?: Evaluate;
 }
 
@@ -68,20 +72,23 @@ function putElement(edit: Edit, column: Column, key: string, value: Json): void 
   if (column.type.kind === 'list') edit.listWrites.push([column, key, cell]);
 }
 
-/** A number that no other region has, nor this region after it loses its disk. */
+/** The region's replica id. It is unique among regions, and a region that loses its disk gets a new one. */
 function originOf({ request }: Edit): number {
   const { account, region } = request.node.context.engine;
   return account.regions.find(({ name }) => name === region)?.origin ?? refuse('The region was removed');
 }
 
-/** List elements are keyed by time, region and position. Prepended ones count the time backwards. */
+/**
+ * Writes one cell for each element. The key of a list element is made of the time, the region and its
+ * position in `value`. Prepending counts the time backwards, so that later elements sort first.
+ */
 function addElements(edit: Edit, column: Column, value: Json, isPrepended = false): void {
   const { type } = column;
   let keyOf = (element: Json, index: number) => (type.udt ? String(index) : elementKey(type, element));
   if (type.kind === 'list') {
     const { cells } = groupIn(edit, column);
     let prefix: string;
-    // Another node of the region may have taken the same microsecond.
+    // Another node of this region may have used the same microsecond, so retry until the key is free.
     do {
       const now = edit.request.node.tick();
       const time = isPrepended ? `a${hexOf(Number.MAX_SAFE_INTEGER - now, 14)}` : `b${hexOf(now, 14)}`;
@@ -93,7 +100,7 @@ function addElements(edit: Edit, column: Column, value: Json, isPrepended = fals
     if (element !== null) putElement(edit, column, keyOf(element, index), element);
 }
 
-/** The live elements of a list, in order. Other statements of a batch have not changed them. */
+/** The live elements of a list, in order. It shows this statement's writes, but not the rest of its batch. */
 function listCells({ writer, row, listWrites }: Edit, column: Column): [string, Cell][] {
   const item = writer.live((row.key as ItemKey).id);
   const cells = new Map(item && decodeRow(item).groups.get(column.property)?.cells);
@@ -107,13 +114,13 @@ export function setterOf(column: Column): Apply {
   if (!column.type.isMultiCell)
     return (edit, value) => putCell(edit.row, column.property, cellOf(edit, value));
   return (edit, value) => {
-    // One microsecond earlier, so that the tombstone spares the new elements.
+    // The tombstone for the old elements is one microsecond earlier, so that it does not delete the new ones.
     deleteCells(groupIn(edit, column), cellTimeOf(jsonInteger(BigInt(edit.time) - 1n)));
     addElements(edit, column, value);
   };
 }
 
-/** Each region adds to a total of its own, so concurrent increments never meet in one cell. */
+/** A counter is the sum of one cell for each region, so increments in different regions never conflict. */
 function incrementOf(column: Column, sign: bigint): Apply {
   return (edit, value) => {
     if (value === null) refuse('Invalid null value for counter increment');
@@ -142,7 +149,7 @@ function removalOf(column: Column): Operation {
   };
 }
 
-/** `kind` describes the column. */
+/** Refuses an operator that the column does not support. `kind` describes the column in the message. */
 function refuseOperation({ target, operator, value }: Assignment, kind: string, { name }: Column): never {
   const [left, right] = [termText(target), termText(value)];
   if (operator === 'delete') refuse(`Invalid deletion operation for ${kind} column ${name}`);

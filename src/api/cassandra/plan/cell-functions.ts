@@ -9,9 +9,9 @@ import { type CqlType, TYPES } from '../types/cql-type.ts';
 
 /** The part of a column that is selected. */
 export interface CellSelection {
-  /** An element or a field. */
+  /** True for one element or one field; false for a slice or the whole column. */
   readonly isSingle: boolean;
-  /** Tests the names of cells: sort keys of elements, or positions of fields. */
+  /** Returns a test for the names of the selected cells: sort keys of elements, or positions of fields. */
   filter(request: Request): (name: string) => boolean;
   /** The selected value. */
   evaluate(request: Request, row?: Row): Json;
@@ -31,7 +31,10 @@ function cellsOf(row: Row | undefined, column: Column): [string, Cell | undefine
     : [...live];
 }
 
-/** Gives a list, with an entry for each cell, for a collection or user-defined value that is not frozen. */
+/**
+ * Compiles a call of the function `name`. For a collection or user-defined value that is not frozen, `ttl`
+ * and `writetime` return a list with one entry for each selected cell.
+ */
 export function cellFunctionOf(
   name: string,
   table: Table,

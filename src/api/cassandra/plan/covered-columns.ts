@@ -1,4 +1,7 @@
-/** Finds the aggregating SELECTs that need no order of rows, or that indexes can answer without the rows. */
+/**
+ * Recognizes two kinds of aggregate query that have a faster plan: those whose result does not depend on the
+ * order of rows, and those that the indexes cover, so that no row has to be loaded.
+ */
 import type { Select, Term } from '../cql/syntax.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { isFloating } from '../types/arithmetic.ts';
@@ -12,11 +15,11 @@ function isOrderFree(term: Term, table: Table): boolean {
   if (argument?.kind !== 'column') return argument === undefined;
   if (term.name === 'count') return true;
   const { type } = table.column(argument.name);
-  // Floating-point sums round differently, and of equal decimals such as 1.0 and 1.00 the first wins.
+  // A floating-point sum depends on the order. So do min and max of decimals: of 1.0 and 1.00 the first wins.
   return term.name === 'sum' || term.name === 'avg' ? !isFloating(type) : type.kind !== 'decimal';
 }
 
-/** Whether the statement aggregates whole partitions to a result that is the same in any order of them. */
+/** Whether the statement only aggregates over a whole-table scan, with the same result in any row order. */
 export function needsNoOrder(table: Table, select: Select, where: Where): boolean {
   if (where.partition || where.tokens.length > 0) return false;
   if (select.isDistinct || select.partitionLimit || select.groupBy.length > 0) return false;
@@ -24,8 +27,8 @@ export function needsNoOrder(table: Table, select: Select, where: Where): boolea
 }
 
 /**
- * The columns that the statement reads; undefined if it needs the rows. It does in a table with clustering
- * columns, because no index shows which rows a range tombstone covers.
+ * The columns that the statement reads, if indexes cover them all. Undefined if rows must be loaded, as
+ * always in a table with clustering columns: no index shows which rows a range tombstone has deleted.
  */
 export function coveredColumns(
   table: Table,
@@ -36,7 +39,8 @@ export function coveredColumns(
   const { indexes, droppedProperties } = table.stored;
   if (indexes.length === 0 || table.clustering.length > 0 || selection.aggregates.length === 0)
     return undefined;
-  // No index shows which rows had cells only in dropped columns. Such a row passes no filter on a value.
+  // A row whose only cells were in dropped columns no longer exists, but the indexes do not show that. A
+  // filter on a non-key column excludes such rows anyway.
   const hasValueFilter = where.all.some(({ columns }) => columns.some(({ isKey }) => !isKey));
   if (droppedProperties.length > 0 && !hasValueFilter) return undefined;
   // Indexes give rows in insertion order.

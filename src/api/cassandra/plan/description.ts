@@ -35,7 +35,7 @@ function offsetOf(state: Buffer, catalog: Catalog): number {
   return Number(offset);
 }
 
-/** In a keyspace of the user, the result also has the owners of the token ranges. */
+/** DESCRIBE CLUSTER. In a user's keyspace, the result also lists the owners of token ranges. */
 function compileCluster(catalog: Catalog, keyspace: string | undefined) {
   const hasRanges = keyspace !== undefined && !catalog.keyspaces.get(keyspace)?.isSystem;
   const columns = textColumns(['cluster', 'partitioner', 'snitch']);

@@ -15,7 +15,7 @@ import { TIME_FUNCTIONS, timeConversions } from './time-functions.ts';
 
 const { timestamp, date, blob, text, int, float, double } = TYPES;
 
-/** The result has the argument's type. */
+/** A function of one number, whose result has the argument's type. */
 function numeric(apply: (type: CqlType, value: Json) => Json): Builtin {
   return (type) => (type && isNumeric(type) ? [unary(type, type, (value) => apply(type, value))] : []);
 }
@@ -86,7 +86,7 @@ const BUILTINS: readonly (readonly [string, Builtin])[] = [
   ...[...SIMILARITIES].map(([name, each]) => [`similarity_${name}`, similarityOf(name, each)] as const),
 ];
 
-/** Cassandra 5 writes `to_date` where earlier versions write `toDate`. */
+/** A function name without underscores: Cassandra 5 has `to_date` where earlier versions have `toDate`. */
 export const plainName = (name: string): string => name.replaceAll('_', '');
 
 const FUNCTIONS = new Map(BUILTINS.map(([name, builtin]) => [plainName(name), builtin]));
@@ -110,7 +110,7 @@ function blobConversion(name: string): Builtin | undefined {
   return () => [unary(parameter, returns, convert)];
 }
 
-/** `receiver` is the type that the result must have, if any. */
+/** Looks up a function by name. `receiver` is the type that the result must have, which `fromJson` needs. */
 export function builtinOf(name: string, receiver: CqlType | undefined): Builtin {
   if (plainName(name) !== 'fromjson')
     return blobConversion(name) ?? FUNCTIONS.get(plainName(name)) ?? refuse(`Unknown function '${name}'`);

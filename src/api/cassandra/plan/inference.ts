@@ -1,4 +1,4 @@
-/** The types of terms that state none: constants, bind markers and what is built only from them. */
+/** Infers types for untyped terms: constants, bind markers and terms that are built only from them. */
 import type { Term } from '../cql/syntax.ts';
 import { subterms } from '../cql/term-text.ts';
 import { type CqlType, isSequence, TYPES } from '../types/cql-type.ts';
@@ -19,7 +19,7 @@ export function isUntyped(term: Term): boolean {
   return !['column', 'hint', 'cast'].includes(term.kind) && subterms(term).every(isUntyped);
 }
 
-/** The type of an untyped term where its surroundings allow several. Bind markers have none. */
+/** The type to give an untyped term if its context allows several. Undefined for a bind marker. */
 export function preferredType(term: Term): CqlType | undefined {
   const parts = term.kind === 'call' ? [] : subterms(term).map(preferredType);
   const [first, second] = parts;
@@ -46,7 +46,7 @@ export function preferredType(term: Term): CqlType | undefined {
   }
 }
 
-/** Undefined unless one of the types is a number wider than `int`. */
+/** The widest numeric type in the list. Undefined unless one is wider than `int`. */
 function widest(types: readonly (CqlType | undefined)[]): CqlType | undefined {
   return [decimal, double, varint, bigint].find((type) => types.includes(type));
 }

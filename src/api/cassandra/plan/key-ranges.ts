@@ -1,4 +1,4 @@
-/** Turns bound restrictions into keys, slices of ids and ranges of the ring. */
+/** Evaluates key restrictions to partition keys, slices (ranges of row ids) and token ranges. */
 import type { Json } from '../../../base/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
@@ -42,7 +42,10 @@ function prefixSlice(table: Table, prefix: readonly Json[]): Slice {
   return { from, to: afterPrefix(from), isPoint: prefix.length === table.clustering.length };
 }
 
-/** One slice for each column of the bound, since the columns may run in different directions. */
+/**
+ * The slices that satisfy an inequality such as `(a, b) > (1, 2)`. There is one for each of its columns,
+ * because some may be stored in ascending and others in descending order.
+ */
 function boundSlices(table: Table, prefix: Json[], bound: Restriction, request: Request): Slice[] {
   const [values = []] = tuplesOf(bound, request);
   return bound.columns.map(({ isDescending = false }, index) => {

@@ -28,7 +28,7 @@ function defaultOf(type: CqlType): Json {
   return isCollection(type) ? [] : type.parts.map(defaultOf);
 }
 
-/** A function of a value of any type, and of `others`, the last of which may be optional. */
+/** Defines a function whose first argument has any type, followed by `others` and one `optional` argument. */
 function masking(
   overloadOf: (
     type: CqlType,

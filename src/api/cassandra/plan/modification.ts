@@ -45,10 +45,13 @@ interface Bound {
 
 type Bind = (request: Request, writes: readonly ColumnWrite[]) => Bound;
 
-/** The cluster version whose nodes all keep the `writtenAt` of a range tombstone. */
+/** From this cluster version on, every node preserves the `writtenAt` of a range tombstone. */
 const DATED_RANGES_VERSION = 2;
 const RESERVED_TIMESTAMP = String(-(2n ** 63n));
-/** Smaller values exceed the limit of a row only if the row is almost full already. */
+/**
+ * A write of a larger value gets a dry run, because its row may become too large. A smaller value exceeds the
+ * limit only if the row is almost full already.
+ */
 const LARGE_VALUE_BYTES = 64 << 10;
 
 const isStatic = ({ kind }: Column) => kind === 'static';
@@ -129,7 +132,7 @@ function bindCondition(tests: 'exists' | 'not exists' | Restriction[], request: 
   };
 }
 
-/** Rewrites the key columns of an INSERT as relations. */
+/** Moves the key columns of an INSERT into a WHERE clause, so that it compiles like an UPDATE. */
 function withKeyInWhere(statement: Modification, table: Table): Modification {
   if (statement.kind !== 'insert') return statement;
   const keys = statement.assignments.filter(
@@ -169,7 +172,7 @@ function checkKeyRestrictions(
   );
 }
 
-/** What a statement changes in each partition. */
+/** What a statement changes in each partition: single rows, only static columns, or slices of rows. */
 function targetOf(
   table: Table,
   { kind, condition }: Modification,
@@ -189,7 +192,7 @@ function targetOf(
       );
   }
   if (where.open.length === 0) return 'rows';
-  // A row of a compact table may lack its last clustering values.
+  // In a COMPACT STORAGE table, a row may omit its last clustering values.
   const isPrefix = where.prefix.length > 0 && where.bounds.length + where.residual.length === 0;
   if (kind !== 'delete' && table.stored.isCompact && isPrefix) return 'rows';
   if (kind !== 'delete') {
@@ -276,7 +279,8 @@ function rowMutation(
 ): Mutation {
   const { isCompact } = table.stored;
   const key = itemKeyOf(table, partition, isCompact ? compactClustering(table, clustering) : clustering);
-  // A row of a compact table exists through its values, if the table has columns for any.
+  // INSERT writes a row marker, a cell that keeps the row alive without values. A COMPACT STORAGE table uses
+  // markers only if it has no non-key columns.
   const hasMarker =
     kind === 'insert' && key.id !== STATIC_ID && !(isCompact && table.columns.at(-1)?.isKey === false);
   if (isCompact && kind === 'insert' && !hasMarker && writes.length === 0 && table.clustering.length > 0)

@@ -31,7 +31,7 @@ export class NearestRows {
     if (this.#best.length > this.#limit) this.#best.pop();
   }
 
-  /** The nearest first. */
+  /** The rows kept so far, nearest first. */
   get rows(): Row[] {
     return this.#best.map(({ row }) => row);
   }

@@ -7,7 +7,7 @@ import { type CqlType, typeName } from '../types/cql-type.ts';
 export interface Overload {
   readonly parameters: readonly CqlType[];
   readonly returns: CqlType;
-  /** Without it, a null argument gives null. */
+  /** Whether `apply` is called with null arguments. Otherwise a null argument gives null. */
   readonly takesNull?: boolean;
   apply(values: readonly Json[], request: Request): Json;
 }
@@ -17,7 +17,7 @@ export type Builtin = (first: CqlType | undefined) => readonly Overload[];
 
 const RESULT_LENGTH_MAX = 64 << 20;
 
-/** Nested calls can double a text at each level. */
+/** Refuses a result that is too long. Nested calls could double a text at each level. */
 export function checkedLength(result: Json): Json {
   if (typeof result === 'string' && result.length > RESULT_LENGTH_MAX)
     refuse('The result of a function is limited to 64 MiB');

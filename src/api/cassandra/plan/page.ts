@@ -9,7 +9,7 @@ import { sizeOf } from '../types/values.ts';
 import type { Accumulator } from './aggregates.ts';
 import type { Selection } from './selection.ts';
 
-/** The last row read, and how many results were returned in all and from its partition. */
+/** What a paging state holds: the last row read, and the results so far, in total and from its partition. */
 interface Position {
   last: RowAddress;
   total: number;
@@ -20,9 +20,9 @@ export interface PageRules {
   readonly selection: Selection;
   readonly limit: number;
   readonly partitionLimit: number;
-  /** If set, it encodes each row in place of the selection. */
+  /** If set, it encodes rows for the wire directly, and `selection.project` is not called. */
   readonly transcoder?: RowTranscoder | undefined;
-  /** With GROUP BY, gives the same text for the rows of a group. */
+  /** With GROUP BY: returns a key that is equal for the rows of one group. */
   readonly groupKey: ((request: Request, row: Row) => string) | undefined;
 }
 
@@ -97,7 +97,7 @@ export class Page {
     return inPartition === partitionLimit ? 'next partition' : 'next row';
   }
 
-  /** Returns false if the page has no room for another result. */
+  /** Counts one more result. Returns false if the page is full or the LIMIT is reached. */
   #startResult(): boolean {
     this.#closeGroup();
     if (this.#position.total >= this.#rules.limit) return false;

@@ -16,14 +16,16 @@ import { checkStrictBatch } from './strict.ts';
 
 export interface Plan {
   readonly variables: readonly ColumnSpec[];
-  /** The variables that make up the partition key. */
+  /** The indexes of the variables that make up the partition key, by which drivers route the request. */
   readonly routing?: readonly number[];
   /** The result columns, if they are known beforehand. */
   readonly columns?: readonly ColumnSpec[];
   readonly isRead?: boolean;
-  /** A read of the keyspace `system`, which needs no storage. */
+  /** The statement reads the keyspace `system`, which is answered without access to storage. */
   readonly readsTopology?: boolean;
-  /** For the report of a slow statement: its text, its first table, and the index that it lacks. */
+  /**
+   * For the log of slow operations: the statement's text, its first table, and an index that would help it.
+   */
   source?: { readonly kind: CqlStatement['kind']; readonly text: string };
   readonly table?: Table | undefined;
   readonly suggestedIndex?: string | undefined;

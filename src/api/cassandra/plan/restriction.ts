@@ -18,7 +18,7 @@ import {
 } from './terms.ts';
 
 export interface Restriction {
-  /** What the left side is: `call` stands for `token()`. */
+  /** The kind of term on the left side. `call` means `token()`. */
   readonly form: Term['kind'];
   readonly columns: readonly [Column, ...Column[]];
   readonly operator: Operator;
@@ -73,7 +73,7 @@ function receiverOf(
   return { name: left.kind === 'element' ? `value(${name})` : name, type };
 }
 
-/** In a condition, IN and CONTAINS ignore unset values. */
+/** `isCondition`: the relation is in an IF clause, where IN and CONTAINS ignore unset values. */
 export function compileRestriction(relation: Relation, scope: Scope, isCondition = false): Restriction {
   const {
     operator,

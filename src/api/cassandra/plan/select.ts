@@ -1,4 +1,7 @@
-/** Compiles SELECT. */
+/**
+ * Compiles SELECT: checks it by Cassandra's rules, and connects the choice of keys or index (`access.ts`),
+ * the reading of rows (`RowReader`) and the building of result pages (`Page`).
+ */
 import type { Json } from '../../../base/index.ts';
 import type { Select, Term } from '../cql/syntax.ts';
 import { termText } from '../cql/term-text.ts';
@@ -37,7 +40,7 @@ export function compileSelect(select: Select, scope: Scope) {
   const covered = coveredColumns(table, select, selection, where);
   const isUnordered = needsNoOrder(table, select, where);
   const isAggregated = selection.aggregates.length > 0 && !selection.readsCells;
-  // Groups, and the merge of ordered partitions, compare the clustering columns.
+  // GROUP BY, also when it merges ordered partitions, needs the clustering columns of each row.
   const keyColumns = groupKey ? table.clustering : [];
   const aggregated = isAggregated ? [...selection.columns, ...keyColumns] : undefined;
   const tested = (where.partition ? where.residual : where.all).flatMap(({ columns }) => columns);
@@ -100,13 +103,16 @@ export function compileSelect(select: Select, scope: Scope) {
   };
 }
 
-/** `read`: the only columns that the statement needs of a matching row. Undefined if no screen helps. */
+/**
+ * The columns to decode first, so that a scan need not parse whole rows. `read` is set if the statement needs
+ * no other columns of a matching row. Undefined if every row must be parsed anyway.
+ */
 function screenOf({ tested, matches }: BoundAccess, read?: readonly Column[]): Screen | undefined {
   if (read !== undefined) return { columns: [...tested, ...read], matches: undefined };
   return tested.length > 0 ? { columns: tested, matches } : undefined;
 }
 
-/** The result is one page, as in Cassandra. */
+/** Runs a query with ANN OF. Its result is a single page, as in Cassandra. */
 async function readNearest(
   table: Table,
   request: Request,
@@ -127,7 +133,10 @@ async function readNearest(
   };
 }
 
-/** Reads up to the limit from each partition, with the sort key as an extra column, and sorts by that. */
+/**
+ * ORDER BY over several partitions: reads up to the limit from each, with the sort key as an extra column,
+ * and sorts all rows by that key.
+ */
 async function mergePartitions(
   request: Request,
   rules: PageRules,
@@ -192,7 +201,7 @@ function followsKey(columns: readonly Column[], key: readonly Column[], { all }:
   return columns.every((column, index) => column === expected[index]);
 }
 
-/** Returns whether the rows come in the reverse of the clustering order. */
+/** Validates ORDER BY. Returns whether it asks for the reverse of the clustering order. */
 function checkOrder(table: Table, { orderBy }: Select, where: Where): boolean {
   if (orderBy.length === 0) return false;
   if (!where.partition)
@@ -211,7 +220,10 @@ function checkOrder(table: Table, { orderBy }: Select, where: Where): boolean {
   return reversals.size > 1 ? refuse('Unsupported order by relation') : reversals.has(true);
 }
 
-/** Only `floor` keeps the order of its column, so that the rows of a group are neighbours. */
+/**
+ * The column of a GROUP BY term. The only function allowed is `floor`: it preserves the column's order, so
+ * the rows of a group stay adjacent.
+ */
 function groupedColumn(table: Table, term: Term): Column {
   const first = term.kind === 'call' && term.name === 'floor' ? term.items[0] : term;
   if (first?.kind !== 'column')
@@ -246,7 +258,9 @@ function compileGroupKey({ groupBy }: Select, where: Where, scope: Scope): PageR
   return (request, row) => `${evaluate(request, row)} ${keyOf(row)} ${row.item._pk}`;
 }
 
-/** The sort key of a row's clustering columns up to `last`. A row of static values alone sorts first. */
+/**
+ * Returns a function for the sort key of the clustering columns up to `last`. A static-only row sorts first.
+ */
 function clusteringKeyUpTo(table: Table, last: Column): (row: Row) => string {
   const prefix = table.clustering.slice(0, table.clustering.indexOf(last) + 1);
   return (row) => {

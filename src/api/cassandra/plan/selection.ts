@@ -14,7 +14,7 @@ export interface Selection {
   readonly columns: readonly Column[];
   /** Whether a selector reads the timestamps or expiries of cells. */
   readonly readsCells: boolean;
-  /** Set if each result column is one of the table's, as it is stored. */
+  /** The selected columns, if every selector is a bare column and the result is not JSON. */
   readonly plain: readonly Column[] | undefined;
   readonly aggregates: readonly Aggregate[];
   readonly project: Evaluate<Json[]>;
@@ -42,7 +42,7 @@ export function compileSelection({ selectors, isJson }: Select, { table, variabl
   };
 }
 
-/** A cast of a column to its own type is no operation, and keeps the column's name. */
+/** The name of a result column. A cast of a column to its own type keeps the column's name. */
 function nameOf(term: Term, table: Table): string {
   const isIdle =
     term.kind === 'cast' &&

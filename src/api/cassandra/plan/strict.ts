@@ -1,4 +1,4 @@
-/** Refuses what Azure Cosmos DB for Apache Cassandra lacks. It follows CQL of Cassandra 3.11. */
+/** `--strict` refuses the CQL that Azure Cosmos DB lacks. Azure follows Cassandra 3.11. */
 import type {
   BatchType,
   CqlStatement,
@@ -67,7 +67,7 @@ function checkDefinition(definition: Definition): void {
   if (kind === 'alter' && (isOptional || isChangeOptional)) lacking('IF [NOT] EXISTS in ALTER');
 }
 
-/** `table` is that of a SELECT. */
+/** `table` is the table that the statement reads, if it is a SELECT. */
 export function checkStrictStatement(statement: CqlStatement, table: Table | undefined): void {
   if (statement.kind === 'select' && table) checkSelect(statement, table);
   else if ('assignments' in statement) checkModification(statement);
@@ -75,7 +75,7 @@ export function checkStrictStatement(statement: CqlStatement, table: Table | und
   else if (statement.kind === 'batch') for (const part of statement.statements) checkModification(part);
 }
 
-/** Drivers send logged batches by default, and a batch of one partition needs no log. */
+/** Allows a logged batch within one partition: drivers send those by default, and they need no batch log. */
 export function checkStrictBatch(type: BatchType, mutations: readonly Mutation[]): void {
   if (type === 'logged' && new Set(mutations.map(partitionOf)).size > 1)
     lacking('A logged batch over several partitions');

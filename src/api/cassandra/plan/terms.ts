@@ -49,11 +49,11 @@ export interface Aggregate {
   start(): Accumulator;
 }
 
-/** Where a term stands. Compilation adds to the collections. */
+/** The context of a term. Compilation records the bind markers, columns and calls that it meets here. */
 export interface Scope {
   readonly table: Table;
   readonly variables: ColumnSpec[];
-  /** The columns that were read. Without it, a term may read none; likewise for aggregates. */
+  /** The columns read so far. If absent, a term may not read columns; likewise for `aggregates`. */
   readonly columns?: Set<Column>;
   readonly aggregates?: Aggregate[] | undefined;
   /** The calls of `writetime`, `maxwritetime` and `ttl`. */
@@ -62,12 +62,12 @@ export interface Scope {
 
 const HINT_ADVICE = "use type hint to disambiguate, example '(int) ?'";
 
-/** Compiles a term that must have the receiver's type. */
+/** Compiles a term that must have the type of `receiver`: the column or parameter that takes its value. */
 export function compileValue(term: Term, receiver: ColumnSpec, scope: Scope): Evaluate {
   return converted(compileTerm(term, scope, receiver), receiver);
 }
 
-/** Reads the bytes of the expression's values as the receiver's type. */
+/** Converts to the receiver's type, if need be by reading the value's bytes as that type. */
 function converted({ type, evaluate }: Expression, receiver: ColumnSpec): Evaluate {
   if (isAssignable(type, receiver.type)) return evaluate;
   if (!isCompatible(type, receiver.type))
@@ -350,7 +350,7 @@ function applied(
   const evaluators = operands.map((operand, index) =>
     converted(operand, { name: `arg${index}`, type: parameters[index] as CqlType }),
   );
-  // A value of zero bytes is no number or time.
+  // An empty (zero-byte) argument counts as null, unless the function returns a blob or text.
   const takesEmpty = returns.kind === 'blob' || isText(returns);
   return {
     type: returns,
@@ -379,7 +379,7 @@ function compileOperation(
     if (index === 0 && rightType === TYPES.duration) return instant ?? TYPES.timestamp;
     if (instant && (typed[0] ? isInstant(typed[0].type) : item.kind === 'marker'))
       return index === 0 ? instant : TYPES.duration;
-    // A bind marker could be of any narrower type too, and drivers would encode it wrongly.
+    // A bind marker could also have any narrower type than `wanted`, and drivers would encode it wrongly.
     const isSole = wanted && (wanted === TYPES.tinyint || isText(wanted));
     if (item.kind === 'marker' && !isSole)
       return (

@@ -49,13 +49,13 @@ const now: Overload = {
     timeUuid(BigInt(node.tick()) * 10n, node.context.runtime.uuid().slice(19).replace('-', '')),
 };
 
-/** The latest of `startMs`, `startMs` plus one step, plus two steps and so on that is not after `ms`. */
+/** The largest `startMs + n * step` that is not after `ms`. */
 function floorMilliseconds(ms: number, step: ReturnType<typeof spanOf>, startMs: number): number {
   if (step.months < 0 || step.ms < 0) refuse('Negative durations are not supported by the floor function');
   if (startMs > ms) refuse('The floor function starting time is greater than the provided time');
   if (step.months === 0) return step.ms === 0 ? ms : ms - ((ms - startMs) % step.ms);
   const after = (count: number) => addMonths(startMs, count * step.months) + count * step.ms;
-  // The mean month of the calendar gives a count that is off by at most one.
+  // The mean length of a month gives an estimate that is off by at most one step.
   let count = Math.floor((ms - startMs) / (step.months * 30.436875 * DAY_MS + step.ms)) + 1;
   while (after(count) > ms) count--;
   return after(count);

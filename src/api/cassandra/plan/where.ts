@@ -7,12 +7,14 @@ import { compileRestriction, isBound, isEquality, isLowerBound, type Restriction
 import type { Scope } from './terms.ts';
 
 export interface Where {
-  /** All restrictions on columns. */
+  /** All restrictions on columns. Those on `token()` are in `tokens`. */
   readonly all: readonly Restriction[];
   readonly tokens: readonly Restriction[];
   /** An `=` or IN for each partition key column; undefined unless all have one. */
   readonly partition: readonly Restriction[] | undefined;
-  /** The `=` and IN restrictions on leading clustering columns, and the bounds on the next. */
+  /**
+   * The `=` and IN restrictions on the leading clustering columns. `bounds` has the inequalities on the next.
+   */
   readonly prefix: readonly Restriction[];
   readonly bounds: readonly Restriction[];
   /** The clustering columns after the prefix. */
@@ -138,7 +140,7 @@ export function checkClusteringOrder({ residual, bounds, open: [preceding] }: Wh
   );
 }
 
-/** The bind markers that make up the partition key, by which drivers route. */
+/** The bind markers that make up the partition key. Drivers use them to route a request to a replica. */
 export function routingMarkers({ partition = [] }: Where): number[] {
   const markers = partition.flatMap(({ operator, marker }) => (operator === '=' ? (marker ?? []) : []));
   return markers.length === partition.length ? markers : [];

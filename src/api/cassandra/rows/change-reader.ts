@@ -1,4 +1,7 @@
-/** Reads a table's change feed as rows. The position holds in every region, and through splits and moves. */
+/**
+ * Reads a table's change feed as rows. The paging state lists ranges of partition key hashes, each with its
+ * position in the feed. It stays valid in every region, and after partitions split or move.
+ */
 import { isJsonObject } from '../../../base/index.ts';
 import type { ChangeStart } from '../../../engine/index.ts';
 import type { EpkRange } from '../../../resource/index.ts';
@@ -9,14 +12,14 @@ import { readContextOf } from './consistency.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
 import { liveItem, parseItem, type Row, rangeDeletionOf } from './row.ts';
 
-/** A part of the hash space, and the engine's position in it once it has been read. */
+/** A range of partition key hashes. After its first read, `etag` is its position in the engine's feed. */
 interface Stretch extends EpkRange {
   readonly etag?: string;
 }
 
 export interface ChangeQuery {
   readonly partitionKey: string | undefined;
-  /** Unix milliseconds. It applies to what the paging state does not cover. */
+  /** Where to start, in Unix milliseconds. It applies to the ranges that have no etag yet. */
   readonly sinceMs: number;
 }
 
@@ -44,7 +47,10 @@ function parseStretches(state: Buffer | undefined): Stretch[] {
   throw new CqlError('protocol', 'Invalid value for the paging state');
 }
 
-/** The parts of a stretch inherit its etag, which has a place for each of their partitions. */
+/**
+ * Splits a range into parts of at most `PARTITIONS_MAX` physical partitions. Each part inherits the etag,
+ * which holds a position for each partition.
+ */
 function divided(stretch: Stretch, borders: readonly string[]): Stretch[] {
   const inner = borders.filter((border) => stretch.min < border && border < stretch.max);
   const starts = [stretch.min, ...inner.filter((_, index) => (index + 1) % PARTITIONS_MAX === 0)];
@@ -78,7 +84,7 @@ export async function readChanges(
     });
     request.charge += result.charge;
     request.examined += result.rows.length;
-    // To the back of the queue, so that a busy stretch does not starve the others.
+    // A range that had changes goes to the back of the queue, so that it does not starve the others.
     (result.isModified ? unread : caughtUp).push({ min, max, etag: result.etag });
     if (result.isModified) futile++;
     const changed = result.rows.map((body) => parseItem(body as Buffer));
@@ -87,7 +93,7 @@ export async function readChanges(
   return { rows, pagingState: Buffer.from(JSON.stringify([...unread, ...caughtUp])) };
 }
 
-/** Leaves out deletions. A change of static columns is a row without clustering values. */
+/** The changed items as rows, without deletions. A change of static columns has no clustering values. */
 async function liveRows(table: Table, request: Request, changed: readonly ItemKey[]): Promise<Row[]> {
   const staticItems = await readStaticItems(table, request, changed);
   return changed.flatMap((stored) => {

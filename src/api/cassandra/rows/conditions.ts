@@ -27,7 +27,7 @@ export interface Guarded {
   readonly writesStatics?: boolean;
 }
 
-/** The live items that failed conditions have tested. */
+/** What a failed transaction reports: the live rows that its conditions tested, and the static columns. */
 export interface Failure {
   readonly items: readonly ItemKey[];
   readonly statics: ItemKey | undefined;
@@ -62,7 +62,7 @@ export class Conditions {
     return { items: ids.flatMap((id) => writer.live(id) ?? []), statics: this.#reportedStatics(writer) };
   }
 
-  /** Unless a statement writes a static column, Cassandra reports only those that a condition compares. */
+  /** The static values to report. As in Cassandra, only the compared ones, unless a statement writes any. */
   #reportedStatics(writer: PartitionWriter): ItemKey | undefined {
     const item = writer.live(STATIC_ID);
     if (item === undefined || this.#statements.some(({ writesStatics }) => writesStatics)) return item;
@@ -96,7 +96,8 @@ export class Conditions {
     columns: readonly Column[],
   ): Promise<Row[]> {
     if (items.length > 0) return items.map((item) => ({ item, statics }));
-    // Conditions on static columns alone report the partition's first row, which is read only if it can show.
+    // If only static columns were tested, Cassandra reports the partition's first row. Skip that read if the
+    // result has none of the row's columns.
     const staticsSuffice = statics !== undefined && columns.every(({ kind }) => kind === 'static');
     const needsFirstRow = this.#tested.size === 1 && this.#tested.has(STATIC_ID) && !staticsSuffice;
     const item = (needsFirstRow ? await firstRowOf(request, this.#statements) : undefined) ?? statics;
@@ -105,8 +106,8 @@ export class Conditions {
 }
 
 /**
- * Unless a statement names a row, Cassandra reads no regular column, and sees only the rows that INSERT
- * wrote.
+ * The partition's first row, as Cassandra reports it. If no statement names a row, Cassandra reads no regular
+ * column: it then finds only rows with a row marker, which INSERT writes, and reports only their keys.
  */
 async function firstRowOf(
   request: Request,
@@ -114,7 +115,7 @@ async function firstRowOf(
 ): Promise<ItemKey | undefined> {
   const [{ table, key }] = statements;
   const seesValues = statements.some((statement) => statement.key.id !== STATIC_ID);
-  // The request's own level is that of a write, and can be invalid for a read.
+  // The request's consistency level is for a write, and may be invalid for a read (ANY).
   const read: Request = { ...request, options: { ...request.options, consistency: 'LOCAL_ONE' } };
   const from = rowIdOf(table, []);
   const access = {

@@ -1,3 +1,4 @@
+/** Answers a query from index entries alone, loading only the rows in which a cell has expired. */
 import type { JsonObject } from '../../../base/index.ts';
 import { mapScanPage, type ScanRequest } from '../../../engine/index.ts';
 import type { Filter } from '../../../resource/index.ts';

@@ -1,4 +1,7 @@
-/** How primary keys become partition keys and item ids. */
+/**
+ * How rows map to the engine's items. Each row is one item. Its `_pk` is the text of the partition key, and
+ * its `id` is `r` plus the clustering key in hex, encoded so that ids sort in clustering order.
+ */
 import type { Json, JsonObject } from '../../../base/index.ts';
 import { MODEL_ID_BYTES_MAX } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
@@ -7,7 +10,9 @@ import { invertKey } from '../types/scalar.ts';
 import { sortKey } from '../types/values.ts';
 import { storedPosition, TOKEN_PROPERTY } from './ring.ts';
 
-/** The item with a partition's static columns and range tombstones. It sorts before all rows. */
+/**
+ * The id of the *static item*, with a partition's static columns and range tombstones. It sorts before rows.
+ */
 export const STATIC_ID = 'partition';
 const ROW_PREFIX = 'r';
 const PARTITION_KEY_BYTES_MAX = 2048;
@@ -16,16 +21,19 @@ const PARTITION_KEY_BYTES_MAX = 2048;
 export interface Slice {
   readonly from: string;
   readonly to: string;
-  /** `from` is a whole clustering key, the only one in the slice. */
+  /** Set if `from` is a whole clustering key, so that the slice holds at most that one row. */
   readonly isPoint?: boolean;
 }
 
-/** The least id after all that start with `prefix`: ids go on in hex digits only. */
+/**
+ * An upper bound for all ids that start with `prefix`: the rest of an id is hex digits, which sort before
+ * `g`.
+ */
 export const afterPrefix = (prefix: string): string => `${prefix}g`;
 
 export function partitionKeyOf(table: Table, values: readonly Json[]): string {
   const key = partitionText(table, values);
-  // A UTF-16 unit takes at most three bytes.
+  // Most keys need no count of bytes, because a UTF-16 code unit takes at most three.
   if (3 * key.length > PARTITION_KEY_BYTES_MAX && Buffer.byteLength(key) > PARTITION_KEY_BYTES_MAX)
     refuse(
       `Key length of the partition key (${namesOf(table.partitionKey)}) is ${Buffer.byteLength(key)} bytes ` +
@@ -54,7 +62,7 @@ export function rowIdOf({ clustering }: Table, values: readonly Json[]): string 
   return id;
 }
 
-/** The leading properties of an item. */
+/** An item, or only its key: `id`, `_pk`, `_token` and the key columns, which are its first properties. */
 export type ItemKey = JsonObject & { readonly id: string; readonly _pk: string; readonly _token?: string };
 
 /** The key of a row or, without clustering values, of the static item. */

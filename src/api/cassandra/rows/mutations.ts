@@ -19,7 +19,9 @@ export interface Mutation extends Guarded {
   /** From USING TIMESTAMP. */
   readonly timestamp: CellTime | undefined;
   readonly deletedSlices?: readonly Slice[];
-  /** Whether `apply` may refuse it, as for an index beyond a stored list, or its row may become too large. */
+  /**
+   * Whether a dry run is needed: `apply` may throw, as for a list index out of bounds, or overfill the row.
+   */
   mayBeRefused?(): boolean;
   apply(writer: PartitionWriter, time: CellTime): void;
 }
@@ -34,10 +36,13 @@ interface BatchPart extends SharedWrite {
 const SHARED_COMMITS = new WeakMap<Node, SharedCommits<BatchPart, boolean>>();
 const REFUSALS = [400, 404, 413];
 const CONCURRENT_PARTITIONS = 128;
-/** Clients fill the microseconds of a timestamp with a counter, so theirs can lag by this much. */
+/**
+ * In microseconds. Drivers fill the last three digits of a timestamp with a counter, so it can lag this much.
+ */
 const CLOCK_RESOLUTION = 1000;
 /**
- * In microseconds. A timestamp further ahead comes from no skewed clock: a client chose it in order to win.
+ * In microseconds. A timestamp further in the future is not clock skew: a client chose it in order to win, so
+ * a conditional write does not go above it.
  */
 const CLOCK_SKEW_MAX = 86_400e6;
 
@@ -69,7 +74,8 @@ export async function commitMutations(
       const writer = new PartitionWriter(table, transaction, request);
       failure = conditions?.check(writer);
       if (failure) return;
-      // A write that depends on what it read must beat it, even if the writers' clocks differ.
+      // A write that depends on what it read needs a later timestamp than those cells, whatever the clocks
+      // say.
       const time =
         isConditional || table.hasCounters
           ? writer.timeAfter(
@@ -96,7 +102,7 @@ function apply(writer: PartitionWriter, group: Group<Mutation>, time: CellTime):
   for (const mutation of group) mutation.apply(writer, mutation.timestamp ?? time);
 }
 
-/** Applies doubtful mutations without writing, so that their refusal comes before any partition commits. */
+/** A dry run of the mutations that may be refused, so that they fail before any partition has committed. */
 async function rehearse(request: Request, groups: readonly Group<Mutation>[], time: CellTime): Promise<void> {
   const doubtful = groups.filter((group) => group.some((mutation) => mutation.mayBeRefused?.()));
   await forEachPartition(doubtful, async (group) => {
@@ -114,7 +120,10 @@ async function forEachPartition<T>(groups: readonly T[], run: (group: T) => Prom
     await Promise.all(groups.slice(start, start + CONCURRENT_PARTITIONS).map(run));
 }
 
-/** Commits the partitions of each shard together. Returns those that are left to commit one by one. */
+/**
+ * Commits the partitions of each shard in one transaction. Returns those that the caller must commit one by
+ * one: a shard's only partition, and partitions that together are too large for one log entry.
+ */
 async function commitByShard(
   request: Request,
   groups: Group<Mutation>[],
@@ -133,7 +142,8 @@ async function commitByShard(
       if (ofShard.length === 1) return ofShard;
       const [first] = ofShard;
       const { keyspace, name } = first[0].table;
-      // The parts of one commit have the same schema, the same table to pay for them, and the same clock.
+      // Batches share a commit only if they agree on the schema, the table that is charged, the shard and
+      // `now_in_seconds`.
       const lane = [
         node.catalog.version,
         keyspace.name,
@@ -151,11 +161,14 @@ async function commitByShard(
   return left.flat();
 }
 
-/** Each outcome is false, with nothing written, if the part's rows do not fit one entry of the log. */
+/**
+ * Commits the parts of several batches together. A part's outcome is false, with nothing written, if its rows
+ * do not fit into one log entry.
+ */
 function commitParts(parts: readonly BatchPart[]): Promise<boolean>[] {
   const together = commitJointly(parts);
   if (parts.length === 1) return [together];
-  // One part may be the cause of a refusal, which has no effect. Then each gets its own answer.
+  // A refused commit writes nothing, and a single part may be the cause. Each part is then retried alone.
   const isDone = together.catch((error) => {
     if (error instanceof DatabaseError && !REFUSALS.includes(error.kind.status)) throw error;
     return false;

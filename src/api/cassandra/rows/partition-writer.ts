@@ -25,7 +25,10 @@ export class PartitionWriter {
   readonly #table: Table;
   readonly #transaction: ItemTransaction;
   readonly #nowSeconds: number;
-  /** Never ahead of the clock, so that a client's `now_in_seconds` removes no cell that others still see. */
+  /**
+   * The time used to purge cells. It is never ahead of the clock, so that a client's `now_in_seconds` cannot
+   * remove a cell that other clients still see.
+   */
   readonly #retentionSeconds: number;
   readonly #stored = new Map<string, ItemKey | undefined>();
   readonly #edited = new Map<string, CellRow>();
@@ -55,14 +58,16 @@ export class PartitionWriter {
     return liveItem(this.#table, this.#load(id), this.#nowSeconds, this.#rangeDeletion(id));
   }
 
-  /** The row, or else the partition's static values. */
+  /** The live row. If there is none, a row with only the partition's static values, if it has any. */
   row(id: string): Row | undefined {
     const statics = this.live(STATIC_ID);
     const item = this.live(id) ?? statics;
     return item && { item, statics };
   }
 
-  /** A timestamp above `floor` that beats every timestamp in these items, up to `ceiling`. */
+  /**
+   * A timestamp later than `floor` and than every timestamp in these items, ignoring those above `ceiling`.
+   */
   timeAfter(ids: readonly string[], floor: CellTime, ceiling: CellTime): CellTime {
     let latest = floor;
     for (const id of new Set([STATIC_ID, ...ids])) {
@@ -91,7 +96,10 @@ export class PartitionWriter {
     return row;
   }
 
-  /** The partition's range tombstones that are older than the table's grace period. */
+  /**
+   * The partition's range tombstones that are older than `gc_grace_seconds`. One without `writtenAt` is dated
+   * by its write timestamp.
+   */
   expiredRanges(): RangeTombstone[] {
     const item = this.#load(STATIC_ID);
     const limit = this.#retentionSeconds - this.#table.graceSeconds;
@@ -99,7 +107,7 @@ export class PartitionWriter {
     return ranges.filter(({ time, writtenAt = Number(time) / 1e6 }) => writtenAt <= limit);
   }
 
-  /** Refuses what `flush` would refuse, and writes nothing. */
+  /** Throws what `flush` would throw, but writes nothing. */
   check(): void {
     for (const row of this.#edited.values()) this.#encode(row);
   }

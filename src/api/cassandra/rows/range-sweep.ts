@@ -1,5 +1,7 @@
 /**
- * Applies range tombstones to the stored rows, and removes the tombstones once their grace period is over.
+ * A range delete commits only a range tombstone, in the partition's static item; readers apply it to the
+ * rows. A *sweep* then rewrites the covered rows so that each has a tombstone of its own. Later range deletes
+ * in the partition remove the range tombstones that are older than `gc_grace_seconds`.
  */
 import {
   type CellTime,
@@ -17,10 +19,10 @@ import { parseItem } from './row.ts';
 import { idRangeOf, scanTable } from './table-scan.ts';
 import { transact } from './transactions.ts';
 
-/** Each new range tombstone removes up to so many old ones, so that a backlog shrinks at a bounded cost. */
+/** How many expired range tombstones each new one may remove, so that a backlog shrinks at a bounded cost. */
 const RETIRED_PER_RANGE = 4;
 
-/** Follows the commit of range tombstones over `slices`, in the partition of `key`. */
+/** Call it after committing range tombstones over `slices`. Sweeps them, then removes some expired ones. */
 export async function sweepRanges(
   request: Request,
   table: Table,
@@ -35,7 +37,7 @@ export async function sweepRanges(
       .slice(0, RETIRED_PER_RANGE * slices.length);
   });
   if (expired.length === 0) return;
-  // Rows may have arrived from other regions since the first sweep, and only the tombstone hides them.
+  // Sweep again before the removal: covered rows may have arrived from other regions since the first sweep.
   for (const range of expired) await sweep(request, table, _pk, range, range.time);
   await transact(request, table, _pk, (transaction) => {
     const body = transaction.get(STATIC_ID)?.body;
@@ -51,8 +53,8 @@ const isSame = (a: RangeTombstone, b: RangeTombstone): boolean =>
   a.from === b.from && a.to === b.to && a.time === b.time && a.writtenAt === b.writtenAt;
 
 /**
- * Frees the space of covered rows, and hides them from SQL. Skips rows that already have a tombstone of
- * `time`.
+ * Rewrites the rows of a slice without their deleted cells, which frees space and hides deleted rows from the
+ * NoSQL API. Skips empty rows, and rows whose own tombstone is at `time` or later.
  */
 async function sweep(
   request: Request,

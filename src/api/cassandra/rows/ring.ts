@@ -1,7 +1,10 @@
 /**
- * The order of a table's partitions (decision 195). A partition's *position* is a text that sorts as its
- * token does. With a token index, the token is Cassandra's and each item stores its position as `_token`. In
- * a table without one, the position is the effective partition key, and the token is the start of that.
+ * Cassandra scans a table in the order of its *token ring*: by a 64-bit hash of the partition key, the token.
+ * Here a partition's *position* is a string that sorts as its token does (decision 195).
+ *
+ * In a table with a token index, the token is Cassandra's, and each item stores its position as `_token`. In
+ * other tables the position is the engine's own hash, the effective partition key, and the token is its first
+ * 64 bits.
  */
 import { type Json, murmur3x64Hash128 } from '../../../base/index.ts';
 import { effectivePartitionKey, type PartitionKeyDefinition } from '../../../resource/index.ts';
@@ -15,7 +18,7 @@ export interface RingRange {
   readonly max: string;
 }
 
-/** What tells the position of a partition. */
+/** The fields of an item from which its partition's position follows. */
 export interface Placed {
   readonly _pk: string;
   readonly _token?: string | undefined;
@@ -27,7 +30,9 @@ export const TOKEN_MAX = 2n ** 63n - 1n;
 const HASHED: PartitionKeyDefinition = { paths: ['/_pk'], kind: 'Hash', version: 2 };
 /** An effective partition key has 126 bits, of which a token is the first 64. */
 const HASH_SHIFT = 62n;
-/** So many digits of the effective partition key follow the token, and order partitions with one token. */
+/**
+ * This many digits of the effective partition key follow the token, to order partitions with equal tokens.
+ */
 const TIE_DIGITS = 8;
 const BLOCK_BYTES = 16;
 
@@ -35,7 +40,7 @@ export const hashOf = (partitionKey: string): string => effectivePartitionKey(HA
 
 export const positionOf = ({ _pk, _token }: Placed): string => _token ?? hashOf(_pk);
 
-/** The least position after a partition's: all positions of a table have one length. */
+/** A bound between this partition's position and the next. All positions in a table have the same length. */
 export const positionAfter = (placed: Placed): string => `${positionOf(placed)}00`;
 
 export const wholeRing = ({ stored }: Table): RingRange => ({
@@ -77,8 +82,8 @@ function composite(parts: readonly Buffer[]): Buffer {
 }
 
 /**
- * Cassandra reads the bytes of the last, short block as signed, so each negative one inverts the rest of its
- * word.
+ * Reproduces a quirk of Cassandra's Murmur3, which sign-extends the bytes of the last, partial block: each
+ * byte of 0x80 or more inverts the higher bytes of its 64-bit word.
  */
 function withSignedTail(bytes: Buffer): Buffer {
   const tail = bytes.length - (bytes.length % BLOCK_BYTES);

@@ -1,4 +1,13 @@
-/** Reads rows in CQL's order: partitions by token or as listed, and their rows in clustering order. */
+/**
+ * Reads rows in CQL's order: partitions by token or as listed, and their rows in clustering order.
+ *
+ * The store has its own order, so the reader chooses among these methods:
+ * - Listed partitions are read by key.
+ * - With a secondary index, all matches are loaded and sorted in memory, unless they are too many.
+ * - A full scan follows the token index, or the store's order if the table has none (see `ring.ts`).
+ *
+ * Rows go to a visitor, without expired cells and without what range tombstones have deleted.
+ */
 
 import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
 import { type CellTime, type Filter, NEVER_DELETED } from '../../../resource/index.ts';
@@ -14,9 +23,11 @@ import { type RowTranscoder, SkimmedItem } from './row-transcoder.ts';
 import { systemItems } from './system-rows.ts';
 import { BATCH_MAX, firstPartitions, idRangeOf, scanTable } from './table-scan.ts';
 
-/** The rows to read. The slices apply only to listed partitions of user tables. */
+/**
+ * Which rows to read. A scan may ignore `slices`: they are exact only for listed partitions of user tables.
+ */
 export interface Access {
-  /** Undefined for all partitions with a position in `ring`. */
+  /** The partition keys to read. Undefined means every partition whose position is in `ring`. */
   readonly partitions: readonly string[] | undefined;
   readonly ring: RingRange;
   /** Disjoint and ascending. */
@@ -33,13 +44,15 @@ export type RowAddress = Placed & { readonly id: string };
 
 export interface ReadOptions {
   readonly isReversed: boolean;
-  /** The visitor takes all partitions of the table in one page, and in any order. */
+  /** Set if the visitor reads the whole table in one page, and accepts partitions in any order. */
   readonly isUnordered?: boolean;
   /** How many rows the visitor is likely to take. */
   readonly expected: number;
   /** The last row of the previous page. */
   readonly after: RowAddress | undefined;
-  /** If set, the visitor gets skimmed items where possible, which only this transcoder can encode. */
+  /**
+   * If set, the visitor may get a `SkimmedItem` in place of a parsed one. Only this transcoder can encode it.
+   */
   readonly transcoder?: RowTranscoder | undefined;
   readonly visit: (row: Row) => Verdict;
   readonly screen?: Screen | undefined;
@@ -48,13 +61,18 @@ export interface ReadOptions {
 /** Lets a scan decode only some columns of each row. The visitor may still get rows that do not match. */
 export interface Screen {
   readonly columns: readonly Column[];
-  /** Whether a row is worth building. Undefined if the visitor reads nothing but `columns` and the key. */
+  /**
+   * Tests the decoded columns before the whole row is parsed. Undefined if the visitor needs no other
+   * columns.
+   */
   readonly matches: ((row: Row) => boolean) | undefined;
 }
 
 export type Verdict = 'next row' | 'next partition' | 'stop';
 
-/** A stored item. With a `body`, `item` has only the columns of the screen. */
+/**
+ * A stored item. If `body` is set, `item` has only the columns of the `Screen`, and `body` is its full JSON.
+ */
 interface Loaded {
   readonly item: ItemKey;
   readonly body: Buffer | undefined;
@@ -67,9 +85,11 @@ interface OpenPartition {
   hasRows: boolean;
 }
 
-/** The token index lists a partition's rows out of order. A partition with more than this is read by key. */
+/**
+ * The token index lists a partition's rows unsorted. A partition above these limits is read by key instead.
+ */
 const SORTED_PARTITION_MAX = { count: 32, bytes: 4 << 20 };
-/** A page of up to so many rows reads all matches of an index only if they are few, or sparse. */
+/** For a page of at most this many rows, `#readFew` tries to avoid loading all matches of an index. */
 const FEW_ROWS_MAX = 250;
 const FEW_MATCHES = 32;
 /** Index matches are sorted in memory. With more than this, the table is scanned instead. */
@@ -84,7 +104,9 @@ export class RowReader {
   readonly #context: RequestContext;
   #partition: OpenPartition | undefined;
   #verdict: Verdict = 'next row';
-  /** A scan that competes with an index stops after so many rows, and notes the last one. */
+  /**
+   * While `#readFew` scans in place of an index: the rows that it may still read, and the one it stopped at.
+   */
   #rowsLeft = Number.POSITIVE_INFINITY;
   #stoppedAt: ItemKey | undefined;
 
@@ -103,7 +125,7 @@ export class RowReader {
   async read(): Promise<void> {
     const { partitions } = this.#access;
     const { after } = this.#options;
-    // Such a state comes from before the table was created again, when its partitions had another order.
+    // The state has a `_token` and the table none, or the reverse: the table was dropped and created again.
     if (after !== undefined && (after._token === undefined) === (this.#table.stored.hasTokenIndex === true))
       refuse('The paging state belongs to another table');
     if (this.#table.keyspace.isSystem) {
@@ -125,7 +147,10 @@ export class RowReader {
     this.#closePartition();
   }
 
-  /** Each page loads and sorts all matches of an index, so they must not be many more than a page takes. */
+  /**
+   * The range filter on an indexed column, if it is selective enough. Every page loads and sorts all matches
+   * of an index, so they must not far exceed the size of a page.
+   */
   async #selectiveNarrowing(): Promise<Filter | undefined> {
     const filter = this.#access.narrowing;
     if (filter === undefined) return undefined;
@@ -134,7 +159,7 @@ export class RowReader {
     return continuation === undefined && count <= countMax ? filter : undefined;
   }
 
-  /** The first page of a count. */
+  /** Counts the matching items, as far as the engine gets in one page. */
   async #count(scope: Pick<ScanRequest, 'filter'>): Promise<ScanResult> {
     const scan = { path: this.#table.path, ...scope, countOnly: true, ...this.#context };
     const page = await this.#request.node.context.engine.items.scan(scan);
@@ -143,8 +168,9 @@ export class RowReader {
   }
 
   /**
-   * For a small limit. An index does not list its matches in the order of the ring, so where they are dense
-   * the table has the first ones sooner. Returns false if the index has to give the rest.
+   * Fills a small page. An index does not list its matches in token order, so all must be loaded and sorted.
+   * If they are many and dense, a table scan finds the first ones sooner. Returns false if the caller must
+   * still read the rest of the page.
    */
   async #readFew(filter: Filter): Promise<boolean> {
     const { expected } = this.#options;
@@ -161,7 +187,7 @@ export class RowReader {
     return false;
   }
 
-  /** Counts a row that a scan has dealt with. Returns whether the scan may go on. */
+  /** Counts a row against `#rowsLeft`. Returns whether the scan may go on. */
   #spend(item: ItemKey): boolean {
     if (--this.#rowsLeft > 0 || this.#verdict !== 'next row' || item.id === STATIC_ID) return true;
     this.#stoppedAt = item;
@@ -182,7 +208,10 @@ export class RowReader {
       this.#verdict = this.#options.visit({ item: statics, statics });
   }
 
-  /** Returns whether more rows of the open partition are wanted. With a `body`, `stored` is a part of it. */
+  /**
+   * Passes a row to the visitor if it is live. Returns whether more rows of the open partition are wanted. If
+   * `body` is given, `stored` has only the columns of the `Screen`.
+   */
   #offer(stored: ItemKey, body?: Buffer): boolean {
     if (this.#verdict !== 'next row') return false;
     if (stored.id === STATIC_ID) return true;
@@ -217,7 +246,8 @@ export class RowReader {
   async #lookUp(keys: { partitionKey: string[]; id: string }[]): Promise<ItemKey[]> {
     const { engine, runtime } = this.#request.node.context;
     const { path } = this.#table;
-    // With the time in place, the engine's copy of the request keeps its shape, which is faster.
+    // If the request already has this field, the engine's copy of it keeps V8's hidden class, which is
+    // faster.
     const requestedAtMs = runtime.monotonicMs();
     const { rows, charge } = await engine.items.readMany({ path, keys, requestedAtMs, ...this.#context });
     this.#request.charge += charge;
@@ -226,7 +256,7 @@ export class RowReader {
   }
 
   /**
-   * `take` gets the items of each page, which are decoded as it asks for them, and returns whether to go on.
+   * Calls `take` with each page's item bodies and a function that decodes one, until `take` returns false.
    */
   #scan(
     scope: Partial<ScanRequest>,
@@ -303,7 +333,8 @@ export class RowReader {
     const range = { min: after === undefined ? ring.min : positionAfter(after), max: ring.max };
     if (this.#isStopped || range.min >= range.max) return;
     if (!this.#table.stored.hasTokenIndex) return this.#readByHash({ epkRange: range });
-    // A scan that competes with an index must end at a position from which the index can go on.
+    // The store's order is cheaper. But the scan of `#readFew` needs token order, for the index to continue
+    // it.
     if (isUnordered && after === undefined && this.#rowsLeft === Number.POSITIVE_INFINITY)
       return this.#readByHash({});
     const needsFew = this.#options.expected < SORTED_PARTITION_MAX.count;
@@ -312,7 +343,7 @@ export class RowReader {
       if (large === undefined) return;
       const { examined } = this.#request;
       await this.#readPartition(large._pk);
-      // A large partition suggests that the next one is large too. Then the index only has to name it.
+      // After a large partition, expect another: take only the next partition's key from the index.
       const wasSmall =
         this.#verdict === 'next row' && this.#request.examined - examined <= SORTED_PARTITION_MAX.count;
       countMax = wasSmall ? SORTED_PARTITION_MAX.count : 0;
@@ -329,7 +360,9 @@ export class RowReader {
     });
   }
 
-  /** Reads through the token index, up to the first partition that is too large to sort, and returns that. */
+  /**
+   * Reads through the token index until a partition is too large to sort in memory. Returns that one, unread.
+   */
   async #readSmallPartitions({ min, max }: RingRange, countMax: number): Promise<Placed | undefined> {
     const path = [TOKEN_PROPERTY];
     const filter: Filter = {
@@ -389,7 +422,10 @@ export class RowReader {
     return fits();
   }
 
-  /** No index lists a static item that has only range tombstones, so each partition's is looked up. */
+  /**
+   * Offers index results in order. Each partition's static item is read by key first, because no index lists
+   * one that holds only range tombstones.
+   */
   async #offerFromIndex(items: readonly Loaded[]): Promise<void> {
     const partitions =
       this.#table.clustering.length === 0 ? [] : [...new Set(items.map(({ item }) => item._pk))];

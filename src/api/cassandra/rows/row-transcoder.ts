@@ -1,4 +1,7 @@
-/** From the text of a stored row straight to its cells on the wire (decision 126). */
+/**
+ * Converts the stored JSON of a row directly to the protocol's cells, without building its values (decision
+ * 126). `skim` finds where each selected column lies in the text, and `encode` copies it from there.
+ */
 import { assert, ByteSlabs, endOfString, endOfValue, spells, valueIn } from '../../../base/index.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { Writer } from '../types/bytes.ts';
@@ -32,7 +35,9 @@ const VALUE = Buffer.from(',"value":');
 const out = new Writer();
 const encodedRows = new ByteSlabs();
 
-/** A row whose cells are all live. As an item it has its keys and the columns that the query tests. */
+/**
+ * Stands in for a parsed item whose cells are all live. It has only its keys and the columns that are tested.
+ */
 export class SkimmedItem {
   readonly id: string;
   readonly _pk: string;
@@ -47,7 +52,7 @@ export class SkimmedItem {
     this.#spans = spans;
   }
 
-  /** Read on demand, because most queries need it of one row at most. It follows the partition key. */
+  /** Decoded on demand, because most queries need it for one row at most. In the JSON it follows `_pk`. */
   get _token(): string | undefined {
     const body = this.#body;
     const keyEnd = endOfString(body, ID.length + this.id.length + PARTITION_KEY.length);
@@ -56,7 +61,7 @@ export class SkimmedItem {
     return body.toString('latin1', from, body.indexOf(QUOTE, from));
   }
 
-  /** These are static, since the names of columns become properties of the instance. */
+  /** The accessors are static, because a column of the same name would hide a method of the instance. */
   static bodyOf(item: SkimmedItem): Buffer {
     return item.#body;
   }
@@ -66,7 +71,7 @@ export class SkimmedItem {
   }
 }
 
-/** For a SELECT of plain columns. Only CQL writes its items, always as `encodeRow` gives them. */
+/** Serves a SELECT of bare columns. It relies on the JSON layout of `encodeRow`, which writes every row. */
 export class RowTranscoder {
   readonly #table: Table;
   /** Each selector's column, and its place in `#names`. */
@@ -84,7 +89,9 @@ export class RowTranscoder {
     this.#names = columns.map(({ property }) => Buffer.from(JSON.stringify(property)));
   }
 
-  /** Undefined for a static item, and for a row that `liveItem` might change or hide at this time. */
+  /**
+   * Locates the columns in a stored row. Undefined for a static item, or if `liveItem` might change the row.
+   */
   skim(body: Buffer, nowSeconds: number): ItemKey | undefined {
     if (!spells(body, 0, ID) || spells(body, 0, STATIC)) return undefined;
     const idEnd = endOfString(body, ID.length - 1);
@@ -120,7 +127,7 @@ export class RowTranscoder {
     return item;
   }
 
-  /** The cells of a row, as `writeValue` gives them. The row need not be skimmed. */
+  /** Encodes the selected cells as `writeValue` would. The row may be skimmed or fully parsed. */
   encode(row: Row): Buffer {
     const item: unknown = row.item;
     out.clear();
@@ -144,7 +151,9 @@ export class RowTranscoder {
     return -1;
   }
 
-  /** The test of `liveItem`, on the members of `_cql` from `start` on. */
+  /**
+   * Whether `liveItem` would return the row unchanged. `start` is the offset of the first member of `_cql`.
+   */
   #isAllLive(body: Buffer, start: number, nowSeconds: number): boolean {
     let mayHaveDropped = this.#table.stored.droppedProperties.length > 0;
     for (let at = start; body[at - 1] !== CLOSING_BRACE; ) {

@@ -19,13 +19,16 @@ export interface Row {
   /** In a partition that has only static values, this is the static item. */
   readonly item: ItemKey;
   readonly statics?: ItemKey | undefined;
-  /** The values of the aggregates over the group that this row leads. */
+  /** With aggregates: their values for the group whose first row this is. */
   readonly aggregates?: readonly Json[];
 }
 
 export const parseItem = (body: Buffer): ItemKey => JSON.parse(body.toString());
 
-/** Reads an item's key, these columns, and what `hasDeadCells` and `liveItem` need if it has none. */
+/**
+ * Decodes only an item's key, these columns, and what `hasDeadCells` needs. If the item has no dead cells,
+ * that is also enough for `liveItem`.
+ */
 export function columnExtractor({ stored }: Table, columns: readonly Column[]): FieldExtractor {
   const own = columns.filter(({ kind }) => kind !== 'static').map(({ property }) => property);
   const names = new Set(['id', '_pk', TOKEN_PROPERTY, ...own, ...stored.droppedProperties]);
@@ -41,7 +44,7 @@ export function columnValue(row: Row | undefined, column: Column): Json {
   return itemOf(row, column)?.[column.property] ?? null;
 }
 
-/** The latest range tombstone over a row. */
+/** The timestamp of the latest range tombstone that covers the row `id`, or `NEVER_DELETED`. */
 export function rangeDeletionOf(staticItem: ItemKey | undefined, id: string): CellTime {
   let latest: CellTime = NEVER_DELETED;
   for (const [from, to, time] of (staticItem && metadataOf(staticItem).ranges) ?? [])
@@ -56,11 +59,13 @@ export function removeDroppedColumns({ stored }: Table, row: CellRow): void {
   }
 }
 
-/** Whether expiry, a range tombstone or a dropped column may take cells from an item that has some. */
+/**
+ * Whether an item that is not empty may have cells that are expired, range-deleted or in a dropped column.
+ */
 export function hasDeadCells(table: Table, item: ItemKey, nowSeconds: number, deletedAt: CellTime): boolean {
   const { empty, firstExpiry = Number.POSITIVE_INFINITY, deleted = NEVER_DELETED, marker } = metadataOf(item);
   if (empty) return false;
-  // A row without a marker exists only through its cells, and those of dropped columns do not count.
+  // A row without a row marker exists only while it has cells, and cells of dropped columns do not count.
   const hasDropped = !marker && table.stored.droppedProperties.some((property) => property in item);
   return firstExpiry <= table.expiryTime(nowSeconds) || deletedAt > cellTimeOf(deleted) || hasDropped;
 }

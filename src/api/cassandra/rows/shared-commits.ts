@@ -3,7 +3,7 @@
  * commit to a contended row costs a round trip, and one commit for each write would let the queue time out.
  */
 
-/** Bounds the work of one commit, unless a single write has more. */
+/** The most partitions in one shared commit, which bounds its work. A single write may have more. */
 const PARTITIONS_MAX = 1000;
 
 export interface SharedWrite {
@@ -25,12 +25,15 @@ export class SharedCommits<W extends SharedWrite, R> {
   readonly #commit: (writes: readonly W[]) => Promise<R>[];
   readonly #lanes = new Map<string, Lane<W, R>>();
 
-  /** `commit` gives the outcome of each write. */
+  /** `commit` commits several writes together, and returns one outcome for each. */
   constructor(commit: (writes: readonly W[]) => Promise<R>[]) {
     this.#commit = commit;
   }
 
-  /** Only writes of one lane share a commit. A write waits only if its lane is writing to its partitions. */
+  /**
+   * `name` identifies a *lane*: a set of writes that may share a commit. A write starts at once, unless a
+   * running commit of its lane has one of its partitions.
+   */
   submit(name: string, write: W): Promise<R> {
     const lane = this.#lanes.get(name) ?? { running: new Set(), waiting: [] };
     this.#lanes.set(name, lane);

@@ -12,7 +12,7 @@ import { afterPrefix, type ItemKey, itemKeyOf, rowIdOf, type Slice } from './key
 import { sizeEstimate } from './size-estimates.ts';
 import { localRecord, peerRecords, shownReplication } from './topology.ts';
 
-/** The keys that a query selects. Rows that are costly to compute are left out unless they are among them. */
+/** The keys that a query selects. Size estimates are costly, so they are computed only for these keys. */
 interface Selected {
   readonly partitions: readonly string[] | undefined;
   readonly slices: readonly Slice[];

@@ -37,8 +37,8 @@ export function idRangeOf({ from, to }: Slice, isDescending = false) {
 }
 
 /**
- * The first partitions of a range, in order, found by reading the whole table. It stands in for the token
- * index while that is being built, or after a NoSQL client has taken it out of the indexing policy.
+ * The first partitions of a token range, in order, found by reading the whole table. This replaces the token
+ * index while the index is being built, or after a NoSQL client has removed it from the indexing policy.
  */
 export async function firstPartitions(
   request: Request,

@@ -8,13 +8,17 @@ import type { StoredKeyspace } from '../schema/stored.ts';
 import { SCALARS } from '../types/native.ts';
 import { hashToken } from './ring.ts';
 
-/** Shown for a cluster's global port, whose number the serving node is not told. No driver dials it. */
+/**
+ * Reported for a cluster's global port, whose number the serving node does not know. No driver connects to
+ * it.
+ */
 const USUAL_PORT = 10350;
 
 const addressOf = (host: string) => SCALARS.inet.parse(host.replace(/[[\]]/g, ''));
 
 /**
- * A driver ignores a node that leaves its data center, so the global port keeps one name through failovers.
+ * The data center to report. Drivers ignore a node whose data center changes, so the global port reports the
+ * same name after a failover.
  */
 function localDataCenter({ session, node }: Request): string {
   const { account, region } = node.context.engine;
@@ -22,8 +26,9 @@ function localDataCenter({ session, node }: Request): string {
 }
 
 /**
- * Only the Java drivers tell nodes apart by port and keep to one data center unless asked. By default gocql
- * takes turns among all nodes, and cqlsh among all at its address: they would write to read regions.
+ * Whether the driver can be shown all regions. Only the Java drivers tell nodes apart by port and stay in one
+ * data center by default. gocql rotates among all nodes, and cqlsh among all nodes at its address, so they
+ * would send writes to read-only regions.
  */
 function choosesDataCenter({ session, node }: Request): boolean {
   return !node.context.strict && /\bjava\b/i.test(session.driverName ?? '');
@@ -63,8 +68,9 @@ export function localRecord(request: Request): JsonObject {
 }
 
 /**
- * A driver that chooses a data center finds every other region in `peers_v2`. Other drivers may dial peers at
- * the contact point's port, so they find only the regions with that port and an address of their own.
+ * The rows of `system.peers` or `peers_v2`. A Java driver finds every other region in `peers_v2`. Other
+ * drivers may connect to peers on the contact point's port, so they see only regions with that port on
+ * another host.
  */
 export function peerRecords(request: Request, table: 'peers' | 'peers_v2'): JsonObject[] {
   const { session, node } = request;
@@ -89,8 +95,9 @@ export function rangeOwners(request: Request): { key: string; value: Json[] }[] 
 }
 
 /**
- * Drivers find a keyspace's replicas by this map. With NetworkTopologyStrategy it names each data center,
- * whichever ones the user named. The Java drivers warn of a data center in which they know no node.
+ * The replication map to report, from which drivers compute a keyspace's replicas. For
+ * NetworkTopologyStrategy it names the actual regions, whatever the user wrote. Java drivers get only those
+ * in which they know a node, because they warn about any other.
  */
 export function shownReplication({ replication }: StoredKeyspace, request: Request): JsonObject {
   const { class: strategy } = replication;

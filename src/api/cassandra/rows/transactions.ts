@@ -1,4 +1,4 @@
-/** What writes, sweeps and truncation share. */
+/** Grouping and single-partition transactions, as writes, range sweeps and TRUNCATE use them. */
 import type { ItemTransaction } from '../../../engine/index.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
@@ -16,7 +16,7 @@ export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Gro
   return [...groups.values()];
 }
 
-/** One transaction on one partition, as a step of the request. */
+/** Runs one transaction on one partition, through `request.steps`, and adds its charge to the request. */
 export async function transact(
   request: Request,
   { path }: Table,

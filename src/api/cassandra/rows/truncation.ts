@@ -8,10 +8,12 @@ import type { ItemKey } from './keys.ts';
 import { scanTable } from './table-scan.ts';
 import { groupBy } from './transactions.ts';
 
-/** The most items of one transaction. Its process serves nothing else meanwhile, and must keep its lease. */
+/**
+ * The most items in one transaction. A transaction blocks its process, which must renew its lease in time.
+ */
 const COMMITTED_ITEMS_MAX = 5_000;
 
-/** Descending order removes rows before the range tombstones that hide them. */
+/** Scans in descending order, so that rows are deleted before the range tombstones that hide them. */
 export async function truncate(request: Request, table: Table): Promise<Result> {
   const { path } = table;
   const fields = new FieldExtractor([['id'], ['_pk']]);

@@ -10,7 +10,7 @@ import { type Keyspace, Table } from './table.ts';
 /** The strings of a schema change result or event: change, target, keyspace and, for some targets, name. */
 export type SchemaChange = readonly string[];
 
-/** A UUID that is the same in every region. */
+/** A UUID that is derived from the text, so that every region computes the same one. */
 export function uuidOfText(text: string): string {
   return uuidOf(createHash('md5').update(text).digest('hex'));
 }
@@ -23,7 +23,7 @@ export class Catalog {
   readonly keyspaces: Map<string, Keyspace>;
   readonly version: string;
   readonly isStrict: boolean;
-  /** The text of each definition, by the JSON of its target, keyspace and name. */
+  /** The JSON of each definition, to detect changes. The key is the JSON of `[target, keyspace, name]`. */
   readonly #definitions = new Map<string, string>();
 
   constructor(account: AccountState, isStrict = false) {

@@ -16,7 +16,7 @@ import { type Keyspace, resolveType, Table } from './table.ts';
 import { alterTable, checkName, checkTable, newTable } from './table-changes.ts';
 
 const CHANGES = { create: 'CREATED', alter: 'UPDATED', drop: 'DROPPED' };
-/** The cluster version whose nodes all write `_token`. */
+/** From this cluster version on, every node writes `_token`. */
 const TOKEN_INDEX_VERSION = 2;
 const ATTEMPTS_MAX = 20;
 const RACES = ['PreconditionFailed', 'Conflict', 'NotFound'];
@@ -70,13 +70,13 @@ async function defineOnce(
   return [CHANGES[kind], object.toUpperCase(), keyspace.name, name];
 }
 
-/** Whether there is anything to do. Without an IF clause, nothing to do is an error. */
+/** Whether the statement has anything to do. If not, it is refused unless it has IF [NOT] EXISTS. */
 function applies(
   { kind, object, isOptional, target: { name } }: Definition,
   exists: boolean,
   keyspace: string,
 ): boolean {
-  // A type is no resource, so its name needs to be no valid id.
+  // A type is not a database or container, so its name may have any characters. Only its length is limited.
   if (kind === 'create' && (object !== 'type' || name.length > 222)) checkName(object, name);
   if (exists !== (kind === 'create')) return true;
   if (isOptional) return false;
@@ -150,12 +150,13 @@ function containerOf(keyspace: Keyspace, name: string, stored: StoredTable) {
   const table = new Table(keyspace, name, stored);
   checkTable(table);
   const indexed = stored.indexes.map(({ column }) => table.column(column));
-  // A search for the nearest vectors reads the rows.
+  // Vector columns need no index entries, because ANN search reads the rows.
   const properties = new Set(
     indexed.filter(({ type }) => type.kind !== 'vector').map(({ property }) => property),
   );
   const includedPaths = [...properties].map((property) => ({ path: `/${property}/*` }));
-  // Aggregates from indexes must find the rows with expired cells. Only rows with a TTL have this entry.
+  // An aggregate that reads only indexes must find the rows with expired cells. Only rows with a TTL get an
+  // entry.
   if (properties.size > 0 && table.clustering.length === 0)
     includedPaths.push({ path: '/_cql/firstExpiry/*' });
   if (stored.hasTokenIndex) includedPaths.push({ path: `/${TOKEN_PROPERTY}/?` });
@@ -181,9 +182,9 @@ function saveTable(
   );
 }
 
-/** The schema of a table that is about to be created, with a token index if it can have one. */
+/** The schema of a new table, with a token index (see `rows/ring.ts`) if it can have one. */
 function withTokenIndex({ account }: Engine, { stored, partitionKey }: Table): StoredTable {
-  // Inside a frozen value, 1.0 and 1.00 name one partition here, but have two tokens.
+  // Inside a frozen value, 1.0 and 1.00 give the same `_pk` but different tokens.
   const hasNestedDecimal = partitionKey.some(
     ({ type }) => !type.scalar && containsType(type, ({ kind }) => kind === 'decimal'),
   );
@@ -272,7 +273,9 @@ function defineType(engine: Engine, definition: Definition, keyspace: Keyspace):
   return saveKeyspace(engine, keyspace.name, stored);
 }
 
-/** A further field would change the bytes of a partition key, and with them its token. */
+/**
+ * Refuses a new field in a type that a partition key uses. It would change the key's bytes, and so its token.
+ */
 function checkTokensStay(keyspace: Keyspace, changed: StoredKeyspace, name: string): void {
   const fieldCount = changed.types.find((type) => type.name === name)?.fields.length;
   const grows = ({ udt, parts }: CqlType) => udt?.name === name && parts.length !== fieldCount;

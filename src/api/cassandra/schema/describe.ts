@@ -21,7 +21,7 @@ interface Style {
 
 const COLUMNS = ['keyspace_name', 'type', 'name', 'create_statement'];
 
-/** All columns are text. */
+/** The result of a DESCRIBE statement. All its columns are text. */
 export function describe(
   catalog: Catalog,
   statement: Describe,
@@ -97,7 +97,7 @@ function describeKeyspace(keyspace: Keyspace, style: Style): Description[] {
   ];
 }
 
-/** A type has a higher count than each type that it uses, so the statements can run in that order. */
+/** A sort key: a type's count is higher than that of each type it uses, so dependencies are created first. */
 function dependencyCount(keyspace: Keyspace, { name }: StoredType): number {
   const type = resolveType({ name: 'frozen', parts: [{ name, parts: [] }] }, keyspace);
   return keyspace.stored.types.filter((other) => containsType(type, ({ udt }) => udt?.name === other.name))
@@ -126,7 +126,8 @@ function indexStatement(index: StoredIndex, table: string): string {
 function describeTable(table: Table, { hasInternals, isStrict }: Style): Description[] {
   const { keyspace, name, columns, partitionKey, clustering, primaryKey, stored } = table;
   const qualified = `${quoteName(keyspace.name)}.${quoteName(name)}`;
-  // Among the static and among the regular columns, those with a cell for each element come last.
+  // Within the static and within the regular columns, non-frozen collections and user-defined types come
+  // last.
   const rankOf = ({ kind, isKey, type }: Column) =>
     isKey ? 0 : (kind === 'static' ? 1 : 3) + Number(type.isMultiCell === true);
   const lines = columns

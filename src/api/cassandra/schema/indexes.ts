@@ -1,4 +1,6 @@
-/** Secondary indexes. A storage-attached index is an ordinary one that permits more queries. */
+/**
+ * Validates CREATE INDEX. A storage-attached index (SAI) is stored like any other, but permits more queries.
+ */
 import type { IndexSyntax, Options } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { isText } from '../types/arithmetic.ts';
@@ -80,7 +82,9 @@ export function newIndex(
   return { name: syntax.name ?? name, column: column.name, part, ...(attached && { attached }) };
 }
 
-/** How an index changes text before it compares; undefined if it does not. */
+/**
+ * The function that folds case or accents before text is compared; undefined if the index has no such option.
+ */
 export function analyzerOf({ attached = {} }: StoredIndex): ((text: string) => string) | undefined {
   const is = (option: string, value: string) => attached[option]?.toLowerCase() === value;
   const steps: ((text: string) => string)[] = [];

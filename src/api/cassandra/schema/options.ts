@@ -11,7 +11,7 @@ export const TTL_MAX = 630_720_000;
 
 const MANUAL = 'cosmosdb_provisioned_throughput';
 const AUTOSCALE = 'cosmosdb_autoscale_max_throughput';
-/** Accepted and not stored, because the output of DESCRIBE has them. */
+/** Accepted so that the output of DESCRIBE can be run again, but not stored. */
 const IGNORED = ['extensions', 'id'];
 
 function misconfigured(message: string): never {
@@ -58,7 +58,9 @@ export function setTableOptions(stored: StoredOptions, options: Options): void {
   }
 }
 
-/** Validates the given options and stores them. Every region holds every keyspace, whatever they say. */
+/**
+ * Validates and stores a keyspace's options. Every region holds every keyspace, whatever `replication` says.
+ */
 export function setKeyspaceOptions(stored: StoredKeyspace, options: Options): void {
   checkKnown(options, (name) => name === 'replication' || name === 'durable_writes');
   if (options.has('durable_writes')) stored.durableWrites = options.get('durable_writes') === 'true';

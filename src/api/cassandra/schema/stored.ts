@@ -37,10 +37,13 @@ export interface StoredTable {
   columns: StoredColumn[];
   droppedProperties: string[];
   indexes: StoredIndex[];
-  /** Unix seconds. Cells that lived then do not expire, until `default_time_to_live` is set again. */
+  /**
+   * When TTL was switched off, in Unix seconds. Cells that were live then do not expire, until
+   * `default_time_to_live` is set again.
+   */
   ttlDisabledAt?: number;
   /**
-   * Set when the table is created, from cluster version 2 on: its tokens are Cassandra's. See `rows/ring.ts`.
+   * The table has Cassandra's tokens (see `rows/ring.ts`). Set only at creation, from cluster version 2 on.
    */
   hasTokenIndex?: true;
   /** WITH COMPACT STORAGE. */

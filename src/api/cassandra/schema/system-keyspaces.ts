@@ -86,5 +86,5 @@ function build(definitions: readonly string[]): ReadonlyMap<string, Keyspace> {
 }
 
 export const SYSTEM_KEYSPACES = build([...definitionsWith(LATER_NODE, LATER_OPTIONS), ...LATER_DEFINITIONS]);
-/** Azure has those of Cassandra 3.11. */
+/** Under `--strict`: only the tables and columns of Cassandra 3.11, as in Azure Cosmos DB. */
 export const STRICT_SYSTEM_KEYSPACES = build(definitionsWith(NODE, OPTIONS));

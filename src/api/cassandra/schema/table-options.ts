@@ -1,4 +1,6 @@
-/** A table's options as the announced release of Cassandra shows them. They are stored as they were typed. */
+/**
+ * Options are stored as the user typed them. This file shows them as the announced Cassandra release would.
+ */
 import type { Json, JsonObject } from '../../../base/index.ts';
 import { compareText } from '../types/values.ts';
 import type { StoredOptions } from './stored.ts';

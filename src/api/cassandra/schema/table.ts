@@ -25,7 +25,7 @@ export interface Column extends Readonly<Omit<StoredColumn, 'type'>> {
   readonly isKey: boolean;
 }
 
-/** Even with `gc_grace_seconds = 0`, a tombstone must outlast a write that was already on its way. */
+/** Even with `gc_grace_seconds = 0`, a tombstone must outlive an older write that is still in flight. */
 const GRACE_SECONDS_MIN = 5;
 /** Types that refer to each other could otherwise expand exponentially, or for ever. */
 const TYPE_NODES_MAX = 1000;
@@ -117,7 +117,7 @@ export class Table {
   readonly primaryKey: readonly Column[];
   readonly hasCounters: boolean;
   readonly defaultTtl: number;
-  /** How long tombstones are kept. */
+  /** How long tombstones are kept: `gc_grace_seconds`, but at least `GRACE_SECONDS_MIN`. */
   readonly graceSeconds: number;
 
   constructor(keyspace: Keyspace, name: string, stored: StoredTable) {
@@ -145,7 +145,9 @@ export class Table {
     this.graceSeconds = Math.max(GRACE_SECONDS_MIN, Number(grace));
   }
 
-  /** The time by which this table's cells expire, in Unix seconds. */
+  /**
+   * The time with which expiries are compared, in Unix seconds. It stands still while TTL is switched off.
+   */
   expiryTime(nowSeconds: number): number {
     return this.stored.ttlDisabledAt ?? nowSeconds;
   }

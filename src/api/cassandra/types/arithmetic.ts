@@ -133,7 +133,7 @@ export function negate(type: CqlType, value: Json): Json {
   return type.kind === 'decimal' ? joinDecimal(-unscaled, scale) : integerOf(type, -unscaled);
 }
 
-/** In UTC. A day that the month lacks becomes its last. */
+/** Adds months in UTC. If the resulting month is too short for the day, the result is its last day. */
 export function addMonths(ms: number, months: number): number {
   if (months === 0) return ms;
   const date = new Date(ms);
@@ -143,7 +143,7 @@ export function addMonths(ms: number, months: number): number {
   return Number.isNaN(date.getTime()) ? refuse('The time is out of range') : date.getTime();
 }
 
-/** The months of a duration, and the rest in milliseconds. Refuses what is finer than the type. */
+/** Splits a duration into months and milliseconds. Refuses one that is more precise than the type. */
 export function spanOf(duration: Json, { kind }: CqlType): { months: number; ms: number } {
   const [months = 0n, days = 0n, nanoseconds = 0n] = (duration as Numeric[]).map(BigInt);
   if (kind === 'date' ? nanoseconds !== 0n : nanoseconds % 1_000_000n !== 0n)

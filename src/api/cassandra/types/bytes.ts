@@ -68,9 +68,9 @@ export class Reader {
   }
 }
 
-/** A writer that is used again keeps a buffer of up to this size. */
+/** A writer that is reused keeps its buffer, unless the buffer has grown beyond this size. */
 const KEPT_BYTES_MAX = 1 << 20;
-/** Shorter text is not measured before it is written. */
+/** For shorter text, the writer reserves three bytes a character instead of counting the bytes first. */
 const MEASURED_LENGTH_MIN = 4096;
 
 /** Up to this length, a loop copies faster than a native call. */
@@ -81,7 +81,7 @@ export class Writer {
   #data = Buffer.allocUnsafe(256);
   #length = 0;
 
-  /** May replace the buffer, so it must be called before `#data` is read. */
+  /** Returns the offset of `length` new bytes. It may replace `#data`, so call it before reading `#data`. */
   #reserve(length: number): number {
     const at = this.#length;
     this.#length += length;
@@ -159,7 +159,7 @@ export class Writer {
     return this.setInt(start, this.#length - start - 4);
   }
 
-  /** Fills in the four bytes that `begin` has left. */
+  /** Fills in the four bytes that `begin` has reserved. */
   setInt(start: number, value: number): this {
     this.#data.writeInt32BE(value, start);
     return this;

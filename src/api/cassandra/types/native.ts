@@ -5,7 +5,9 @@ import { decimal, fixedInteger, floatingPoint, varint } from './numbers.ts';
 import { hexOf, type Scalar } from './scalar.ts';
 import { date, duration, time, timestamp } from './temporal.ts';
 
-/** Escapes zero bytes, so that the terminator sorts before every continuation. */
+/**
+ * A sort key for bytes of any length. It escapes zero bytes, so that the terminator sorts before all else.
+ */
 function bytesKey(hex: string): string {
   return `${hex.includes('00') ? hex.replace(/../g, (byte) => (byte === '00' ? '001' : byte)) : hex}000`;
 }

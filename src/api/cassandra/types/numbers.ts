@@ -114,7 +114,7 @@ function formatDecimal(value: Numeric): string {
   return `${String(unscaled).replace(/\d(?=\d)/, '$&.')}E${exponent > 0 ? '+' : ''}${exponent}`;
 }
 
-/** The sign, the exponent, then the significant digits, each raised by one so that 0 can end them. */
+/** A sort key: the sign, the exponent, then the significant digits, each plus one so that 0 can end them. */
 function decimalKey(value: Numeric): string {
   const { unscaled, scale } = splitDecimal(value);
   if (unscaled === 0n) return '1';

@@ -77,7 +77,7 @@ export const time: Scalar<Numeric> = {
     `${isoText(Number(value) / 1e6)?.slice(11, 20)}${String(Number(value) % 1e9).padStart(9, '0')}`,
 };
 
-/** Each unit's part of a duration (months, days or nanoseconds) and its size there. */
+/** For each unit: the component that it adds to (0 months, 1 days, 2 nanoseconds), and how much. */
 const UNITS = new Map<string, [number, bigint]>([
   ['y', [0, 12n]],
   ['mo', [0, 1n]],
@@ -117,7 +117,7 @@ function checkedDuration(parts: bigint[]): Numeric[] {
 const toZigzag = (value: bigint) => (value << 1n) ^ (value >> 63n);
 const fromZigzag = (value: bigint) => (value >> 1n) ^ -(value & 1n);
 
-/** Months, days and nanoseconds. Its `id` is that of a custom type, as before protocol version 5. */
+/** Months, days and nanoseconds. Its `id` is 0, a custom type, as protocol versions before 5 send it. */
 export const duration: Scalar<Numeric[]> = {
   id: 0,
   forms: ['duration', 'string'],

@@ -24,7 +24,9 @@ const ABBREVIATED = Object.entries({
   'Pacific/Auckland': ['NZST', 'NZDT'],
 });
 
-/** By lower-case name of a valid zone, so the map stays small. Building a format is slow. */
+/**
+ * A cache, because building a format is slow. Only valid zones get an entry, in lower case, which bounds it.
+ */
 const formats = new Map<string, Intl.DateTimeFormat>();
 
 function formatOf(name: string): Intl.DateTimeFormat | undefined {

@@ -6,7 +6,7 @@ import { type CqlType, partOf, typeName } from './cql-type.ts';
 export const DIMENSION_MAX = 16_384;
 
 const MARSHAL = 'org.apache.cassandra.db.marshal';
-/** The Java classes whose names are not the type's with a capital. */
+/** Cassandra's Java class for each type, where it is not simply the capitalized name of the type. */
 const CLASSES: Partial<Record<CqlType['kind'], string>> = {
   bigint: 'Long',
   blob: 'Bytes',
@@ -27,13 +27,16 @@ export function vectorClassOf(type: CqlType): string {
   return `${MARSHAL}.VectorType(${MARSHAL}.${element}Type, ${type.dimension})`;
 }
 
-/** Undefined if each element follows its length, which Cassandra also writes for four types of one size. */
+/**
+ * The size of one element, or undefined if each has a length prefix. Cassandra also writes the prefix for
+ * four types of fixed size.
+ */
 export function elementSizeOf(type: CqlType): number | undefined {
   const { kind, scalar } = partOf(type, 0);
   return ['tinyint', 'smallint', 'date', 'time'].includes(kind) ? undefined : scalar?.size;
 }
 
-/** Checks the elements. */
+/** Returns the elements, after checking their number and that none is null or wrongly empty. */
 export function vectorOf(type: CqlType, elements: Json[]): Json[] {
   if (elements.length !== type.dimension)
     refuse(`Invalid ${typeName(type)}: expected ${type.dimension} elements, but given ${elements.length}`);

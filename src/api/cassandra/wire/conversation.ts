@@ -49,7 +49,7 @@ export interface Message {
   readonly opcode: number;
   readonly version: number;
   readonly body: Reader;
-  /** Filled in as the body is decoded. */
+  /** What an error response needs to know about the request. It is filled in as the body is decoded. */
   readonly attempt: Attempt;
 }
 
@@ -73,7 +73,9 @@ function supported(isStrict: boolean): Response {
   return { opcode: OPCODES.supported, write };
 }
 
-/** Cassandra uses this code too while it shuts down. */
+/**
+ * The error on a connection that is about to close. Cassandra also sends `overloaded` while it shuts down.
+ */
 const ending = () => new CqlError('overloaded', 'The region no longer serves this connection');
 
 export class Conversation {
@@ -83,7 +85,10 @@ export class Conversation {
   #isStarted = false;
   #key: string | undefined;
   #unsubscribe: Cancel | undefined;
-  /** Set when the region no longer serves the connection: a driver can only finish its set-up. */
+  /**
+   * Set when the region is about to close the connection. Only the requests of a driver's set-up still
+   * succeed.
+   */
   isEnding = false;
   /** Whether STARTUP chose LZ4. */
   isCompressed = false;
@@ -200,7 +205,8 @@ export class Conversation {
       parameters,
       bindValues(plan.variables, parameters),
     );
-    // The columns of a conditional write depend on its outcome, so the client stores none.
+    // Only results with fixed columns can skip their metadata. Those of a conditional write depend on its
+    // outcome.
     const known = metadataId &&
       plan.columns && { id: metadataId, isSkipped: parameters.skipsMetadata === true };
     return resultOf(request, [plan], plan.run(request), (out, result) =>
@@ -259,7 +265,7 @@ function resultOf(
       noteIfSlow(request, plans, undefined);
       if (!request.steps.hasEffect || error instanceof CqlError || error instanceof DatabaseError)
         throw error;
-      // Drivers repeat a request after a server error.
+      // Report a timeout: the request may have written, and drivers would repeat it after a server error.
       request.node.context.onFault(error);
       throw new PartialWriteError(new CqlError('server', 'Internal server error'));
     },

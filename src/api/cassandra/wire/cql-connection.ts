@@ -18,13 +18,18 @@ const FLAGS = { compressed: 0x01, payload: 0x04 };
 const EVENT_STREAM = -1;
 const BODY_BYTES_MAX = { anonymous: 64 << 10, authenticated: 16 << 20 };
 const IN_FLIGHT_MAX = { count: 256, bytes: 32 << 20 };
-/** Each frame or segment says whether it is compressed, and a shorter one gains too little. */
+/**
+ * Shorter bodies are sent uncompressed, as they gain too little. Each frame or segment has a flag for that.
+ */
 const COMPRESSED_BYTES_MIN = 512;
 /** Time for a driver to read the last response of its set-up. */
 const LAST_RESPONSE_MS = 250;
-/** A custom payload up to its only value, a double. */
+/** The bytes of the custom payload `RequestCharge` that precede its value, a double. */
 const CHARGE_PREFIX = new Writer().short(1).string('RequestCharge').int(8).finish();
-/** Every response is built here and then copied, so that a long one does not grow a buffer of its own. */
+/**
+ * Every response is built in this shared buffer and then copied, so that none has to grow a buffer of its
+ * own.
+ */
 const scratch = new Writer();
 
 export class CqlConnection implements ConnectionHandler {
@@ -36,7 +41,10 @@ export class CqlConnection implements ConnectionHandler {
   readonly #inFlight = { count: 0, bytes: 0 };
   #isPaused = false;
   #isClosed = false;
-  /** Until when the driver may be setting up its control connection; undefined before REGISTER. */
+  /**
+   * Until when the driver may still be setting up its control connection. Undefined before its first
+   * REGISTER.
+   */
   #setupEndMs: number | undefined;
   #lingering: Promise<void> | undefined;
   #endLingering: (() => void) | undefined;
@@ -72,7 +80,7 @@ export class CqlConnection implements ConnectionHandler {
     this.#endLingering?.();
   }
 
-  /** Lets a driver finish setting up its control connection; see `CQL_SETUP_MS`. */
+  /** Delays the close until the driver has set up its control connection; see `CQL_SETUP_MS`. */
   linger(): Promise<void> | undefined {
     if (this.#lingering !== undefined || this.#isClosed || this.#setupLeftMs <= 0) return this.#lingering;
     this.#conversation.isEnding = true;
@@ -94,7 +102,10 @@ export class CqlConnection implements ConnectionHandler {
     );
   }
 
-  /** The second REGISTER is the last request of a reconnection. */
+  /**
+   * The first REGISTER starts the set-up time. The second is the last request of a reconnection, and shortens
+   * it.
+   */
   #noteRegister(): void {
     const isFirst = this.#setupEndMs === undefined;
     if (!isFirst && this.#setupLeftMs <= LAST_RESPONSE_MS) return;
@@ -162,7 +173,7 @@ export class CqlConnection implements ConnectionHandler {
     } catch (error) {
       written = this.#sendError(stream, toCqlError(error, attempt, this.#node.context), attempt);
     }
-    // Always yields, so that a run of bad frames does not recurse.
+    // This await always yields, so that a series of bad frames cannot recurse through `#serveBuffered`.
     await written;
     this.#inFlight.count--;
     this.#inFlight.bytes -= bytes;

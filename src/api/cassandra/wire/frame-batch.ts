@@ -1,6 +1,9 @@
 import type { Connection } from '../../../runtime/index.ts';
 
-/** Joining longer frames would cost more in copying than it saves in system calls. It also fits a segment. */
+/**
+ * Joining more would cost more in copying than it saves in system calls. This much also fits into one
+ * segment.
+ */
 const JOINED_BYTES_MAX = 32 << 10;
 
 /** Joins the responses that are ready together, such as those of one group commit, into one write. */
@@ -21,7 +24,7 @@ export class FrameBatch {
     if (this.#bytes + frame.length > JOINED_BYTES_MAX) this.flush();
     this.#frames.push(frame);
     this.#bytes += frame.length;
-    // Requests that resumed together reach this point before a microtask that the first of them queues.
+    // Flush in a microtask: the other requests that resumed in the same turn add their frames before it runs.
     this.#written ??= Promise.resolve().then(() => {
       this.#written = undefined;
       this.flush();

@@ -10,11 +10,16 @@ const VERSION_MIN = 3;
 export class FrameReader {
   readonly #input = new ByteQueue();
   readonly #versionMax: number;
-  /** The input itself, until the client sends segments; then their payloads. */
+  /**
+   * Where frames are read from: the raw input at first, and the segments' payloads once the client sends
+   * segments.
+   */
   #frames = this.#input;
   #isCompressed = false;
   #isStarted = false;
-  /** The version of the last valid header. A driver that is refused goes on with the version of the error. */
+  /**
+   * The version of the last valid header. Errors use it too, and a refused driver retries with that version.
+   */
   version = 4;
   /** The stream of the frame that is being read. */
   stream = 0;

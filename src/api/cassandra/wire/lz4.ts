@@ -7,7 +7,7 @@ import { violation } from './requests.ts';
 const PREFIX_BYTES = 4;
 const MATCH_MIN = 4;
 const OFFSET_MAX = 0xffff;
-/** A nibble of this value continues in the following bytes. */
+/** A 4-bit length of this value continues in the following bytes. */
 const LONG = 15;
 /** The format demands that a block ends in 5 literals, and that no match starts in its last 12 bytes. */
 const TAIL = { literals: 5, unmatched: 12 };
@@ -19,7 +19,10 @@ const MISS_SHIFT = 6;
 /** Below this length, a loop is faster than a call of `Buffer.copy`. */
 const LOOP_BYTES_MAX = 32;
 
-/** By hash, where four bytes were last seen. Stale entries are harmless, since a match is verified. */
+/**
+ * By the hash of four bytes, the offset where they were last seen. Stale entries are harmless: matches are
+ * verified.
+ */
 const positions = new Int32Array(1 << HASH_BITS);
 
 function copy(from: Buffer, start: number, length: number, to: Buffer, at: number): void {

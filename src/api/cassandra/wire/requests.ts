@@ -45,7 +45,7 @@ function readLevel(reader: Reader) {
   return CONSISTENCY_LEVELS[code] ?? violation(`Unknown code ${code} for a consistency level`);
 }
 
-/** What follows the text in PREPARE. */
+/** Reads the optional keyspace that follows the statement's text in PREPARE. */
 export function readPreparedKeyspace(reader: Reader, version: number): string | undefined {
   return version >= 5 && reader.int() & PREPARE_FLAGS.keyspace ? reader.string() : undefined;
 }

@@ -47,7 +47,7 @@ interface EncodedSpecs {
   id?: Buffer;
 }
 
-/** A prepared statement sends the same specs with every result. */
+/** Caches encoded column specs, because a prepared statement sends the same ones with every result. */
 const encodedSpecs = {
   beforeVersion5: new WeakMap<readonly ColumnSpec[], EncodedSpecs>(),
   fromVersion5: new WeakMap<readonly ColumnSpec[], EncodedSpecs>(),
@@ -142,7 +142,7 @@ export interface Attempt {
   writeType: 'SIMPLE' | 'UNLOGGED_BATCH' | undefined;
 }
 
-/** Reports an unexpected error as a fault. */
+/** Maps any error to the protocol's. An unexpected error is also reported to `context.onFault`. */
 export function toCqlError(error: unknown, { writeType }: Attempt, context: ApiContext): CqlError {
   if (error instanceof CqlError) return error;
   if (!(error instanceof DatabaseError)) {
@@ -173,7 +173,7 @@ export function writeError(
 ): void {
   out.int(ERROR_CODES[kind]).string(message);
   const level = CONSISTENCY_LEVELS.indexOf(consistency);
-  // One replica was required, and none was alive or answered.
+  // The replica counts in these errors say that one was required, and that none was alive or answered.
   if (kind === 'unavailable') out.short(level).int(1).int(0);
   if (kind === 'writeTimeout') out.short(level).int(0).int(1).string(writeType);
   if (kind === 'readTimeout') out.short(level).int(0).int(1).byte(0);

@@ -13,7 +13,10 @@ const PAYLOAD_BYTES_MAX = LENGTH_RANGE - 1;
 const CRC24 = { bytes: 3, initial: 0x875060, polynomial: 0x1974f0b };
 const CRC32 = { bytes: 4, initial: crc32(Buffer.of(0xfa, 0x2d, 0x55, 0xca)) };
 
-/** With LZ4, the header also has the length of the original payload, or 0 if the payload is the original. */
+/**
+ * The size of a header's fields. With LZ4 they include the uncompressed length, or 0 if the payload is
+ * stored.
+ */
 const fieldBytesOf = (isCompressed: boolean): number => (isCompressed ? 5 : 3);
 
 function crc24(data: Buffer, length: number): number {
@@ -53,7 +56,8 @@ const payloadCrc = (payload: Buffer): number =>
   payload.length === 0 ? CRC32.initial : crc32(payload, CRC32.initial);
 
 /**
- * `frames` is one frame, or several that fit one segment. LZ4 is tried on payloads of `compressedBytesMin`.
+ * Wraps one frame, or several that fit into one segment. `compressedBytesMin` is the least payload to
+ * compress, and undefined on a connection without LZ4.
  */
 export function toSegments(frames: Buffer, compressedBytesMin: number | undefined): Buffer {
   const isSelfContained = frames.length <= PAYLOAD_BYTES_MAX;
