@@ -1,4 +1,6 @@
-/** Per kind: TinkerPop's status, `x-ms-status-code`, the service's exception type and its message prefix. */
+/**
+ * For each kind of error: TinkerPop's status, `x-ms-status-code`, Azure's exception type and message prefix.
+ */
 export const ERROR_KINDS = {
   malformed: [498, 1004, 'GraphMalformedException', 'Gremlin Malformed Request: '],
   syntax: [597, 1004, 'GraphSyntaxException', 'Gremlin query syntax error: '],

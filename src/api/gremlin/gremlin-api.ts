@@ -21,7 +21,10 @@ import { Session } from './wire/session.ts';
 
 const PAGE_ROWS = 1_000;
 
-/** A later page runs the script again and skips rows. A script that writes therefore has only one page. */
+/**
+ * Runs a script for `POST /_statements`. A later page runs the script again and skips the earlier rows, so a
+ * script that writes returns all its rows in one page.
+ */
 async function runStatement(execution: Execution, statement: Statement): Promise<StatementResult> {
   const { database, container, text, continuation = '0', isReadOnly = false } = statement;
   if (!/^\d{1,15}$/.test(continuation)) throw new StatementError('The continuation is not valid.');
@@ -47,7 +50,7 @@ async function runStatement(execution: Execution, statement: Statement): Promise
   return { rows, charge: execution.charge };
 }
 
-/** The vertex or edge of an item, with its `_etag` as a property. A tombstone is neither. */
+/** Shows a stored item as a vertex or edge, with its `_etag` as a property. A tombstone gives no row. */
 function storedRows({ engine }: ApiContext, { database, container, text }: Statement): Json[] {
   const layout = new Layout(engine.resources.containerOf({ database, container }).definition.partitionKey);
   layout.systemProperties.add('_etag');

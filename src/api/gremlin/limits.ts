@@ -17,9 +17,9 @@ export const LIMITS = {
   /** The part of `regionBytes` that the hop cache may take. */
   cacheBytes: 64 * MIB,
   requestsPerConnection: 128,
-  /** How often a request or a step runs before a write conflict reaches the client. */
+  /** How often a request or a step is attempted before a write conflict reaches the client. */
   attempts: 32,
 } as const;
 
-/** The hosted service's lower limits, which `--strict` applies. */
+/** The lower limits of Azure Cosmos DB, which `--strict` applies. */
 export const SERVICE_LIMITS = { scriptBytes: 65_536, steps: 400, loops: 32 } as const;

@@ -1,4 +1,9 @@
-/** How one request uses the hop cache without ever reading an older state after a newer one. */
+/**
+ * How one request uses the hop cache. It must not mix cached results with store reads of another version of
+ * the container: it could see an older state after a newer one, or cache newer data under an older version.
+ * So it checks the version again after reading the store, and stops using the cache once the version has
+ * changed.
+ */
 import type { ReadManyResult } from '../../../engine/index.ts';
 import type { CachedGraph, HopCache } from './hop-cache.ts';
 
@@ -14,14 +19,15 @@ export class CacheAccess {
     this.#readVersion = readVersion;
   }
 
-  /** The request has read the store, which may have shown it a later version. */
+  /** Call it after each read of the store, which may have returned data of a later version. */
   noteRead(): void {
     this.#isConfirmed = false;
   }
 
   /**
-   * The cached graph, if the container has kept its version since the first call. All that the request has
-   * read since then is of that version, and may be put into it.
+   * The cached graph, or undefined if the container has no version or has changed since the first call. If a
+   * graph is returned, all that the request has read since the first call is of its version, and may be
+   * cached.
    */
   graph(): CachedGraph | undefined | Promise<CachedGraph | undefined> {
     if (this.#isOff) return undefined;

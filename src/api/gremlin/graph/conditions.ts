@@ -1,4 +1,7 @@
-/** Lowers `has()` conditions to engine filters. A filter may match a superset. */
+/**
+ * Translates `has()` conditions to the engine's index filters. A filter may match more elements than its
+ * condition, so callers test the elements again.
+ */
 import { isSharedDouble } from '../../../base/index.ts';
 import { ANY_ELEMENT, type Filter, type FilterPath, type PartitionKey } from '../../../resource/index.ts';
 import type { Predicate } from '../language/predicate.ts';
@@ -31,12 +34,14 @@ function isIndexable(value: Value): value is Scalar {
   return isScalar(value) && (typeof value !== 'number' || Number.isFinite(value));
 }
 
-/** Filters and partition keys know only doubles. */
+/** Rounds a 64-bit integer, because filters and partition keys hold only doubles. */
 function filterValueOf(value: Scalar): Exclude<Scalar, bigint> {
   return typeof value === 'bigint' ? Number(value) : value;
 }
 
-/** The only values that satisfy a predicate, if it lists them. */
+/**
+ * The values that satisfy an `eq` or `within` predicate. Undefined for others, or if one is not indexable.
+ */
 function listedValues({ name, operand }: Predicate): Scalar[] | undefined {
   if (name !== 'eq' && name !== 'within') return undefined;
   const values = (name === 'eq' ? [operand] : unfold(operand)).map(plainValue);
@@ -76,7 +81,7 @@ function lower(path: FilterPath, predicate: Predicate): Filter | undefined {
 
 export function filtersOf(conditions: readonly Condition[], isEdge: boolean): Filter[] {
   return conditions.flatMap(({ name, predicate }): Filter | [] => {
-    // An item without a label has the default label, which is in no index.
+    // An item without a label counts as 'vertex', and the index cannot find it by that label.
     if (name === 'label' && predicate?.test('vertex') !== false) return [];
     if (predicate === undefined) return { kind: 'defined', path: [name] };
     const plain = lower([name], predicate);
@@ -86,7 +91,7 @@ export function filtersOf(conditions: readonly Condition[], isEdge: boolean): Fi
   });
 }
 
-/** A text that two lists of conditions share only if the same elements meet them. */
+/** A cache key: two lists of conditions have the same key only if the same elements meet them. */
 export function conditionsKey(conditions: readonly Condition[]): string {
   const textOf = ({ name, operand, terms }: Predicate): string =>
     `${name}(${terms.length > 0 ? terms.map(textOf) : keyOf(operand)})`;
@@ -95,7 +100,7 @@ export function conditionsKey(conditions: readonly Condition[]): string {
     .join();
 }
 
-/** Whether many elements that fail the condition may pass its filter. */
+/** Whether the condition's index filter may let many elements through that fail the condition. */
 export function isLoose(condition: Condition, isEdge: boolean): boolean {
   const name = condition.predicate?.name;
   return name === 'and' || name === 'or' || filtersOf([condition], isEdge).length === 0;

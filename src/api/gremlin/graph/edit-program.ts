@@ -1,4 +1,7 @@
-/** The edits of an element as a program that other regions can replay (decision 054). */
+/**
+ * Expresses an element's property edits as an update program, which regions replay in order to merge
+ * concurrent writes (decision 054).
+ */
 import { type Json, type JsonObject, stringifyJson } from '../../../base/index.ts';
 import {
   appendInstruction,
@@ -9,8 +12,8 @@ import {
 import type { Edit } from './edits.ts';
 
 /**
- * `group` has changed the fields `names` from `before` to `after`. Added values of a multi-property merge
- * with concurrent ones.
+ * The program for the edits in `group`, which changed the fields `names` from `before` to `after`. Values
+ * added to a multi-property become an append, so that they merge with concurrent additions.
  */
 export function programOfEdits(
   group: readonly Edit[],
@@ -27,7 +30,7 @@ export function programOfEdits(
   return { language: 'patch', instructions };
 }
 
-/** Undefined unless the edits only added values to the property, with the cardinality `list` or `set`. */
+/** An append instruction, if the edits only added values with the cardinality `list` or `set`. */
 function additionOf(
   group: readonly Edit[],
   name: string,
@@ -45,7 +48,7 @@ function additionOf(
   if (!cardinalities.every((one) => one === 'list' || one === 'set')) return undefined;
   if (stringifyJson(now.slice(0, old.length)) !== stringifyJson(old)) return undefined;
   const elements = now.slice(old.length);
-  // Replay must add here what the edits added, so equal stored values rule out a set.
+  // A set append skips duplicates. If the stored values have any, replay could add less than the edits did.
   const isSet = !cardinalities.includes('list') && new Set(now.map(storedText)).size === now.length;
   return appendInstruction(name, isSet ? { elements, key: '_value' } : { elements });
 }

@@ -81,7 +81,9 @@ export class Editor {
     });
   }
 
-  /** The partition key stays, so that `properties().drop()` clears a vertex of a partitioned graph. */
+  /**
+   * Undefined for the partition key, which stays, so that `properties().drop()` works in a partitioned graph.
+   */
   dropProperty(property: Property): Edit | undefined {
     if (!(property instanceof VertexProperty))
       return this.setProperties(property.owner, [{ name: property.key, value: null }]);

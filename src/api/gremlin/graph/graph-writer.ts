@@ -1,6 +1,6 @@
 /**
- * Writes vertices, edges and properties. Each write is one atomic item operation, which checks the
- * traversal's reads of that element against the stored version.
+ * Writes vertices, edges and properties. Each write is one atomic operation on one item. It is optimistic: it
+ * fails if what the traversal has read of that element differs in the stored item (see `read-set.ts`).
  */
 
 import { clusterVersionOf } from '../../../account/index.ts';
@@ -44,8 +44,9 @@ export interface StaleElement {
 }
 
 /**
- * Whether the vertex's birth names a write that its partition has applied. Every later birth then follows it,
- * which hides the vertex's edges without a tombstone. An import may have no birth, or another account's.
+ * Whether the vertex's `_birth` (see `layout.ts`) names a write that its partition has applied. If so, any
+ * later vertex with this id is born after it, and readers can ignore the old edges without a tombstone. An
+ * imported vertex may have no `_birth`, or one from another account.
  */
 function hasLocalBirth({ item }: Element, { sessionToken, rangeId }: ResultHead): boolean {
   const [, origin, n] = /^(\d+):(\d+)/.exec(String(item[BIRTH])) ?? [];
@@ -76,7 +77,10 @@ export class GraphWriter {
     this.#budget = budget;
   }
 
-  /** Runs writes concurrently, so that they share group commits. A failure waits for the writes under way. */
+  /**
+   * Runs writes concurrently, so that they share group commits. Throws only after the started ones have
+   * ended.
+   */
   async each<T, R>(inputs: readonly T[], write: (input: T, index: number) => Promise<R>): Promise<R[]> {
     if (inputs.length === 1) {
       await this.#budget.spend(4_000);
@@ -105,7 +109,7 @@ export class GraphWriter {
       id: this.#context.runtime.uuid(),
       label: ends ? 'edge' : 'vertex',
     };
-    // A node of an earlier version would show births and marks as properties.
+    // A node of an earlier cluster version would show `_birth`, `_vertexMark` and `_sinkMark` as properties.
     const hasBirths = clusterVersionOf(this.#context.engine.account) >= 2;
     if (ends) layout.addEdgeFields(item, ...ends, hasBirths);
     const all = [...this.defaults, ...assignments];
@@ -146,7 +150,9 @@ export class GraphWriter {
     return element;
   }
 
-  /** Commits all edits of an element as one write. Returns the elements that it left unchanged as stale. */
+  /**
+   * Commits all edits of each element as one write. Returns the elements that were stale, and so not written.
+   */
   async update(edits: readonly Edit[]): Promise<StaleElement[]> {
     const groups = new Map<string, [Edit, ...Edit[]]>();
     for (const edit of edits) {
@@ -162,8 +168,9 @@ export class GraphWriter {
   }
 
   /**
-   * Returns the elements that were gone already. Edges go before their vertices, so that a retry after a
-   * failure finds the rest. The lock keeps other traversals from updating a vertex in between.
+   * Drops elements, and returns those that no longer existed. A vertex's edges are deleted first, so that a
+   * retry after a failure still finds the vertex. The lock keeps other traversals from updating it in
+   * between.
    */
   dropElements(given: readonly Element[]): Promise<Element[]> {
     const elements = [...new Map(given.map((element) => [element.key, element])).values()];
@@ -224,7 +231,10 @@ export class GraphWriter {
     }
   }
 
-  /** Keeps an edge that another region adds meanwhile from attaching to a later vertex with the same id. */
+  /**
+   * Records a drop, so that an edge that another region adds meanwhile cannot attach to a new vertex with
+   * this id.
+   */
   async #writeTombstone(vertex: Vertex): Promise<void> {
     const tombstone = this.#graph.layout.tombstoneOf(vertex, String(vertex.item._rid));
     const body = this.#encode(tombstone.item);
@@ -244,17 +254,21 @@ export class GraphWriter {
   #readsHold(element: Element, current: JsonObject): boolean {
     const { layout, reads } = this.#graph;
     if (current._etag !== element.item._etag) {
-      // The traversal itself made this version, through another object for the same element.
+      // This traversal wrote the stored version itself, through another object for the same element.
       if (current._etag === this.#ownEtags.get(element.key)) return true;
       // A client that projects `_etag` handles conflicts itself, so this error is not a `WriteConflict`.
       if (layout.systemProperties.has('_etag'))
         throw new DatabaseError('PreconditionFailed', changedAfterRead(element).message);
     }
-    // An equal etag proves nothing: a merge with another region's edits keeps the winner's etag.
+    // Compare the values even if the etag is equal: a merge with another region's edits keeps the winner's
+    // etag.
     return reads.holds(element, current);
   }
 
-  /** Reports one edit per field, so that regions merge concurrent updates of different keys. */
+  /**
+   * Writes one element. It tells the engine which fields changed, so that regions can merge updates of
+   * others.
+   */
   async #update(group: readonly [Edit, ...Edit[]]): Promise<StaleElement[]> {
     const copies = [...new Set(group.map(({ element }) => element))];
     const properties = [...new Set(group.flatMap(({ names }) => names))];

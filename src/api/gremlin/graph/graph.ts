@@ -1,4 +1,8 @@
-/** One request's view of a graph: batched reads of vertices and edges. */
+/**
+ * One request's view of a graph. It finds vertices and edges by key or through the index, reads them in
+ * batches, and counts the charge. Each edge is an item of its own (see `layout.ts`), and is returned only if
+ * both of its vertices still exist.
+ */
 
 import { type JsonObject, parseWithLongs } from '../../../base/index.ts';
 import {
@@ -46,21 +50,21 @@ export interface StoreOperation {
 export class Graph {
   readonly layout: Layout;
   readonly items: Items;
-  /** Those of the whole request, which can have several graphs. */
+  /** Shared by the whole request, which has one `Graph` for each of its statements. */
   readonly steps: RequestSteps;
   readonly path: ContainerPath;
   /** The conditions of a `PartitionStrategy`, which every visible element meets. */
   readonly scope: Condition[] = [];
-  /** Empty unless `trackReads` was called. */
+  /** What the traversal has read, to detect write conflicts. Empty unless `trackReads` was called. */
   readonly reads = new ReadSet();
   /** Request units so far. */
   charge = 0;
-  /** The items that were loaded so far, and the filters of the first scans. */
+  /** For the log of slow operations: the number of items loaded, and the filters of the first scans. */
   examined = 0;
   readonly filters: Filter[] = [];
   /** Keeps one object per element for the whole request, so that a traversal sees its own updates. */
   keepsIdentity = false;
-  /** Undefined unless `useCache` has switched it on. */
+  /** The cache of neighbours that requests share. Undefined unless `useCache` has switched it on. */
   hops: CacheAccess | undefined;
   onRead: ((operation: StoreOperation) => void) | undefined;
   readonly #budget: Budget;
@@ -85,14 +89,17 @@ export class Graph {
     this.#budget = budget;
   }
 
-  /** Only for a request that does not write. Strategies change what a hop gives, and rule the cache out. */
+  /**
+   * Switches the hop cache on. The request must not write. A `PartitionStrategy` or `ProjectionStrategy`
+   * changes what a hop returns, so either keeps the cache off.
+   */
   useCache(cache: HopCache): void {
     if (this.scope.length > 0 || this.layout.systemProperties.size > 0) return;
     this.hops = new CacheAccess(cache, async (isRepeated) => {
       const request = { path: this.path, keys: [], version: isRepeated ? 'repeated' : 'first' } as const;
       const result = await this.steps.read(() => this.items.readMany(request));
       this.charge += result.charge;
-      // The elements that the request has read so far may be of an earlier version.
+      // Forget the elements read so far: they may be of an earlier version, and must not enter the cache.
       if (!isRepeated) this.#clearElements();
       return result;
     });
@@ -130,15 +137,18 @@ export class Graph {
     yield* this.#matches(isEdge, pages, own, () => true);
   }
 
-  /** Announces a lookup, so that it shares the scan of the traversal's first `findById`. */
+  /**
+   * Announces that the traversal will look up `id`, so that its first `findById` can fetch it in the same
+   * scan.
+   */
   expectId(id: string): void {
-    // An early scan could precede the version under which its result is cached.
+    // Not with the hop cache: the scan could run before the version is read under which its result is cached.
     if (this.hops === undefined && this.#expectedIds.length < EXPECTED_IDS_MAX) this.#expectedIds.push(id);
   }
 
   /**
-   * The elements with an id, in any partition. Undefined if they are too large for a shared scan.
-   * `mayBeEarly`: the request has not written, so a scan that an earlier lookup began will do.
+   * The elements with this id, in any partition. Undefined if the result is too large for a shared scan.
+   * `mayBeEarly`: the request has not written, so the result of a scan that began earlier is still good.
    */
   async findById(isEdge: boolean, id: string, mayBeEarly = false): Promise<Element[] | undefined> {
     const startMs = this.#budget.elapsedMs;
@@ -159,8 +169,9 @@ export class Graph {
   }
 
   /**
-   * The elements of an index search that meet its conditions. The index also proves that no other candidate
-   * meets them, so a search that ends within a page's worth of elements joins the read set.
+   * Yields the elements of an index search that meet its conditions. The traversal also relies on no other
+   * element meeting them. So a completed search with at most a page of results is added to the read set,
+   * which then detects phantoms: elements that have come to match since.
    */
   async *#matches(
     isEdge: boolean,
@@ -187,9 +198,11 @@ export class Graph {
     });
   }
 
-  /** Drops rows that fail conditions which the engine's filter lets through, before they become elements. */
+  /**
+   * Tests conditions on a few decoded fields, so that rows which only passed a loose filter are never parsed.
+   */
   #screened(isEdge: boolean, rows: readonly Buffer[], own: readonly Condition[]): readonly Buffer[] {
-    // The read set needs the elements that were tested, and the request's own writes may make one match.
+    // The read set needs every tested element. And the request's own writes may have made an element match.
     if (this.#tracksReads || this.keepsIdentity) return rows;
     const conditions = [...this.scope, ...own];
     if (!conditions.some((condition) => isLoose(condition, isEdge))) return rows;
@@ -202,9 +215,9 @@ export class Graph {
   }
 
   /**
-   * Like `find` for vertices, for a caller that reads all of them and only the fields `names`. The vertices
-   * may have no other fields and no identity. An index does not show how many entries a vertex property
-   * has, so indexes give only labels and plain fields; for other fields the items are loaded.
+   * Like `find` for vertices, for a caller that consumes all of them and reads only the fields `names`. The
+   * results may lack other fields, ids and keys. The index alone can supply labels and plain fields. For
+   * vertex properties the items are loaded, because the index does not show how many values a property has.
    */
   async *findCovered(own: readonly Condition[], names: readonly string[]): AsyncGenerator<Element[]> {
     const conditions = [...own, ...this.scope];
@@ -266,7 +279,7 @@ export class Graph {
     return this.#matches(true, pages, conditions, isAdjacent) as AsyncGenerator<Edge[]>;
   }
 
-  /** Like `edgesOf`, as stored: dangling edges are included. */
+  /** Like `edgesOf`, but yields the stored items, including edges whose vertex no longer exists. */
   edgeRows(
     vertices: readonly Vertex[],
     direction: Direction,
@@ -302,7 +315,7 @@ export class Graph {
     );
   }
 
-  /** Returns the object that stands for this element in the request. */
+  /** Returns the request's object for this element: the one that it already has, or else `element`. */
   remember<E extends Element>(element: E, bytes: number): E {
     const known = this.#cache.get(element.key);
     if (known?.exists && known.constructor === element.constructor) return known as E;
@@ -419,8 +432,9 @@ export class Graph {
   }
 
   /**
-   * Unless its birth tells, an end with another rid was dropped and created again only if it has a tombstone.
-   * An import, or a concurrent create in two regions, also changes rids, and must keep the edges.
+   * If the vertex has another rid than the edge recorded, notes the key of the tombstone to look up. Where
+   * `_birth` does not decide, only a tombstone proves that the vertex was dropped and created again. An
+   * import, or a concurrent create in two regions, also changes the rid, and then the edge must stay.
    */
   #noteReplacedEnd(end: Vertex, rid: unknown, tombstones: Map<string, ItemKey>): void {
     if (typeof rid !== 'string' || rid === end.item._rid) return;
@@ -428,7 +442,10 @@ export class Graph {
     tombstones.set(rid, { id, partitionKey });
   }
 
-  /** `tombstones` has the keys to look up, by the rid of the vertex. */
+  /**
+   * Removes the edges whose vertex has a tombstone. `tombstones` has the keys to look up, by the vertex's
+   * rid.
+   */
   async #withoutDropped(edges: Edge[], tombstones: ReadonlyMap<string, ItemKey>): Promise<Edge[]> {
     const found = new Set<unknown>();
     const keys = [...tombstones.values()];

@@ -1,12 +1,13 @@
 /**
- * Keeps the neighbours of vertices between requests, parsed. All entries of a graph belong to one *version*
- * of its container, and any write gives the container another (decision 191).
+ * Keeps the parsed neighbours of vertices between requests, so that a repeated hop such as `out()` needs no
+ * index scan. All entries of a graph belong to one *version* of its container. Any write changes the version,
+ * and so invalidates them all (decision 191).
  */
 import { Edge, type Element, type Vertex } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';
 import type { MemoryPool } from '../traversal/budget.ts';
 
-/** Estimates of heap use: of a parsed item for each byte of its text, and of the objects around it. */
+/** Estimates of heap use: for a parsed item per byte of its JSON, and for the objects around it. */
 const BYTES_PER_TEXT_BYTE = 2;
 const ELEMENT_BYTES = 400;
 const ENTRY_BYTES = 150;
@@ -15,13 +16,15 @@ const REFERENCE_BYTES = 8;
 /** The results of one kind of read, such as `out('knows')`, by the key of the vertex where it starts. */
 export type Lists = ReadonlyMap<string, readonly Element[]>;
 
-/** The entries of one version of a graph. Only requests that change no element may share them. */
+/**
+ * The cached hops of one version of a graph. Requests share its elements, so only read-only ones may use it.
+ */
 export class CachedGraph {
   readonly version: string;
   bytes = 0;
   #isEvicted = false;
   readonly #lists = new Map<string, Map<string, readonly Element[]>>();
-  /** One object for each vertex, however many lists have it. */
+  /** One object for each vertex, however many lists contain it. */
   readonly #vertices = new Map<string, Vertex>();
   readonly #onGrown: (bytes: number) => void;
 
@@ -49,7 +52,7 @@ export class CachedGraph {
     this.#onGrown(this.bytes - before);
   }
 
-  /** Requests that still use this version find nothing in it. */
+  /** Empties the graph for good. Requests that still hold it get only misses. */
   evict(): void {
     this.#isEvicted = true;
     for (const lists of this.#lists.values()) lists.clear();
@@ -72,7 +75,7 @@ export class CachedGraph {
   }
 }
 
-/** The cached graphs of a region. Their memory counts in the pool of its traversals, which come first. */
+/** The cached graphs of a region. They share a memory pool with running traversals, which can evict them. */
 export class HopCache {
   /** By the container's rid, least recently used first. */
   readonly #graphs = new Map<string, CachedGraph>();
@@ -86,7 +89,7 @@ export class HopCache {
     pool.reclaim = () => this.#evictWhile(() => true);
   }
 
-  /** Evicts any other version of the container. */
+  /** The cached graph for this version of the container. Evicts the graph of any other version. */
   open(containerRid: string, version: string): CachedGraph {
     const known = this.#graphs.get(containerRid);
     if (known?.version === version) {

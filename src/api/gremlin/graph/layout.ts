@@ -1,4 +1,14 @@
-/** How vertices, edges and properties are laid out in items. */
+/**
+ * How vertices, edges and properties are stored in items.
+ *
+ * A vertex is one item, and each of its properties is an array of entries `{ id, _value }`. An edge is an
+ * item with `_isEdge: true`, plain fields as properties, and the keys of its source (`_vertex…`) and sink
+ * (`_sink…`).
+ *
+ * An edge can outlive its vertex, for example if one region adds it while another drops the vertex. It must
+ * not attach to a later vertex with the same id. So it records each end's rid and a *mark*, a point in that
+ * vertex's history that `isReborn` compares with the current vertex's `_birth`.
+ */
 
 import { isJsonObject, isLong, type Json, type JsonObject } from '../../../base/index.ts';
 import {
@@ -22,7 +32,9 @@ import {
 } from '../language/values.ts';
 import { fromJson, isTagField, tagField } from './type-tags.ts';
 
-/** The field with which `addV()` tells a vertex from earlier ones with its id. */
+/**
+ * The field that identifies the write which created a vertex, to tell it from earlier vertices with its id.
+ */
 export const BIRTH = '_birth';
 
 /** Item fields that are not properties. */
@@ -49,8 +61,8 @@ export function entriesOf(item: JsonObject, name: string): JsonObject[] {
 }
 
 /**
- * Whether `addV()` created this end of an edge after the vertex with the edge's rid and mark had gone.
- * An edge without a mark is older than any birth.
+ * Whether this vertex was created by `addV()` after the one to which the edge was attached had been dropped.
+ * `rid` and `mark` are what the edge recorded. An edge without a mark is older than any `_birth`.
  */
 export function isReborn({ item }: Vertex, rid: Json | undefined, mark: Json | undefined): boolean {
   const birth = item[BIRTH];
@@ -70,7 +82,7 @@ export class Layout {
   /** The system properties that a `ProjectionStrategy` makes visible. */
   readonly systemProperties = new Set<string>();
   readonly definition: PartitionKeyDefinition;
-  /** Told of each read of an element's properties. No names mean all properties. */
+  /** Called for each read of an element's properties. An empty `names` means all properties. */
   onRead: ((element: Element, names: readonly string[]) => void) | undefined;
 
   constructor(definition: PartitionKeyDefinition) {
@@ -111,8 +123,8 @@ export class Layout {
   }
 
   /**
-   * The item that records the drop of the vertex that had `rid`, and the id and partition key of `vertex`.
-   * It is neither a vertex nor an edge.
+   * The tombstone item that records the drop of the vertex with `rid`, and the key of that item. `vertex`
+   * supplies the partition key. With `_isEdge: false`, a tombstone is neither a vertex nor an edge.
    */
   tombstoneOf(vertex: Vertex, rid: string): ItemKey & { readonly item: JsonObject } {
     const id = `dropped-${rid}`;
@@ -184,7 +196,9 @@ export class Layout {
     return groups;
   }
 
-  /** The values under a name in an element or a map. As on the service, `id` and `label` are names too. */
+  /**
+   * The values under a name in an element or a map. As in Azure Cosmos DB, `id` and `label` count as names.
+   */
   values(owner: Value, name: string): Value[] {
     if (owner instanceof Element && (name === 'id' || name === 'label')) return [owner[name]];
     if (!(owner instanceof ValueMap)) return this.properties(owner, [name]).map(({ value }) => value);

@@ -13,7 +13,9 @@ export function fieldExtractor(names: Iterable<string>): FieldExtractor {
   );
 }
 
-/** An element without identity or ends; undefined if the item is not of that kind. */
+/**
+ * An element without a valid key or ends. Undefined if the item is not of the kind that `isEdge` asks for.
+ */
 export function partialElement(isEdge: boolean, fields: JsonObject): Element | undefined {
   if (fields._isEdge !== (isEdge ? true : undefined)) return undefined;
   const item = fields.id === undefined ? { id: '', ...fields } : fields;

@@ -7,7 +7,7 @@ import { entriesOf, RESERVED } from './layout.ts';
 
 /** Stands for all properties, present or not. No property has this name. */
 const ALL_PROPERTIES = '';
-/** Each write is tested against this many of the latest searches. */
+/** The read set keeps this many of the latest index searches, and tests each write against them. */
 const SEARCHES_MAX = 64;
 
 /** A write that had no effect, because another request created, changed or dropped its element first. */
@@ -27,7 +27,9 @@ export function changedAfterRead({ id, key }: Element): WriteConflict {
 /** Whether a finished index search, which did not return the element, would return its `current` version. */
 export type IsPhantom = (element: Element, current: JsonObject) => boolean;
 
-/** Leaves out the ids of entries, which change even if a write sets the same value again. */
+/**
+ * A property's values for comparison. Their ids are left out, as they change even if the same value is set.
+ */
 function contentOf(item: JsonObject, name: string): unknown {
   return entriesOf(item, name).map(({ _value, _meta, _type }) => [_value, _meta, _type]);
 }
@@ -48,7 +50,7 @@ export class ReadSet {
     if (this.#searches.push(isPhantom) > SEARCHES_MAX) this.#searches.shift();
   }
 
-  /** Whether a change of the element's properties could outdate a read. */
+  /** Whether a change of the element's properties could invalidate one of the traversal's reads. */
   includes(element: Element): boolean {
     return this.#names?.has(element) || this.#searches.length > 0;
   }

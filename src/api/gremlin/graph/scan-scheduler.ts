@@ -20,7 +20,10 @@ interface Found {
 
 export class ScanScheduler {
   readonly #context: ApiContext;
-  /** Per container, the batch whose scan has not begun. A lookup therefore sees all earlier writes. */
+  /**
+   * For each container, the batch of ids whose scan has not begun. Only it takes new lookups, so each lookup
+   * sees all earlier writes.
+   */
   readonly #open = new Map<string, { readonly ids: string[]; readonly found: Promise<Found | undefined> }>();
   readonly #queues = new Map<string, { running: number; readonly waiting: (() => void)[] }>();
 
@@ -44,7 +47,10 @@ export class ScanScheduler {
     }
   }
 
-  /** The items with an id, and a share of the charge. Undefined if the batch is too large to hold. */
+  /**
+   * The items with this id, and their share of the batch's charge. Undefined if the batch's result is too
+   * large.
+   */
   async findById(path: ContainerPath, id: string): Promise<{ rows: Buffer[]; charge: number } | undefined> {
     const key = keyOf(path);
     const ids: string[] = [];

@@ -1,6 +1,7 @@
 /**
- * JSON has one type of number, so an item stores a *tag* beside each number that is not of its natural type:
- * `Int64`, or with the exact digits `BigDecimal:1.50`. The tag of a list is the list of its members' tags.
+ * JSON has only one type of number, but Gremlin has many. So an item stores a *tag* beside each number whose
+ * type cannot be inferred from its value (see `typed-number.ts`): a type such as `Int64`, or a type with
+ * exact digits such as `BigDecimal:1.50`. The tag of a list is the list of its members' tags.
  */
 import { isJsonObject, isNumeric, type Json } from '../../../base/index.ts';
 import {
@@ -21,7 +22,9 @@ const PREFIX = '_type:';
 const SIMPLE_TYPE = /^(Byte|Short|Int64|Float|Double)$/;
 const EXACT_TEXT = /^-?\d{1,310}(\.\d{1,400})?(e\d{1,3})?$/;
 
-/** The field with the tag of an edge's property or of a meta-property. A vertex's entries have `_type`. */
+/**
+ * The field with the tag of an edge property or a meta-property. Vertex properties use `_type` in each entry.
+ */
 export function tagField(name: string): string {
   return PREFIX + name;
 }

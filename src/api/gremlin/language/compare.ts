@@ -1,3 +1,4 @@
+/** The two orders of Gremlin values: the total order of `order()`, and the partial order of predicates. */
 import { compareNumeric, isLong, isNumeric, rounded } from '../../../base/index.ts';
 import { type AnyNumber, compareDecimals, decimalOf } from './typed-number.ts';
 import {
@@ -41,7 +42,7 @@ function partsOf(value: Value): Value[] {
   return value instanceof ValueMap ? value.entries().flat() : unfold(value);
 }
 
-/** Orders two numbers that have the same nearest plain number. */
+/** Breaks a tie between numbers that round to the same plain number, by their exact digits. */
 function compareDigits(a: Value, b: Value): number {
   if (!isRounded(a) && !isRounded(b)) return 0;
   const digitsOf = (value: Value) => decimalOf(isRounded(value) ? value : (plainValue(value) as AnyNumber));
@@ -70,8 +71,8 @@ export function compare(a: Value, b: Value): number {
 }
 
 /**
- * The order that predicates use: NaN for values of different types, so that every comparison is false.
- * The extra digits of a decimal count only if the operand has some too, because the index lacks them.
+ * The order that predicates use. It is NaN for values of different types, so that every comparison is false.
+ * The index holds rounded numbers, so a value's exact digits count only if the operand has extra digits too.
  */
 export function compareAlike(value: Value, operand: Value): number {
   const [a, b] = [plainValue(value), plainValue(operand)];

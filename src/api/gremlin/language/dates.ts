@@ -27,14 +27,14 @@ function parseMs(text: string): number {
   return ms + (sign === '-' ? 1 : -1) * (60 * hours + minutes) * 60_000;
 }
 
-/** A date, or whole epoch milliseconds. */
+/** Converts a date, or a whole number of epoch milliseconds, to a `Date`. */
 export function dateOf(value: Value): Date {
   const ms = plainValue(value);
   const date = new Date(Number.isInteger(ms) ? Number(ms) : Number.NaN);
   return Number.isNaN(date.getTime()) ? fail('runtime', `'${textOf(value)}' is not a date.`) : date;
 }
 
-/** Like `dateOf`, and parses ISO 8601 text. */
+/** Like `dateOf`, but also parses ISO 8601 text. */
 export function parseDate(value: Value): Date {
   if (typeof value !== 'string') return dateOf(value);
   const ms = parseMs(value);

@@ -24,7 +24,7 @@ import { checkValueSize, type Value, ValueMap, weigh } from './values.ts';
 const CARDINALITY_VALUE = /^((VertexProperty\.)?Cardinality)?\.(single|list|set)$/;
 
 interface Dialect {
-  /** The time of `datetime()`; undefined where scripts lack that function. */
+  /** The current time, for `datetime()`. Undefined under `--strict`, where that function does not exist. */
   readonly nowMs: number | undefined;
 }
 
@@ -37,7 +37,9 @@ export function parseScript(
   return new Parser(text, bindings ?? new ValueMap(), dialect).script();
 }
 
-/** The service ignores the case of the first letter; some clients append `_` to reserved words. */
+/**
+ * Normalizes a step name. Azure ignores the case of the first letter; some clients append `_` to keywords.
+ */
 function methodName(name: string): string {
   if (name.length === 1) return name.toUpperCase();
   return name.charAt(0).toLowerCase() + name.slice(1, name.endsWith('_') ? -1 : undefined);
@@ -162,7 +164,7 @@ class Parser {
     return new Strategy(name, new ValueMap(members.map(({ key = null, value }) => [key, value])));
   }
 
-  /** Names and then calls, joined by dots. */
+  /** Parses a dotted chain of names followed by calls, such as `g.V().out()` or `P.gt(1)`. */
   #chain(): Argument {
     const scanner = this.#scanner;
     const start = scanner.position;
@@ -194,7 +196,7 @@ class Parser {
     const [first] = calls;
     const bound = first === undefined ? this.#bindings.get(receiver) : undefined;
     if (bound !== undefined) {
-      // A short script could otherwise multiply a large binding.
+      // Count each use of a binding: a short script could otherwise repeat a large one without limit.
       for (const value of asOperands(bound)) this.#boundBytes += weigh(value);
       checkValueSize(this.#boundBytes);
       return bound;

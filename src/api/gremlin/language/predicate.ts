@@ -1,3 +1,4 @@
+/** Gremlin's predicates, such as `gt(5)`, `within(…)` and `startingWith('a')`. */
 import { fail } from '../errors.ts';
 import { compareAlike } from './compare.ts';
 import { isEqual, keyOf, type Value } from './values.ts';

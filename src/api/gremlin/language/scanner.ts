@@ -50,7 +50,9 @@ export class Scanner {
     return this.#take(NAME);
   }
 
-  /** `sign`: a minus sign that the caller has consumed. It decides which types hold the number. */
+  /**
+   * `sign` is a minus sign that the caller has consumed. The sign affects which types can hold the number.
+   */
   number(sign: '' | '-' = ''): AnyNumber | undefined {
     const start = this.position;
     const text = this.#take(NUMBER)?.replaceAll('_', '').toLowerCase();

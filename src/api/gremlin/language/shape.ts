@@ -3,10 +3,12 @@ import { Predicate } from './predicate.ts';
 import { type Argument, type Call, Traversal } from './syntax.ts';
 import { Token } from './values.ts';
 
-/** Steps whose strings are all property keys. */
+/** Steps whose string arguments are all property keys. */
 const KEY_STEPS = new Set(['values', 'properties', 'valueMap', 'elementMap', 'propertyMap', 'hasNot', 'by']);
 
-/** A traversal with `?` for each value and label. Property keys stay. */
+/**
+ * A traversal as text for the log of slow operations, with `?` for each value and label. Property keys stay.
+ */
 export function traversalShape({ calls }: Traversal, source = 'g'): string {
   return [source, ...calls.map(callShape)].join('.');
 }

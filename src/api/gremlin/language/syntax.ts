@@ -153,10 +153,10 @@ export function allCalls(args: readonly Argument[], found: Call[] = []): Call[] 
 
 /** The names of the steps that change the graph. */
 export const WRITING = /^(addV|addE|mergeV|mergeE|property|drop)$/;
-/** The steps that can add to a side effect. */
+/** The steps that can *record*: add to a side effect, which is a named collection of the traversal. */
 export const RECORDING = /^(aggregate|store|group|groupCount|tree)$/;
 
-/** Whether a call adds to a side effect: without a name, `group()` and the like only reduce. */
+/** Whether a call adds to a side effect. Without a name as argument, `group()` and the like only reduce. */
 export function isRecording({ name, args }: Call): boolean {
   return RECORDING.test(name) && args.some((arg) => typeof arg === 'string');
 }

@@ -9,7 +9,7 @@ import { fail } from '../errors.ts';
 
 /** Narrowest first. */
 export const INTEGER_TYPES = ['Byte', 'Short', 'Int32', 'Int64', 'BigInteger'] as const;
-/** The types of `java.time` that count milliseconds: since the epoch in UTC, since midnight, or in all. */
+/** The `java.time` types, held as milliseconds: since the epoch in UTC, since midnight, or as a duration. */
 const TIME_TYPES = ['Instant', 'LocalDate', 'LocalDateTime', 'LocalTime', 'Duration'] as const;
 
 export type TimeType = (typeof TIME_TYPES)[number];
@@ -33,7 +33,7 @@ export class TypedNumber {
   readonly type: NumberType;
   /** The nearest plain number. Items, indexes and untyped JSON have only this. */
   readonly value: PlainNumber;
-  /** A BigInteger or BigDecimal exactly; a time in nanoseconds. */
+  /** The exact value of a BigInteger or BigDecimal; for a time, its nanoseconds. */
   readonly exact: Decimal | undefined;
   /** Whether a BigInteger or BigDecimal has digits that `value` lacks. */
   readonly isRounded: boolean;
@@ -92,7 +92,7 @@ export function bigNumber(type: 'BigInteger' | 'BigDecimal', exact: Decimal): An
   return numberType(value) === type && !number.isRounded ? value : number;
 }
 
-/** A time compares and is indexed by its whole milliseconds. */
+/** Creates a time. It keeps its nanoseconds, but is compared and indexed by whole milliseconds. */
 export function timeOfNanos(type: TimeType, nanos: bigint): TypedNumber {
   const rest = ((nanos % NANOS_PER_MS) + NANOS_PER_MS) % NANOS_PER_MS;
   return new TypedNumber(type, Number((nanos - rest) / NANOS_PER_MS), { unscaled: nanos, scale: 0 });
@@ -104,7 +104,7 @@ export function parseDecimal(text: string): Decimal | undefined {
   return { unscaled: BigInt(whole + fraction), scale: fraction.length - Number(exponent) };
 }
 
-/** A double stands for the decimal that it prints as. The number must be finite. */
+/** A finite number as a decimal. A double gives the digits that JavaScript prints for it. */
 export function decimalOf(number: AnyNumber): Decimal {
   if (number instanceof TypedNumber && number.exact && !isTimeType(number.type)) return number.exact;
   const text = String(plainNumber(number));
@@ -129,7 +129,7 @@ export function compareDecimals(a: Decimal, b: Decimal): number {
   return Math.sign(Number(atScale(a, scale) - atScale(b, scale)));
 }
 
-/** A text that two numbers share exactly if they are equal, whatever their types. */
+/** A key that is the same for two numbers if and only if they are equal, whatever their types. */
 export function numberKey(number: TypedNumber): string {
   if (!number.isRounded) return String(number.value);
   let { unscaled, scale } = decimalOf(number);

@@ -6,7 +6,7 @@ import { fail } from '../errors.ts';
 import { LIMITS } from '../limits.ts';
 import { decimalOf, decimalText, numberKey, TypedNumber } from './typed-number.ts';
 
-/** A `bigint` is a long: see base's `numberOfInteger`, which gives each integer its one form. */
+/** A `bigint` is a 64-bit integer. `numberOfInteger` in `base` decides between `number` and `bigint`. */
 export type Scalar = string | number | bigint | boolean;
 export type Value =
   | null
@@ -41,7 +41,7 @@ export abstract class Element {
   bytes = 0;
   /** False for a dropped element, and for a client's reference that matches no item. */
   exists = true;
-  /** Whether this request created the element, and whether it created or changed it. */
+  /** `isCreated`: this request created the element. `isWritten`: it created or changed the element. */
   isCreated = false;
   isWritten = false;
 
@@ -162,7 +162,7 @@ export function isScalar(value: unknown): value is Scalar {
   return typeof value === 'string' || isNumeric(value) || typeof value === 'boolean';
 }
 
-/** A text that two values share exactly if they are equal. */
+/** A key that is the same for two values if and only if they are equal. */
 export function keyOf(value: Value): string {
   if (typeof value === 'string') return `s${value.length}:${value}`;
   if (value === null || typeof value !== 'object') return String(value);
@@ -187,7 +187,7 @@ export function isEqual(a: Value, b: Value): boolean {
   return a === b || (typeof a === 'object' && typeof b === 'object' && keyOf(a) === keyOf(b));
 }
 
-/** Whether the value stands for a plain number. */
+/** Whether the value is a date or a typed number, which `plainValue` unwraps to a plain number. */
 export function isWrapped(value: unknown): value is Date | TypedNumber {
   return value instanceof TypedNumber || value instanceof Date;
 }
@@ -269,7 +269,7 @@ export function displayOf(value: Value): string {
   return `{${entries.join(', ')}}`;
 }
 
-/** A long becomes the nearest double. */
+/** The value as a double, rounded if need be. Refuses a value that is not a number. */
 export function numberOf(value: Value | undefined): number {
   return isNumeric(value) || isWrapped(value)
     ? Number(plainValue(value))

@@ -22,7 +22,7 @@ import type { Traverser } from '../traversal/traverser.ts';
 
 type Combine = (a: Value, b: Value) => Value;
 
-/** Of the narrowest type, so that a sum has the type of its terms. */
+/** Zero in the narrowest type, so that a sum takes its type from its terms. */
 const ZERO = typed('Byte', 0);
 
 const OPERATORS: Record<string, Combine> = {
@@ -46,7 +46,7 @@ export function operatorOf({ name }: Token): Combine {
   return OPERATORS[name] as Combine;
 }
 
-/** Folds with an `Operator`. The work waits for `result`, where it can yield to other requests. */
+/** Folds with an `Operator`. The folding is deferred to `result`, which can yield to other requests. */
 export function reducing(operator: Token, initial: Value | undefined, budget: Budget): Accumulator {
   const pending: { value: Value; bulk: number }[] = [];
   const holding = budget.holding();

@@ -1,4 +1,7 @@
-/** Steps that send traversers through child traversals. */
+/**
+ * Steps that send traversers through child traversals: `union()`, `choose()`, `coalesce()`, `local()` and the
+ * like. A child normally runs once for a whole batch of traversers (see `traversal/flow.ts`).
+ */
 import { fail } from '../errors.ts';
 import {
   type Argument,
@@ -39,7 +42,7 @@ import {
 import type { Traverser } from '../traversal/traverser.ts';
 import { repeat } from './repeat.ts';
 
-/** Loading this many results in vain costs about as much as running a child traversal again. */
+/** Loading this many unneeded results costs about as much as running a child traversal a second time. */
 const RESULTS_AHEAD_MIN = 8;
 
 /** Steps that must see all of their input in one run. */
@@ -64,7 +67,8 @@ function branching(
       const routes = await route?.(batch, frame);
       for (const [branch, child] of children.entries()) {
         const routed = routes ? batch.filter((_, at) => routes[at]?.[branch]) : batch;
-        // A reducing step in a branch must not answer for origins that took another branch.
+        // Leave out the origins that took another branch, or a step such as `count()` would give results for
+        // them.
         const present = new Set(routed.map(({ origin }) => origin));
         const origins = routes ? frame.origins.filter(({ origin }) => present.has(origin)) : frame.origins;
         if (origins.length > 0) yield* child(paced([routed], budget), { ...frame, origins });
@@ -110,8 +114,9 @@ const choose = modulated('Child | T | (Child | P) Child Child?', ['option'], (st
 });
 
 /**
- * Children with effects run once per unit of bulk. Children that write run for one traverser after the other,
- * so that an upsert sees the earlier ones, and for all of the input, whatever limit follows.
+ * An operator that runs child traversals through `apply`. A child that writes or adds to a side effect runs
+ * once for each unit of a traverser's bulk. One that writes runs for all input, whatever limit follows. If it
+ * also reads the graph, it runs for one traverser at a time, so that an upsert sees the earlier ones.
  */
 function perTraverser(
   { args }: Step,
@@ -158,10 +163,10 @@ async function firstProductive(
 type Adopt = (result: Traverser, parent: Traverser) => Traverser;
 
 const withPath: Adopt = (result) => result;
-/** The steps inside the child leave no trace in the path. */
+/** Continues the parent's path with the result alone, without the steps inside the child. */
 const withoutPath: Adopt = ({ value, bulk, cameFrom }, parent) => parent.copy(bulk).moveTo(value, cameFrom);
 
-/** Like `firstProductive` for one traverser, for as long as the later steps ask. */
+/** Like `firstProductive` for one traverser, but streams the results until the later steps have enough. */
 async function* streamFirstProductive(children: Operator[], parent: Traverser, frame: Frame): Flow {
   for (const child of children) {
     let isProductive = false;
@@ -174,7 +179,10 @@ async function* streamFirstProductive(children: Operator[], parent: Traverser, f
   }
 }
 
-/** Before a limit, a traverser with many results runs again on its own, so that they stream in order. */
+/**
+ * `firstProductive` when a limit follows. It reads a few results for each traverser of a batch. For a
+ * traverser that has more, it runs the children again on their own, so that the results stream in order.
+ */
 function firstProductiveLazily(children: Operator[], adopt: Adopt, wanted: number): Operator {
   const ahead = new ReadAhead();
   async function* resultsFor(batch: Batch, frame: Frame): Flow {

@@ -41,7 +41,7 @@ function anyOf(args: readonly Argument[]): Predicate {
   return args.length === 1 ? asPredicate(args[0]) : new Predicate('or', null, args.map(asPredicate));
 }
 
-/** The tests of `has()` and its variants. `isToken` tells `T.key` from the property named "key". */
+/** The tests of `has()` and its variants. `isToken` distinguishes `T.key` from a property named "key". */
 function testsOf({ name, args }: Call): (Condition & { isToken: boolean })[] {
   const test = (key: Argument | undefined, predicate?: Predicate) => {
     const field = textOf(literal(key));
@@ -57,7 +57,9 @@ function testsOf({ name, args }: Call): (Condition & { isToken: boolean })[] {
   return args.length === 2 ? [last] : [test(token('label'), asPredicate(args[0])), last];
 }
 
-/** The conditions that are equivalent to a step on vertices and edges, if there are any. */
+/**
+ * A `has()`, `hasId()` or `hasLabel()` step as conditions for an index search; undefined if it cannot be one.
+ */
 export function conditionsOf(step: Call): Condition[] | undefined {
   if (!['has', 'hasId', 'hasLabel'].includes(step.name) || step.args.at(-1) instanceof Traversal)
     return undefined;

@@ -1,4 +1,7 @@
-/** Steps that read the graph: `V()`, `E()` and hops. The `has()` steps after them go to the index. */
+/**
+ * Steps that read the graph: `V()`, `E()` and *hops*, which follow edges, such as `out()` and `inE()`. The
+ * `has()` steps that follow `V()`, `E()` or a hop to edges are pushed down into its index search.
+ */
 
 import { rounded } from '../../../base/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
@@ -73,7 +76,7 @@ function addressesOf(value: Value, run: Run): (string | ItemKey)[] {
   return unfold(value).flatMap((member) => addressesOf(member, run));
 }
 
-/** The id, if it is all that the step asks for. */
+/** The id, if the step asks for exactly one id and has no other condition. */
 function soleId(
   addresses: (string | ItemKey)[],
   conditions: Condition[],
@@ -121,7 +124,7 @@ async function lookUp(
   );
 }
 
-/** A single start of hops is cached with them. */
+/** Like `lookUp`. The lookup of a single address uses the hop cache, if the traversal has it. */
 async function cachedLookUp(
   run: Run,
   isEdge: boolean,
@@ -160,7 +163,9 @@ async function* moveToAll(
 
 const REDUCTIONS = new Set(['count', 'sum', 'mean', 'min', 'max', 'groupCount']);
 
-/** The fields that the steps read of each element, if they begin by reducing all elements to one value. */
+/**
+ * If the next steps reduce all elements to one value, as `values('x').sum()` does: the fields that they read.
+ */
 function reducedFields([first, second]: readonly Step[]): string[] | undefined {
   if (first?.name === 'values' || first?.name === 'label') {
     const names = first.name === 'label' ? ['label'] : stringsOf(first);
@@ -208,7 +213,7 @@ function hop(directions: Direction[], stopsAtEdge: boolean): StepDefinition {
       conditions.push({ name: 'label', predicate: new Predicate('within', stringsOf(step)) });
     const plan = hopOf(directions, conditions, stopsAtEdge);
     const operator = wanted < Infinity ? hoppingLazily(plan, wanted) : hopping(plan);
-    // Merging equal traversers between hops keeps their number below the number of vertices.
+    // Merge equal traversers between hops, so that their number cannot exceed the number of vertices.
     const merges =
       /^(out|in|both)$/.test(previous.at(-1)?.name ?? '') &&
       run.keepsBulk &&

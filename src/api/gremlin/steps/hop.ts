@@ -1,4 +1,9 @@
-/** `out()`, `inE()` and the like: the reads behind a hop. */
+/**
+ * Runs *hops*: the steps that follow edges from a vertex, such as `out()` and `inE()`. Edges come from the
+ * hop cache or from an index scan. A scan has a high fixed cost, so one scan serves a whole batch of
+ * vertices. If a limit follows, `LazyHop` starts with small scans instead, to avoid loading edges that are
+ * not needed.
+ */
 import { fail } from '../errors.ts';
 import { type Condition, conditionsKey } from '../graph/conditions.ts';
 import type { Direction } from '../graph/graph.ts';
@@ -20,9 +25,9 @@ import type { Traverser } from '../traversal/traverser.ts';
 const EDGES_PER_SCAN = 8;
 const PAUSE_MAX = 256;
 
-/** The neighbours of a vertex with more edges are read each time. */
+/** A longer list of neighbours is not cached. */
 export const CACHED_LIST_MAX = 1_000;
-/** What a hop that streams may hold for the cache, in bytes of items. */
+/** The most bytes of items that `hopOne` collects for the cache while it streams a vertex's edges. */
 const CACHED_LIST_BYTES_MAX = 2 ** 20;
 
 interface Hop {
@@ -80,13 +85,15 @@ function successorsOf(traverser: Traverser, targets: Targets, hop: Hop): Travers
   return successors;
 }
 
-/** The edges of a single vertex are already in order, so they stream. `wanted` sizes the first page. */
+/**
+ * The hop from a single vertex. Its edges need no regrouping, so they stream. `wanted` sizes the first page.
+ */
 async function* hopOne(traverser: Traverser, { run: { graph } }: Frame, hop: Hop, wanted = BATCH_SIZE): Flow {
   const vertex = vertexOf(traverser.value);
   for (const { direction, read } of hop.sides) {
     const cached = (await graph.hops?.graph())?.lists(read)?.get(vertex.key);
     if (cached !== undefined) {
-      // In the pages of a scan, because batches affect the order in which later steps give their results.
+      // Use the batch sizes of a scan, because they affect the order in which later steps give their results.
       for (let start = 0, size = wanted; start < cached.length; start += size, size *= GROWTH)
         yield addSuccessors([], traverser, cached.slice(start, start + size), hop);
       continue;
@@ -108,8 +115,8 @@ async function* hopOne(traverser: Traverser, { run: { graph } }: Frame, hop: Hop
 }
 
 /**
- * One index scan per direction for the vertices of a batch that are not cached. Undefined if the batch has
- * more than `edgesMax` edges.
+ * The hop's results for all vertices of a batch, with one index scan per direction for those that are not
+ * cached. Undefined if the batch has more than `edgesMax` edges.
  */
 async function targetsOf(
   batch: Batch,
@@ -169,16 +176,17 @@ export function hopping(hop: Hop): Operator {
 }
 
 /**
- * A hop before a limit, with the results in the same order. It begins with a small page of one vertex, and
- * doubles the vertices per scan while they have few edges or the later steps use those edges.
+ * A hop that a limit follows. It gives the same results in the same order as `hopping`. It first reads a
+ * small page of one vertex's edges, then doubles the number of vertices per scan for as long as they have few
+ * edges or the later steps consume those edges.
  */
 class LazyHop {
   readonly #hop: Hop;
   readonly #wanted: number;
   readonly #ahead = new ReadAhead();
-  /** The vertices of the next scan. */
+  /** How many vertices the next scan takes. */
   #size = 1;
-  /** After a scan that found too many edges, `#size` stays for this many scans. */
+  /** After a scan that found too many edges, `#size` does not grow for this many scans. */
   #pause = 0;
   #nextPause = 2;
 

@@ -60,7 +60,7 @@ async function projectValues(
   return values.map((value) => (value === undefined ? undefined : results[next++]));
 }
 
-/** Applies a ring of `by()` modulators to one list per traverser. */
+/** Applies the `by()` modulators, in rotation, to the members of one list per traverser. */
 export async function projectLists(
   lists: Value[][],
   ring: (index: number) => Projection,

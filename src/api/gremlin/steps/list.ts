@@ -16,7 +16,7 @@ import { filterValues, mapping, mapValues, type Operator } from '../traversal/fl
 import { define, type Step, type StepDefinition, type StepTable } from '../traversal/step.ts';
 import { joinTexts } from './text.ts';
 
-/** The least that a pair weighs. */
+/** The least that `weigh` gives for one pair of `product()`. */
 const PAIR_BYTES = 82;
 
 const isList = (value: Value | undefined): value is Value[] | Path =>
@@ -43,7 +43,7 @@ function ofLists(combine: (a: Value[], b: Value[]) => Value): StepDefinition {
   return withArgument((value, other, name) => combine(listOf(value, name), listOf(other, name)));
 }
 
-/** The members of `a` that `b` has, or lacks. */
+/** The members of `a` that are in `b` if `isShared`, and otherwise those that are not. */
 function sharing(a: readonly Value[], b: readonly Value[], isShared: boolean): Value[] {
   const keys = new Set(b.map(keyOf));
   return a.filter((member) => keys.has(keyOf(member)) === isShared);

@@ -46,7 +46,9 @@ export function tokenValue(value: Value, name: string): Value {
   return fail('runtime', `'${textOf(value)}' has no ${name}.`);
 }
 
-/** `bits`: a sum of `WithOptions`. */
+/**
+ * The `T.id`, `T.label` and similar entries of a value's map. `bits` selects them, as a sum of `WithOptions`.
+ */
 function tokenEntries(value: Value, bits = WITH_OPTIONS.all): Entry[] {
   const names =
     value instanceof VertexProperty ? (['id', 'key', 'value'] as const) : (['id', 'label'] as const);
@@ -93,7 +95,7 @@ const valueMap = modulated('Boolean? (String* | List)', ['by', 'with'], (step, c
   });
 });
 
-/** Leaves out the keys that have no value. */
+/** Builds a map from keys and values, leaving out the keys whose value is undefined. */
 function zip(keys: readonly Value[], values: readonly (Value | undefined)[]): ValueMap {
   const map = new ValueMap();
   for (const [at, value] of values.entries()) if (value !== undefined) map.set(keys[at] ?? null, value);

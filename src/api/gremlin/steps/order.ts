@@ -36,12 +36,14 @@ import {
 } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 
-/** A barrier between hops holds about this many traversers. */
+/** A barrier between hops collects about this many distinct traversers before it passes them on. */
 export const MERGED_MAX = 5_000;
 
 const numbersOf = (step: Step): number[] => step.args.filter(isNumeric).map((arg) => Math.trunc(Number(arg)));
 
-/** A collection of the same kind as `original`. Any other value stays as it is. */
+/**
+ * Puts `members` into a collection of the same kind as `original`. Any other `original` is returned as it is.
+ */
 function refold(original: Value, members: Value[]): Value {
   if (original instanceof ValueMap)
     return new ValueMap(members.flatMap((entry) => (entry as ValueMap).entries()));
@@ -64,7 +66,7 @@ function scoped(step: Step, operator: Operator): Operator {
   });
 }
 
-/** As on the service and in TinkerPop before 3.8, a slice of width one gives the member, not a list. */
+/** As in Azure and in TinkerPop before 3.8, a slice of width one gives the member, not a list. */
 function localSlice(start: number, end: number, width: number): Operator {
   return mapValues((value) => {
     const slice = refold(value, unfold(value).slice(start, end));
@@ -89,7 +91,10 @@ async function* takeRange(input: Flow, frame: Frame, [low, high]: [number, numbe
   }
 }
 
-/** `isLimit`: the step has a `Demand` of its own, through which it stops the steps before it. */
+/**
+ * Keeps the traversers from `low` up to `high`. With `isLimit`, it stops the earlier steps through its
+ * `Demand`.
+ */
 function slicing(low: number, high: number, isLimit = false): Operator {
   return (input, frame) => takeRange(input, frame, [low, high], isLimit);
 }
@@ -216,7 +221,10 @@ export function lazyBarrier(size: number): Operator {
   };
 }
 
-/** Merges equal traversers before a limit: it holds only as many as the later steps are likely to use. */
+/**
+ * Like `lazyBarrier`, for when a limit follows: it collects only as many as the later steps are likely to
+ * use.
+ */
 export const growingBarrier: Operator = async function* (input, { run, demand }) {
   const frontier = new Frontier(run);
   const ahead = new ReadAhead();

@@ -73,7 +73,7 @@ function whereTraversal(argument: Argument | undefined, compiler: Compiler): Per
   };
 }
 
-/** The operands of the predicate are labels. */
+/** `where(P)`, in which the predicate's operands are step labels and stand for the labelled values. */
 function wherePredicate(step: Step, predicate: Predicate, compiler: Compiler): PerTraverser<boolean> {
   const ring = compiler.ring(step);
   const [start] = stringsOf(step);

@@ -79,7 +79,7 @@ const statisticStep = define('Scope?', ({ name, args }, compiler) => {
 function groupValue(argument: Argument | undefined, compiler: Compiler): Operator {
   if (!(argument instanceof Traversal))
     return reduction(compiler.by(argument), ({ holding }) => listing(holding));
-  // Equal members take a leading hop only once.
+  // A barrier merges equal members first, so that the hop runs once for each distinct one.
   const startsWithHop = /^(out|in|both)E?$/.test(argument.calls[0]?.name ?? '');
   return compiler.child(
     startsWithHop ? new Traversal([{ name: 'barrier', args: [] }, ...argument.calls]) : argument,
@@ -106,7 +106,7 @@ function completing(record: Operator): Operator {
   return (input, frame) => afterBarrier((flow) => flow)(record(input, frame), frame);
 }
 
-/** `group()` and the like. A later limit does not cut their side effect short. */
+/** Defines `group()` and the like. They record all input in their side effect, even if a limit follows. */
 function grouped(build: (step: Step, compiler: Compiler) => Operator): StepDefinition {
   return modulated('String?', ['by'], (step, compiler, { wanted }) => {
     const operator = build(step, compiler);

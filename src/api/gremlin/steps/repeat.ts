@@ -1,4 +1,10 @@
-/** `repeat()`. Results come breadth-first: those of fewer iterations before those of more. */
+/**
+ * `repeat()`. Results come breadth-first: those of fewer iterations before those of more.
+ *
+ * `breadthFirst` is the general method, and holds all traversers of one iteration, the *frontier*. If a limit
+ * follows, two others can do less work: `unrolled` chains the body for a fixed `times()`, and `deepening`
+ * takes over when the frontier has too many paths.
+ */
 import { isNumeric } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import { type Argument, type Call, Traversal, token } from '../language/syntax.ts';
@@ -19,7 +25,7 @@ import { conditionsOf } from './filter.ts';
 import { growingBarrier } from './order.ts';
 import { GoalDistances, type RoutePlan, routePlanOf } from './route-plan.ts';
 
-/** With more paths than this, and several to each value, a loop changes to a deepening search. */
+/** A loop switches to `deepening` when its frontier exceeds both limits: on paths, and on paths per value. */
 const FRONTIER_PATHS_MAX = 2_000;
 const PATHS_PER_VALUE_MAX = 4;
 
@@ -30,7 +36,7 @@ interface Loop {
   readonly emit: PerTraverser<boolean>;
   /** Whether `until()`, `times()` or `emit()` applies to the loop's input. */
   readonly testsInput: boolean;
-  /** Set if a limit follows, and the body may run in parts and more than once. */
+  /** Set only if a limit follows and the body can safely run on parts of the frontier, and more than once. */
   readonly planRoutes: (() => RoutePlan | undefined) | undefined;
 }
 
@@ -46,7 +52,9 @@ function loopTest(step: Step, names: string[], compiler: Compiler): PerTraverser
   };
 }
 
-/** Whether a traversal treats each traverser on its own, whichever others it has seen. */
+/**
+ * Whether a traversal's results for one traverser are independent of the other traversers that it has seen.
+ */
 function isStateless(argument: Argument): boolean {
   const isFree = (call: Call): boolean =>
     !isBarrier(call) &&
@@ -86,12 +94,12 @@ const unmet = (batch: Batch, { demand }: Frame): Batch => batch.filter(({ origin
 /** Each iteration runs the body once, for the whole frontier. */
 async function* breadthFirst(loop: Loop, input: Flow, outer: Frame): Flow {
   const { run } = outer;
-  // The body ran for `previous`, and its results fill `frontier`.
+  // `previous` is the body's last input. Its results that stay in the loop fill `frontier`.
   let [previous, frontier] = [new Frontier(run), new Frontier(run)];
   let flow = input;
   let count = 0;
   if (loop.planRoutes && !loop.testsInput) {
-    // The first iteration may meet the limit before the input has ended.
+    // Stream the first iteration, because it may satisfy the limit before the input has ended.
     flow = loop.body(recorded(input, previous), frameAt(outer, loop, count++));
   }
   try {
@@ -135,8 +143,9 @@ async function* recorded(input: Flow, frontier: Frontier): Flow {
 }
 
 /**
- * Iterative deepening: finds the results of each further iteration by a depth-first search from `start`,
- * which holds one batch per iteration. The results of iteration `startCount + 1` were given already.
+ * Iterative deepening: finds the results of each further iteration by a new depth-first search from `start`,
+ * so that only one batch per iteration is in memory. `start` is the frontier after `startCount` iterations.
+ * The caller has already given the results of iteration `startCount + 1`.
  */
 async function* deepening(loop: Loop, start: Batch, startCount: number, outer: Frame): Flow {
   const plan = loop.planRoutes?.();
@@ -185,7 +194,7 @@ async function* iterate(flow: Flow): AsyncGenerator<Batch> {
   yield* flow;
 }
 
-/** All results come from the last iteration, so each iteration needs only a part of the one before. */
+/** Chains the body `iterations` times. Only the last gives results, so a limit can stop all of them early. */
 function unrolled(loop: Loop, iterations: number): Operator {
   return (input, outer) => {
     let flow = input;

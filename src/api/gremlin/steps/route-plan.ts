@@ -1,6 +1,7 @@
 /**
- * Guides the search of a `repeat()` that tracks paths. There can be exponentially many paths, but only as
- * many distinct values as the graph has elements: a search over the values tells which paths to give up.
+ * Prunes the search of a `repeat()` that tracks paths. There can be exponentially many paths, but only as
+ * many distinct values as the graph has elements. A cheap search over the values gives each its distance to a
+ * *goal*, a value that can be a result. The loop then abandons the paths that cannot reach a goal in time.
  */
 import { Predicate } from '../language/predicate.ts';
 import { type Argument, allCalls, asPredicate, type Call, Traversal } from '../language/syntax.ts';
@@ -39,11 +40,13 @@ const BY_VALUE = new Set([
 ]);
 
 export interface RoutePlan {
-  /** The loop's body without its path filters, so it finds at least the same values. */
+  /**
+   * The loop's body without its path filters. It reaches every value that the body reaches, and maybe more.
+   */
   readonly successors: Operator;
-  /** Holds for the value of every result that is of use. */
+  /** True for every value that can be a result of the loop and pass the filters after it. */
   readonly isGoal: PerTraverser<boolean>;
-  /** The last iteration. */
+  /** The number of iterations after which the loop ends, or Infinity. */
   readonly countMax: number;
   /** The last iteration for which `isGoal` is valid. */
   readonly guidedCountMax: number;
@@ -59,7 +62,7 @@ function isByValue(calls: readonly Call[]): boolean {
 
 const isNoFilter = ({ name }: Call): boolean => !name.startsWith('has');
 
-/** Leaves out `simplePath()`, `as()` and `sack(operator).by()`, which keep the value. */
+/** Removes `simplePath()`, `as()` and `sack(operator).by()`, which do not change a traverser's value. */
 function withoutBookkeeping(calls: readonly Call[]): Call[] {
   const isSack = (call: Call | undefined): boolean => call?.name === 'sack' && call.args.length > 0;
   return calls.filter(
@@ -68,7 +71,7 @@ function withoutBookkeeping(calls: readonly Call[]): Call[] {
   );
 }
 
-/** The alternatives of a test. */
+/** Splits the argument of `until()` or `emit()` into the alternatives of its `or()`. */
 function branchesOf(test: Argument | undefined): (readonly Call[])[] {
   if (test instanceof Predicate) return [[{ name: 'is', args: [test] }]];
   const calls = withoutInfix(test instanceof Traversal ? test.calls : []);
@@ -85,7 +88,7 @@ function countOf([loops, is, ...more]: readonly Call[]): number | undefined {
   return Number(count) + (name === 'gt' ? 1 : 0);
 }
 
-/** `filters`: the `has()` steps after the loop. Undefined if the values do not tell enough. */
+/** `filters` are the `has()` steps after the loop. Undefined if the loop depends on more than the values. */
 export function routePlanOf(step: Step, filters: readonly Call[], compiler: Compiler): RoutePlan | undefined {
   const body = withoutBookkeeping((step.args.at(-1) as Traversal).calls);
   const until = modulatorsOf(step, 'until').flatMap(([test]) => branchesOf(test));
@@ -100,7 +103,7 @@ export function routePlanOf(step: Step, filters: readonly Call[], compiler: Comp
     successors: compiler.child(new Traversal(body)),
     isGoal: filters.length + tests.length > 0 ? compiler.test(new Traversal(goal)) : () => [],
     countMax,
-    // In the last iteration every traverser leaves the loop.
+    // In the last iteration every traverser leaves the loop, so only later filters can still rule one out.
     guidedCountMax: filters.length > 0 ? countMax : countMax - 1,
   };
 }
@@ -128,12 +131,12 @@ export class GoalDistances {
     for (const { value } of start) this.#placeOf(value);
   }
 
-  /** Whether all values that the start leads to are known. */
+  /** Whether every value that is reachable from the start has been explored. */
   get isComplete(): boolean {
     return this.#border.length === 0;
   }
 
-  /** A value that a concurrent write has made reachable counts as a goal. */
+  /** An unknown value, which a concurrent write has made reachable, counts as a goal and is never pruned. */
   distanceOf(value: Value): number {
     return this.#places.get(keyOf(value))?.distance ?? 0;
   }

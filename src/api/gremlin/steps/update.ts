@@ -1,4 +1,7 @@
-/** Sets properties of stored elements, and computes the values again after a concurrent change. */
+/**
+ * Sets properties of stored elements. A new value may be computed from old ones, as in an increment. If
+ * another request changes the element first, the step computes the value again from the current item.
+ */
 import type { JsonObject } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import { type Assignment, type Edit, elementOf } from '../graph/edits.ts';
@@ -18,7 +21,10 @@ export interface Update {
   readonly input: Batch;
 }
 
-/** Whether arguments have no side effects, and ask no index about properties: it lacks unwritten values. */
+/**
+ * Whether arguments can be evaluated again or on an unwritten draft of an element. They must not write, add
+ * to a side effect, or search an index by properties, because the index lacks the draft's values.
+ */
 export function isSelfContained(args: readonly Argument[]): boolean {
   const searches = uses(args, /^has$/) && uses(args, /^(V|(out|in|both|to)?E)$/);
   return !searches && !uses(args, WRITING) && !uses(args, RECORDING);
@@ -29,7 +35,10 @@ export function conflictOf({ element, current }: StaleElement): WriteConflict {
   return new WriteConflict('NotFound', `The element '${element.id}' was dropped.`, element.key);
 }
 
-/** Drops the new elements among `input`: without their key, they would block a corrected upsert. */
+/**
+ * Refuses to set an id, label or partition key on a stored element. It first drops the elements of `input`
+ * that this request created: left without their key, they would block a corrected upsert.
+ */
 async function refuseLateKey({ writer }: Run, input: Batch, name: string): Promise<never> {
   const elements = input.map(({ value }) => value).filter((value) => value instanceof Element);
   await writer.dropElements(elements.filter(({ isCreated }) => isCreated));
@@ -73,7 +82,9 @@ export async function applyUpdate(update: Update, batch: Batch, frame: Frame): P
   const { reads, path } = graph;
   const elements = batch.map(({ value }) => elementOf(value));
   const earlierReads = new Map(elements.map((element) => [element, reads.namesOf(element)]));
-  /** Returns the traversers to evaluate again. */
+  /**
+   * Evaluates and writes the update. Returns the traversers whose element was stale, to be evaluated again.
+   */
   const attempt = async (pending: Batch, mayRepeat: boolean): Promise<Batch> => {
     const edits = await evaluate(update, pending, frame);
     const refreshed = new Set<Element>();
@@ -84,7 +95,7 @@ export async function applyUpdate(update: Update, batch: Batch, frame: Frame): P
       element.item = current;
       refreshed.add(element);
     }
-    // No later write depends on a value that this step alone read, and then replaced.
+    // Remove from the read set what only this step read and then overwrote: no later write depends on it.
     for (const { element, names } of update.isRepeatable ? edits : [])
       for (const name of names) if (!earlierReads.get(element)?.includes(name)) reads.forget(element, name);
     return pending.filter(({ value }) => refreshed.has(elementOf(value)));

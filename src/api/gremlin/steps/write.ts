@@ -1,4 +1,7 @@
-/** Steps that change the graph. Each reads all of its input first, so that its writes cannot feed it. */
+/**
+ * Steps that change the graph. Each reads all of its input first, so that it never sees its own writes as
+ * input.
+ */
 import { DatabaseError } from '../../../errors/index.ts';
 import { fail } from '../errors.ts';
 import type { Assignment } from '../graph/edits.ts';
@@ -199,7 +202,8 @@ const drop = define('', (_, { run }, { previous, isRoot }) => {
     if (stale !== undefined) throw conflictOf(stale);
     const elements = values.filter((value) => value instanceof Element).filter(({ exists }) => exists);
     const gone = await writer.dropElements(elements);
-    // After a child traversal's `drop()`, the parent goes on as if this request had removed the element.
+    // The steps after a nested `drop()` assume that this request removed the element. So it is a conflict if
+    // another request did, as long as this one can start over or has read the element's properties.
     const lost =
       !isRoot && gone.find((element) => !run.hasWritten() || graph.reads.namesOf(element).length > 0);
     if (lost) throw changedAfterRead(lost);
@@ -296,8 +300,8 @@ const merge = modulated('(Map | Child | Null)?', ['option'], (step, compiler) =>
         ends,
       );
     };
-    // Equal merges take turns, because without an id their creates would not conflict. A nested write
-    // could wait for the same lock.
+    // Equal merges run one at a time: without an id, both would create an element and neither would conflict.
+    // A merge with nested writes takes no lock, because they could wait for the same one.
     const keys = hasNestedWrites ? [] : [keyOf([search, source ?? null, sink ?? null])];
     const found = await run.locks.hold({ purpose: 'merge', path: run.graph.path, keys }, async () => {
       const matches = await findMatches(frame, isEdge, search, [source, sink]);

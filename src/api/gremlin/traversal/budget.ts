@@ -9,10 +9,10 @@ export const WORK_PER_SLICE = 2 ** 20;
 /** The estimated heap cost of a traverser, and the least work that one counts for. */
 export const TRAVERSER_BYTES = 200;
 
-/** The memory that all traversals of a region hold. */
+/** The memory that the traversals of a region and its hop cache hold together. */
 export interface MemoryPool {
   bytes: number;
-  /** Frees the part of `bytes` that is cached. */
+  /** Evicts the hop cache, which lowers `bytes`. */
   reclaim?: () => void;
 }
 
@@ -47,7 +47,9 @@ export class Budget {
     this.#work += work;
   }
 
-  /** Counts work and checks the deadline. At the end of a time slice, the result waits for other requests. */
+  /**
+   * Counts work and checks the deadline. After a time slice, returns a promise that yields to other requests.
+   */
   spend(work: number): Promise<void> | undefined {
     this.#work += work;
     if (this.#work < WORK_PER_SLICE) return this.#checkDeadline();
@@ -60,7 +62,10 @@ export class Budget {
       fail('timeout', `The traversal did not end within ${this.timeoutMs} ms.`);
   }
 
-  /** Small requests go on even while large ones have exhausted the pool. */
+  /**
+   * Counts memory, or throws at a limit. A small request may go on even if large ones have exhausted the
+   * pool.
+   */
   reserve(bytes: number): void {
     if (this.#isClosed) return;
     if (this.#bytes + bytes > LIMITS.traversalBytes)
@@ -76,7 +81,10 @@ export class Budget {
     return new Holding(this);
   }
 
-  /** For the request's own values, which every attempt needs. */
+  /**
+   * Reserves memory that `releaseAll` keeps: that of the request's decoded arguments, which every attempt
+   * needs.
+   */
   reserveUntilClosed(bytes: number): void {
     this.reserve(bytes);
     this.#requestBytes += bytes;
@@ -93,7 +101,7 @@ export class Budget {
   }
 }
 
-/** Memory that is released as a whole, at the latest when the request ends. */
+/** A part of a request's memory budget that is released as a whole, at the latest when the request ends. */
 export class Holding {
   readonly #budget: Budget;
   #counted: Set<object> | undefined;

@@ -1,4 +1,7 @@
-/** Compiles a traversal into a chain of operators. */
+/**
+ * Compiles a traversal into a chain of operators, one for each step (see `flow.ts`). *Modulators*, such as
+ * `by()` and `option()`, are calls that configure the step next to them and get no operator of their own.
+ */
 import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
 import { type Argument, type Call, literal, Traversal, unknownMethod } from '../language/syntax.ts';
@@ -111,7 +114,7 @@ function stepsOf(calls: readonly Call[]): Step[] {
   return leading[0] ? misplaced(leading[0]) : steps;
 }
 
-/** What a traversal's results are for. */
+/** How the caller uses a traversal's results. */
 interface Use {
   readonly isRoot?: boolean;
   /** It only matters whether there is a result. */
@@ -126,7 +129,9 @@ interface Stage {
   readonly isLimit: boolean;
 }
 
-/** Gives a step one traverser at a time, so that it records only those that a later limit asks for. */
+/**
+ * Feeds a step one traverser at a time, so that its side effect gets only those that a later limit consumes.
+ */
 function singly(operator: Operator): Operator {
   return (input, frame) =>
     operator(paced(input, frame.run.budget, { demand: frame.demand, size: 1, growth: 1 }), frame);
@@ -163,7 +168,7 @@ export class TraversalCompiler implements Compiler {
       previous.push(step);
     }
     return (input, last) => {
-      // A limit speaks only to the steps before it, so they get a frame of their own.
+      // A limit may stop only the steps before it, so those get a frame with a `Demand` of their own.
       const frames = stages.map(() => last);
       for (let at = stages.length - 1; at >= 0; at--) {
         const after = frames[at + 1] ?? last;

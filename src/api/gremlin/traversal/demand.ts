@@ -1,4 +1,9 @@
-/** How the steps that need only some of their input tell the steps before them. */
+/**
+ * Lets a step that needs only part of its input, such as `limit()`, keep the earlier steps from doing
+ * needless work. At compile time, `wantedResults` estimates how many results each step must give. At run
+ * time, a `Demand` tells the earlier steps when to stop. An *origin* is one parent traverser of a child
+ * traversal; each has its own limit (see `flow.ts`).
+ */
 
 import { isNumeric } from '../../../base/index.ts';
 import { asPredicate, type Call, isLocal, isRecording, Traversal, WRITING } from '../language/syntax.ts';
@@ -6,12 +11,12 @@ import { plainValue } from '../language/values.ts';
 import type { Step } from './step.ts';
 import type { Traverser } from './traverser.ts';
 
-/** Pages and batches before a limit grow by this factor, so a search needs few of them. */
+/** Before a limit, each page or batch is this many times larger than the last, so a long search needs few. */
 export const GROWTH = 8;
-/** The index counts the vertices of `V()` faster than this many are loaded. */
+/** Above this bound, counting all vertices of `V()` in the index is faster than loading that many. */
 const COUNTED_VERTICES_MAX = 1_000;
 
-/** The origins of a frame whose further results no later step would use. */
+/** The set of origins for which the later steps need no more results. Their demand is *met*. */
 export class Demand {
   readonly #outer: Demand | undefined;
   #met: Set<number> | undefined;
@@ -31,8 +36,8 @@ export class Demand {
 }
 
 /**
- * How many results a step may produce ahead of their use. It grows while the later steps ask for more, so
- * that work done in vain stays in proportion to the work that they needed.
+ * How many results a step may produce before the later steps ask for them. The count grows while they keep
+ * asking, so that wasted work stays in proportion to needed work.
  */
 export class ReadAhead {
   count = 0;
@@ -54,12 +59,12 @@ export function boundsOf({ name, args }: Call): readonly [low: number, high: num
   return name === 'range' || name === 'skip' ? [first, second] : [0, first];
 }
 
-/** Whether the step reports to a `Demand` of its own. */
+/** Whether the step is a `limit()` or the like over all traversers. Such a step gets its own `Demand`. */
 export function isLimit(step: Call): boolean {
   return boundsOf(step) !== undefined && !isLocal(step);
 }
 
-/** Tests the step, its modulators, and the calls of their child traversals. */
+/** Whether `test` holds for the step, one of its modulators, or any call in their child traversals. */
 export function someCall(step: Step, test: (call: Call) => boolean): boolean {
   const holds = (call: Call): boolean =>
     test(call) || call.args.some((arg) => arg instanceof Traversal && arg.calls.some(holds));
@@ -90,8 +95,8 @@ export function isBarrier(call: Call): boolean {
 }
 
 /**
- * Steps that may give many results for one traverser, or whose order of results depends on their batches.
- * Their input must not depend on the bounds of a `range()`, or successive ranges would overlap.
+ * Steps that may give many results for one traverser, or whose order of results depends on their batches. The
+ * size of their input batches must not depend on a later `range()`, or successive ranges would overlap.
  */
 const FANNING = /^((out|in|both)E?|V|E|union|choose|branch|repeat|coalesce|flatMap|local|optional|match)$/;
 
@@ -103,8 +108,8 @@ function wantedInput(step: Step, wanted: number): number {
 }
 
 /**
- * For each step, how many of its results per origin may be enough; Infinity if all are needed. It only
- * sizes reads and batches: a step goes on for as long as it is asked.
+ * For each step, an estimate of how many of its results per origin are needed; Infinity if all are. It only
+ * sizes reads and batches: a step keeps producing for as long as later steps ask.
  */
 export function wantedResults(steps: readonly Step[], wantedAtEnd: number): Map<Step, number> {
   const wanted = new Map<Step, number>();
@@ -115,7 +120,7 @@ export function wantedResults(steps: readonly Step[], wantedAtEnd: number): Map<
   return wanted;
 }
 
-/** Limits the input of `count().is(…)` to the number from which the answer no longer changes. */
+/** Inserts a `limit()` before `count().is(…)`, at the count from which the answer can no longer change. */
 export function withBoundedCounts(steps: readonly Step[], isTest: boolean): Step[] {
   return steps.flatMap((step, at) => {
     const next = steps[at + 1];

@@ -45,7 +45,7 @@ export interface Grant {
 export interface Query {
   readonly gremlin: string | Traversal;
   readonly bindings?: ValueMap<Argument> | undefined;
-  /** The vertices and edges among the arguments, which so far have only an id. */
+  /** The vertices and edges among the arguments. They have only an id until `#attach` looks them up. */
   readonly references?: readonly Element[];
 }
 
@@ -95,20 +95,24 @@ export class Execution {
     return this.#graphs.reduce((sum, { charge }) => sum + charge, this.#earlierCharge);
   }
 
-  /** Returns the lazy results. A request that meets a write conflict before it has written runs again. */
+  /**
+   * Starts the request and returns its lazy results. It starts over after a write conflict, unless it has
+   * written.
+   */
   async start(query: Query, grant: Grant): Promise<Results> {
     const attempt = (): Promise<Results> => this.#attempt(query, grant);
     let previous: WriteConflict | undefined;
     for (let attempts = 1; ; attempts++) {
       try {
         if (previous === undefined) return await attempt();
-        // The losers take turns: at once, all but one would lose again.
+        // Requests that lost on the same element retry one at a time. Otherwise all but one would lose again.
         const keys = [previous.elementKey];
         return await this.#locks.hold({ purpose: 'repeat request', path: grant.path, keys }, attempt);
       } catch (error) {
         if (!(error instanceof WriteConflict) || this.#hasWritten || attempts === LIMITS.attempts)
           throw error;
-        // A request that reads nothing, or that creates an element although it exists, is no upsert.
+        // A retry after a duplicate id helps only an upsert. A request is no upsert if it has read nothing,
+        // or if it has met a duplicate twice in a row.
         if (error.code === 'Conflict' && (this.charge === 0 || previous?.code === 'Conflict')) throw error;
         previous = error;
         this.budget.releaseAll();
@@ -180,7 +184,10 @@ export class Execution {
     }
   }
 
-  /** `--strict` charges every hop, as Azure does. A node of an earlier version gives no versions. */
+  /**
+   * Whether to use the hop cache. `--strict` must charge every hop, as Azure does, and nodes before cluster
+   * version 2 cannot report a container's version.
+   */
   #mayCache(calls: readonly Call[]): boolean {
     const { strict, engine } = this.#context;
     if (this.writes || strict || clusterVersionOf(engine.account) < 2) return false;
@@ -224,7 +231,9 @@ export class Execution {
   }
 }
 
-/** Runs a flow up to its first results, while the request can still start over unnoticed. */
+/**
+ * Runs a flow up to its first batch, so that write conflicts arise while the request can still start over.
+ */
 async function started(flow: Flow): Promise<Flow> {
   if (!(Symbol.asyncIterator in flow)) return flow;
   const rest = flow[Symbol.asyncIterator]();

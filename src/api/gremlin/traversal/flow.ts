@@ -1,6 +1,10 @@
 /**
- * Operators over batches of traversers. A child traversal runs once for a whole batch: each parent becomes an
- * origin of a new frame, and stateful steps keep their state per origin.
+ * The execution model. A *traverser* is one value on its way through the steps, and an *operator* turns a
+ * stream of batches of traversers, a *flow*, into another.
+ *
+ * A child traversal, such as the argument of `where()`, runs once for a whole batch of parents, so that they
+ * share reads. That run has its own *frame*, and each parent is one of the frame's *origins*. Every traverser
+ * carries the number of its origin, and steps such as `count()` keep their state for each origin.
  */
 import type { ApiContext } from '../../protocol/index.ts';
 import type { Graph } from '../graph/graph.ts';
@@ -44,14 +48,16 @@ export interface Run {
 
 export interface Frame {
   readonly run: Run;
-  /** One traverser per origin; a reducing step continues from it. */
+  /**
+   * The traverser that each origin started from. A reducing step, such as `count()`, moves it to the result.
+   */
   readonly origins: Batch;
   /** The counters of the enclosing `repeat()` steps, innermost last. */
   readonly loops: readonly { readonly name: string | undefined; readonly count: number }[];
   /** What each `dedup()` has seen; it lasts through the iterations of a `repeat()`. */
   readonly seen: Map<object, Set<string>>;
   readonly holding: Holding;
-  /** The origins for which the later steps have enough. */
+  /** Tells for which origins the later steps need no more results. */
   readonly demand: Demand;
 }
 
@@ -67,12 +73,15 @@ export function createFrame(
 /** How `paced` cuts batches before a limit. */
 export interface Ration {
   readonly demand: Demand;
-  /** Of the first batch; each later one may be `growth` times as large. */
+  /** The size of the first batch. Each later one may be `growth` times as large as the one before. */
   readonly size: number;
   readonly growth?: number;
 }
 
-/** Stands between any two steps: bounds batches and values, and enforces time slices and the deadline. */
+/**
+ * Runs between any two steps. It limits the size of batches and values, and enforces time slices and the
+ * deadline.
+ */
 export async function* paced(input: Flow, budget: Budget, ration?: Ration): Flow {
   let size = Math.min(ration?.size ?? BATCH_SIZE, BATCH_SIZE);
   for await (const batch of input) {
@@ -165,7 +174,7 @@ export function flatMapValues(change: (value: Value) => readonly Value[]): Opera
 export function hold({ value, path, sack }: Traverser, holding: Holding): void {
   holding.add(value);
   if (sack !== null) holding.add(sack);
-  // Paths share most of their nodes and elements.
+  // Count only a fraction of a path, because paths share most of their nodes and elements.
   if (path !== undefined) holding.grow(TRAVERSER_BYTES + Math.ceil(path.bytes / 16));
 }
 
@@ -192,7 +201,7 @@ export function afterBarrier(operator: Operator): Operator {
   };
 }
 
-/** Runs a child traversal for each group, as origins of one frame. Groups must not be empty. */
+/** Runs a child traversal once, with each group of traversers as one origin. Groups must not be empty. */
 async function* runGroups(child: Operator, groups: readonly Batch[], outer: Frame, demand?: Demand): Flow {
   if (groups.length === 0) return;
   const origins = groups.map((group, origin) => (group[0] as Traverser).copy(1, origin));
@@ -348,7 +357,7 @@ export async function drain(flow: Flow): Promise<void> {
   for await (const _ of flow);
 }
 
-/** Splits merged traversers up again. */
+/** Replaces each traverser of bulk n by n traversers of bulk one. */
 export function unbulk(batch: Batch, holding: Holding): Batch {
   return batch.flatMap((traverser) => {
     holding.grow((traverser.bulk - 1) * TRAVERSER_BYTES);

@@ -21,7 +21,7 @@ function operatorName(step: string): string {
 
 const rounded = (number: number): number => Math.round(number * 100) / 100;
 
-/** Only one step of a traversal runs at a time; time and reads count for that step. */
+/** Attributes time and reads to the step that is running. Only one step of a traversal runs at a time. */
 export class Profiler {
   readonly #run: Run;
   readonly #metrics: Metric[] = [];

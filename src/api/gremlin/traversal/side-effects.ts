@@ -25,7 +25,7 @@ export class SideEffects {
     };
   }
 
-  /** A snapshot: later additions do not change it. */
+  /** The side effect's current value. Later additions do not change the returned value. */
   async read(name: string): Promise<Value | undefined> {
     if (this.#stale.delete(name)) this.values.set(name, await this.#accumulators.get(name)?.result());
     return this.values.get(name);

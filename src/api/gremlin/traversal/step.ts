@@ -1,4 +1,4 @@
-/** How steps are declared. */
+/** How steps are declared: a signature of argument types, and a function that builds the operator. */
 import { type Argument, type Call, cannotBind, typeOf } from '../language/syntax.ts';
 import type { Operator, PerTraverser, Projection, Run } from './flow.ts';
 
@@ -11,7 +11,7 @@ export interface Step extends Call {
 
 export interface Compiler {
   readonly run: Run;
-  /** Compiles a child traversal. `wanted`: as in `Position`, for its last step. */
+  /** Compiles a child traversal. `wanted` is `Position.wanted` for the child's last step. */
   child(traversal: Argument | undefined, wanted?: number): Operator;
   /** The first result of a child traversal, or a constant. */
   value(argument: Argument | undefined): Projection;
@@ -19,7 +19,7 @@ export interface Compiler {
   test(argument: Argument | undefined): PerTraverser<boolean>;
   /** The argument of a `by()`: a traversal, a property key or a token. The default is the value itself. */
   by(argument: Argument | undefined): Projection;
-  /** The step's `by()` modulators, which repeat in a ring. */
+  /** Returns the step's `by()` modulator for each index. As in TinkerPop, they repeat in rotation. */
   ring(step: Step): (index: number) => Projection;
 }
 
@@ -30,7 +30,9 @@ export interface Position {
   /** The step is not inside a child traversal. */
   readonly isRoot: boolean;
   readonly previous: readonly Step[];
-  /** A step may remove the following steps that it does itself. */
+  /**
+   * The steps not yet compiled. A step removes those whose work it takes over, as `V()` does with `has()`.
+   */
   readonly following: Step[];
   /** How many of the step's results per origin may be enough; Infinity unless a limit follows. */
   readonly wanted: number;

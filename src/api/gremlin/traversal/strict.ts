@@ -1,4 +1,4 @@
-/** What `--strict` refuses because the hosted service does. */
+/** What `--strict` refuses because Azure Cosmos DB does. */
 import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
 import { type Call, cannotBind, Traversal, token, unknownMethod } from '../language/syntax.ts';

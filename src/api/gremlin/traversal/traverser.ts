@@ -5,7 +5,7 @@ export interface PathNode {
   readonly value: Value;
   readonly labels: readonly string[];
   readonly previous: PathNode | undefined;
-  /** The weight of the path up to here. */
+  /** The estimated size of the path up to this node; see `weigh`. */
   readonly bytes: number;
 }
 
@@ -13,12 +13,12 @@ function extend(previous: PathNode | undefined, value: Value, labels: readonly s
   return { value, labels, previous, bytes: (previous?.bytes ?? 0) + 100 + weigh(value) };
 }
 
-/** A position in a traversal. A step changes only the copies that it has made. */
+/** One value on its way through a traversal. Traversers are shared, so a step changes only its own copies. */
 export class Traverser {
   value: Value = null;
   /** How many equal traversers this one stands for. */
   bulk = 1;
-  /** Which of its frame's independent evaluations it belongs to. */
+  /** In a child traversal, the index of the parent traverser that this one descends from; see `flow.ts`. */
   origin = 0;
   /** Every value so far if `tracksPath`; otherwise only the labelled ones. */
   path: PathNode | undefined;
@@ -87,7 +87,7 @@ export class Traverser {
     return this.keyIn(this.cameFrom ? `@${this.cameFrom.key} ${keyOf(this.value)}` : keyOf(this.value));
   }
 
-  /** Confines a key to the traverser's origin. For the first origin that needs no new string. */
+  /** Prefixes a key with the traverser's origin. Origin 0 gets no prefix, which saves building a string. */
   keyIn(key: string): string {
     return this.origin === 0 ? key : `${this.origin} ${key}`;
   }

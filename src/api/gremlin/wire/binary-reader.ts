@@ -26,7 +26,7 @@ const TYPE_NAMES = new Map<number, TypeName>(
 const SCALAR = /^(Int\d+|Date|Timestamp|Double|Float|Byte|Short|Boolean|\w+DateTime|Char|String|Class|UUID)$/;
 const SCALAR_CODES = new Set([...TYPE_NAMES].filter(([, name]) => SCALAR.test(name)).map(([code]) => code));
 
-/** Returns a reader that stands at the arguments. */
+/** Reads the request's id and operation. Returns a reader that is positioned at the arguments. */
 export function decodeBinaryHead(body: Buffer, request: Request): BinaryReader {
   const reader = new BinaryReader(body, request);
   if (reader.byte() !== VERSION) fail('malformed', 'Unknown GraphBinary version.');

@@ -1,4 +1,7 @@
-/** What a client can read. A driver fails on a type that it lacks, and that for Node.js ends its process. */
+/**
+ * Which result types a client's driver can read. A driver fails on any other type, and the Node.js driver
+ * then ends its process.
+ */
 import { isTimeType, type NumberType } from '../language/typed-number.ts';
 
 export interface Driver {
@@ -14,7 +17,9 @@ const JAVASCRIPT: Driver = { readsTrees: false, reads: () => false };
 const OTHER: Driver = { readsTrees: false, reads: (type) => !isTimeType(type) || type === 'Duration' };
 const UNNAMED: Driver = { readsTrees: false, reads: () => true };
 
-/** The driver for JavaScript sends the user agent of its platform, if that has one. */
+/**
+ * Identifies the driver by its User-Agent. The JavaScript driver sends that of its platform, if there is one.
+ */
 export function driverOf(userAgent = ''): Driver {
   if (userAgent.includes('Gremlin-Java.')) return JAVA;
   if (/Gremlin-Javascript\.|^(Mozilla|Node\.js|Deno|Bun)\//.test(userAgent)) return JAVASCRIPT;

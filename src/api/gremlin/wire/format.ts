@@ -57,7 +57,7 @@ export interface Response {
 }
 
 export interface Format {
-  /** Reads only the id and the operation, at a cost that the arguments do not raise much. */
+  /** Reads only the request's id and operation. This stays cheap even if the arguments are large. */
   decodeHead(body: Buffer, request: Request): void;
   decode(body: Buffer, request: Request): void;
   /** A string is sent as a text message. */
@@ -68,7 +68,9 @@ export function checkDepth(depth: number): void {
   if (depth > LIMITS.nesting) fail('malformed', 'The request is nested too deeply.');
 }
 
-/** Refuses traversals and predicates inside a map, which only arguments, bindings and strategies may hold. */
+/**
+ * Refuses a map that contains traversals or predicates. Only the maps of args, bindings and strategies may.
+ */
 export function plain(argument: Argument): Argument {
   if (argument instanceof ValueMap) for (const [, value] of argument.entries()) plain(literal(value));
   return argument;

@@ -35,7 +35,10 @@ const NUMBER_TYPES = new Map<string, NumberType>([
   ['Float', 'Float'],
   ['Double', 'Double'],
 ]);
-/** A BigInteger or BigDecimal after its type. It cannot match inside a string, where quotes are escaped. */
+/**
+ * Matches a BigInteger or BigDecimal with its type name. Inside a string, quotes are escaped, so it cannot
+ * match.
+ */
 const BIG_NUMBER =
   /("(?:gx:|java\.math\.)Big(?:Integer|Decimal)"\s*,\s*(?:"@value"\s*:\s*)?)(-?\d[\d.eE+-]*)/g;
 
@@ -61,14 +64,14 @@ export function decodeGraphsonHead(body: Buffer, request: Request): void {
 }
 
 export function decodeGraphson(body: Buffer, request: Request): void {
-  // First, so that a refusal has the request's id.
+  // Read the id first, so that the error for too many containers can carry it.
   if (body.length > LIMITS.containers) decodeGraphsonHead(body, request);
   request.addContainers(countContainers(body));
   const read = new GraphsonReader(request).read(readEnvelope(body, request));
   request.args = read instanceof ValueMap ? read : fail('malformed', 'The args must be a map.');
 }
 
-/** Returns the arguments. */
+/** Sets the request's id and operation, and returns its arguments as JSON. */
 function readEnvelope(body: Buffer, request: Request): Json {
   let json: Json;
   try {
@@ -82,7 +85,7 @@ function readEnvelope(body: Buffer, request: Request): Json {
   return args;
 }
 
-/** Keeps the parser from rounding them. */
+/** Puts BigInteger and BigDecimal values in quotes, so that the JSON parser does not round them. */
 function withQuotedBigNumbers(text: string): string {
   return text.includes('Big') ? text.replace(BIG_NUMBER, '$1"$2"') : text;
 }

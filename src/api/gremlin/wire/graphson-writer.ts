@@ -1,4 +1,4 @@
-/** Writes responses as the service's untyped JSON, or as typed GraphSON 2 or 3. */
+/** Writes responses as the untyped JSON of Azure Cosmos DB, or as typed GraphSON 2 or 3. */
 
 import {
   type Json,
@@ -57,7 +57,7 @@ function endsOf({ inV, outV }: Edge): JsonObject {
   return { inVLabel: inV.label, outVLabel: outV.label, inV: inV.id, outV: outV.id };
 }
 
-/** Returns the function that converts a result to the service's JSON. */
+/** Returns a function that converts a result to Azure's untyped JSON. */
 export function untypedWriter(layout: Layout | undefined): (value: Value) => Json {
   const member = (property: Property): Json =>
     property instanceof VertexProperty
@@ -172,7 +172,7 @@ export function encodeGraphson(
     status: { code, attributes: map(attributes), message },
     result: { data: page ? dataOf(page, version) : null, meta: map({}) },
   };
-  // Only typed results have the digits of a BigDecimal, which take the slower function.
+  // Only typed results can hold the exact digits of a BigDecimal, which need the slower `stringifyJson`.
   if (version === 3 || page?.asTraversers) return stringifyJson(response);
   return stringifyWithLongs(version === 1 ? withJavaClasses(response) : response);
 }

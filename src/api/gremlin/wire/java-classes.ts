@@ -1,6 +1,6 @@
 /**
- * GraphSON 1 with types, which only the Java driver speaks. Each object names its Java class in `@class`,
- * and each other value except strings, booleans, ints and doubles is a pair of its class and itself.
+ * GraphSON 1 with types, which only the Java driver speaks. Each object names its Java class in `@class`.
+ * Every other value, except strings, booleans, ints and doubles, is sent as the pair `[class, value]`.
  */
 import { isJsonObject, type Json } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
@@ -8,7 +8,7 @@ import { checkDepth } from './format.ts';
 
 const CLASS = '@class';
 const FIRST_BYTES = `{"${CLASS}"`;
-/** By the simple name of the class. */
+/** The GraphSON 2 type for each Java class, by the class's simple name. */
 const GRAPHSON_TYPES = new Map([
   ['Long', 'g:Int64'],
   ['Short', 'gx:Int16'],

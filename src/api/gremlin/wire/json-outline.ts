@@ -1,4 +1,7 @@
-/** Looks at the bytes of a JSON request without building its values. The parser judges the syntax later. */
+/**
+ * Scans the bytes of a JSON request without building its values, so that limits apply before parsing. It does
+ * not check the syntax; the parser does that later.
+ */
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
@@ -14,7 +17,10 @@ function stringEnd(json: Buffer, start: number): number {
   return Math.min(at + 1, json.length);
 }
 
-/** Where the first object or array from `start` on ends, and how many it has, itself included. */
+/**
+ * The end of the first object or array at or after `start`, and the number of containers in it, itself
+ * included.
+ */
 function skipContainer(json: Buffer, start: number): { readonly end: number; readonly containers: number } {
   let containers = 0;
   let depth = 0;

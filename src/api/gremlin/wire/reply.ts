@@ -1,4 +1,4 @@
-/** The responses to one request, with the service's status attributes. */
+/** The responses to one request, with the `x-ms-…` status attributes of Azure Cosmos DB. */
 
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Connection } from '../../../runtime/index.ts';
@@ -54,7 +54,7 @@ export class Reply {
     this.format = format;
   }
 
-  /** Returns false if the client reads too slowly. */
+  /** Sends one response. Returns false if the connection's buffer is full, and the caller should wait. */
   send(code: number, { page, message = '', attributes }: Partial<Response> = {}): boolean {
     const before = this.#reported;
     const now = { charge: this.execution?.charge ?? 0, ms: this.execution?.budget.elapsedMs ?? 0 };
@@ -107,7 +107,9 @@ export class Reply {
     this.send(rows.length > 0 ? 200 : 204, { page: takePage() });
   }
 
-  /** A client that stops reading holds a traversal's memory only until the deadline. */
+  /**
+   * Waits for the client to read, but only until the deadline, so that it cannot hold a traversal's memory.
+   */
   #drained(timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
       const cancel = this.#context.runtime.after(Math.max(0, timeoutMs) + 1, resolve);

@@ -20,8 +20,8 @@ import { hasJavaClasses } from './java-classes.ts';
 import { Reply } from './reply.ts';
 
 /**
- * Like Gremlin Server, a session answers a binary message with a binary one: some Java serializers read no
- * other. `application/json` is what web pages send, and they get text.
+ * Like Gremlin Server, a session answers a binary message with a binary one, because some Java serializers
+ * read nothing else. The exception is `application/json`, which web pages send: they get text.
  */
 function graphson(version: 1 | 2 | 3, framing: 'text' | 'binary'): Format {
   return {
@@ -143,7 +143,9 @@ export class Session implements ConnectionHandler {
     return body;
   }
 
-  /** Only the first request is challenged. The answer releases or refuses all that wait. */
+  /**
+   * Queues a request until sign-in. Only the first gets a challenge, whose answer starts or refuses them all.
+   */
   #challenge(reply: Reply, body: Buffer): void {
     const bytes = this.#unauthenticatedBytes + body.length + WAITING_REQUEST_BYTES;
     if (bytes > LIMITS.unauthenticatedBytes)
@@ -222,7 +224,8 @@ export class Session implements ConnectionHandler {
       execution.budget.close();
       this.#running.delete(execution);
     }
-    // The protocol has no discovery. A client of a cluster's global name moves only by connecting anew.
+    // The protocol cannot redirect. A client of a cluster's global name finds the new write region by
+    // reconnecting.
     if (this.#hasSteppedDown && this.#running.size + this.#waiting.length === 0) this.#connection.close();
   }
 
