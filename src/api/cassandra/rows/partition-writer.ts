@@ -97,14 +97,14 @@ export class PartitionWriter {
   }
 
   /**
-   * The partition's range tombstones that are older than `gc_grace_seconds`. One without `writtenAt` is dated
-   * by its write timestamp.
+   * The partition's range tombstones that are older than `gc_grace_seconds`. One without `writtenAt` stays:
+   * its timestamp is the client's, and need not be a date.
    */
   expiredRanges(): RangeTombstone[] {
     const item = this.#load(STATIC_ID);
     const limit = this.#retentionSeconds - this.#table.graceSeconds;
     const ranges = this.#edited.get(STATIC_ID)?.ranges ?? (item ? decodeRow(item).ranges : []);
-    return ranges.filter(({ time, writtenAt = Number(time) / 1e6 }) => writtenAt <= limit);
+    return ranges.filter(({ writtenAt }) => writtenAt !== undefined && writtenAt <= limit);
   }
 
   /** Throws what `flush` would throw, but writes nothing. */

@@ -70,6 +70,19 @@ test('a range delete removes the range tombstones that are past their grace peri
   }
 });
 
+test('a range tombstone of an earlier release stays, however low its timestamp is', async () => {
+  await run('CREATE TABLE undated (k int, c int, PRIMARY KEY (k, c))');
+  await run('DELETE FROM undated USING TIMESTAMP 1000 WHERE k = 1 AND c < 5');
+  const [item] = await storedItems('undated');
+  item._cql.ranges[0].length = 3;
+  const target = { path: { database: 'ks', container: 'undated' }, partitionKey: [item._pk], id: item.id };
+  const change = { kind: 'put', body: Buffer.from(JSON.stringify(item)), ttl: -1, isUnindexed: true };
+  await regions.until(endpoint('A').engine.items.modify(target, () => change));
+  await run('DELETE FROM undated WHERE k = 1 AND c > 5');
+  await run('INSERT INTO undated (k, c) VALUES (1, 1) USING TIMESTAMP 500');
+  expect(await run('SELECT * FROM undated')).toEqual([]);
+});
+
 test('a conditional write beats a timestamp from a clock that is ahead', async () => {
   await run('CREATE TABLE skewed (k int PRIMARY KEY, v int)');
   await run(
