@@ -1,4 +1,4 @@
-/** What a region's clients are doing and have done, for `currentOp`, `serverStatus` and `top`. */
+/** Tracks running commands and usage counters in a region, for `currentOp`, `serverStatus` and `top`. */
 import type { Operation, Services } from './operation.ts';
 
 interface Usage {

@@ -10,7 +10,7 @@ const ENGINE_CODES: Partial<Record<ErrorCode, CodeName>> = {
   RegionGone: 'ShutdownInProgress',
   ServiceUnavailable: 'HostUnreachable',
   ReadSessionNotAvailable: 'HostUnreachable',
-  // Splits, moves or takeovers have interrupted the operation again and again, before it had any effect.
+  // Splits, shard moves or leader changes interrupted every attempt before the operation had any effect.
   PartitionKeyRangeGone: 'HostUnreachable',
   NotFound: 'NamespaceNotFound',
   OwnerNotFound: 'NamespaceNotFound',
@@ -33,7 +33,10 @@ const RETRYABLE = new Set([
   'HostUnreachable',
 ]);
 
-/** Drivers see the label only on the error of a whole command. */
+/**
+ * Errors that get the label TransientTransactionError. Drivers see a label only on the error of a whole
+ * command.
+ */
 const TRANSIENT = ['WriteConflict', 'NoSuchTransaction', 'SnapshotUnavailable'];
 
 type FaultSink = Pick<ApiContext, 'onFault'>;
@@ -42,7 +45,7 @@ export function isEngineError(error: unknown, ...codes: ErrorCode[]): boolean {
   return error instanceof DatabaseError && codes.includes(error.code);
 }
 
-/** Reports an unexpected error as a fault. */
+/** Converts any error to MongoDB's form. An unexpected one is also reported to `sink` as a fault. */
 export function toMongoError(error: unknown, sink: FaultSink): MongoError {
   if (error instanceof MongoError) return error;
   if (!(error instanceof DatabaseError)) {
@@ -83,7 +86,8 @@ function labelOf(codeName: string, command: Doc): string | undefined {
   const isTransaction = command.has('autocommit');
   if (isTransaction && TRANSIENT.includes(codeName)) return 'TransientTransactionError';
   if (!RETRYABLE.has(codeName)) return undefined;
-  // A region that stops may have logged the commit: the driver may ask again, but not repeat the transaction.
+  // A region that is stopping may have logged the commit: the driver may retry the commit, but not the
+  // transaction.
   const mayBeCommitted = command.has('commitTransaction') && codeName === 'HostUnreachable';
   if (isTransaction && !mayBeCommitted) return 'TransientTransactionError';
   if (command.has('txnNumber')) return 'RetryableWriteError';

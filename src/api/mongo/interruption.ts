@@ -4,7 +4,7 @@ export function interrupted(): MongoError {
   return new MongoError('Interrupted', 'operation was interrupted');
 }
 
-/** Whether `killOp` has asked an operation to end. A working operation notices at its next pause. */
+/** Carries a `killOp` request to an operation. A running operation notices it at its next `pause`. */
 export class Interruption {
   isRequested = false;
   #wake: (() => void) | undefined;
@@ -14,7 +14,10 @@ export class Interruption {
     this.#wake?.();
   }
 
-  /** Ends a wait at once when interrupted. What was awaited runs on, so it must change nothing. */
+  /**
+   * Settles like `wait`, but rejects at once on interruption. `wait` keeps running, so it must have no side
+   * effects.
+   */
   race<T>(wait: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#wake = () => reject(interrupted());

@@ -75,7 +75,7 @@ function startExpiry(services: Services): Cancel {
   let isSweeping = false;
   const sweep = async () => {
     isSweeping = true;
-    // Reports faults. After an expected error the next round continues.
+    // `toMongoError` reports unexpected errors. After an expected one, the next sweep resumes the work.
     const report = (error: unknown) => toMongoError(error, services);
     await services.temporaries.sweep().catch(report);
     await services.provisionals.sweep().catch(report);

@@ -1,3 +1,7 @@
+/**
+ * The state that a command runs with: the region's `Services`, the connection's `Client`, and its own
+ * `Operation`.
+ */
 import type { Items, PartitionScope, RequestContext, ResultHead, RetryKey } from '../../engine/index.ts';
 import type { CooperativeScheduler } from '../../runtime/index.ts';
 import type { ApiContext, ApiKey } from '../protocol/index.ts';
@@ -26,7 +30,7 @@ const TIMEOUT_MS_DEFAULT = 60_000;
 /** A retryable write must end well within the 30 minutes for which its first retry records are kept. */
 const RETRYABLE_MS_MAX = 20 * 60_000;
 
-/** What all connections to one region share; in a cluster, those to one node. */
+/** What all connections to one region share. In a cluster, each node has its own. */
 export interface Services extends Omit<ApiContext, 'nodes'> {
   readonly activity: Activity;
   readonly capped: CappedTrimmer;
@@ -52,7 +56,7 @@ export interface Client {
   appName?: string | undefined;
   /** The key that the client authenticated with. */
   key?: ApiKey | undefined;
-  /** Another node or API has checked the client's key. */
+  /** Set if another node or API has already authenticated the client. */
   readonly isVouchedFor?: true;
   challenge?: ScramChallenge | undefined;
   skipsEmptyExchange?: boolean;
@@ -82,7 +86,7 @@ export interface WritePosition {
 
 /** One run of a command: its fields, timeout and charge. A cursor keeps the operation that opened it. */
 export class Operation extends Fields {
-  /** Only `madePatient` and a transaction replace them. */
+  /** Replaced only by `madePatient` and by a transaction. */
   services: Services;
   readonly client: Client;
   readonly database: string;
@@ -101,7 +105,7 @@ export class Operation extends Fields {
   readonly queries: Query[] = [];
   /** For a `getMore`: the operation that opened the cursor. */
   continued: Operation | undefined;
-  /** Whether the operation is a change stream or a tailable cursor, which waits on purpose. */
+  /** Whether the operation is a change stream or a tailable cursor, whose waiting is not slowness. */
   isAwaiting = false;
   /** The size of the stored documents that matched so far. */
   matchedBytes = 0;
@@ -114,11 +118,11 @@ export class Operation extends Fields {
   completed: Map<number, unknown> | undefined;
   /** Set for a retryable write or a commit, whose writes then carry retry records. */
   retry: Omit<RetryKey, 'statement'> | undefined;
-  /** What tells this attempt of a retryable write from others; see `RetryRequest.claim`. */
+  /** Distinguishes this attempt of a retryable write from other attempts; see `RetryRequest.claim`. */
   claim: number | undefined;
   /** The last write to each physical partition, including those of earlier attempts. */
   written = new Map<string, WritePosition>();
-  /** An operation that works for another shares the other's. */
+  /** An internal operation that works for a client's command shares that command's `Interruption`. */
   interruption = new Interruption();
   #deadlineMs = 0;
   #yield: (() => Promise<void>) | undefined;
@@ -149,7 +153,10 @@ export class Operation extends Fields {
     this.#deadlineMs = nowMs + (this.count('maxTimeMS') || TIMEOUT_MS_DEFAULT);
   }
 
-  /** Restarts the default timeout, which is not meant for work that advances. `maxTimeMS` still holds. */
+  /**
+   * Restarts the default timeout, so that it ends only work that makes no progress. `maxTimeMS` is not
+   * extended.
+   */
   noteProgress(): void {
     if (!this.count('maxTimeMS')) this.restartTimeout();
   }
@@ -166,7 +173,10 @@ export class Operation extends Fields {
     this.noteStep();
   }
 
-  /** Counts a write, or a page of a long scan, as progress. A retryable write has a limit even so. */
+  /**
+   * Counts a write, or a page of a long scan, as progress. A retryable write is extended only up to
+   * RETRYABLE_MS_MAX.
+   */
   noteStep(): void {
     const elapsedMs = this.services.runtime.monotonicMs() - this.arrivedMs;
     if (this.retry === undefined || elapsedMs < RETRYABLE_MS_MAX) this.noteProgress();

@@ -7,14 +7,14 @@ import { type Client, Operation, type Services } from './operation.ts';
 const WAIT_MS_MIN = 10;
 
 /**
- * An operation that waits for throughput where a client's would get 16500. It is for work on a whole
- * collection, which no retry by the client could finish.
+ * Creates an operation that waits and retries when it is throttled, instead of failing with error 16500. Use
+ * it for work on a whole collection, which a client could never finish by retrying.
  */
 export function patientOperation(services: Services, client: Client, body: Doc): Operation {
   return madePatient(new Operation(services, client, body));
 }
 
-/** Makes an operation wait for throughput from now on. */
+/** Makes an existing operation wait and retry from now on when it is throttled. */
 export function madePatient(operation: Operation): Operation {
   const { services } = operation;
   const { engine, runtime } = services;

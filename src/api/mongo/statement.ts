@@ -39,7 +39,7 @@ export async function runStatement(services: Services, statement: Statement): Pr
       key: { key: '', isReadOnly: statement.isReadOnly === true },
     };
     const operation = new Operation(services, client, body);
-    // A reply may hold documents that are already encoded.
+    // The reply is encoded and decoded again below, because it may hold documents that are already encoded.
     const isRelayed = statement.continuation !== undefined && !services.nodes.isAlone;
     const result = await (isRelayed ? executeOnItsNode(operation) : executeNoted(operation));
     const reply = new Fields('reply', decodeDocument(encodeDocument(result)));
