@@ -1,4 +1,7 @@
-/** Reads a collation's order of characters off ICU, which compares strings but gives Node.js no sort keys. */
+/**
+ * Derives the table from which an index builds collated sort keys. ICU compares strings but gives Node.js no
+ * sort keys, so this file sorts a fixed set of characters with ICU and records their order.
+ */
 import type { CollationTable } from '../../../resource/index.ts';
 import { deriveUnlisted } from './unlisted-characters.ts';
 
@@ -29,7 +32,7 @@ function charactersOf(language: string): string[] {
   return characters.filter((one) => !/\p{Cn}/u.test(one) && !(language === 'ja' && one === 'ー'));
 }
 
-/** Takes about 100 ms. */
+/** Builds the table for the locale `tag`. Takes about 100 ms. */
 export function deriveTable(name: string, tag: string, options: Intl.CollatorOptions): CollationTable {
   const { sensitivity, numeric: isNumeric = false } = options;
   const at = (level: Intl.CollatorOptions['sensitivity']): Compare =>
@@ -97,7 +100,10 @@ function stepOf(before: string | undefined, text: string, levels: readonly Compa
   return level < 0 ? '=' : `${level + 1}`;
 }
 
-/** Finds the letters as which equal characters sort. Characters for which there are none stay unlisted. */
+/**
+ * Finds the letter sequence that these equivalent characters sort as (ß as ss). If there is none, the
+ * characters stay out of the table.
+ */
 function expansionsOf(variants: string[], heads: readonly string[], levels: readonly Compare[]): Expansion[] {
   const [base, accent, whole] = levels as [Compare, Compare, Compare];
   const first = variants[0] as string;

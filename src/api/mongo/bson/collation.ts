@@ -7,7 +7,7 @@ import { type Doc, doc, isDoc, type MaybeValue, type Value, wholeNumber } from '
 /** Distinct strings that one command may group or deduplicate under a collation. */
 const DISTINCT_MAX = 100_000;
 
-/** So many collators and tables are kept. */
+/** The most locales whose collator and tables are cached. */
 const LOCALES_MAX = 64;
 /** MongoDB's names of collation variants, where BCP 47 has others. */
 const VARIANTS = new Map([
@@ -32,7 +32,10 @@ interface Locale {
 
 const locales = new Map<string, Locale>();
 
-/** A locale's order of strings. Make one for each command: it remembers the strings that it has keyed. */
+/**
+ * A locale's order of strings. Make one for each command: it keeps the strings that `representative` has
+ * seen.
+ */
 export class Collation {
   readonly compare: (a: string, b: string) => number;
   readonly name: string;
@@ -59,7 +62,10 @@ export class Collation {
     return this.#locale.table;
   }
 
-  /** The same with the equals of every character. The first call takes about a second, between `turn`s. */
+  /**
+   * `table` plus the equivalences of all Unicode characters, which a unique index needs. The first call takes
+   * about a second, and awaits `turn` regularly to yield to other work.
+   */
   async uniqueTable(turn: () => Promise<void>): Promise<CollationTable> {
     const { tag, options } = this.#locale;
     const { table } = this;

@@ -110,7 +110,7 @@ function compareDocs(a: Doc, b: Doc, collation?: Collation): number {
   return a.size - b.size;
 }
 
-/** What orders values of the rarer types, most significant first. */
+/** The components by which values of the less common types compare, most significant first. */
 function componentsOf(value: MaybeValue): Value[] {
   if (typeof value === 'boolean') return [Number(value)];
   if (value instanceof Binary) return [value.bytes.length, value.subtype, value.bytes.toString('hex')];

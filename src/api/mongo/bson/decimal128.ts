@@ -173,7 +173,7 @@ export class Decimal128 {
     return compareNumbers(this.#scaled(exponent), other.#scaled(exponent));
   }
 
-  /** A double that acts like this value in arithmetic with NaN, infinities and zero. */
+  /** A double (±1, ±0, NaN or ±Infinity) that stands in for this value when an operand is special or zero. */
   get #class(): number {
     return this.special ?? (this.isNegative ? -1 : 1) * (this.coefficient === 0n ? 0 : 1);
   }

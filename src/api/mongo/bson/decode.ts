@@ -22,7 +22,7 @@ import {
   type Value,
 } from './values.ts';
 
-/** Levels of a message. A stored document may have half as many. */
+/** The deepest nesting allowed in a message. A stored document may nest half as deep. */
 export const DEPTH_MAX = 200;
 /** Up to this length, a loop builds ASCII text faster than a native call. */
 const SHORT_TEXT = 12;
@@ -43,7 +43,7 @@ export function decodeDocument(
   return new Decoder(asBuffer(bytes), offset, budget).fields<Doc>(new Map(), 0);
 }
 
-/** Gives the document at `offset` in another form than the decoder would, or leaves it to the decoder. */
+/** An alternative decoder for the document at `offset`. It returns undefined to use the general decoder. */
 type Receive = (bytes: Buffer, offset: number, budget: DecodeBudget) => Doc | undefined;
 
 /** Decodes a command. Each element of its array `documents` is first offered to `receive`. */
@@ -73,7 +73,7 @@ export function decodeValue(bytes: Buffer, offset: number, type: number): { valu
   return { value: decoder.value(type, 1), end: decoder.position };
 }
 
-/** Where the element at `at` ends. It reads only the length of a value that has one. */
+/** The offset where the element at `at` ends. A length-prefixed value is skipped without being decoded. */
 export function endOfElement(bytes: Buffer, at: number): number {
   const type = bytes[at] as number;
   let start = at + 1;

@@ -1,4 +1,7 @@
-/** From the BSON of an inserted document straight to the text of its item (decision 126). */
+/**
+ * Fast path for inserts: converts a document's BSON straight to the JSON text of the item that stores it,
+ * without building the document in memory (decision 126). item-mapping.ts defines the item format.
+ */
 import { isUtf8 } from 'node:buffer';
 import {
   NAME_HASH_SEED,
@@ -58,12 +61,16 @@ const NO_NOTE = '';
 const out = new ScratchBuffer();
 const names = new NameStack();
 
-/** Stops the transcoder. It has no stack trace, since ordinary input may cause it. */
+/**
+ * Thrown to abandon the fast path. A symbol, not an Error: ordinary input may cause it, so it takes no stack
+ * trace.
+ */
 const UNUSUAL = Symbol('only the general decoder can read the document');
 
 /**
- * The document at `offset`, with its item. Undefined if it is invalid, too deep or lacks an `_id`, or if it
- * has code with scope, a name twice or very many names: the general decoder then decides.
+ * Returns the document at `offset`, with its encoded item. Returns undefined, so that the caller uses the
+ * general decoder, if the document is invalid, is too deep, lacks an `_id`, or has code with scope, a
+ * duplicate field name or very many field names.
  */
 export function receiveDocument(
   bytes: Buffer,
@@ -102,7 +109,7 @@ function writeNumber(number: number): void {
 
 /** The methods that write a value return its annotation as JSON text, or NO_NOTE. */
 class Transcoder {
-  /** The documents and arrays so far. */
+  /** The number of documents and arrays read so far. */
   containers = 0;
   #at = 0;
   readonly #bytes: Buffer;
@@ -113,7 +120,7 @@ class Transcoder {
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   }
 
-  /** Writes `_id` first, wherever it stands. */
+  /** Writes the top-level fields, with `_id` first wherever it is in the BSON. */
   root(offset: number): void {
     const bytes = this.#bytes;
     this.#at = offset;
@@ -142,7 +149,7 @@ class Transcoder {
     return start;
   }
 
-  /** Enters a document or array, and returns the place of its terminator. */
+  /** Enters a document or array, and returns the offset of its terminator. */
   #open(limit: number, depth: number): number {
     const start = this.#take(4, limit);
     const last = start + this.#view.getInt32(start, true) - 1;
@@ -272,7 +279,7 @@ class Transcoder {
     }
   }
 
-  /** Writes the scalar at `start` in the general way. */
+  /** Writes the scalar at `start` by way of the general decoder. */
   #rare(type: number, start: number, last: number): string {
     const { value, end } = decodeValue(this.#bytes, start, type);
     this.#at = start;
@@ -323,7 +330,7 @@ class Transcoder {
     let allBits = 0;
     out.byte(QUOTE);
     for (let at = start; at < end; at++) {
-      // Passes by four bytes at a time while none needs an escape, as `checkJson` does.
+      // Skips four bytes at a time while none needs an escape, as `checkJson` does.
       for (; at + 4 <= end; at += 4) {
         const word = view.getInt32(at, true);
         const borrows = ((word ^ 0x0202_0202) - 0x2121_2121) | ((word ^ 0x5c5c_5c5c) - 0x0101_0101);

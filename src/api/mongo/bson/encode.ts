@@ -21,7 +21,7 @@ const SHORT_TEXT = 32;
 const SLACK = 32 + 2 * DEPTH_MAX;
 const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
 
-/** Encodes a document into a buffer of its own, behind `gap` bytes that hold anything. */
+/** Encodes a document into a buffer of its own, after `gap` uninitialized bytes that the caller may fill. */
 export function encodeDocument(document: Doc, gap = 0): Buffer {
   const encoder = new Encoder();
   encoder.at = gap;

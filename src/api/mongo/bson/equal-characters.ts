@@ -1,4 +1,7 @@
-/** Reads off ICU what each character equals, for unique indexes. */
+/**
+ * Derives from ICU which Unicode characters a collation treats as equal to other characters or sequences. A
+ * unique index needs this for every character, so that strings that compare equal get the same key.
+ */
 import type { CollationTable, EqualCharacters } from '../../../resource/index.ts';
 import { rangesOf, runsOf } from './unlisted-characters.ts';
 
@@ -11,14 +14,14 @@ const BLOCKS = [
   [0xe0000, 0xe01ef],
 ] as const;
 const UNUSED = /[\p{Cn}\p{Cs}\p{Co}]/u;
-/** It has no weight, and keeps its neighbours from forming a contraction. */
+/** The combining grapheme joiner. It has no weight, and keeps its neighbours from forming a contraction. */
 const JOINER = '\u034f';
-/** A letter with a mark sorts within so many forms of that letter. */
+/** How many preceding variants of a letter are tried when spelling a character as a variant plus a mark. */
 const VARIANTS_MAX = 32;
 /** ICU sorts this character after all others. */
 const LAST = '\uffff';
 const CHARACTERS_PER_TURN = 1_024;
-/** The longest expansion in Unicode, of U+FDFA, has so many letters. */
+/** The number of letters in Unicode's longest expansion, that of U+FDFA. */
 const EXPANSION_MAX = 18;
 
 const pointOf = (character: string): number => character.codePointAt(0) as number;
@@ -78,7 +81,10 @@ export async function deriveEquals(
   };
 }
 
-/** A stable merge sort. The native sort finds the two sorted halves, and only merges them. */
+/**
+ * A stable merge sort that yields between merges. The native sort detects the two sorted halves and only
+ * merges them.
+ */
 async function sorted(texts: readonly string[], compare: Compare, turn: Turn): Promise<string[]> {
   const middle = texts.length >>> 1;
   const halves =

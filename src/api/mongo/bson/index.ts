@@ -1,4 +1,6 @@
-/** BSON values: their order, their encodings and their form as items. */
+/**
+ * BSON values: their order, their encodings, and the JSON items that store MongoDB documents in the engine.
+ */
 export { Collation, expandCollation, parseCollation } from './collation.ts';
 export { compareStrings, compareValues, isIdentical, keyOf, rankOf } from './compare.ts';
 export { Decimal128, type Rounding } from './decimal128.ts';

@@ -1,6 +1,7 @@
 /**
- * Documents as items: natural JSON, with a sibling `<name>@bson` wherever JSON loses the type or some digits.
- * An annotation that does not fit its value, as after a patch through the SQL API, is ignored.
+ * Maps MongoDB documents to the engine's JSON items and back. A field is stored as natural JSON. Wherever
+ * JSON loses the type or some digits, a sibling property `<name>@bson`, the annotation, records what was
+ * lost. An annotation that does not fit its value, as after a patch through the NoSQL API, is ignored.
  */
 
 import { createHash } from 'node:crypto';
@@ -168,7 +169,7 @@ export const toItemBytes = (document: Doc): Buffer =>
 export const fromItemText = (text: string, fields?: ReadonlySet<string>): Doc =>
   fromItem(JSON.parse(text), fields);
 
-/** The document of an item, or only the top-level `fields`. Without `_id`, the item's id stands in. */
+/** The document of an item, or only its top-level `fields`. An item without `_id` gets its `id` as `_id`. */
 export function fromItem(item: JsonObject, fields?: ReadonlySet<string>): Doc {
   const document: Doc = new Map();
   if (fields === undefined || fields.has('_id')) {

@@ -1,4 +1,8 @@
-/** From the text of an item straight to BSON, for documents that the server only sends (decision 126). */
+/**
+ * Fast path for reads: converts an item's JSON text straight to BSON, for documents that the server sends
+ * without inspecting them (decision 126). item-mapping.ts defines the item format. In this file a `note` is
+ * the offset of a value's type annotation.
+ */
 import {
   endOfScalar,
   endOfString,
@@ -35,7 +39,7 @@ const CLOSING_BRACE = 0x7d;
 const TILDE = 0x7e;
 
 const NAME_BYTES_MAX = 512;
-/** So many bytes of a string are copied while its end is searched for. */
+/** How many bytes of a string are copied one by one before a native search looks for its end. */
 const SHORT_BYTES = 40;
 /** Room for the type, name and value of an element, unless the value is nested or a long string. */
 const ELEMENT_BYTES = NAME_BYTES_MAX + SHORT_BYTES + 32;
@@ -45,15 +49,17 @@ const DOUBLE = Buffer.from('"double"');
 const LONG = Buffer.from('"long"');
 const OID = Buffer.from('"oid"');
 const DATE = Buffer.from('"date"');
-/** In place of a type: only the general decoder can read the item. */
+/** Returned instead of a type code: only the general decoder can read the item. */
 const UNUSUAL = -1;
-/** In place of a type: the general decoder has to read this member, which has a rare annotation. */
+/** Returned instead of a type code: this member has a rare annotation, and needs the general decoder. */
 const RARE = -2;
 
 const out = new ScratchBuffer();
 const names = new NameStack();
 
-/** The fields that a projection includes or excludes. One with `below` is neither, but is entered. */
+/**
+ * The fields that a projection includes or excludes. For a field with `below`, that nested selection decides.
+ */
 export interface FieldSelection {
   readonly isInclusion: boolean;
   readonly fields: readonly SelectedField[];
@@ -65,8 +71,9 @@ interface SelectedField {
 }
 
 /**
- * The same bytes as `encodeDocument(fromItemText(text))`, or as that of its projection. Undefined for some
- * items that this API did not write, and for names that are escaped or very long or very many.
+ * Returns the same bytes as `encodeDocument(fromItemText(text))`, after the projection `selection` if given.
+ * Returns undefined for some items that this API did not write, and for field names that are escaped, very
+ * long or very many.
  */
 export function transcodeItem(text: Buffer, selection?: FieldSelection): Buffer | undefined {
   out.clear();
@@ -109,7 +116,7 @@ class Transcoder {
   readonly #text: Buffer;
   /** Where the system properties start; -1 if the item does not end with them. */
   readonly #tail: number;
-  /** The place of the first backslash behind the last long string; -1 before the first such string. */
+  /** The offset of the next backslash, as cached when the last long string was read; -1 before the first. */
   #backslash = -1;
   /** The last number that was read. */
   #number = 0.5;
@@ -186,7 +193,10 @@ class Transcoder {
     return type;
   }
 
-  /** Reads a name, and passes by its value unless the document shows it. False stands for UNUSUAL. */
+  /**
+   * Transcodes one member, or skips it if the output omits it. Returns false where other methods return
+   * UNUSUAL.
+   */
   #member(depth: number, firstName: number, selection: FieldSelection | undefined): boolean {
     const text = this.#text;
     const from = this.#at;
@@ -226,7 +236,10 @@ class Transcoder {
     return true;
   }
 
-  /** Writes at `to` the value that starts at `start`, of the member at `from`. The name is in place. */
+  /**
+   * Transcodes the value at input offset `start`, of the member at `from`, to output offset `to`. The caller
+   * has already written the field name.
+   */
   #field(depth: number, selection: FieldSelection | undefined, from: number, start: number, to: number) {
     const text = this.#text;
     const head = out.length;
@@ -267,7 +280,10 @@ class Transcoder {
     return text[note] === QUOTE || text[note] === BRACKET ? note : -1;
   }
 
-  /** Rewrites the value at `to` if the annotation at `note` is a common one. Its text starts at `start`. */
+  /**
+   * Converts the output value at `to` to the type that the annotation at `note` names. Returns RARE for an
+   * uncommon annotation. The value's input text runs from `start` to `end`.
+   */
   #retyped(type: number, to: number, note: number, start: number, end: number): number {
     const text = this.#text;
     if (type === TYPE_CODES.int || type === TYPE_CODES.long) {
@@ -300,7 +316,7 @@ class Transcoder {
     return TYPE_CODES.binData;
   }
 
-  /** The output has room for ELEMENT_BYTES from the start of the element. */
+  /** The caller must have reserved ELEMENT_BYTES of output from the start of the element. */
   #value(depth: number, selection: FieldSelection | undefined, notes: number): number {
     const text = this.#text;
     const from = this.#at;

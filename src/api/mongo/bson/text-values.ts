@@ -1,4 +1,4 @@
-/** Scalars in the bytes of an item, in the forms that `jsonOf` gives them. */
+/** Reads and writes scalars directly in an item's JSON bytes, in the forms that `jsonOf` produces. */
 import { type ScratchBuffer, spells, unixMsOfDay } from '../../../base/index.ts';
 
 const QUOTE = 0x22;
@@ -9,7 +9,10 @@ const EQUALS = 0x3d;
 const TIME_FORM = Buffer.from('0000-00-00T00:00:00.000Z');
 const BINARY = Buffer.from('"binary:');
 const EXACT_DIGITS_MAX = 15;
-/** V8 maps fresh pages for each long string, which costs several times what base64 does. */
+/**
+ * Base64 is converted in pieces: V8 maps fresh pages for each long string, which costs several times as much
+ * as the conversion.
+ */
 const PIECE_CHARS = 32 << 10;
 
 /** By byte: the value of a digit of this alphabet, or -1. */
@@ -49,7 +52,10 @@ export function timeAt(text: Buffer, at: number): number {
   return day + (minutes * 60 + digitsAt(text, at + 17, 2, 0, 59)) * 1000 + digitsAt(text, at + 20, 3, 0, 999);
 }
 
-/** Up to 15 digits are an exact integer, and one division of exact numbers rounds correctly. */
+/**
+ * Parses a JSON number. Short ones take a fast path: up to 15 digits form an exact integer, and one division
+ * of exact numbers rounds correctly.
+ */
 export function numberAt(text: Buffer, from: number, to: number): number {
   const isNegative = text[from] === MINUS;
   let digits = 0;
@@ -90,7 +96,8 @@ export function base64At(text: Buffer, from: number, to: number, out: ScratchBuf
     const end = Math.min(to, at + PIECE_CHARS);
     const piece = text.toString('latin1', at, end);
     const length = 3 * ((end - at) / 4) - (end === to ? padding : 0);
-    // The decoder takes the alphabet for URLs too. It skips other characters, so that its result is shorter.
+    // Node's decoder also accepts base64url, so refuse that here. It skips any other invalid character, which
+    // the length check below detects.
     if (piece.includes('-') || piece.includes('_')) return false;
     if (out.bytes.write(piece, out.length, length, 'base64') !== length) return false;
     out.length += length;

@@ -1,4 +1,4 @@
-/** Reads off ICU which of the characters outside a collation table are equal. */
+/** Derives from ICU which of the characters outside a collation table (collation-table.ts) compare equal. */
 import type { UnlistedCharacters } from '../../../resource/index.ts';
 
 type Run = [first: number, count: number, stride: number, offset: number];
@@ -13,7 +13,10 @@ const BLOCKS = [
   [0x2f800, 0x2fa1f],
   [0xe0000, 0xe01ef],
 ] as const;
-/** Equal symbols and marks of different scripts would double the size of a table. */
+/**
+ * Only letters and digits are recorded: adding equal symbols and marks of all scripts would double a table's
+ * size.
+ */
 const LETTER_OR_DIGIT = /[\p{L}\p{Nd}]/u;
 const UNASSIGNED = /\p{Cn}/u;
 
@@ -57,7 +60,9 @@ export function runsOf(pairs: [point: number, offset: number][], strideMax = 2):
   return runs;
 }
 
-/** For characters beyond ASCII, none of which has a meaning in a regular expression. */
+/**
+ * The ranges of a regular expression's character class. The characters must be non-ASCII: none is escaped.
+ */
 export function rangesOf(characters: readonly string[]): string {
   const runs = runsOf(
     characters.map((character) => [pointOf(character), 0]),
