@@ -1,6 +1,7 @@
 /**
  * Deletes the oldest documents of capped collections. Natural order is the same in every region, and a region
- * deletes a document only if it has enough newer ones, so regions that trim at once keep the same ones.
+ * deletes a document only if it has enough newer ones, so regions that trim concurrently keep the same
+ * documents.
  */
 import { bsonSize, type Doc, doc } from '../bson/index.ts';
 import type { Cap, Collection } from '../catalog/collection.ts';
@@ -12,18 +13,20 @@ import { type Query, wholeCollection } from '../query/query.ts';
 import { modifyDocument } from '../write/documents.ts';
 import { settleAll } from '../write/write-batch.ts';
 
-/** A larger collection has no ledger: its size is estimated from that of its items. */
+/**
+ * A collection with more documents gets no `Ledger`: its BSON size is estimated from the size of its items.
+ */
 const LEDGER_DOCUMENTS_MAX = 100_000;
-/** Covers an error in the guess of how many documents have to go. */
+/** Extra documents to read, in case the estimate of how many must be deleted is too low. */
 const SPARE_CANDIDATES = 2;
 
 interface Contents {
   count: number;
-  /** In BSON. */
+  /** Total BSON size. */
   bytes: number;
 }
 
-/** The BSON size of each document, kept up from the change feed. */
+/** The BSON size of each document of a collection, kept current from the change feed. */
 class Ledger {
   readonly sizes = new Map<string, number>();
   bytes = 0;
@@ -70,7 +73,10 @@ export class CappedTrimmer {
   /** By container rid. */
   readonly #states = new Map<string, TrimState>();
 
-  /** Never rejects. After an expected error, such as a failover, the next call continues. */
+  /**
+   * Trims the collection to its cap. Never rejects: after an expected error, such as a failover, the next
+   * call resumes the work.
+   */
   trim(services: Services, { record: { rid } }: Collection): Promise<void> {
     const state = this.#states.get(rid) ?? {
       ledger: undefined,
@@ -163,7 +169,7 @@ async function firstBatch(query: Query, expected: number): Promise<Doc[]> {
 
 interface Trim {
   readonly oldest: readonly Doc[];
-  /** Shrinks by what is deleted. */
+  /** `deleteWhileOver` subtracts each deleted document from this. */
   readonly contents: Contents;
   readonly cap: Cap;
   /** Undefined for a document that `contents` does not include. */

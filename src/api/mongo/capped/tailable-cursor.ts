@@ -1,4 +1,7 @@
-/** A tailable cursor reads a capped collection in natural order, and then the inserts as they arrive here. */
+/**
+ * Tailable cursors. One reads a capped collection in natural order, then returns inserts as they reach this
+ * region.
+ */
 import { type Doc, isDoc, isNumeric, type MaybeValue, MongoError, toNumber } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { ChangeReader } from '../change-stream/change-reader.ts';
@@ -31,7 +34,8 @@ export async function openTail(query: Query): Promise<CursorSource> {
     throw new MongoError('OperationNotSupportedInTransaction', 'A transaction cannot use a tailable cursor');
   if (collection === undefined) return sourceOf([]);
   if (collection.cap === undefined) throw refuse('tailable cursor requested on non capped collection');
-  // The scan must read the region whose change feed follows it. The feed brings what this region lacks.
+  // Scan this region's own data, because the cursor then follows this region's change feed. Writes that the
+  // region still lacks arrive through that feed.
   operation.readContext = { ...operation.readContext, servedBy: undefined };
   return new Tail(query, collection, await ChangeReader.fromNow(operation, collection));
 }
@@ -43,7 +47,7 @@ class Tail implements CursorSource {
   readonly #collection: Collection;
   readonly #inserts: ChangeReader;
   readonly #project: (document: Doc) => Doc;
-  /** Undefined once the documents from before the cursor have been read. */
+  /** Undefined once the documents that existed when the cursor opened have been read. */
   #scan: AsyncGenerator<Doc[], boolean> | undefined;
   #skip: number;
   #limit: number;
@@ -99,7 +103,10 @@ class Tail implements CursorSource {
     return undefined;
   }
 
-  /** Leaves later inserts to the change feed. Returns whether the collection had any document. */
+  /**
+   * Yields the documents that existed when the cursor opened; later inserts come from the change feed.
+   * Returns whether the collection had any document.
+   */
   async *#earlierDocuments(changes: ChangeReader): AsyncGenerator<Doc[], boolean> {
     const [operation, collection] = [this.#operation, this.#collection];
     const later = new Set<string>();
