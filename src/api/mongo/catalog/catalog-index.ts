@@ -1,4 +1,7 @@
-/** The account's MongoDB containers by rid and by name, kept up with the account. */
+/**
+ * Looks up the account's MongoDB containers by rid and by name. The tables are rebuilt when the account
+ * changes.
+ */
 import type { AccountState } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import { Collection } from './collection.ts';
@@ -6,16 +9,23 @@ import { Collection } from './collection.ts';
 interface Tables {
   readonly byRid: Map<string, Collection>;
   readonly byDatabase: Map<string, Map<string, Collection>>;
-  /** These are in neither table above. They have the paths that they had before their drop. */
+  /**
+   * Dropped collections, by rid. They are in neither table above, and keep the paths from before their drop.
+   */
   readonly dropped: Map<string, Collection>;
-  /** Those whose creating transaction is not settled. */
+  /** Collections created by a transaction whose outcome is not yet recorded in the catalog. */
   readonly provisional: Collection[];
 }
 
 export class CatalogIndex {
-  /** One for each open change stream: whether it has yet to read a dropped collection. */
+  /**
+   * One callback for each open change stream. It tells whether the stream still has to read a dropped
+   * collection.
+   */
   readonly streams = new Set<(dropped: Collection) => boolean>();
-  /** The rids of the provisional collections that were found to have documents, and so are committed. */
+  /**
+   * The rids of provisional collections that were found to hold documents, which proves that they committed.
+   */
   readonly committed = new Set<string>();
   readonly #engine: Engine;
   #account: AccountState | undefined;

@@ -26,19 +26,23 @@ export interface CatalogParts {
   readonly engine: Engine;
   readonly runtime: Runtime;
   readonly index: CatalogIndex;
-  /** Frees the name of a provisional collection, or makes it a visible one; see `Provisionals.vacate`. */
+  /**
+   * Resolves a provisional collection that holds a wanted name: frees the name, or makes the collection
+   * visible. See `Provisionals.vacate`.
+   */
   readonly vacate: (holder: Collection, by: Creation | undefined) => Promise<void>;
 }
 
-/** The transaction whose view a catalog is. */
+/** The transaction that a catalog instance belongs to. */
 export interface Creator {
   readonly creation: Creation;
   readonly onCreated: (collection: Collection) => void;
 }
 
 /**
- * The account's MongoDB collections and views. Containers of other APIs are invisible, and so are the
- * provisional collections of other transactions.
+ * Finds, creates, alters and drops the account's MongoDB collections and views. It hides containers of other
+ * APIs, and the provisional collections of other transactions. A collection is provisional while the outcome
+ * of the transaction that created it is not yet recorded.
  */
 export class Catalog {
   readonly streams: CatalogIndex['streams'];
@@ -55,7 +59,10 @@ export class Catalog {
     this.#creator = creator;
   }
 
-  /** The view of a transaction: what it creates is provisional, and only this view shows it. */
+  /**
+   * The catalog as a transaction sees it. The collections that it creates are provisional and visible only to
+   * it.
+   */
   seenBy(creator: Creator): Catalog {
     return new Catalog(this.#parts, creator);
   }
@@ -65,17 +72,17 @@ export class Catalog {
     creation.owner === this.#creator?.creation.owner ||
     this.#parts.index.committed.has(record.rid);
 
-  /** The collections whose creating transaction is not settled, visible or not. */
+  /** All provisional collections, visible or not. */
   get provisional(): readonly Collection[] {
     return this.#parts.index.tables.provisional;
   }
 
-  /** Whatever has the name, visible or not. */
+  /** The collection or view that has this name, visible or not. */
   #holder({ database, container }: Namespace): Collection | undefined {
     return this.#parts.index.tables.byDatabase.get(database)?.get(containerIdOf(container));
   }
 
-  /** Refuses a view, so that only the callers of `findAny` have to know of views. */
+  /** Finds a collection. Throws for a view, so that only the callers of `findAny` have to handle views. */
   find(namespace: Namespace): Collection | undefined {
     const found = this.findAny(namespace);
     if (found?.view === undefined) return found;
@@ -107,7 +114,7 @@ export class Catalog {
     return this.listAll(database).filter(({ view }) => view === undefined);
   }
 
-  /** The same with views. */
+  /** The collections and views of one database, or of all. */
   listAll(database?: string): Collection[] {
     const { byRid, byDatabase } = this.#parts.index.tables;
     return [...((database === undefined ? byRid : byDatabase.get(database))?.values() ?? [])].filter(
@@ -183,7 +190,7 @@ export class Catalog {
         continue;
       }
       await this.#addDatabase(database);
-      // An aborted transaction may take its database away just now.
+      // OwnerNotFound: the cleanup of an aborted transaction may delete the database concurrently.
       await succeeds(
         resources.createContainer(database, body, throughput, model),
         'Conflict',
@@ -238,8 +245,8 @@ export class Catalog {
   }
 
   /**
-   * Gives a collection another name in its database, without copying. One atomic step also drops the
-   * collection that has the name, if `dropsTarget`, and the collection `replaced`.
+   * Renames a collection within its database, without copying. The same atomic step drops the collection that
+   * has the new name, if `dropsTarget` is set, and the collection `replaced`, if given.
    */
   async rename(
     { path: { database }, record }: Collection,
@@ -286,12 +293,17 @@ export class Catalog {
     await succeeds(deletion, 'NotFound', 'OwnerNotFound');
   }
 
-  /** The collections that are dropped, and kept for change streams. They have the paths that they had. */
+  /**
+   * Dropped collections that are retained for change streams, by rid. They keep the paths from before their
+   * drop.
+   */
   get dropped(): ReadonlyMap<string, Collection> {
     return this.#parts.index.tables.dropped;
   }
 
-  /** Puts off the deletion of the dropped collections that open streams need. Call it every few seconds. */
+  /**
+   * Defers the deletion of the dropped collections that open change streams need. Call it every few seconds.
+   */
   async keepDropped(): Promise<void> {
     for (const collection of this.dropped.values()) {
       const { rid, dropped } = collection.record;
@@ -301,7 +313,10 @@ export class Catalog {
     }
   }
 
-  /** Keeps a database that has containers of another API. */
+  /**
+   * Drops the database's collections and views, then the database itself unless it has containers of another
+   * API.
+   */
   async dropDatabase(id: string): Promise<void> {
     await this.#vacateDatabase(id);
     for (const collection of this.listAll(id)) await this.drop(collection);

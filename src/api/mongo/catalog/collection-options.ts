@@ -89,7 +89,9 @@ function clusteredIndexOf(operation: Operation): Doc | undefined {
   return doc({ v: 2, key, name: index.string('name') ?? '_id_', unique: true });
 }
 
-/** These tune WiredTiger and change no result. A collection keeps them, so that a dump has them. */
+/**
+ * These options tune MongoDB's WiredTiger and change no result. They are stored so that a dump includes them.
+ */
 function storageOptions(operation: Operation): Doc {
   const defaults = operation.nested('indexOptionDefaults')?.allow(['storageEngine']);
   for (const engines of [operation.document('storageEngine'), defaults?.document('storageEngine')]) {

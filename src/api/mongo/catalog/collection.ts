@@ -34,27 +34,33 @@ export interface Schema {
   readonly options: Doc;
   readonly indexes: readonly Index[];
   readonly shardKey: string | undefined;
-  /** The catalog sets these two. Older releases stored the time only with the first change. */
+  /**
+   * The catalog sets `createdMs` and `history`. Older releases stored `createdMs` only at the first schema
+   * change.
+   */
   readonly createdMs?: number;
   readonly history?: readonly DefinitionChange[];
   /** Set while the collection is provisional; see session/provisionals.ts. */
   readonly creation?: Creation | undefined;
 }
 
-/** The transaction that has created a collection, and how far it has come. */
+/** The transaction that created a provisional collection, and the stage of its commit. */
 export interface Creation {
   /** Names the transaction and the process that runs it. */
   readonly owner: string;
-  /** The key of its commit's retry record. */
+  /** `session` and `sequence` form the key of the retry record that the transaction's commit stores. */
   readonly session: string;
   readonly sequence: number;
-  /** `writing`: the commit of its writes decides. `committed`: it has none, and has begun to commit. */
+  /**
+   * `writing`: the collection is committed if and only if the transaction's writes commit. `committed`: the
+   * transaction has no writes, and has begun to commit.
+   */
   readonly stage: 'open' | 'writing' | 'committed';
 }
 
 /** The limits of a capped collection. */
 export interface Cap {
-  /** In BSON. */
+  /** Total BSON size. */
   readonly bytes: number;
   readonly count: number;
 }
@@ -76,7 +82,8 @@ export function encodeSchema(schema: Schema): JsonObject {
       'history',
       history.map((change) => doc({ ...change })),
     );
-  // Tells a region to load this API, which deletes what is due, without waiting for a client.
+  // Makes a region load this API at once, so that it deletes expired and excess documents before a client
+  // connects.
   const hasTtlIndex =
     options.has('capped') ||
     options.has('expireAfterSeconds') ||
@@ -134,7 +141,7 @@ export class Collection implements Schema {
     this.expiry = seconds === undefined ? undefined : { field: this.timeSeries?.timeField ?? '_id', seconds };
   }
 
-  /** As clients see it. */
+  /** The collection's name as clients see it. */
   get name(): string {
     return collectionNameOf(this.path.container);
   }

@@ -33,8 +33,9 @@ function valueRules(field: string): string[] {
 }
 
 /**
- * The postings that a field of a sorted index keeps. The NoSQL API's ORDER BY needs those of its value, and a
- * grouping also those of its type and ancestors to read it as a column; see covered-fields.ts.
+ * The paths of a sorted index's field that the inverted index must also cover. The NoSQL API's ORDER BY needs
+ * the field's value. To read the field as a column, a grouping also needs its type annotation and its
+ * ancestors; see covered-fields.ts.
  */
 function keptRules(field: string, isColumn: boolean): string[] {
   const paths = fieldPaths(field);
@@ -57,7 +58,8 @@ export function containerBodyOf(id: string, schema: Schema): JsonObject {
   );
   const override = String(indexes.find(({ weights }) => weights)?.spec.get('language_override'));
   const places = pathsOf(indexes.flatMap(({ geoFields }) => geoFields));
-  // These find the values that the full-text and spatial indexes skip; see search-lowering.ts.
+  // Index these paths too, so that a query can find the values that the full-text and spatial indexes skip;
+  // see search-lowering.ts.
   const fallbacks = [
     ...texts.flatMap((paths) => languagePaths(paths, override)),
     ...texts.flatMap(({ inArrays }) => inArrays),
@@ -105,7 +107,8 @@ export function containerModelOf(
   return {
     api: 'mongo',
     schema: encodeSchema(schema),
-    // A unique key keeps the table of its first day: a new one could call stored documents duplicates.
+    // An existing unique key keeps its original collation table: under a new one, stored documents could be
+    // duplicates.
     uniqueKeys: uniqueKeys.map((key) => present?.find((old) => isSameKey(old, key)) ?? key),
     sortedIndexes: indexes.filter(isSorted).map((index) => sortedDefinitionOf(index, schema)),
   };

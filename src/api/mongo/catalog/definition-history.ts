@@ -4,7 +4,7 @@ import { Fields } from '../fields.ts';
 import type { Collection, Schema } from './collection.ts';
 import { ID_INDEX, type Index } from './index-definition.ts';
 
-/** As long as a change stream can resume. */
+/** How far back a change stream can resume. */
 export const RETENTION_MS = 60 * 60_000;
 const CHANGES_MAX = 128;
 /** The options of an index that `collMod` changes. */
@@ -18,7 +18,7 @@ export interface DefinitionChange {
   readonly description: Doc;
   /** For `modify`: the event's `stateBeforeChange`. */
   readonly before?: Doc | undefined;
-  /** For `rename`: the names, and the collection that had the new one. */
+  /** For `rename`: the old name, the new name, and the rid of the collection that the rename dropped. */
   readonly from?: string | undefined;
   readonly to?: string | undefined;
   readonly droppedRid?: string | undefined;
@@ -37,7 +37,9 @@ export function decodeHistory(stored: readonly Doc[]): DefinitionChange[] {
   });
 }
 
-/** A history with further changes, and without those that no stream can ask for. */
+/**
+ * Returns `history` with `changes` appended, and without the entries that are too old or too many to keep.
+ */
 export function extended(
   history: readonly DefinitionChange[],
   changes: readonly Untimed[],
@@ -48,7 +50,10 @@ export function extended(
   return [...kept, ...changes.map((change, at) => ({ ...change, timeMs: firstMs + at }))].slice(-CHANGES_MAX);
 }
 
-/** A rename is noted before it is made. This leaves out one that has failed or is still to come. */
+/**
+ * The collection's history without any rename that failed or is still pending. The catalog records a rename
+ * before it performs it.
+ */
 export function historyOf({ history, name }: Collection): DefinitionChange[] {
   let later = name;
   const isMade = ({ from, to }: DefinitionChange): boolean => {
@@ -63,7 +68,7 @@ export function historyOf({ history, name }: Collection): DefinitionChange[] {
 const ofIndexes = (type: string, indexes: readonly Index[]): Untimed[] =>
   indexes.length === 0 ? [] : [{ type, description: doc({ indexes: indexes.map(({ spec }) => spec) }) }];
 
-/** What follows the `create` event of a new collection. */
+/** The changes that a change stream reports after the `create` event of a new collection. */
 export function changesOfCreation({ indexes, shardKey }: Schema): Untimed[] {
   const created = ofIndexes(
     'createIndexes',

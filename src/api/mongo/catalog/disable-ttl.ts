@@ -3,7 +3,10 @@ import type { JsonObject } from '../../../base/index.ts';
 import { Collection, encodeSchema } from './collection.ts';
 import { parseIndex } from './index-definition.ts';
 
-/** The collection's stored schema, without its own expiry and with ordinary indexes for TTL indexes. */
+/**
+ * The collection's stored schema with expiry turned off: it has no `expireAfterSeconds` option, and its TTL
+ * indexes become ordinary indexes.
+ */
 export function schemaWithoutTtl(record: ContainerRecord): JsonObject {
   const collection = new Collection({ database: '', container: record.definition.id }, record);
   const indexes = collection.indexes.map(({ spec }) =>

@@ -23,7 +23,7 @@ const OPTIONS = [
   ...['expireAfterSeconds', 'collation', 'weights', 'default_language', 'language_override'],
   ...['textIndexVersion', '2dsphereIndexVersion', 'wildcardProjection'],
 ];
-/** Two specifications that agree in these describe the same index. */
+/** Two specifications that agree in these options describe the same index. */
 const IDENTITY = ['key', 'partialFilterExpression', 'collation', 'unique', 'sparse', 'wildcardProjection'];
 const SETTINGS = ['name', 'expireAfterSeconds', 'weights'];
 
@@ -164,7 +164,7 @@ const agree = (a: Doc, b: Doc, options: readonly string[]): boolean =>
 
 export const isSameIndex = (a: Doc, b: Doc): boolean => agree(a, b, [...IDENTITY, ...SETTINGS]);
 
-/** The indexes with one more; the same array if it already has that index. */
+/** Returns `indexes` with `added` appended, or the same array if it already has that index. */
 export function withIndex(indexes: readonly Index[], added: Index): readonly Index[] {
   if (keyOf(added.key) === keyOf(ID_INDEX.key)) return indexes;
   for (const index of indexes) {

@@ -1,4 +1,7 @@
-/** Gives sorted indexes to collections of earlier releases, and renews those whose collation has changed. */
+/**
+ * Upgrades indexes in the background: adds sorted indexes to collections that earlier releases created, and
+ * rebuilds those whose stored collation table differs from this process's.
+ */
 import { servingRegions, takesWrites } from '../../../account/index.ts';
 import { uniqueViolationOf } from '../../../engine/index.ts';
 import { toMongoError } from '../error-reply.ts';
@@ -6,7 +9,9 @@ import type { Services } from '../operation.ts';
 import type { Collection } from './collection.ts';
 import { sortedViewsOf } from './sorted-definition.ts';
 
-/** Without postings for the documents' own languages, every text search scans. */
+/**
+ * Whether the text index lacks postings for the documents' `language` field. Every text search then scans.
+ */
 function lacksLanguages({ textIndex, record }: Collection): boolean {
   const { indexingPolicy } = record.definition;
   if (textIndex?.spec.get('language_override') !== 'language' || !indexingPolicy.fullTextIndexes?.length)
@@ -21,7 +26,9 @@ function isOutdated(collection: Collection): boolean {
   );
 }
 
-/** Only the first region does it, so regions with different ICU versions do not undo each other's work. */
+/**
+ * Only the first region upgrades, so that regions with different ICU versions do not undo each other's work.
+ */
 export async function upgradeIndexes(services: Services): Promise<void> {
   const { catalog, engine } = services;
   const { account, region } = engine;
@@ -33,12 +40,13 @@ export async function upgradeIndexes(services: Services): Promise<void> {
     try {
       if (!isOutdated(collection)) continue;
       await catalog.alter(namespace, rewrite, { collatesIds: true }).catch((error: unknown) => {
-        // The collection has ids that only its collation calls equal, and keeps them.
+        // Some `_id` values are equal under the collation. Upgrade without making `_id` unique under it.
         if (uniqueViolationOf(error) === undefined) throw error;
         return catalog.alter(namespace, rewrite);
       });
     } catch (error) {
-      // Reports faults. After an expected error, such as a failover, the next round tries again.
+      // `toMongoError` reports unexpected errors. After an expected one, such as a failover, the next call
+      // retries.
       toMongoError(error, services);
     }
   }

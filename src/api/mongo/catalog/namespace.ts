@@ -1,4 +1,7 @@
-/** Collection names. A container's id cannot hold `/ \ ? #` or end in a space, so it has `$2F` and so on. */
+/**
+ * Converts between collection names and container ids. A container id cannot hold `/ \ ? #` or end in a
+ * space, so those characters are escaped as `$2F` and so on.
+ */
 import type { ContainerPath } from '../../../engine/index.ts';
 import { MongoError } from '../bson/index.ts';
 
@@ -10,7 +13,7 @@ const ILLEGAL_IN_IDS = /[/\\?#]| $/g;
 /** No collection name has a `$`, so no name is mistaken for an escape. */
 const ESCAPES = /\$(2F|5C|3F|23|20)/g;
 
-/** Leaves a container's id as it is. */
+/** The container id for a collection name. A name that is already a container id is returned unchanged. */
 export function containerIdOf(name: string): string {
   return name.replace(ILLEGAL_IN_IDS, (char) => `$${char.charCodeAt(0).toString(16).toUpperCase()}`);
 }

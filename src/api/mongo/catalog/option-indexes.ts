@@ -1,11 +1,14 @@
-/** The indexes that a collection's options bring or rule out. */
+/** The indexes that a collection's options imply or forbid. */
 import { type Doc, doc, expandCollation, isDoc, type MaybeValue, MongoError } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 import type { Collection, Schema } from './collection.ts';
 import { cannotCreateIndex, ID_INDEX, type Index, isSameIndex, parseIndex } from './index-definition.ts';
 import { type TimeSeries, timeSeriesOf } from './time-series.ts';
 
-/** Serves time ranges and expiry, as buckets do in MongoDB. Its key leaves `{time: 1}` to the user. */
+/**
+ * A hidden index of every time series. It serves time ranges and expiry, as buckets do in MongoDB. Its key
+ * also has `_id`, so the user can still create `{time: 1}`.
+ */
 const TIME_INDEX = '_time_';
 
 function seriesOf(options: Doc): TimeSeries | undefined {
@@ -37,17 +40,18 @@ export function completeSchema(schema: Schema): Schema {
   return { ...schema, indexes: [...indexes, ascending(TIME_INDEX, [series.timeField, '_id'])] };
 }
 
-/** Options of a collection or an index, with the collation that applies in full. */
+/** The options of a collection or an index, with every field of the effective collation spelled out. */
 export function withFullCollation(options: Doc, inherited?: MaybeValue): Doc {
   const full = expandCollation(options.get('collation') ?? inherited);
   const shown = new Map(options);
   if (full !== undefined) return shown.set('collation', full);
-  // Without its `simple`, an index that is created from the listing would inherit the collection's collation.
+  // Keep an explicit `simple` if the collection has a collation: an index restored from the listing would
+  // otherwise inherit that collation.
   if (expandCollation(inherited) === undefined) shown.delete('collation');
   return shown;
 }
 
-/** A text or `2d` index has no collation to inherit. */
+/** An index's specification with its effective collation. A text or `2d` index inherits no collation. */
 export function listedSpec({ spec, key, weights }: Index, options: Doc): Doc {
   const inherits = weights === undefined && ![...key.values()].includes('2d');
   return withFullCollation(spec, inherits ? options.get('collation') : undefined);

@@ -1,4 +1,6 @@
-/** The engine's sorted index for each index on values. */
+/**
+ * Derives the engine's sorted-index definition for each MongoDB index whose fields are all indexed by value.
+ */
 import { KEY_TAGS, pointOf, type SortedIndex, sortedIndex } from '../../../index/index.ts';
 import type { KeyCondition, SortedIndexDefinition } from '../../../resource/index.ts';
 import { type Collation, type Doc, isDoc, itemPath, parseCollation, toNumber } from '../bson/index.ts';
@@ -13,11 +15,16 @@ export interface SortedView {
   readonly sorted: SortedIndex;
   /** False if the container does not have the sorted index yet. */
   readonly isStored: boolean;
-  /** The name of the collation, or '' for none; undefined if this process's ICU orders it differently. */
+  /**
+   * The collation's name, or '' for none. Undefined if this process's ICU gives another order than the stored
+   * table.
+   */
   readonly collationName: string | undefined;
 }
 
-/** Wildcard, text and geospatial indexes use the postings of each path instead. */
+/**
+ * Whether a sorted index implements this index. Wildcard, text and geospatial ones use the inverted index.
+ */
 export function isSorted({ fields, key }: Index): boolean {
   return fields.length === key.size && !fields.some((field) => field.endsWith('$**'));
 }
@@ -40,7 +47,10 @@ export function sortedDefinitionOf(index: Index, schema: Pick<Schema, 'options'>
     : { ...plain, where: conditionOf(partialFilter, sortedIndex(plain)) };
 }
 
-/** Takes a filter that `lowerPartialFilter` has accepted. */
+/**
+ * Translates a partial filter into the engine's condition on keys. `lowerPartialFilter` must have accepted
+ * it.
+ */
 function conditionOf(filter: Doc, index: SortedIndex): KeyCondition {
   const terms = [...filter].flatMap(([field, condition]): KeyCondition[] => {
     if ((field === '$and' || field === '$or') && Array.isArray(condition)) {
@@ -62,7 +72,7 @@ function conditionOf(filter: Doc, index: SortedIndex): KeyCondition {
 
 const views = new WeakMap<Collection, ReadonlyMap<Index, SortedView>>();
 
-/** The views of a collection's indexes on values. */
+/** The `SortedView` of each sorted index of a collection. Cached for each revision of the collection. */
 export function sortedViewsOf(collection: Collection): ReadonlyMap<Index, SortedView> {
   let known = views.get(collection);
   if (known !== undefined) return known;

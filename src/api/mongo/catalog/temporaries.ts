@@ -1,6 +1,7 @@
 /**
- * The temporary collections of `$out` and of renames. The process that fills one rewrites its definition now
- * and then, and any other drops one whose definition has stood still for long: its owner has crashed.
+ * Cleans up the temporary collections of `$out` and of renames after a crash. The process that fills one
+ * rewrites its definition periodically, as a heartbeat. Any other process drops a temporary collection whose
+ * definition has not changed for ABANDONED_MS.
  */
 import type { Runtime } from '../../../runtime/index.ts';
 import { TEMPORARY_COLLECTION } from '../../protocol/index.ts';
@@ -13,9 +14,11 @@ const ABANDONED_MS = 120_000;
 export class Temporaries {
   readonly #catalog: Catalog;
   readonly #runtime: Runtime;
-  /** The names of those that this API is filling. */
+  /** The names of the temporary collections that this instance is filling. */
   readonly #own = new Set<string>();
-  /** When each was first seen with its present etag, on the monotonic clock. */
+  /**
+   * By rid and etag: when `sweep` first saw that revision of a temporary collection, on the monotonic clock.
+   */
   #seenMs = new Map<string, number>();
 
   constructor(catalog: Catalog, runtime: Runtime) {
@@ -23,7 +26,7 @@ export class Temporaries {
     this.#runtime = runtime;
   }
 
-  /** A new name, which is kept alive until `release`. */
+  /** Returns a new temporary name. `sweep` keeps the collection of that name alive until `release`. */
   reserve(database: string): Namespace {
     const container = `tmp.agg_out.${this.#runtime.uuid()}`;
     this.#own.add(container);
@@ -34,7 +37,7 @@ export class Temporaries {
     this.#own.delete(container);
   }
 
-  /** Renews this API's collections, and drops the abandoned ones. Call it every few seconds. */
+  /** Renews this instance's temporary collections, and drops abandoned ones. Call it every few seconds. */
   async sweep(): Promise<void> {
     const nowMs = this.#runtime.monotonicMs();
     const found = this.#catalog.list().filter(({ path }) => TEMPORARY_COLLECTION.test(path.container));

@@ -8,7 +8,10 @@ import { collationOf } from './sorted-definition.ts';
 /** The first cluster version whose nodes read `CollationTable.equals`. */
 const EQUALS_VERSION = 2;
 
-/** Gives each collated unique key of `model` that is not `present` the equals of all characters. */
+/**
+ * Returns `model` with a full collation table, which covers the equivalences of all Unicode characters, in
+ * each new collated unique key. The keys in `present` already exist and keep their tables.
+ */
 export async function withUniqueTables(
   {
     runtime,
