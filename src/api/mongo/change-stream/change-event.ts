@@ -1,3 +1,4 @@
+/** Builds MongoDB change events from rows of the engine's change feed and from changes of a definition. */
 import type { JsonObject } from '../../../base/index.ts';
 import {
   type Binary,
@@ -21,28 +22,32 @@ export interface ChangeRow {
     readonly operationType: 'create' | 'replace' | 'delete';
     readonly id?: string;
     readonly isPatch: boolean;
-    /** Of a patch, if known: the paths that it set. None for an update that was written whole. */
+    /**
+     * For a patch, the paths that it set, if known. Empty for an update that was written as a whole document.
+     */
     readonly assigned?: readonly (readonly string[])[];
     readonly timeMs: number;
     /** The write's hybrid time. */
     readonly time: number;
     /** The partition and the dot of the write's entry. */
     readonly entry: { readonly rangeId: string; readonly origin: number; readonly n: number };
-    /** Of a transaction: its `txnNumber`, and BSON with its `lsid` in base64. */
+    /** For a write in a transaction: the `txnNumber`, and base64 BSON that holds the `lsid`. */
     readonly commit?: { readonly sequence: number; readonly result: string };
   };
 }
 
 /** What an event carries besides the fields that it always has. */
 export interface Shown {
-  /** Versions of the document. */
+  /** Whether events include the document after the change, and the document before it. */
   readonly after: boolean;
   readonly before: boolean;
   /** The stream has `showExpandedEvents`. */
   readonly isExpanded: boolean;
 }
 
-/** The collection of an event, as it was named then. Little is known of one that was dropped long ago. */
+/**
+ * The collection of an event, as it was named at the time. Fields may be unknown for one dropped long ago.
+ */
 export interface Subject {
   readonly database: string | undefined;
   readonly name: string | undefined;
@@ -76,7 +81,7 @@ export function definitionEvent(
   return new Map([...eventHead(token, type, timeMs, subject), ...details]);
 }
 
-/** Undefined for an update that changed nothing, which a region may log for replay. */
+/** The event for a write. Undefined for an update that changed nothing, which a region may log for replay. */
 export function changeEvent(
   collection: Collection,
   named: Subject,

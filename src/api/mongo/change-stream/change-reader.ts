@@ -5,7 +5,7 @@ import type { Operation } from '../operation.ts';
 import type { ChangeRow } from './change-event.ts';
 
 const PAGE_ROWS = 512;
-/** The engine ends no page for its size below this. */
+/** The engine never cuts a page short for its size before it holds this many bytes. */
 const PAGE_BYTES_MIN = 1 << 20;
 
 export interface DocumentChange {
@@ -16,7 +16,10 @@ export interface DocumentChange {
   readonly document: Doc | undefined;
 }
 
-/** Reads the writes to an unsharded collection, from any region, in the order in which they arrived here. */
+/**
+ * Reads the writes to an unsharded collection, from any region, in the order in which they reached this
+ * region.
+ */
 export class ChangeReader {
   /** Whether the last page ended with the latest write. */
   isCaughtUp = false;
@@ -39,7 +42,7 @@ export class ChangeReader {
     const page = await readPage(operation, collection, { kind: 'etag', etag: this.#etag }, waitMs);
     this.#etag = page.etag;
     const bytes = page.rows.reduce((sum, row) => sum + row.length, 0);
-    // Under constant writes no page is empty, so a page with room to spare must count as the last.
+    // Under constant writes no page is empty, so a page that is not full must count as the last.
     const hasRoom = page.rows.length > 0 && page.rows.length < PAGE_ROWS && bytes < PAGE_BYTES_MIN;
     this.isCaughtUp = hasRoom || !page.isModified;
     return page.rows.map((text) => {
@@ -53,7 +56,7 @@ export class ChangeReader {
     });
   }
 
-  /** Hands over at least the writes that had arrived before the call. */
+  /** Passes to `take` at least all the writes that had arrived before the call. */
   async catchUp(
     operation: Operation,
     collection: Collection,

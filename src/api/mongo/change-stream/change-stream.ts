@@ -1,4 +1,11 @@
-/** Change streams on a collection, a database or the account, over the engine's change feed. */
+/**
+ * Change streams on a collection, a database or the account, over the engine's change feed.
+ *
+ * The engine has one feed for each container, but a client expects one sequence of events. So a stream keeps
+ * a `CollectionFeed` for each watched collection, reads them in rounds, and merges their changes by time. A
+ * drop or a rename is called an ending: it ends a name, and is delivered only after the writes that any
+ * region made under that name.
+ */
 import type { FormerName, PurgedName } from '../../../account/index.ts';
 import { NARROW_RANGES_MAX } from '../../../engine/index.ts';
 import { sleep } from '../../../runtime/index.ts';
@@ -45,18 +52,21 @@ const OPTIONS = [
   'allChangesForCluster',
   'showExpandedEvents',
 ];
-/** A stream on one collection with few ranges waits in the engine; any other polls. */
+/** The polling interval. Only a stream on one collection with few ranges long-polls the engine instead. */
 const POLL_MS = 100;
-/** While a drop or a rename waits for the writes of other regions. */
+/** The polling interval while a drop or a rename waits for the writes of other regions. */
 const STALL_POLL_MS = 20;
 const WAIT_MS_MAX = 30_000;
 const READS_AT_ONCE = 16;
-/** Of one step of a stream. */
+/** Limits on one batch: the number of events, and the total length of their resume tokens. */
 const EVENTS_MAX = 1000;
 const TOKENS_LENGTH_MAX = 8 << 20;
-/** A step that only passes over writes ends after this time, or after the client's wait. */
+/**
+ * While a drop or rename is pending, a read that only skips writes ends after this time or the client's wait,
+ * whichever is longer.
+ */
 const STEP_MS_MIN = 1_000;
-/** A step that has events reads on for this long while other collections have more pending. */
+/** Once a batch has events, the stream keeps reading for at most this long to add those still pending. */
 const GATHER_MS_MAX = 100;
 
 interface Watched {
@@ -115,7 +125,7 @@ function collectionsOf({ services }: Operation, { database, name }: Watched): Co
 export async function rangeTokens(operation: Operation, namespace: Namespace): Promise<Doc[]> {
   const collection = operation.services.catalog.require(namespace);
   const tokens: Doc[] = [];
-  // The position in all of many ranges would make each token long.
+  // With many ranges, a shared position that covers them all would make every token long.
   const isWide = collection.record.partitions.length > NARROW_RANGES_MAX;
   const shared = isWide ? undefined : await startPosition(operation, [collection], operation);
   for (const { range } of collection.record.partitions) {
@@ -202,7 +212,7 @@ class ChangeStream implements CursorSource {
       : !feed.isExhausted;
   };
 
-  /** A stream on one collection has one feed at a time. */
+  /** Whether the stream may add a feed. A stream on one collection has only one feed at a time. */
   get #isOpenToOthers(): boolean {
     return this.#options.name === undefined || this.#feeds.size === 0;
   }
@@ -213,7 +223,7 @@ class ChangeStream implements CursorSource {
     return Math.max(droppedMs, sinceMs - 1);
   }
 
-  /** Whether a name that the stream watches has ended after its position. */
+  /** Whether the stream watches this name, and a drop or rename ended it after the stream's position. */
   #isMissed(database: string, { id, untilMs }: Pick<FormerName, 'id' | 'untilMs'>): boolean {
     const { database: watched = database, name } = this.#options;
     return (
@@ -221,7 +231,7 @@ class ChangeStream implements CursorSource {
     );
   }
 
-  /** When the first such name of the collection ended; Infinity if it has none. */
+  /** When the collection first lost a name for which `#isMissed` holds; Infinity if it never did. */
   #missedEndOf({ path, record }: Collection): number {
     return record.formerNames?.find((name) => this.#isMissed(path.database, name))?.untilMs ?? Infinity;
   }
@@ -291,14 +301,16 @@ class ChangeStream implements CursorSource {
     }
   }
 
-  /** Whether the stream has so many ranges that it asks their shards before it reads them. */
+  /**
+   * Whether the stream has so many ranges that it first asks the shards which collections have new writes.
+   */
   get #isWide(): boolean {
     let count = 0;
     for (const { collection } of this.#feeds.values()) count += collection?.record.partitions.length ?? 0;
     return count > NARROW_RANGES_MAX;
   }
 
-  /** Reads those of the feeds whose collections have been written since they last found nothing. */
+  /** Reads only the feeds whose collections have been written to since their last empty read. */
   async #readMarked(feeds: readonly CollectionFeed[], round: number): Promise<void> {
     const { engine, runtime } = this.#operation.services;
     const collectionOf = (feed: CollectionFeed) => feed.collection as Collection;
@@ -333,7 +345,10 @@ class ChangeStream implements CursorSource {
     if (isBehind && !this.#hasEnding) this.#position.droppedMs = lastNameEndMs;
   }
 
-  /** None for a stream of expanded events: the account does not keep a deleted collection's history. */
+  /**
+   * The names of a deleted collection that ended after the stream's position. Empty for a stream of expanded
+   * events, because the account does not keep a deleted collection's history.
+   */
   #purgedNamesOf(rid: string): PurgedName[] {
     const { names = [], forgottenMs = 0 } = this.#operation.services.engine.account.purged ?? {};
     if (this.#options.shown.isExpanded || forgottenMs > this.#knownMs) return [];
@@ -353,9 +368,9 @@ class ChangeStream implements CursorSource {
   }
 
   /**
-   * Adds changes to `events` in the order of their times. A change waits until each collection has a later
-   * one, or was found without any after this one was known: only then can no earlier change follow. Returns
-   * whether the next change waits for such a read.
+   * Appends pending changes to `events` in time order. A change is safe to deliver only when no earlier one
+   * can follow: every other feed must have a later change pending, or have been read empty after this change
+   * became known. Returns whether the next change is waiting for such a read.
    */
   #merge(events: Doc[]): boolean {
     const nowMs = this.#operation.services.runtime.nowMs();
@@ -385,7 +400,7 @@ class ChangeStream implements CursorSource {
     const name = pending.kind === 'write' ? feed.nameOf(pending.row) : feed.name;
     const { database = feed.database, name: watched, shown } = this.#options;
     const subject = { database, name, uuid: shown.isExpanded ? collection?.uuid : undefined };
-    // The watched name may be one that the collection got later.
+    // The collection may have got the watched name only after this change.
     const isWatched = watched === undefined || (watched === name && watched === feed.name);
     feed.deliver(pending);
     if (pending.kind === 'write') {
@@ -401,7 +416,8 @@ class ChangeStream implements CursorSource {
         .flatMap(historyOf)
         .find(({ droppedRid }) => droppedRid === feed.rid);
       if (replacement === undefined) return this.#ending(subject, change);
-      // The rename that has dropped it is the event. What its source did before is of no interest.
+      // A rename dropped this collection, so the rename is the event to report. Skip the earlier changes of
+      // the renamed collection.
       if (watched !== undefined) this.#position.sinceMs = replacement.timeMs;
       this.#follow();
       return [];
@@ -411,14 +427,14 @@ class ChangeStream implements CursorSource {
     return isWatched && shown.isExpanded ? [definitionEvent(subject, change, this.resumeToken(), true)] : [];
   }
 
-  /** A drop or a rename, which invalidates a stream on that collection. */
+  /** The events for a drop or a rename. A stream on that one collection also gets `invalidate`, and ends. */
   #ending(subject: Subject, change: DefinitionChange): Doc[] {
     const { name, shown } = this.#options;
     const position = this.#position;
     this.#isInvalidated = name !== undefined;
     if (this.#isInvalidated) void this.close();
     if (this.#isInvalidated && change.type === 'rename') {
-      // With `startAfter`, the stream goes on with whatever has the name next.
+      // A stream resumed with `startAfter` follows whichever collection has the name next.
       forget(position);
       position.sinceMs = change.timeMs + 1;
     }

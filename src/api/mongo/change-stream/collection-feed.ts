@@ -1,4 +1,10 @@
-/** The changes of one collection that a stream has read and not yet delivered. */
+/**
+ * One collection's part of a change stream: the changes that were read and not yet delivered.
+ *
+ * It interleaves writes, from the engine's change feed, with changes of the definition, from the catalog. The
+ * hard case is a drop or a rename, called an ending. Other regions learn of it late, so writes under the old
+ * name may arrive afterwards. The ending is held back until all of them have been delivered.
+ */
 import { createHash } from 'node:crypto';
 import {
   DROPPED_DATABASE,
@@ -23,28 +29,33 @@ import { isInsertResult } from '../write/inserted-positions.ts';
 import type { ChangeRow } from './change-event.ts';
 import { forget, type StreamPosition, seenText } from './resume-token.ts';
 
-/** A write's clock may be behind the clock that dated the collection. */
+/** Allowance for skew: a write's timestamp may be earlier than its collection's creation time. */
 const CLOCK_SKEW_MS = 60_000;
 const NEWS_POLL_MS = 20;
-/** A collection is read this often although its mark stays, which keeps its etag within the retention. */
+/** An idle collection is still read this often, so that its etag stays within the change feed's retention. */
 const QUIET_MS_MAX = 30_000;
 
 const identityOf = ({ current, metadata: { id, timeMs } }: ChangeRow): string =>
   JSON.stringify([current.id ?? id, current._etag, timeMs]);
 
-/** The place of a write in its transaction. */
+/** The position of a write within its transaction. */
 interface Step {
   readonly transaction: string;
   readonly turn: number;
 }
 
-/** `round`: the first round of reads that began after the stream knew of the change. */
+/**
+ * A change that awaits delivery. `round` is the first round of reads that began after the stream knew of it.
+ */
 export type Pending = { readonly timeMs: number; readonly round: number } & (
   | { readonly kind: 'write'; readonly row: ChangeRow; readonly digest: string; readonly step?: Step }
   | {
       readonly kind: 'definition';
       readonly change: DefinitionChange;
-      /** Of a drop or a rename, unless an older release made it: the writes that precede it. */
+      /**
+       * For a drop or a rename: the name that it ended, with the writes made under it. Older releases did not
+       * record it.
+       */
       readonly ended?: FormerName | undefined;
     }
 );
@@ -69,18 +80,23 @@ export class CollectionFeed {
   readonly #position: StreamPosition;
   /** Whether the collection's data is deleted, which happens some time after its drop. */
   #isGone = false;
-  /** Set if the stream had all of the collection by then, except its drop. */
+  /**
+   * Set if the data was deleted after the stream had read all of it, so that only the drop is left to report.
+   */
   #purged: PurgedName | undefined;
   #writes: PendingWrite[] = [];
   #definitions: PendingDefinition[] = [];
-  /** Both follow the last of `#writes`. */
+  /** `#etag` and `#seen` give the change feed position after the last of `#writes`. */
   #etag = '';
   #seen: Positions | undefined;
-  /** The last answer of `#hasRead`, which takes long for many ranges. */
+  /** Caches the last result of `#hasRead`, which is slow for many ranges. */
   #judged: { readonly name: FormerName; readonly seen: Positions; readonly isRead: boolean } | undefined;
-  /** Set while the last read found nothing: the collection's mark before it; see `ShardMarks`. */
+  /**
+   * Set while the last read was empty: the collection's mark (see `ShardMarks`) before that read, and when to
+   * read again regardless.
+   */
   #quiet: { readonly mark: number; readonly untilMs: number } | undefined;
-  /** The transaction of the last write that was read, and how many of its writes were. */
+  /** The transaction of the last write that was read, and how many of its writes have been read. */
   #commit: { readonly name: string; readonly result: Doc; writes: number } | undefined;
 
   constructor(rid: string, position: StreamPosition) {
@@ -114,10 +130,11 @@ export class CollectionFeed {
     return last?.change.type === 'drop' && last.ended !== undefined && this.#hasRead(last.ended);
   }
 
-  /** Undefined also while the `ending` waits for writes. */
+  /** The next change to deliver. Undefined if there is none, or while `ending` waits for writes. */
   get next(): Pending | undefined {
     const next = this.#first();
-    // Some regions write under a name after it has ended, but before any write under the next one.
+    // A region that learns of an ending late still writes under the old name. Such a write must sort before
+    // any write under the next name, so cap its time.
     const untilMs = this.ending?.untilMs ?? Infinity;
     return next && next.kind === 'write' && next.timeMs >= untilMs ? { ...next, timeMs: untilMs } : next;
   }
@@ -131,7 +148,8 @@ export class CollectionFeed {
         ? write
         : definition;
     if (change.type === 'drop') return write ?? (this.#hasRead(ended) ? definition : undefined);
-    // Until all regions have reported, only its time shows that a write was made before the rename.
+    // Until all regions have reported their writes under the old name, only a write's time shows that it
+    // precedes the rename.
     if (ended.awaited.length > 0)
       return write !== undefined && write.timeMs < change.timeMs ? write : undefined;
     return this.#isDue(ended) ? definition : write;
@@ -143,12 +161,13 @@ export class CollectionFeed {
   }
 
   /**
-   * Ranges and regions mix the writes under two names. So the stream passes over those under the next name
-   * until the rename is due, goes back, and then passes over those under the former name.
+   * Skips the writes that belong to the other side of a rename. The change feed interleaves writes under the
+   * old and new names, because ranges and regions switch at different times. So the stream skips the writes
+   * under the new name, delivers the rename, rewinds, and then skips those under the old name.
    */
   #passOver(): void {
     const { etags, rewinds, renamed } = this.#position;
-    // A position with an etag would say that the creation was delivered.
+    // Skipping would store an etag, and a position with an etag means that the `create` event was delivered.
     if (this.#definitions[0]?.change.type === 'create') return;
     const untilMs = renamed.get(this.rid);
     const former = this.collection?.record.formerNames?.find((name) => name.untilMs === untilMs);
@@ -170,7 +189,7 @@ export class CollectionFeed {
     if (this.#writes.length === 0) this.#endPage();
   }
 
-  /** Goes back to the first write that was passed over before a rename, if any was. */
+  /** Moves the position back to the first write that was skipped before a rename, if any was. */
   #rewind(): void {
     const { etags, seen, delivered, rewinds } = this.#position;
     const etag = rewinds.get(this.rid);
@@ -228,7 +247,10 @@ export class CollectionFeed {
     return isRead;
   }
 
-  /** Takes note that the collection's data is deleted. `missed`: its names that ended after the position. */
+  /**
+   * Records that the collection's data is deleted. `missed` lists its names that ended after the stream's
+   * position.
+   */
   end(missed: readonly PurgedName[], round: number): void {
     if (this.#isGone) return;
     this.#isGone = true;
@@ -241,9 +263,10 @@ export class CollectionFeed {
     this.#definitions = [{ kind: 'definition', change, ended, round, timeMs: first.untilMs }];
   }
 
-  /** Takes note of the present definition. */
+  /** Rebuilds the pending definition changes from the collection's current definition. */
   follow(collection: Collection, round: number): void {
-    // A region may hear of a collection only after a stream has resumed in it.
+    // A resumed stream may name a collection that this region learns of only later: it was not deleted after
+    // all.
     this.#isGone = false;
     if (collection === this.collection) return;
     this.collection = collection;
@@ -258,7 +281,7 @@ export class CollectionFeed {
     });
     const last = collection.record.dropped && names.pop();
     const drop = last ? [pendingOf({ type: 'drop', timeMs: last.untilMs, description: doc() }, last)] : [];
-    // Both lists end with the latest rename.
+    // The history and `names` both end with the latest rename, so pair them from the end.
     const changes = historyOf(collection)
       .toReversed()
       .map((change) => pendingOf(change, change.type === 'rename' ? names.pop() : undefined))
@@ -292,14 +315,17 @@ export class CollectionFeed {
     this.#passOver();
   }
 
-  /** Whether a read would find nothing, since the collection's mark is as it was. That counts as a read. */
+  /**
+   * Whether a read can be skipped, because the collection's mark is unchanged. If so, it counts as an empty
+   * read.
+   */
   staysQuiet(mark: number, round: number, nowMs: number): boolean {
     if (this.#quiet?.mark !== mark || nowMs >= this.#quiet.untilMs) return false;
     this.emptyRound = round;
     return true;
   }
 
-  /** `mark`: the collection's, from before this read. */
+  /** Reads the next page of writes. `mark` is the collection's `ShardMarks` value from before this read. */
   async read(operation: Operation, round: number, waitMs: number, mark?: number): Promise<void> {
     this.#quiet = undefined;
     const page = await this.#page(operation, this.#position.etags.get(this.rid), waitMs);
@@ -325,15 +351,15 @@ export class CollectionFeed {
       return;
     }
     this.emptyRound = round;
-    // A region that is behind returns no rows: the delivered events are still to come. And a token with an
-    // etag would say that the creation was delivered.
+    // Keep the position in two cases. A lagging region has yet to receive the events that were already
+    // delivered. And storing an etag would imply that a pending `create` event was delivered.
     if (resumedDigest !== undefined || this.#definitions[0]?.change.type === 'create') return;
     this.#endPage();
     if (mark !== undefined && !page.isModified && this.#definitions.length === 0)
       this.#quiet = { mark, untilMs: operation.services.runtime.monotonicMs() + QUIET_MS_MAX };
   }
 
-  /** A row keeps its `commit` only if that is a transaction's. */
+  /** Parses a row. It drops the `commit` of a retryable insert, so that only transactions have one. */
   #rowOf(text: Buffer | string): ChangeRow {
     const row = JSON.parse(text.toString()) as ChangeRow;
     const { commit, ...metadata } = row.metadata;
@@ -384,7 +410,7 @@ export class CollectionFeed {
       return await engine.items.changes({ ...request, mode: 'all', withDetails: true, isWide: true });
     } catch (error) {
       if (pathNow()?.container !== path.container) return undefined;
-      // A shard has learned of the drop or rename before this node, or after it.
+      // A shard and this node learn of a drop or rename at different times. Wait for them to agree.
       if (isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch'))
         return void (await sleep(runtime, NEWS_POLL_MS));
       const isLost = error instanceof DatabaseError && error.code === 'BadRequest';

@@ -1,3 +1,7 @@
+/**
+ * Encodes a change stream's position as a resume token, and decodes it. Every event carries a token, and a
+ * position grows with the number of collections and ranges, so long positions are compressed.
+ */
 import { createHash } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { Positions } from '../../../account/index.ts';
@@ -18,31 +22,38 @@ import { Fields } from '../fields.ts';
 export interface StreamPosition {
   /** Change feed etags by container rid. A collection without one is read from its creation. */
   readonly etags: Map<string, string>;
-  /** By rid: the writes before its etag; see `seenText`. They outlast the container. */
+  /**
+   * By rid: `seenText` of the writes before its etag. Unlike an etag, it stays usable after the container is
+   * deleted.
+   */
   readonly seen: Map<string, string>;
-  /** By rid: the time of the last change of the definition that was delivered; 0 after only the creation. */
+  /** By rid: the time of the last definition change that was delivered; 0 if only the `create` event was. */
   readonly defined: Map<string, number>;
-  /** Skips earlier changes of collections without an etag. */
+  /** For collections without an etag, the stream skips the changes before this time. */
   sinceMs?: number | undefined;
   /** The stream has reported the drops and renames up to this time, or began later. Older tokens lack it. */
   droppedMs?: number | undefined;
   /** Confines the stream to one physical partition. */
   readonly range?: EpkRange | undefined;
   /**
-   * By rid: a digest of the events after its etag that were delivered. They are skipped only if the next read
-   * starts with events of the same digest: another region may order them differently, and then repeats them.
+   * By rid: a digest of the events after its etag that were already delivered. A resumed stream skips them
+   * only if its next read starts with events of the same digest. Another region may order them differently,
+   * and the stream then delivers them again.
    */
   readonly delivered: Map<string, string>;
   /**
-   * By rid, while a rename is due: the etag before the first write under a later name, which the stream has
-   * passed over. It reads on from there after the rename. Empty if the collection had no etag yet.
+   * By rid, while a rename awaits delivery: the etag before the first skipped write under the new name. The
+   * stream rewinds to it after the rename. Empty if the collection had no etag yet.
    */
   readonly rewinds: Map<string, string>;
-  /** By rid: the end of the last name whose rename was delivered. The stream passes over its writes. */
+  /**
+   * By rid: the time at which the last delivered rename ended the old name. The stream skips writes under
+   * that name.
+   */
   readonly renamed: Map<string, number>;
 }
 
-/** The fields of a position that have a value for some collections. */
+/** The fields of a position that are maps by container rid. */
 const TABLES = ['etags', 'seen', 'defined', 'delivered', 'rewinds', 'renamed'] as const;
 type Table = (typeof TABLES)[number];
 type Tables = Record<Table, Map<string, string | number>>;
@@ -50,11 +61,13 @@ type Tables = Record<Table, Map<string, string | number>>;
 const SEEN_LENGTH_MAX = 128;
 /** A longer token is compressed. */
 const PLAIN_LENGTH_MAX = 2_048;
-/** A token has the last compressed position, and up to this much text of what has changed since. */
+/** A long token holds the last compressed position, plus up to this many characters of later edits. */
 const EDITS_LENGTH_MAX = 1_024;
 const UNPACKED_BYTES_MAX = 64 << 20;
 
-/** One short text for equal positions, in whichever order their ranges and origins come. */
+/**
+ * A short canonical text for per-range version vectors: it does not depend on the order of ranges or origins.
+ */
 export function seenText(positions: Positions): string {
   const ranges = Object.entries(positions).map(([id, entries]) => {
     const counts = entries.filter(([, n]) => n > 0).map(([origin, n]) => `${origin}.${n}`);
@@ -88,7 +101,7 @@ const tokenOf = (fields: Doc): Doc => doc({ _data: encodeDocument(fields).toStri
 
 function fieldsOf(position: StreamPosition): Doc {
   const { etags, seen, defined, sinceMs, droppedMs, range, delivered, rewinds, renamed } = position;
-  // A token has its first digest under these two names.
+  // The token format stores the first digest as `rid` and `digest`, and any others in `digests`.
   const [[rid, digest] = [], ...digests] = delivered;
   const more = {
     digests: digests.length > 0 ? new Map(digests) : undefined,
@@ -106,7 +119,10 @@ export function encodeToken(position: StreamPosition): Doc {
   return tokenOf(fieldsOf(position));
 }
 
-/** Encodes the successive positions of one stream, and compresses long ones without doing so for each. */
+/**
+ * Encodes the successive positions of one stream. To avoid compressing for every event, it compresses a long
+ * position once, and encodes the following ones as edits to it.
+ */
 export class TokenPacker {
   #base: { readonly tables: Tables; readonly packed: Binary } | undefined;
 
@@ -125,7 +141,10 @@ export class TokenPacker {
   }
 }
 
-/** By table and rid: the new value, or null for none. Undefined if too much has changed. */
+/**
+ * The edits from `base` to `position`, by table and rid: the new value, or null if removed. Undefined if too
+ * long.
+ */
 function editsOf(base: Tables, position: StreamPosition): Doc | undefined {
   const edits: Doc = new Map();
   let length = 0;

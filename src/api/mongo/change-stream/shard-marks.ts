@@ -1,4 +1,8 @@
-/** Lets a stream on many ranges ask each shard once whether anything was written, and read only that. */
+/**
+ * Spares a change stream from polling each of many ranges. A mark is a number that changes when a collection
+ * is written to. The stream asks each shard once for its marks, and reads only the collections whose mark
+ * changed.
+ */
 import { type ContainerRecord, shardsOf } from '../../../account/index.ts';
 import type { Items, LogMarks } from '../../../engine/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';
@@ -11,12 +15,14 @@ export class ShardMarks {
   readonly #shards = new WeakMap<ContainerRecord, readonly number[]>();
   #askedCount = 0;
 
-  /** The pause between two looks that keeps a stream at 100 requests a second, up to 100 shards. */
+  /**
+   * The interval between calls of `look` that limits a stream to 100 requests a second, for up to 100 shards.
+   */
   get pollMs(): number {
     return Math.min(this.#askedCount * POLL_MS_PER_SHARD, POLL_MS_MAX);
   }
 
-  /** Asks the shards of these collections. */
+  /** Fetches the current marks from the shards of these collections. */
   async look(items: Pick<Items, 'logMarks'>, collections: readonly Collection[]): Promise<void> {
     const paths = new Map<number, Namespace>();
     for (const { record, path } of collections)
@@ -30,7 +36,9 @@ export class ShardMarks {
     );
   }
 
-  /** As of the last `look`. It equals no other mark if a shard does not know the collection yet. */
+  /**
+   * The collection's mark as of the last `look`. NaN, which equals nothing, if a shard does not know it yet.
+   */
   markOf({ record }: Collection): number {
     const markIn = (shard: number) => this.#known.get(shard)?.marks?.get(record.rid) ?? Number.NaN;
     return this.#shardsOf(record).reduce((sum, shard) => sum + markIn(shard), 0);
