@@ -26,7 +26,7 @@ async function aggregate(operation: Operation): Promise<Doc> {
       "The 'cursor' option is required, except for aggregate with explain",
     );
   const name = typeof operation.value('aggregate') === 'string' ? operation.namespace.container : undefined;
-  // Refuses a view.
+  // Called only for its check: `find` throws for a view.
   if (name !== undefined && stages[0]?.has('$changeStream'))
     operation.services.catalog.find(operation.namespace);
   const writes = stages.at(-1)?.has('$out') || stages.at(-1)?.has('$merge');

@@ -29,7 +29,7 @@ function withViewChecked(operation: Operation, options: Doc): Doc {
   if (refused !== undefined)
     throw new MongoError('OptionNotSupportedOnView', `${refused} cannot be used in a view definition`);
   checkViewGraph(services.catalog, namespace, view, options.get('collation') as Doc | undefined);
-  // The source may get its text or geospatial index later.
+  // Check the pipeline as if text and geospatial indexes existed: the source collection may get them later.
   const context = { ...operation.contextFor(undefined), textFields: new Map() };
   runPipeline(view.pipeline, batchesOf([]), { ...pipelineContext(operation, context), geoField: 'any' });
   return options;

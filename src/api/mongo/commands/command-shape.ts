@@ -1,4 +1,7 @@
-/** A command without its values: names of fields, collections and operators stay. */
+/**
+ * The shape of a command, for diagnostics: values become `?`; names of fields, collections and operators
+ * stay.
+ */
 import { listShape } from '../../protocol/index.ts';
 import { type Doc, firstName, isDoc, isNumeric, toNumber, type Value } from '../bson/index.ts';
 

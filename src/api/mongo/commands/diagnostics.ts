@@ -114,7 +114,8 @@ export const DIAGNOSTIC_COMMANDS: Commands = {
   dbstats: DB_STATS,
   getParameter: { access: 'read', fields: 'any', run: getParameter },
   whatsmyuri: { access: 'open', run: ({ client }) => doc({ you: client.peer }) },
-  // Tenants see neither the host nor its options and log, and account keys stand in for users and roles.
+  // These replies are nearly empty: tenants may not see the host, its options or its log, and account keys
+  // replace users and roles.
   hostInfo: {
     access: 'read',
     run: ({ client }) => doc({ system: { hostname: client.host }, os: {}, extra: {} }),

@@ -85,7 +85,8 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
       throw new MongoError('Unauthorized', `Command ${name} requires authentication`);
     const seen = operation.document('$clusterTime')?.get('clusterTime');
     running = operation;
-    // The commands that need no key include those of the sign-in, which no other client may see.
+    // Keep unauthenticated commands out of `currentOp`: they include the SASL exchange, which no other client
+    // may see.
     if (access === 'open') services.activity.counters.command++;
     else opid = services.activity.begin(operation, access === 'write');
     const reply = await execute(operation);
@@ -218,7 +219,7 @@ function applyReadConcern(operation: Operation): void {
   if (servedBy !== region && !hasAllWrites) operation.readContext = { ...operation.readContext, servedBy };
 }
 
-/** Members do not report their lag, so only the primary is known to meet `maxStalenessSeconds`. */
+/** Regions do not report their lag to drivers, so only the primary is known to meet `maxStalenessSeconds`. */
 function applyMaxStaleness(operation: Operation): void {
   const seconds = operation.document('$readPreference')?.get('maxStalenessSeconds');
   if (!isNumeric(seconds) || toNumber(seconds) <= 0) return;

@@ -16,7 +16,7 @@ import { findResults } from './reads.ts';
 
 interface ReadPart {
   readonly query: Query;
-  /** How many documents each step finds. */
+  /** The number of documents in each batch of results. */
   readonly counts: AsyncIterable<number>;
   readonly remaining?: Doc[];
 }

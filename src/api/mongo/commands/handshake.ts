@@ -19,7 +19,10 @@ interface Member {
   readonly isHidden: boolean;
 }
 
-/** The primary is the write region at the end of `appName`, or else the first. A handover has none. */
+/**
+ * The regions as replica set members. The primary is the write region named after the last `@` of `appName`,
+ * or else the first write region. There is no primary while the write role is being handed over.
+ */
 function membersOf({ services, client }: Operation): Member[] {
   const { account, region } = services.engine;
   const addresses = services.addresses(client);
@@ -121,7 +124,7 @@ function saslContinue(operation: Operation): Doc {
   return saslReply(serverFinal, client.skipsEmptyExchange === true);
 }
 
-/** This command serves only X.509 certificates, which Orrery does not accept as credentials. */
+/** MongoDB uses this command only for X.509 certificates, which Orrery does not accept as credentials. */
 function authenticate(operation: Operation): never {
   const mechanism = operation.string('mechanism') ?? operation.missing('mechanism');
   throw new MongoError(

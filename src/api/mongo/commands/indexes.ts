@@ -16,7 +16,10 @@ const BUILD_POLL_MS = 10;
 /** A longer build continues in the background; queries scan until it ends. */
 const BUILD_WAIT_MS = 30_000;
 
-/** Adds indexes to those of the collection, or to `base` in their place, and waits for the build. */
+/**
+ * Adds indexes to the collection, and waits for the build. If `base` is given, it replaces the existing
+ * indexes.
+ */
 export async function buildIndexes(
   operation: Operation,
   path: Namespace,
@@ -72,7 +75,7 @@ async function createIndexes(operation: Operation): Promise<Doc> {
   try {
     await buildIndexes(operation, namespace, added);
   } catch (error) {
-    // `killOp` ends the build too.
+    // After `killOp`, remove the new indexes, which also stops their build.
     const isNew = ({ name }: Index) =>
       findIndex(added, name) && !findIndex(before?.indexes ?? [ID_INDEX], name);
     if (operation.interruption.isRequested)

@@ -1,6 +1,7 @@
 /**
- * A rename across databases copies, as in MongoDB, because a container's rid names its database. The source
- * serves until the copy is nearly done, and then has a temporary name while the copy gets its last writes.
+ * Renames a collection across databases. As in MongoDB this copies the documents; here the reason is that a
+ * container's rid names its database. The source stays available until the copy is nearly done. It is then
+ * parked under a temporary name, which stops writes, while its last changes are copied.
  */
 import { servingRegions } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -17,7 +18,7 @@ import { settleAll, WRITES_AT_ONCE } from '../write/write-batch.ts';
 import { hasReached } from '../write/write-concern.ts';
 
 const POLL_MS = 20;
-/** How long the source may be without its name while a region does not answer. */
+/** How long the source may stay parked while a region does not answer. */
 const SETTLE_MS_MAX = 10_000;
 
 /** A failure leaves the source and the target as they were. */
@@ -32,7 +33,7 @@ export async function moveCollection(
     throw new MongoError('CommandFailed', 'A sharded collection can be renamed only within its database');
   checkNewName(to);
   catalog.checkRenameTarget(to, dropsTarget);
-  // The source may have documents from before its validator.
+  // Bypass validation: the source may have documents that predate its validator.
   const command = doc({ insert: source.name, bypassDocumentValidation: true, $db: source.path.database });
   const operation = patientOperation(
     request.services,
@@ -40,7 +41,7 @@ export async function moveCollection(
     command.set('maxTimeMS', request.count('maxTimeMS') ?? 0),
   );
   operation.interruption = request.interruption;
-  // No sweep drops a collection of this name, so a crash loses no document.
+  // `Temporaries.sweep` never drops a collection with such a name, so a crash loses no document.
   const parkedName = `tmp${runtime.uuid().slice(0, 8)}.renameCollection`;
   const offer = Object.values(engine.account.offers).find((one) => one.resourceRid === source.record.rid);
   const { options, indexes } = source;
@@ -50,7 +51,8 @@ export async function moveCollection(
     const copy = await catalog.ensure(temporary, schema, offer?.throughput);
     const changes = await ChangeReader.fromNow(operation, source);
     for await (const batch of wholeCollection(operation, source).batches()) {
-      // A duplicate comes from a write during the scan, which `copyChanges` repeats.
+      // A duplicate key comes from a write during the scan. Ignore it: `copyChanges` copies that document
+      // again.
       await settleAll(batch.map((one) => insertDocument(operation, copy, one).catch(unlessDuplicate)));
     }
     await catalog.rename(source, parkedName, { dropsTarget: false });
@@ -71,7 +73,10 @@ function unlessDuplicate(error: unknown): void {
   if (!(error instanceof MongoError) || error.codeName !== 'DuplicateKey') throw error;
 }
 
-/** Waits until each region knows the source's new name, so takes no more writes, and has sent its writes. */
+/**
+ * Waits until every region knows the parked name, and so accepts no more writes, and its writes have arrived
+ * here.
+ */
 async function awaitAllRegions(operation: Operation, { path }: Collection): Promise<void> {
   const { engine, runtime } = operation.services;
   const endMs = runtime.monotonicMs() + SETTLE_MS_MAX;
@@ -95,7 +100,10 @@ async function awaitAllRegions(operation: Operation, { path }: Collection): Prom
   }
 }
 
-/** Deletes the changed documents first, so that no outdated one holds a unique key. */
+/**
+ * Applies the source's changes to the copy. All deletes come first, so that no outdated document holds a
+ * unique key.
+ */
 async function copyChanges(
   operation: Operation,
   changes: ChangeReader,

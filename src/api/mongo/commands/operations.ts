@@ -191,7 +191,7 @@ async function top(operation: Operation): Promise<Doc> {
   return doc({ totals });
 }
 
-/** Reports the settings, and accepts those that are in force already. */
+/** Reports the profiler's settings. It cannot change them, so it accepts only the values already in force. */
 function profile(operation: Operation): Doc {
   const slowms = operation.services.slowLog?.thresholdMs;
   const level = operation.value('profile');

@@ -27,7 +27,10 @@ import { BSON_BYTES_MAX } from '../wire/message.ts';
 
 const UNSUPPORTED_OPTIONS = ['returnKey', 'showRecordId'];
 
-/** The query's documents under the command's sort, skip, limit and, unless only sent, projection. */
+/**
+ * The query's documents after the command's sort, skip, limit and projection. With `isOnlySent`, the encoder
+ * of the reply applies the projection instead.
+ */
 export function findResults(query: Query): Batches {
   const { operation, options, matcher } = query;
   const projection = operation.document('projection');
@@ -111,7 +114,9 @@ export function readCommand(run: Command['run'], fields: string[]): Command {
   };
 }
 
-/** A read that `$out` or a rename overtakes before its first reply starts again, on the new collection. */
+/**
+ * Restarts a read on the new collection if `$out` or a rename replaces its collection before the first reply.
+ */
 async function readAcrossRenames(operation: Operation, run: Command['run']): Promise<Doc> {
   for (;;) {
     try {

@@ -15,7 +15,7 @@ const REPORTED = new Set([
 ]);
 const INDEX_FIELDS_MAX = 8;
 
-/** Adds the command to the slow operations if it is one. `reply` is undefined if the command failed. */
+/** Adds the command to the slow-operation log if it was slow. `reply` is undefined if the command failed. */
 export function noteIfSlow(operation: Operation, reply: Doc | undefined): void {
   const { slowLog, runtime } = operation.services;
   const durationMs = runtime.monotonicMs() - operation.arrivedMs;
@@ -43,7 +43,7 @@ function returnedCount(reply: Doc): number {
   return Array.isArray(batch) ? batch.length : Number((reply.get('value') ?? null) !== null);
 }
 
-/** An index on the fields that have none: equalities, then the sort, then ranges. */
+/** A shell command that indexes the query's unindexed fields, in this order: equalities, the sort, ranges. */
 function suggestedIndex({ collection, plan, options, stats }: Query): string | undefined {
   if (collection === undefined || plan?.key !== undefined) return undefined;
   const conditions = indexableFields(options.filter, options.context.collation !== undefined);

@@ -1,6 +1,7 @@
 /**
- * `mongodump` and `mongorestore` copy a time series through the collection `system.buckets.NAME`. Here it
- * shows each document as a bucket of its own, and an inserted bucket becomes its documents.
+ * `mongodump` and `mongorestore` copy a time series through the collection `system.buckets.NAME`. Orrery
+ * stores no buckets, so this file emulates that collection: a read shows each document as a bucket of its
+ * own, and an inserted bucket is unpacked into documents.
  */
 import { createHash } from 'node:crypto';
 import {

@@ -42,7 +42,7 @@ function entriesOf({ sorted }: SortedView, item: JsonObject): string[] {
   return entries.sort();
 }
 
-/** Also adds to `expected` the entries that each index should have. */
+/** Validates and counts every document. Also adds to `expected` the entries that each index should have. */
 async function checkDocuments(
   query: Query,
   collection: Collection,
@@ -70,13 +70,13 @@ async function checkDocuments(
   return doc(counts);
 }
 
-/** A write through the NoSQL API can give an item an `_id` or a shard key that does not find it. */
+/** Whether a lookup by `_id` and shard key finds this item. A write through the NoSQL API can break that. */
 function isFoundById(collection: Collection, item: JsonObject, document: Doc): boolean {
   const hasKey = collection.partitionKeyFor(collection.shardValueOf(document)) !== undefined;
   return hasKey && collection.keyOf(document).id === item.id;
 }
 
-/** The whole index, in the order of its entries; undefined while it is being built. */
+/** A request for all entries of the index, in order; undefined while the index is being built. */
 async function wholeIndex(query: Query, { sorted }: SortedView): Promise<SortedRequest | undefined> {
   const bounds = sorted.definition.parts.map(() => null);
   const branches = [true, false].map((isIrregular) => ({ index: sorted.name, isIrregular, bounds }));
@@ -84,7 +84,7 @@ async function wholeIndex(query: Query, { sorted }: SortedView): Promise<SortedR
   return (await query.sortedPage({ ...request, branches: [] }, 1)).sorted?.isRefused ? undefined : request;
 }
 
-/** The items of a request, one for each entry, and then how many entries there were. */
+/** Passes to `take` the item of each index entry that the request covers. Returns the number of entries. */
 async function walk(query: Query, request: SortedRequest, take: (item: JsonObject) => void): Promise<number> {
   let count = 0;
   let continuation: string | undefined;
@@ -100,7 +100,10 @@ async function walk(query: Query, request: SortedRequest, take: (item: JsonObjec
   return count;
 }
 
-/** The engine returns items and not entries, so each item stands for its next entry in the index's order. */
+/**
+ * Describes what is wrong with an index; undefined if nothing is. The engine returns items and not entries,
+ * so each returned item is taken to stand for its next entry in index order.
+ */
 async function faultOfIndex(
   query: Query,
   view: SortedView,
@@ -111,7 +114,10 @@ async function faultOfIndex(
   const isUnique = view.index.isUnique && query.collection?.shardKey === undefined;
   let fault: string | undefined;
   let current = '';
-  /** Of the items at the current entry: those that have further entries, and all their unique keys. */
+  /**
+   * For the items seen at the current entry: the rids of those with several entries, and all their unique
+   * keys.
+   */
   const [multikey, uniqueKeys] = [new Set<unknown>(), new Set<string>()];
   await walk(query, request, (item) => {
     const entries = entriesOf(view, item);

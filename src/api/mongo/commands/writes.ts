@@ -38,7 +38,10 @@ function checkStatement(name: string, body: Doc, fields: string[], required: str
   statement.documents('arrayFilters');
 }
 
-/** Concurrent statements that name one `_id` and cannot insert reach each document in batch order. */
+/**
+ * Whether a statement names one `_id` and cannot insert. Such statements may run concurrently: they still
+ * reach each document in batch order.
+ */
 function isPointWrite(statement: Doc): boolean {
   const filter = statement.get('q');
   return isDoc(filter) && filter.has('_id') && !isDoc(filter.get('_id')) && !statement.get('upsert');
