@@ -1,3 +1,6 @@
+/**
+ * The accumulators of `$group` and window stages (`$sum`, `$push`, `$minN`…), and their forms as operators.
+ */
 import {
   type Collation,
   compareValues,
@@ -31,10 +34,13 @@ export interface Accumulator {
   result(): Value;
 }
 
-/** What an accumulator is made with. */
+/** What an accumulator needs from the stage that runs it. */
 export interface Accumulation {
   readonly collation: Collation | undefined;
-  /** Counts a value that is now held against the memory limit, less one that no longer is. */
+  /**
+   * Charges `value` to the stage's memory limit, and refunds `released`, which the accumulator no longer
+   * holds.
+   */
   hold(value: MaybeValue, released?: MaybeValue): void;
 }
 

@@ -1,3 +1,4 @@
+/** The array and set operators of aggregation expressions. */
 import {
   type Collation,
   compareValues,
@@ -62,7 +63,10 @@ export function sliceOf(array: Value[], count: number, skip?: number): Value[] {
   return count < 0 ? array.slice(count) : array.slice(0, count);
 }
 
-/** An operator that evaluates an expression for each element of `input`, which `cell` holds meanwhile. */
+/**
+ * Builds an operator that evaluates an expression for each element of `input`. `cell` holds the current
+ * element.
+ */
 function iterating(
   signature: string,
   code: number,

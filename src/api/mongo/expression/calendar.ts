@@ -16,7 +16,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 };
 const UNIT_MONTHS: Readonly<Record<string, number>> = { month: 1, quarter: 3, year: 12 };
 export const UTC: Zone = () => 0;
-/** Bounded by the number of zones that exist. */
+/** A cache that needs no eviction: the number of time zones is bounded. */
 const namedZones = new Map<string, Zone>();
 
 function offsetOf(text: string): number | undefined {

@@ -1,3 +1,4 @@
+/** Compiles an aggregation expression to a closure, resolving its field paths, variables and operators. */
 import {
   DateTime,
   type Doc,
@@ -46,8 +47,8 @@ const OPERATORS: Operators = {
 const REFUSED = new Set(['$function', '$accumulator', '$toHashedIndexKey']);
 
 /**
- * An evaluation cannot yield, so its work is bounded. Work is counted in bytes computed, and each step of a
- * loop counts as `STEP_WORK` more: about four million steps.
+ * An evaluation cannot yield to other requests, so its work is bounded. Work is counted in bytes computed,
+ * plus `STEP_WORK` for each step of a loop, which allows about four million steps.
  */
 const WORK_MAX = 512 * 1024 * 1024;
 const STEP_WORK = 112;
@@ -177,7 +178,7 @@ class Compiler implements Scope {
     return () => follow(cell.value, parts, 0);
   }
 
-  /** Undefined for the names of the document itself. */
+  /** Undefined for `ROOT` and `CURRENT`, which mean the document itself. */
   #systemVariable(name: string): Cell | undefined {
     const { nowMs, clusterTime } = this.context;
     if (name === 'ROOT' || name === 'CURRENT') return undefined;

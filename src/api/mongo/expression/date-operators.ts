@@ -44,7 +44,10 @@ const TIME_FIELDS = ['hour', 'minute', 'second', 'millisecond'];
 
 const partNamed = (field: string): DatePart => (field === 'day' ? 'dayOfMonth' : (field as DatePart));
 
-/** An operator that is null if an operand is. `startOfWeek` counts only for weeks. */
+/**
+ * Builds a date operator that returns null if any operand is null. `startOfWeek` matters only for the unit
+ * `week`.
+ */
 function dated(signature: string, evaluate: (values: Named, zone: Zone, name: string) => Value): Operator {
   return named(`${signature} timezone?`, (values, name) => {
     for (const field in values)

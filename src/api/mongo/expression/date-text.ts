@@ -110,7 +110,7 @@ const FORMS: Readonly<Record<string, RegExp>> = {
 
 type Reading = DateParts & { zone?: Zone | undefined };
 
-/** Notes one field of a date; false if its text is not valid. */
+/** Parses one field of a date into `into`; false if its text is not valid. */
 function readField(into: Reading, letter: string, text: string): boolean {
   const specifier = SPECIFIERS[letter];
   if (letter === 'f' || letter === 'L') into.millisecond = Number(text.padEnd(3, '0').slice(0, 3));

@@ -1,3 +1,7 @@
+/**
+ * The numeric operators of aggregation expressions. decimal.js computes the real functions of Decimal128
+ * values.
+ */
 import { Decimal } from 'decimal.js';
 import {
   compareValues,
@@ -114,7 +118,7 @@ function power(base: Numeric, exponent: Numeric): Value {
   const [x, y] = [toNumber(base), toNumber(exponent)];
   if (!isTruthy(base) && y < 0) fail(28764, '$pow cannot take a base of 0 and a negative exponent');
   if (isDecimal(base) || isDecimal(exponent)) {
-    // MongoDB gives a power all 34 digits.
+    // MongoDB pads the result of `$pow` to all 34 digits.
     const result = compareValues(base, 1) === 0 ? precise(1) : precise(base).pow(precise(exponent));
     return result.isZero() || y === 0
       ? fromPrecise(result)
@@ -178,7 +182,7 @@ export const MATH_OPERATORS: Operators = {
     ),
   ),
   $divide: ofNumbers(14, (a, b) => (isTruthy(b) ? divide(a, b) : fail('BadValue', "can't $divide by zero"))),
-  // MongoDB 7 takes a whole double for an integer when it divides one.
+  // MongoDB 7 treats a whole double as an integer when it is the divisor of an integer.
   $mod: ofNumbers(16611, (a, b) =>
     isTruthy(b)
       ? remainder(a, isInteger(a) && b instanceof WholeDouble ? b.value : b)

@@ -1,3 +1,7 @@
+/**
+ * What all aggregation operators share: their types, builders that compile operands, and checks of operand
+ * types.
+ */
 import {
   type Collation,
   DEPTH_MAX,
@@ -136,7 +140,7 @@ export function optionsOf(spec: MaybeValue, name: string, signature: string): Na
   return Object.fromEntries(spec);
 }
 
-/** Named operands that become the result, and so may stay missing. */
+/** Named operands that are returned as the result, so a missing value must not be turned into null. */
 const FALLBACKS = new Set(['onNull', 'onError']);
 
 /** An operator that evaluates all of its named operands. */
@@ -192,7 +196,7 @@ export function needInteger(
     : mismatch(code, name, `an integer from ${least} to ${most}`, value);
 }
 
-/** The entry of a table under a name that came from a client. */
+/** Looks up a name that came from a client. Inherited properties such as `constructor` do not count. */
 export function entryOf<T>(table: Readonly<Record<string, T>>, name: string): T | undefined {
   return Object.hasOwn(table, name) ? table[name] : undefined;
 }

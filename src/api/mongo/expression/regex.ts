@@ -13,7 +13,7 @@ import {
 } from '../bson/index.ts';
 import { checkValueSize, type Named, named, needString, type Operator, type Operators } from './operator.ts';
 
-/** Reports a pattern that is too costly in MongoDB's form. */
+/** Runs `search`, and converts the engine's error for a pattern that is too costly into a `MongoError`. */
 function bounded<T>(search: () => T): T {
   try {
     return search();
@@ -24,7 +24,7 @@ function bounded<T>(search: () => T): T {
 
 type RegexText = Pick<Regex, 'pattern' | 'flags'>;
 
-/** Removes the requests for Unicode, which the matcher always applies. */
+/** Removes the `u` flag and a leading `(*UTF)`: the matcher always works in Unicode. */
 export function portableRegex({ pattern, flags }: RegexText): RegexText {
   return { pattern: pattern.replace(/^\(\*UTF8?\)/, ''), flags: flags.replaceAll('u', '') };
 }
