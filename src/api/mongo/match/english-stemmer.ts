@@ -1,4 +1,4 @@
-/** The Snowball English stemmer ("Porter2") in the revision that MongoDB's text index of version 3 fixes. */
+/** The Snowball English stemmer ("Porter2"), in the revision that version 3 of MongoDB's text index uses. */
 
 const pairsOf = (text: string): ReadonlyMap<string, string> =>
   new Map(
@@ -20,7 +20,7 @@ const DERIVATIONS = pairsOf(
 );
 const QUALITIES = pairsOf('tional:tion ational:ate alize:al icate:ic iciti:ic ical:ic ful ness ative');
 const ENDINGS = pairsOf('al ance ence er ic able ible ant ement ment ent ism ate iti ous ive ize ion');
-/** What must stand before these suffixes. */
+/** The letters that must precede these suffixes for their rule to apply. */
 const PRECEDING: Readonly<Record<string, RegExp>> = { ogi: /l$/, li: /[cdeghkmnrt]$/, ion: /[st]$/ };
 const VOWEL = /[aeiouy]/;
 const SHORT_SYLLABLE = /(?:[^aeiouy][aeiouy][^aeiouywxY]|^[aeiouy][^aeiouy])$/;
@@ -48,7 +48,7 @@ function withoutTense(word: string, region: number): string {
   return isShort || /(?:at|bl|iz)$/.test(base) ? `${base}e` : base;
 }
 
-/** Replaces the longest suffix in `rules` if it lies in its region. */
+/** Replaces the word's longest suffix in `rules`, if it starts at or after `first` (`second` for "ative"). */
 function replaced(word: string, rules: ReadonlyMap<string, string>, first: number, second: number): string {
   for (let at = Math.max(0, word.length - 7); at < word.length; at++) {
     const [base, suffix] = [word.slice(0, at), word.slice(at)];
@@ -82,8 +82,9 @@ export function stemEnglish(given: string): string {
 }
 
 /**
- * The engine's full-text index holds stems by Porter's first algorithm. Every word that has `stem` here has
- * one there that starts with `prefix` or is one of `terms`.
+ * Translates a Porter2 stem into lookups in the engine's full-text index, which uses Porter's first
+ * algorithm. Every word whose Porter2 stem is `stem` has a stem in that index that starts with `prefix` or is
+ * in `terms`.
  */
 export function porterStemsOf(stem: string): { prefix: string; terms: string[] } {
   // Both algorithms cut suffixes, and rewrite only these last letters.

@@ -18,7 +18,7 @@ import { alongPath } from './path-walk.ts';
 import { explainSchema } from './schema-report.ts';
 import { isOperatorDoc } from './value-tests.ts';
 
-/** A longer report loses the values of the document, so that it fits a reply. */
+/** A larger report omits the document's values, so that it fits in a reply. */
 const REPORT_BYTES_MAX = 12 << 20;
 
 /** The reasons of an operator that did not match and of one that did, and the types that it applies to. */
@@ -64,7 +64,7 @@ const OF_WHOLE_ARRAYS = ['$size', '$all', '$elemMatch'];
 
 const single = (name: string, value: Value): Doc => new Map([[name, value]]);
 
-/** A filter as filters of one operator each. */
+/** Splits a filter into filters of one operator each. */
 function clausesOf(filter: Doc): Doc[] {
   return [...filter].flatMap(([name, condition]) => {
     if (name === '$comment') return [];
@@ -81,7 +81,10 @@ function clausesOf(filter: Doc): Doc[] {
   });
 }
 
-/** `isMatch` says which outcome is explained: below a negation, a match is what fails the document. */
+/**
+ * Builds the report. `isMatch` says which outcome to explain: under a negation, it is a match that fails the
+ * document.
+ */
 class Report {
   readonly #document: Doc;
   readonly #context: Context;
@@ -186,7 +189,7 @@ function withoutValues(value: Value): Value {
   return new Map(kept.map(([name, field]) => [name, name === 'specifiedAs' ? field : withoutValues(field)]));
 }
 
-/** For a document that does not match the validator. */
+/** The report for a document that does not match the validator. */
 export function explainMismatch(validator: Doc, document: Doc, context: Context): Doc {
   const report = new Report(document, context).filter(validator, false);
   if (bsonSize(report, REPORT_BYTES_MAX) <= REPORT_BYTES_MAX) return report;

@@ -1,3 +1,4 @@
+/** Compiles a MongoDB query filter to a predicate on documents. */
 import {
   type Doc,
   fail,

@@ -1,4 +1,4 @@
-/** What a geospatial index demands of the values at its path. */
+/** Checks that a document's values are valid for a `2d` or `2dsphere` index. */
 import {
   type Doc,
   fail,
@@ -41,7 +41,10 @@ function checkOnPlane(value: Value, id: string): void {
   }
 }
 
-/** Throws MongoDB's error if an index with this key cannot hold the document. What `before` had passes. */
+/**
+ * Throws MongoDB's error if an index with this key cannot hold the document. Values that are unchanged from
+ * `before` are not checked.
+ */
 export function checkGeoKeys(key: Doc, document: Doc, before?: Doc): void {
   for (const [path, type] of key) {
     if (type !== '2dsphere' && type !== '2d') continue;

@@ -61,7 +61,8 @@ function withinCircle(kind: string, members: Value[]): ValueTest {
   return (value) => {
     if (pointIn(value)) return angleTo(centre, value) <= Math.min(radius, Math.PI);
     if (storedShapes(value).length === 0) return false;
-    // A cap up to a hemisphere is convex: it holds a shape if it holds its corners.
+    // A spherical cap no larger than a hemisphere is convex: it contains a shape if it contains the shape's
+    // corners.
     return radius <= Math.PI / 2
       ? cornersOf(value).every((corner) => angleBetween(centre, corner) <= radius)
       : angleTo(antipode, value) >= Math.PI - radius;
@@ -132,7 +133,10 @@ export function compileNearness(
   return { nearest, distance: (root) => nearest(root)?.distance ?? Infinity };
 }
 
-/** Compiles `$near` or `$nearSphere`, whose bounds stand inside it or beside it. */
+/**
+ * Compiles `$near` or `$nearSphere`. The distance bounds may be inside the operand, or siblings of the
+ * operator.
+ */
 export function nearOperator(parts: readonly string[], name: string, operators: Doc): Nearness {
   const operand = operators.get(name);
   const all = isDoc(operand) && operand.has('$geometry') ? new Map([...operators, ...operand]) : operators;

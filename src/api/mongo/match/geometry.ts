@@ -138,7 +138,7 @@ const cross = (a: Vector, b: Vector): Vector => [
 /** The angle from a place to an arc of a great circle; Infinity if an end of the arc is its nearest point. */
 function angleToArc(place: Pair, from: Pair, to: Pair): number {
   const [p, a, b] = [directionOf(place), directionOf(from), directionOf(to)];
-  // With the difference, short arcs lose fewer digits.
+  // Equals a × b, but subtracting first loses fewer digits for short arcs.
   const normal = cross(a, [b[0] - a[0], b[1] - a[1], b[2] - a[2]]);
   const isBeside = dot(cross(normal, a), p) > 0 && dot(cross(b, normal), p) > 0;
   return isBeside ? Math.asin(Math.min(1, Math.abs(dot(normal, p)) / Math.hypot(...normal))) : Infinity;

@@ -18,7 +18,9 @@ export interface SortOrder {
 
 const SORT_KEYS_MAX = 32;
 
-/** One field of a sort on its way down a document. */
+/**
+ * One sort field's progress along its path in a document: the value reached, and the parts still to follow.
+ */
 interface Descent {
   readonly value: MaybeValue;
   readonly rest: readonly string[];
@@ -71,7 +73,8 @@ export function compileSort(spec: Doc, context: Context): SortOrder {
   });
   const readers = [...spec].map(([path, direction]): ((root: Doc) => Descent) => {
     const parts = fieldPath(path);
-    // MongoDB takes a lone `_id` for a value that is no array, although a pipeline can make it one.
+    // When `_id` is the only sort key, MongoDB treats it as a single value, even if a pipeline has made it an
+    // array.
     if (path === '_id' && spec.size === 1 && !isDoc(direction)) return (root) => descend(root.get(path), []);
     const score = isDoc(direction) && compileExpression(direction, context);
     return (root) => (score ? descend(score(root), []) : descend(root, parts));

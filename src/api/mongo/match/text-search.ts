@@ -1,3 +1,6 @@
+/**
+ * The `$text` operator: matches a document's indexed strings against a search, and computes MongoDB's score.
+ */
 import { type Doc, fail, isDoc, type MaybeValue, type Value } from '../bson/index.ts';
 import { type Context, needBoolean, needString, optionsOf, TEXT_SCORES } from '../expression/index.ts';
 import type { ValueTest } from './path-walk.ts';
@@ -5,7 +8,7 @@ import { folded, isTextLanguage, termsIn } from './text-terms.ts';
 
 type Weights = ReadonlyMap<string, number>;
 
-/** A string that the index covers, or a document on the way to one. */
+/** A string that the text index covers, or a subdocument that may contain one. */
 interface Part {
   readonly value: string | Doc;
   readonly weight: number;

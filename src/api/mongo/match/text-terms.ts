@@ -1,4 +1,4 @@
-/** From a text to the terms that `$text` compares, as MongoDB's text index of version 3 makes them. */
+/** Splits a text into the terms that `$text` compares, as version 3 of MongoDB's text index does. */
 import { stemmer as danish } from '@orama/stemmers/danish';
 import { stemmer as dutch } from '@orama/stemmers/dutch';
 import { stemmer as finnish } from '@orama/stemmers/finnish';
@@ -44,7 +44,9 @@ const DELIMITERS =
 const WORD = new RegExp(`[^${DELIMITERS}]+`, 'gu');
 /** In English a plain apostrophe belongs to its word. */
 const ENGLISH_WORD = new RegExp(`[^${DELIMITERS}]+(?:'[^${DELIMITERS}]+)*`, 'gu');
-/** No language has longer words, and a stemmer's time grows faster than their length. */
+/**
+ * Longer words are not stemmed: no language has them, and a stemmer's time grows faster than a word's length.
+ */
 const STEMMED_LENGTH_MAX = 128;
 const STEMS_MAX = 50_000;
 
@@ -65,13 +67,15 @@ class Language {
     this.#stopWords = new Set(STOP_WORDS[code].trim().split(/\s+/));
   }
 
-  /** A stem keeps the case of its word if the search does. */
+  /**
+   * The stems of a text, without stop words. In a case-sensitive search, a stem keeps the case of its word.
+   */
   termsOf(text: string, { keepsCase, keepsMarks }: Sensitivity): string[] {
     const isEnglish = this.#code === 'en';
     return (text.match(isEnglish ? ENGLISH_WORD : WORD) ?? []).flatMap((word) => {
       const lower = this.#code === 'tr' ? word.toLocaleLowerCase('tr') : word.toLowerCase();
       if (this.#stopWords.has(lower)) return [];
-      // The English stemmer takes a letter with a mark for a consonant.
+      // Remove diacritics first: the English stemmer treats an accented letter as a consonant.
       const base = isEnglish && !keepsMarks ? withoutMarks(lower) : lower;
       const stem = this.#stemOf(isEnglish ? base.replace(/'s$/, '') : base);
       const cased = keepsCase && word !== lower ? word.slice(0, stem.length) : stem;
@@ -120,7 +124,9 @@ export function folded(text: string, { keepsCase, keepsMarks }: Sensitivity): st
 const INSENSITIVE: Sensitivity = { keepsCase: false, keepsMarks: false };
 let unindexedStems: ReadonlySet<string> | undefined;
 
-/** The terms of the engine's English index under which the words of a search and their other forms can be. */
+/**
+ * The prefixes and terms to look up in the engine's English index to find every form of the search's words.
+ */
 export function indexedFormsOf(search: string): { prefixes: string[]; terms: string[] } {
   const forms = termsIn('en', INSENSITIVE)(search).map(porterStemsOf);
   return {
@@ -130,8 +136,8 @@ export function indexedFormsOf(search: string): { prefixes: string[]; terms: str
 }
 
 /**
- * Whether the engine's English index finds every document that has a word of a search. It has more stop words
- * than MongoDB, and no symbols.
+ * Whether the engine's English index finds every document that has a word of the search. It may not: that
+ * index drops more stop words than MongoDB does, and holds no symbols.
  */
 export function isIndexedText(search: string): boolean {
   const termsOf = termsIn('en', INSENSITIVE);
