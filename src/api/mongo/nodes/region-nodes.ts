@@ -1,6 +1,7 @@
 /**
- * In a cluster, every node that leads a shard runs this API, and a load balancer may give a client's
- * connections to any of them (decision 138). This class knows which node has a session or a cursor.
+ * In a cluster, every node that leads a shard runs this API, and a load balancer may send a client's
+ * connections to any of them (decision 138). `RegionNodes` finds the node that owns a session or a cursor,
+ * and sends messages to the region's other nodes.
  */
 import type { AccountState } from '../../../account/index.ts';
 import { murmur3x86Hash32 } from '../../../base/index.ts';
@@ -9,11 +10,16 @@ import type { ApiContext, NodeOutcome } from '../../protocol/index.ts';
 import type { Client } from '../operation.ts';
 
 export type NodeMessage =
-  /** A command of a client that has signed in. `payload` is that of an OP_MSG. */
+  /** Runs a command for a client that the sender has authenticated. `payload` is that of an OP_MSG. */
   | { readonly kind: 'run'; readonly payload: Buffer; readonly client: Client }
-  /** Answered when the node has this revision of the account; `spread`, when all nodes have. */
+  /**
+   * `await` is answered once the receiver has this revision of the account; `spread`, once all nodes have it.
+   */
   | { readonly kind: 'await' | 'spread'; readonly revision: number }
-  /** A client has got an error after which it waits for its monitor's next `hello`. */
+  /**
+   * Asks the receiver to answer its waiting `hello` commands: a driver got an error and waits for the next
+   * reply.
+   */
   | { readonly kind: 'announce' }
   | { readonly kind: 'operations' | 'counts' | 'usages' }
   /** Answered with the node's address if it has the session's transaction of this number. */
@@ -25,7 +31,7 @@ const IDS_PER_TAG = 2 ** 36;
 const TAGS = 2 ** 16;
 const REVISION_WAIT_MS = 1_000;
 const REVISION_POLL_MS = 2;
-/** For an answer that the command can do without. */
+/** How long to wait for an answer that the command can do without. */
 const ANSWER_WAIT_MS = 2_000;
 const NONE: readonly string[] = [];
 
@@ -47,7 +53,7 @@ export class RegionNodes {
     this.self = context.nodes?.self ?? '';
   }
 
-  /** The leader of the lowest shard comes first. */
+  /** The addresses of the region's nodes. The leader of the lowest shard comes first. */
   get all(): readonly string[] {
     return this.#context.nodes?.all() ?? NONE;
   }
@@ -61,8 +67,8 @@ export class RegionNodes {
   }
 
   /**
-   * The node that has a session, or would have it without the nodes of `passed`. Rendezvous hashing: a node
-   * that joins or leaves takes or gives up only its own sessions.
+   * The node that owns a session, ignoring the nodes in `passed`. It uses rendezvous hashing, so a node that
+   * joins or leaves moves only its own sessions.
    */
   ofSession(id: string, passed: readonly string[] = NONE): string {
     const { all, hashes } = this.#hashes();
@@ -98,7 +104,7 @@ export class RegionNodes {
     return this.#context.nodes?.call(address, 'mongo', message) ?? 'unreached';
   }
 
-  /** The answers of those nodes that give one soon. */
+  /** Sends the message to each address, and returns the answers that arrive within `waitMs`. */
   async ask<Answer>(
     message: NodeMessage,
     addresses = this.others,
@@ -118,8 +124,8 @@ export class RegionNodes {
   }
 
   /**
-   * Resolves when all nodes know the collections that this one knows; undefined if they do. A reply waits for
-   * that, since the client's next command may run on another node.
+   * Resolves when all nodes know the collections that this node knows; undefined if they already do. A reply
+   * waits for this, because the client's next command may run on another node.
    */
   spreadCatalog(): Promise<unknown> | undefined {
     if (this.isAlone) return undefined;
@@ -135,7 +141,10 @@ export class RegionNodes {
     return spread.pending;
   }
 
-  /** The first node asks the others once for each revision, so that the calls grow only with the nodes. */
+  /**
+   * Delegates to the first node, which asks the others once per revision, so calls grow linearly with the
+   * nodes.
+   */
   async #spreadThroughFirst(revision: number): Promise<void> {
     const [first = this.self] = this.all;
     const answers =
@@ -145,7 +154,7 @@ export class RegionNodes {
     if (answers.length === 0) await this.spread(revision);
   }
 
-  /** Resolves when every node that answers soon has the revision. */
+  /** Resolves when every node has the revision, or has failed to answer in time. */
   spread(revision: number): Promise<unknown> {
     if (this.#told === undefined || this.#told.revision < revision) {
       const done = Promise.all([this.awaitRevision(revision), this.ask({ kind: 'await', revision })]);
@@ -154,7 +163,10 @@ export class RegionNodes {
     return this.#told.done;
   }
 
-  /** Gives up after a second: a node that is cut from the account directory goes on serving. */
+  /**
+   * Waits until this node has the revision. Gives up after a second, so that a node that is cut off from the
+   * account directory keeps serving.
+   */
   async awaitRevision(revision: number): Promise<void> {
     const { engine, runtime } = this.#context;
     const endMs = runtime.monotonicMs() + REVISION_WAIT_MS;

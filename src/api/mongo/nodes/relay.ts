@@ -37,7 +37,7 @@ interface RunAnswer extends Pick<Client, 'lastRequest'> {
   readonly isError: boolean;
 }
 
-/** Tools compare these from sample to sample, so one node gives them all. */
+/** Tools compare these counters between samples, so the same node must always answer. */
 const ON_FIRST_NODE = new Set(['serverStatus', 'top']);
 const ON_ALL_NODES = new Set(['killOp', 'killSessions', 'killAllSessions']);
 
@@ -58,7 +58,8 @@ export function runCommand(request: Request): Promise<Reply> {
       const ids = listOf(command.get(name)).flatMap((lsid) => sessionOf(lsid) ?? []);
       return runHereAndOn(request, [...new Set(ids.map((id) => nodes.ofSession(id)))]);
     }
-    // The time that names a snapshot is unique only within a node, and any session may use it.
+    // A snapshot's cluster time is unique only within one node, and any session may use it, so one node
+    // serves all snapshot reads.
     const concern = command.get('readConcern');
     if (ON_FIRST_NODE.has(name) || (isDoc(concern) && concern.get('level') === 'snapshot'))
       return runOnFirstReached(request, (passed) => nodes.all.find((one) => !passed.includes(one)));
@@ -81,7 +82,10 @@ function runHere({ services, client, command }: Request): Promise<Doc> {
   return dispatch(services, client, command);
 }
 
-/** An open transaction stays on its node when a node that joins takes over the session. */
+/**
+ * Runs the command here, unless it continues a transaction that another node holds. An open transaction stays
+ * on its node even when a joining node becomes the session's owner.
+ */
 function runInSession(request: Request): Promise<Reply> {
   const { services, command } = request;
   const [session, number] = [sessionOf(command.get('lsid')), command.get('txnNumber')];
@@ -97,7 +101,7 @@ function runInSession(request: Request): Promise<Reply> {
     });
 }
 
-/** The key stays on the node that has checked it. */
+/** The message that relays a command. It carries the client's rights, but never the key itself. */
 function messageOf({ client: { id, host, peer, appName, key }, payload }: Request): NodeMessage {
   const rights = { key: '', isReadOnly: key?.isReadOnly !== false };
   return { kind: 'run', payload, client: { id, host, peer, appName, key: rights, isVouchedFor: true } };
@@ -110,7 +114,7 @@ async function runOn(request: Request, address: string): Promise<Reply | undefin
   const outcome = await services.nodes.call(address, messageOf(request));
   if (outcome === 'unreached') return undefined;
   if (outcome === 'unknown') {
-    // This code gets the labels of a command that may have taken effect.
+    // HostUnreachable gets the error labels for a command that may have taken effect.
     const error = new MongoError('HostUnreachable', 'The node that ran the command did not answer');
     return errorReply(error, services, command);
   }
@@ -119,7 +123,10 @@ async function runOn(request: Request, address: string): Promise<Reply | undefin
   return isError ? decodeDocument(reply) : reply;
 }
 
-/** A node without the session treats its transaction as aborted, and its retries by their records. */
+/**
+ * Runs the command on the first reachable node that `choose` names. Falling back is safe: a node that lacks
+ * the session treats its transaction as aborted, and recognizes retried writes by their stored retry records.
+ */
 async function runOnFirstReached(
   request: Request,
   choose: (passed: readonly string[]) => string | undefined,
