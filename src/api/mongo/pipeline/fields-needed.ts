@@ -1,3 +1,4 @@
+/** Finds the top-level fields that a pipeline reads, so that a query need not decode the others. */
 import { isDoc, type Value } from '../bson/index.ts';
 import { stageParts } from '../projection/index.ts';
 
@@ -25,7 +26,10 @@ const PASSING = new Set([
   '$unset',
 ]);
 
-/** Notes every name that could be a field; false if the whole document may be read. */
+/**
+ * Adds to `names` every name in `spec` that could be a field. Returns false if `spec` may read the whole
+ * document.
+ */
 function noteNames(spec: Value, names: Set<string>): boolean {
   if (Array.isArray(spec)) return spec.every((element) => noteNames(element, names));
   if (isDoc(spec))

@@ -16,7 +16,10 @@ import {
 } from '../expression/index.ts';
 import { compileSort } from '../match/index.ts';
 
-/** An accumulated field: what it takes from each document, and how a group starts. */
+/**
+ * An accumulated field: `input` evaluates its operand for a document, and `start` creates a group's
+ * accumulator.
+ */
 export interface GroupField {
   readonly input: Expression;
   start(setting: Accumulation, id: Value): Accumulator;

@@ -60,8 +60,9 @@ export class Grouping {
   }
 
   /**
-   * One document for each key. Once the groups fill the memory, the rest of the input is sorted by key on
-   * disk, and the groups are finished one at a time. Each still gets its documents in their order.
+   * Yields one document for each key. Once the groups fill the memory limit, the rest of the input is sorted
+   * by key on disk, and the groups are finished one at a time. Each group still sees its documents in input
+   * order.
    */
   async *run(input: Batches, idOf: Expression): Batches {
     const context = this.#context;

@@ -1,3 +1,7 @@
+/**
+ * The stages that run nested pipelines or read other collections: `$lookup`, `$graphLookup`, `$unionWith`,
+ * `$facet`.
+ */
 import {
   type Doc,
   doc,
@@ -61,7 +65,7 @@ function sourceOf(
     return (context) => inBatches([], context);
   const target = targetOf(from, name);
   const leading = valueAtPath(first, ['$match']);
-  // A view knows nothing of this stage's variables, so it gets only conditions on fields.
+  // A view cannot see this stage's variables, so pass down only the conditions on fields.
   const hint = new Map(isDoc(leading) ? [...leading].filter(([path]) => !path.startsWith('$')) : []);
   return (context, filter) => {
     const narrowing = narrowingOf([...(pipeline as Doc[])], filter, context);
@@ -70,7 +74,7 @@ function sourceOf(
   };
 }
 
-/** Whether a filter or sort gives the same result when a query has run it before the pipeline does. */
+/** Whether a filter or sort may safely run twice: first in the query, then again in the pipeline. */
 function isRepeatable(value: MaybeValue): boolean {
   if (Array.isArray(value)) return value.every(isRepeatable);
   if (!isDoc(value)) return true;
@@ -107,7 +111,8 @@ const lookup: StageBuilder = (spec, context, { name, nested }) => {
     : [];
   const source = sourceOf(options.from, pipeline, name);
   const variablesOf = compileLet(options.let, context);
-  // Compiling once with the variables' specifications as values checks the pipeline before any input comes.
+  // Compile now, so that an invalid pipeline fails before any input arrives. The variables' specifications
+  // stand in for their values.
   const declared = new Map([...(context.variables ?? []), ...((options.let ?? doc()) as Doc)]);
   const constant = nested(pipeline, foreignContext(context, declared));
   return expanding(context, async (root) => {

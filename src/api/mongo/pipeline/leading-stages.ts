@@ -13,7 +13,7 @@ export function takeLeading(stages: Doc[]): { filter: Doc | undefined; sort: Doc
   return { filter: filters.length > 1 ? doc({ $and: filters }) : filters[0], sort };
 }
 
-/** Each gives one document for each that it takes, so a limit behind it holds before it too. */
+/** These stages output exactly one document per input document, so a later limit also applies before them. */
 const ONE_TO_ONE = ['$project', '$addFields', '$set', '$unset', '$replaceRoot', '$replaceWith', '$lookup'];
 
 /** How many documents leading `$skip` and `$limit` stages take. */

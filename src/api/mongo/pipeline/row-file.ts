@@ -13,10 +13,10 @@ export interface Block extends SpillExtent {
   readonly heapBytes: number;
 }
 
-/** So many blocks fit the memory of a stage, unless single rows are larger. */
+/** A block is sized so that this many fit in a stage's memory, unless single rows are larger. */
 const BLOCKS_IN_MEMORY = 256;
 
-/** Creates its file with the first write. Its owner must call `remove`. */
+/** Creates its file on the first write. The owner must call `remove`. */
 export class RowFile {
   readonly #context: PipelineContext;
   #file: SpillFile | undefined;

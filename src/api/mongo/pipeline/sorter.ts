@@ -10,7 +10,7 @@ const SLICE_ROWS = 128;
 
 type Run = readonly Block[];
 
-/** A run that is being merged. `rank` breaks ties in the order of the input. */
+/** A cursor on a run that is being merged. `rank` breaks ties in input order. */
 interface RunReader {
   readonly rank: number;
   readonly blocks: Block[];
@@ -20,9 +20,9 @@ interface RunReader {
 
 const largestBlock = (run: Run): number => run.reduce((most, { heapBytes }) => Math.max(most, heapBytes), 0);
 
-/** Its owner must call `close`. */
+/** An external merge sort. The owner must call `close`. */
 export class Sorter {
-  /** The rows that were added, also those beyond the limit. */
+  /** The number of rows added, including those beyond the limit. */
   count = 0;
   readonly #stage: string;
   readonly #compare: SortOrder['compare'];
@@ -34,7 +34,7 @@ export class Sorter {
   #bytes = 0;
   #cutoff: Value[] | undefined;
 
-  /** Only the first `limit` rows of the result are complete. */
+  /** Only the first `limit` rows of the result are guaranteed; later ones may be dropped. */
   constructor(stage: string, compare: SortOrder['compare'], context: PipelineContext, limit = Infinity) {
     this.#stage = stage;
     this.#compare = compare;
@@ -43,7 +43,7 @@ export class Sorter {
     this.#file = new RowFile(context);
   }
 
-  /** A promise must be awaited before the next call. */
+  /** Adds a row. If it returns a promise, the caller must await that before the next call. */
   add(row: Keyed): Promise<void> | undefined {
     this.count++;
     if (this.#cutoff && this.#compare(row[0], this.#cutoff) >= 0) return undefined;
@@ -86,7 +86,8 @@ export class Sorter {
     const wasOver = isOver(1);
     if (wasOver && this.#rows.length <= this.#limit) requireDiskUse(this.#context, this.#stage);
     await this.#sortRows();
-    // With little room left, the next few rows would start another sort.
+    // Spill unless the sort freed a tenth of the memory: otherwise the next few rows would trigger another
+    // sort.
     if (!wasOver || !isOver(0.9)) return;
     requireDiskUse(this.#context, this.#stage);
     await this.#spill();
@@ -108,7 +109,7 @@ export class Sorter {
     [this.#rows, this.#bytes] = [[], 0];
   }
 
-  /** Neighbouring runs, as many as have one block each in memory, and two at least. */
+  /** Groups adjacent runs for merging: as many as fit in memory with one block each, and at least two. */
   #groupsOfRuns(): Run[][] {
     const groups: Run[][] = [[]];
     let bytes = 0;
@@ -137,10 +138,12 @@ export class Sorter {
     }
   }
 
-  /** Gives its rows before it reads another block, so they take no more memory than one block of each run. */
+  /**
+   * Merges runs. It yields its rows before it reads another block, so it holds at most one block of each run.
+   */
   async *#merged(runs: readonly Run[], file: RowFile): AsyncGenerator<Keyed[]> {
     const keyOf = ({ rows, at }: RunReader): Value[] => (rows[at] as Keyed)[0];
-    /** The reader with the next row is last. */
+    /** Sorted in reverse: the reader with the next row is last. */
     const queue: RunReader[] = [];
     const enqueue = (reader: RunReader): void => {
       const isLater = (other: RunReader) =>

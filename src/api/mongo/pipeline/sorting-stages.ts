@@ -51,7 +51,7 @@ function demandOf(following: readonly Value[]): number {
   return Infinity;
 }
 
-/** A stage that sorts stably. Only its first `limit` documents are complete. */
+/** A stage that sorts stably. Only its first `limit` documents are guaranteed; later ones may be dropped. */
 export function sorting(order: SortOrder, context: PipelineContext, limit?: number): Stage {
   return async function* (input) {
     for await (const rows of sortKeyed(input, order, context, limit)) yield rows.map((row) => row[1]);

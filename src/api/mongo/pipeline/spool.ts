@@ -1,4 +1,4 @@
-/** A list of rows that is written once and then read at any place, within a memory limit. */
+/** A list of rows that is written once and then read at any index. It spills to disk at a memory limit. */
 import { heapSize } from '../bson/index.ts';
 import { countWhile } from '../match/index.ts';
 import { type Block, type Keyed, RowFile } from './row-file.ts';
@@ -9,11 +9,11 @@ export type Paged<Result> = Generator<Promise<void>, Result, void>;
 
 interface Page {
   readonly block: Block;
-  /** The place of its first row. */
+  /** The index of the page's first row. */
   readonly first: number;
 }
 
-/** Its owner must call `close`. */
+/** The owner must call `close`. */
 export class Spool {
   length = 0;
   readonly #stage: string;
@@ -33,17 +33,17 @@ export class Spool {
     this.#file = new RowFile(context);
   }
 
-  /** A promise must be awaited before the next call. */
+  /** Appends a row. If it returns a promise, the caller must await that before the next call. */
   add(row: Keyed): Promise<void> | undefined {
     this.length++;
     this.#tail.push(row);
     this.#tailBytes += heapSize(row);
-    // Once it has spilled, half of the memory is for the pages that are read.
+    // After the first spill, half of the memory is reserved for pages that are read back.
     const share = this.#pages.length === 0 ? 1 : 0.5;
     return this.#tailBytes > share * stageBytesMax(this.#context) ? this.#spill() : undefined;
   }
 
-  /** `at` is below `length`. */
+  /** The row at index `at`, which must be below `length`. */
   *row(at: number): Paged<Keyed> {
     const inTail = at - (this.length - this.#tail.length);
     if (inTail >= 0) return this.#tail[inTail] as Keyed;

@@ -23,7 +23,7 @@ export interface Target {
 export interface PipelineContext extends Context {
   /** Called between pieces of work: yields to other clients when due, and throws after a timeout. */
   pause(): Promise<void>;
-  /** At least the documents of a collection that match a filter. */
+  /** Reads a superset of the collection's documents that match `filter`. The caller filters them again. */
   read(collection: string, filter: Doc, database?: string, narrowing?: Narrowing): Batches;
   /** For `$out`. */
   replaceAll?(target: Target, input: Batches): Promise<void>;
@@ -68,7 +68,7 @@ const BATCH_LENGTH = 128;
 /** A stage that makes documents passes them on once they take this much. */
 const BATCH_BYTES = 4 * 1024 * 1024;
 
-/** Counts what a stage holds that cannot spill to disk. */
+/** Enforces the memory limit on what a stage holds and cannot spill to disk. */
 export class MemoryMeter {
   readonly #stage: string;
   #bytes = 0;
@@ -90,7 +90,7 @@ export class MemoryMeter {
 /** The memory at which a stage spills to disk. */
 export const stageBytesMax = (context: PipelineContext): number => context.stageBytesMax ?? MEMORY_BYTES_MAX;
 
-/** Called by a stage that has reached its memory limit. */
+/** Throws unless the stage may spill to disk. A stage calls it when it reaches its memory limit. */
 export function requireDiskUse(context: PipelineContext, stage: string): void {
   if (context.spillFolder !== undefined && context.allowsDiskUse !== false) return;
   fail(

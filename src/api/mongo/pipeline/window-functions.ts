@@ -1,3 +1,7 @@
+/**
+ * The window functions of `$setWindowFields`. A partition may have spilled to disk, so each function is a
+ * generator that yields a promise whenever it must wait for a read.
+ */
 import {
   compareValues,
   DateTime,
@@ -59,7 +63,9 @@ interface Setting {
 
 type Builder = (spec: Value, setting: Setting) => WindowFunction;
 type Bounds = readonly [from: number, end: number];
-/** The window of a document. The search starts at `last`, the window of the document before. */
+/**
+ * Computes the window of the document at `at`. The search starts from `last`, the previous document's window.
+ */
 type Frame = (partition: Partition, at: number, last: Bounds) => Bounds | Paged<Bounds>;
 
 function* boundsOf(frame: Frame, partition: Partition, at: number, last: Bounds): Paged<Bounds> {
@@ -71,7 +77,7 @@ function needOneSortKey({ name, sortBy }: Setting): void {
   if (sortBy.size !== 1) fail(5371602, `${name} requires a sortBy with exactly one field`);
 }
 
-/** A date or a number as a place on an axis. */
+/** A date or a number as a numeric coordinate. */
 export function coordinateOf(value: MaybeValue, isDate: boolean, name: string): Numeric {
   if (!isDate) return needNumber(value, name, 14);
   return value instanceof DateTime ? BigInt(value.exact) : mismatch(14, name, 'a date', value);
@@ -153,7 +159,7 @@ function overPoints(
   return function* (partition) {
     let bounds: Bounds = [0, 0];
     let first = 0;
-    /** Those of the last window, from `first` on. */
+    /** The points of the previous window, starting at row `first`. */
     const points: (Point | undefined)[] = [];
     for (let at = 0; at < partition.length; at++) {
       bounds = yield* boundsOf(frame, partition, at, bounds);

@@ -1,3 +1,4 @@
+/** The stages that work on sorted partitions of their input: `$setWindowFields`, `$fill` and `$densify`. */
 import {
   compareValues,
   DateTime,
@@ -41,7 +42,7 @@ import {
 } from './stage.ts';
 import { compileWindowFunction, coordinateOf } from './window-functions.ts';
 
-/** Documents that one `$densify` may make. */
+/** The most documents that one `$densify` may generate. */
 const GENERATED_MAX = 500_000;
 
 /** Sorts the input, and splits it by an expression. A partition is closed when the next is asked for. */

@@ -33,7 +33,9 @@ import {
   targetOf,
 } from './stage.ts';
 
-/** What becomes of a stored document that a result matches; undefined leaves it as it is. */
+/**
+ * Implements `whenMatched`: the document to store in place of `stored`, or undefined to leave it unchanged.
+ */
 type Resolution = (stored: Doc, result: Doc) => Doc | undefined;
 
 const RESOLUTIONS: Readonly<Record<string, Resolution>> = {
@@ -70,7 +72,10 @@ function mergeFilter(result: Doc, paths: string[][]): Doc | undefined {
   return filter;
 }
 
-/** Splits results before each one that an earlier write could affect. Only distinct `_id`s rule that out. */
+/**
+ * Splits the results into runs that may be written concurrently. Writes are known to be independent only if
+ * they match on distinct `_id`s.
+ */
 function* independentRuns(results: Doc[], paths: string[][], { collation }: Context): Generator<Doc[]> {
   const isById = paths.some((parts) => parts.join('.') === '_id');
   const keys = new Set<string>();
