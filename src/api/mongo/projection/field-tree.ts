@@ -9,7 +9,10 @@ import {
 } from '../bson/index.ts';
 import { checkValueSize, type Expression, MEMORY_BYTES_MAX } from '../expression/index.ts';
 
-/** What a projection does with a field: names it, reshapes its value, computes it, or goes into it. */
+/**
+ * What a projection does with a field: lists it (`true`), reshapes its value, computes it, or descends into
+ * it.
+ */
 type Rule = true | { reshape(value: Value, root: Doc): Value } | Expression | FieldTree;
 
 /** The paths of a projection as a tree. Every walk passes through arrays. */
@@ -43,7 +46,7 @@ export class FieldTree {
     return result;
   }
 
-  /** What `select` does, for a tree that only names fields. */
+  /** The equivalent of `select` for the item transcoder. The tree must only include or exclude fields. */
   selection(isInclusion: boolean): FieldSelection {
     const fields = [...this.rules].map(([name, rule]) => ({
       name: Buffer.from(name),

@@ -1,3 +1,7 @@
+/**
+ * Compiles the projection of `find`, and the stages that reshape a document, such as `$project` and
+ * `$addFields`.
+ */
 import {
   type Doc,
   type FieldSelection,
@@ -70,7 +74,7 @@ class ProjectionBuilder {
     this.#context = context;
   }
 
-  /** Takes a leaf with the operators that only `find` has. */
+  /** Adds a leaf of a `find` projection, which may also use `.$`, `$slice`, `$elemMatch` and `$meta`. */
   findLeaf(path: string, value: Value): void {
     const reshape = slicing(valueAtPath(value, ['$slice']));
     const condition = valueAtPath(value, ['$elemMatch']);
@@ -146,7 +150,10 @@ export function isSelection(spec: Doc): boolean {
   );
 }
 
-/** Compiles such a projection, for stored items and for documents. */
+/**
+ * Compiles a projection for which `isSelection` holds: `selection` applies to stored items, `project` to
+ * documents.
+ */
 export function compileSelection(
   spec: Doc,
   context: Context,
