@@ -20,11 +20,17 @@ export interface Aggregation {
   readonly results: Batches;
   /** Whether `results` only counts, without reading `input`. */
   readonly isCount: boolean;
-  /** Set if the results carry their stored items, and only this function can read them. */
+  /**
+   * Set if the results are stubs that carry their stored items (see sent-items.ts). Only this function can
+   * read them.
+   */
   readonly encode: ResultEncoder | undefined;
 }
 
-/** `isSent`: the caller passes the results to a cursor unread, with `encode`. */
+/**
+ * Plans a pipeline. `isSent` means that the caller passes the results unread to a cursor, together with
+ * `encode`.
+ */
 export function planAggregation(
   operation: Operation,
   collection: Collection | undefined,

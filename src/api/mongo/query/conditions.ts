@@ -17,7 +17,10 @@ import { operatorsOf } from './lowering.ts';
 
 export interface Condition extends KeyOperator {
   readonly field: string;
-  /** The conditions of one `$elemMatch` share this. `isOnValue`: they test the element, not its fields. */
+  /**
+   * Conditions from one `$elemMatch` share this object. With `isOnValue` they test the element, not its
+   * fields.
+   */
   readonly element?: { readonly isOnValue: boolean } | undefined;
 }
 
@@ -26,7 +29,7 @@ export interface Conjunction {
   readonly conditions: Condition[];
   /** The branches of each `$or`. */
   readonly choices: Doc[][];
-  /** Whether these are all that the filter asks. */
+  /** Whether `conditions` and `choices` express the whole filter. */
   isWhole: boolean;
 }
 

@@ -8,7 +8,10 @@ import { covers, type Index } from '../catalog/index-definition.ts';
 /** With more fields, loading the documents is cheaper. */
 const FIELDS_MAX = 8;
 const GROUPING_STAGES = new Set(['$group', '$count', '$sortByCount', '$bucket']);
-/** Names that read the document other than by a `$path`, or give each document another result. */
+/**
+ * Names that read the document other than through a `$path`, or whose result may differ for equal field
+ * values.
+ */
 const UNCOVERED = new Set(['$getField', '$meta', '$rand', 'sortBy']);
 
 /** Adds the dotted paths that an expression may read; false if it may read more. */
@@ -34,7 +37,10 @@ function noteFilter(filter: Value, fields: Set<string>): boolean {
   });
 }
 
-/** The fields that a stage reads, if it consumes all its input and passes no document on. */
+/**
+ * The fields that a grouping stage reads. Undefined for any other stage, or if it may read the whole
+ * document.
+ */
 export function groupedFields(stage: Doc | undefined): Set<string> | undefined {
   const fields = new Set<string>();
   const isGrouping = stage !== undefined && [...stage.keys()].every((name) => GROUPING_STAGES.has(name));
@@ -75,7 +81,7 @@ export function columnsFor(
       return undefined;
     paths.push(forms.direct, forms.annotation);
     for (const path of forms.prefixes.slice(0, -1)) whole.push({ kind: 'type', path, type: 'array' });
-    // An item that the SQL API wrote takes its `_id` from `id`.
+    // An item that the NoSQL API wrote takes its `_id` from `id`.
     if (field === '_id') whole.push({ kind: 'missing', path: forms.direct });
   }
   return { paths, wholeIf: { kind: 'or', terms: whole } };

@@ -1,4 +1,7 @@
-/** What a hint, `min` and `max` leave of a collection, judged from the documents themselves. */
+/**
+ * Applies an index hint, `min` and `max` by computing each document's index entries, without reading the
+ * index.
+ */
 import { SECTIONS, SortKeyEncoder } from '../../../index/index.ts';
 import type { KeyInterval } from '../../../resource/index.ts';
 import { type Doc, MongoError, toItem } from '../bson/index.ts';

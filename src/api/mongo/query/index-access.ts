@@ -1,4 +1,11 @@
-/** How one sorted index can serve some conditions and a sort. */
+/**
+ * Plans a scan of one sorted index for some conditions and a sort: its key bounds, its order, and whether it
+ * is exact.
+ *
+ * A branch is one range scan. Traits are flags that the engine keeps for each part of an index, such as that
+ * it holds arrays or truncated keys; they limit what a plan may assume. Irregular entries, whose keys do not
+ * sort as their values do, need a branch of their own.
+ */
 import type { IndexTraits, SortedBranch } from '../../../engine/index.ts';
 import {
   ALL_KEYS,
@@ -30,15 +37,21 @@ export interface AccessRequest {
 export interface IndexAccess {
   readonly views: readonly SortedView[];
   readonly branches: readonly SortedBranch[];
-  /** The branches whose documents are out of order, if the others are in order. */
+  /**
+   * If `branches` are in sort order: further branches, whose documents are not, and must be sorted and merged
+   * in.
+   */
   readonly unordered: readonly SortedBranch[];
-  /** The branches before they were split for a sort. */
+  /** The branches before they were split for a sort. Cost estimates use these. */
   readonly estimated: readonly SortedBranch[];
   /** How many leading fields of the sort the branches are ordered by. */
   readonly orderedFields: number;
-  /** Set if keys of this length are cut, and their documents are in no order among each other. */
+  /**
+   * Set if the index truncated some keys at this length. Documents that share a truncated key are not in
+   * order.
+   */
   readonly cutAt: number | undefined;
-  /** The fields that have bounds, and those of them that confine the scan without seeking. */
+  /** The fields that have bounds, and the leading ones among them, which confine the scan without seeking. */
   readonly boundedFields: readonly string[];
   readonly leadingFields: readonly string[];
   /** Whether every entry in the bounds is a match. */
@@ -59,7 +72,10 @@ const rootOf = (field: string): string => field.split('.', 1)[0] as string;
 const arePoints = (intervals: KeyIntervals | null | undefined): intervals is KeyIntervals =>
   intervals?.every(isPoint) === true;
 
-/** Undefined if the index lacks matching documents, or helps with neither the conditions nor the sort. */
+/**
+ * The plan for one index. Undefined if the index may lack matching documents, or helps neither conditions nor
+ * sort.
+ */
 export function accessOf(
   view: SortedView,
   traits: IndexTraits,
@@ -143,7 +159,10 @@ function boundsOf(
   target: KeyTarget,
 ): { bounds: Bounds; used: Condition[]; isExact: boolean } {
   const used: Condition[] = [];
-  /** For each top-level field that holds arrays, the condition that chose one of their elements. */
+  /**
+   * For each top-level field that holds arrays: the first condition used, which selects one of their
+   * elements.
+   */
   const chosen = new Map<string, { readonly condition: Condition; readonly isNested: boolean }>();
   let isExact = true;
   const bounds = index.fields.map((field, part) => {
@@ -229,7 +248,7 @@ function orderOf(
     const part = fields.indexOf(field);
     if (part < 0 || !isNumeric(direction) || !isNumeric(key.get(field))) break;
     if (!comparesStrings && overlaps(bounds[part] ?? ALL_KEYS, TEXT_KEYS)) break;
-    // An array sorts by its first key among all, which bounds on that array could leave out.
+    // An array sorts by its lowest or highest element, and bounds on that array could exclude that element.
     const isConfined = (other: string, at: number) =>
       bounds[at] && isMultikey(at) && rootOf(other) === rootOf(field);
     if (isMultikey(part) && fields.some(isConfined)) break;

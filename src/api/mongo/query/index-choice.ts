@@ -12,7 +12,7 @@ export interface Planning extends AccessRequest {
 /** How deep `$or` may nest and still be planned. */
 const CHOICE_DEPTH_MAX = 3;
 
-/** The plans that no other is at least as good as in every respect. */
+/** The candidate plans, without those that another plan equals or beats in every respect. */
 export function candidatesOf(planning: Planning, depth = 0): IndexAccess[] {
   const { views, traitsOf, conjunction } = planning;
   const all = views.flatMap((view) => accessOf(view, traitsOf(view), planning) ?? []);
@@ -63,7 +63,9 @@ export interface Ranked {
   readonly cost: number;
 }
 
-/** The cheapest plan first. A plan that has the order stops at `limit`, if matches are spread evenly. */
+/**
+ * Ranks plans, cheapest first. A plan in sort order stops at `limit`; its cost assumes evenly spread matches.
+ */
 export function ranked(
   accesses: readonly IndexAccess[],
   estimates: readonly number[],

@@ -1,10 +1,16 @@
-/** An index orders missing values, nulls, numbers and one of strings, dates or ObjectIds as BSON does. */
+/**
+ * Decides whether the inverted index can serve a sort. It orders JSON values, which agrees with BSON order
+ * only if a field holds nothing but missing values, nulls, numbers, and one of strings, dates or ObjectIds.
+ */
 import type { Filter } from '../../../resource/index.ts';
 import type { FieldPaths } from '../catalog/field-paths.ts';
 import { allOf, anyOf } from './lowering.ts';
 import type { Query } from './query.ts';
 
-/** The latest verdict for each collection. Its key has the session token, which every write changes. */
+/**
+ * Caches the last result for each collection. The key includes the session token, so any write invalidates
+ * it.
+ */
 const verdicts = new WeakMap<object, { readonly key: string; readonly isUniform: boolean }>();
 
 /** Whether the field has a complete index, whose order is BSON order for the values that it holds now. */
@@ -13,7 +19,7 @@ export async function hasBsonOrder(query: Query, paths: FieldPaths): Promise<boo
   const probe = { filter: undefined, order: [{ path: paths.direct }] };
   const { value: page } = await query.pages(1, probe)[Symbol.asyncIterator]().next();
   if (collection === undefined || !page.isOrdered) return false;
-  // A snapshot has other values than its session token says.
+  // Bypass the cache: a snapshot's data may be older than its session token.
   if (query.operation.snapshot !== undefined) return hasUniformTypes(query, paths);
   const key = JSON.stringify([paths.direct, plan?.partitionKey, page.sessionToken]);
   const known = verdicts.get(collection);
@@ -22,7 +28,10 @@ export async function hasBsonOrder(query: Query, paths: FieldPaths): Promise<boo
   return isUniform;
 }
 
-/** Asks for points and for ranges that are usually empty, which the index answers without a scan. */
+/**
+ * Whether the field holds only such types. It probes points and ranges that are usually empty, which needs no
+ * scan.
+ */
 async function hasUniformTypes(query: Query, { direct, annotation, prefixes }: FieldPaths): Promise<boolean> {
   const exists = async (filter: Filter) => {
     for await (const { count } of query.pages(1, { filter })) if (count > 0) return true;

@@ -1,4 +1,10 @@
-/** Chooses a plan over sorted indexes, and reads its pages. */
+/**
+ * Chooses a plan over sorted indexes, and reads its pages.
+ *
+ * A plan is valid only for certain traits of an index, such as that a field holds no arrays. The planner
+ * assumes the traits that it last saw. If the index has gained others, the engine refuses the request and
+ * reports them, and the planner starts again.
+ */
 import type { IndexTraits, ScanResult, SortedBranch, SortedRequest } from '../../../engine/index.ts';
 import { TRAITS } from '../../../index/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
@@ -14,7 +20,7 @@ export interface Wanted {
   readonly sort?: Doc | undefined;
   /** How many documents the caller will probably take. */
   readonly limit?: number | undefined;
-  /** The only dotted paths that the caller reads. It changes no document. */
+  /** The only dotted paths that the caller reads. A caller that sets this must not modify documents. */
   readonly fields?: Iterable<string> | undefined;
   readonly isCount?: boolean;
   /** The caller needs one document for each value of the sort's only field, in any order. */
@@ -37,16 +43,22 @@ export interface IndexScan {
   readonly pages: AsyncIterable<IndexPage>;
   /** The pages of the access's `unordered` branches. */
   readonly unorderedPages: () => AsyncIterable<IndexPage>;
-  /** A plan without the order that reads fewer entries, should this one not reach the limit early. */
+  /** An unordered plan that reads fewer entries, to switch to if this plan does not reach the limit early. */
   readonly fallback: Ranked | undefined;
 }
 
-/** The engine leaves out up to this many documents of earlier pages. Others it loads, to be dropped here. */
+/**
+ * The engine skips up to this many documents that earlier pages returned. Beyond that, `pagesOf` drops the
+ * repeats.
+ */
 const SKIPPED_MAX = 65_536;
 /** A `Set` holds at most 2^24 values. */
 const SET_SIZE_MAX = 1 << 23;
 
-/** The traits that the engine last reported. It refuses a plan for which they are too few. */
+/**
+ * The traits that the engine last reported. The engine refuses a plan that assumes fewer traits than the
+ * index has.
+ */
 const knownTraits = new WeakMap<SortedView, IndexTraits>();
 const traitsOf = (view: SortedView): IndexTraits => knownTraits.get(view) ?? [];
 
@@ -55,7 +67,7 @@ export async function openIndexScan(query: Query, wanted: Wanted): Promise<Index
   const { plan } = query;
   if (plan === undefined || plan.key !== undefined || plan.isSearch) return undefined;
   const planning = { views: plan.sortedViews, sort: wanted.sort, traitsOf, ...plan.request };
-  // Each round learns of another trait or incomplete index.
+  // Each retry has learned of another trait, or of an index that is still being built.
   for (let round = 0; round < 8; round++) {
     const choice = await choose(query, planning, round === 0 ? wanted : { ...wanted, access: undefined });
     if (choice === undefined) return undefined;
@@ -68,7 +80,9 @@ export async function openIndexScan(query: Query, wanted: Wanted): Promise<Index
 
 type Choice = Pick<IndexScan, 'access' | 'fallback'>;
 
-/** Gives the engine's page if that says that the planner has to start again. */
+/**
+ * Picks the cheapest plan. Returns the engine's page instead if that page forces the planner to start again.
+ */
 async function choose(
   query: Query,
   planning: Planning,
@@ -102,7 +116,10 @@ async function choose(
   return { access: best.access, fallback: smallest.entries < best.entries / 2 ? smallest : undefined };
 }
 
-/** The documents whose traits ruled out all plans may be gone. Gives a page if the traits have changed. */
+/**
+ * Fetches the traits again when cached ones ruled out every plan: the documents that caused them may be gone.
+ * Returns the engine's page if the traits have changed.
+ */
 async function refreshTraits(query: Query, planning: Planning): Promise<ScanResult | undefined> {
   const marked = planning.views.filter((view) => traitsOf(view).some(Boolean));
   if (marked.length === 0) return undefined;
@@ -131,7 +148,10 @@ async function probe(
   return page;
 }
 
-/** What the engine can leave out for this caller. */
+/**
+ * Request options that spare the engine from loading documents, if this caller needs only a count or index
+ * keys.
+ */
 function shortcutsOf(query: Query, access: IndexAccess, wanted: Wanted): Partial<SortedRequest> {
   const { views, isExact, branches, orderedFields } = access;
   const [view] = views;
@@ -200,7 +220,10 @@ function pageSizes(limit: number | undefined, isCounted: boolean): (read: number
   return (read) => Math.min(1024, limit === undefined ? Math.max(128, 3 * read) : Math.max(limit, read));
 }
 
-/** Gives each document once, also if an update moves it further along the index. */
+/**
+ * Reads the pages of a request. Each document appears once, even if an update moves it further along the
+ * index.
+ */
 async function* pagesOf(
   query: Query,
   request: SortedRequest,

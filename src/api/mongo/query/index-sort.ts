@@ -8,9 +8,9 @@ import { sortKeyOf } from './key-bounds.ts';
 import type { Query } from './query.ts';
 import { stageContext } from './stage-context.ts';
 
-/** Up to this many documents are held back while another plan may take over. */
+/** Up to this limit, results are buffered so that the sort can still switch to the fallback plan. */
 const HELD_MAX = 1_024;
-/** Up to this limit a sort holds stored rows. Each may keep a slab of the cache in memory. */
+/** Up to this limit, a sort keeps undecoded rows. Each row may pin a whole slab of the cache in memory. */
 const STORED_ROWS_MAX = 1_024;
 /** No sort key can name this field, because of its dot. */
 const STORED_ROW = 'stored.row';
@@ -40,7 +40,7 @@ export async function* sortMatches(
   const { options } = query;
   const hasScore = [...sort.values()].some(isDoc) || options.filter.has('$text');
   const isSmall = limit !== undefined && limit <= STORED_ROWS_MAX;
-  // A result that is only sent carries its row already.
+  // With `isOnlySent`, each result already carries its stored row.
   if (!isSmall || hasScore || options.isOnlySent)
     return yield* sortInMemory(query, pages ? query.documentsOf(pages) : query.byPaths(), sort, limit);
   const keys = query.partial([...sort.keys()], pages, (document, row) =>
@@ -50,7 +50,7 @@ export async function* sortMatches(
     yield query.build(batch.map((document) => (document.get(STORED_ROW) as Binary).bytes));
 }
 
-/** Only the first `limit` documents are guaranteed. */
+/** The documents of an index scan in sort order. Only the first `limit` of them are guaranteed. */
 export async function* sortedByIndex(query: Query, scan: IndexScan, wanted: Sorting): Batches {
   const { sort, limit } = wanted;
   const { access, fallback } = scan;
@@ -72,7 +72,10 @@ export async function* sortedByIndex(query: Query, scan: IndexScan, wanted: Sort
   yield* merged(input, sortInMemory(query, query.documentsOf(scan.unorderedPages()), sort, limit), order);
 }
 
-/** The input, if its first `limit` documents take at most `budget` keys. */
+/**
+ * Returns the input if its first `limit` documents are found within `budget` extra index keys; else
+ * undefined.
+ */
 async function withinBudget(
   query: Query,
   input: Batches,
@@ -93,7 +96,10 @@ async function withinBudget(
   })();
 }
 
-/** What the index tells of a document's place: its leading sort keys, up to the first that is cut. */
+/**
+ * The part of a document's sort key that the index orders by: its leading keys, up to the first truncated
+ * one.
+ */
 function runKeyOf({ access }: IndexScan, order: SortOrder): (document: Doc) => string {
   const { orderedFields, cutAt = Infinity, views } = access;
   const encoder = new SortKeyEncoder(views[0]?.sorted.collation);

@@ -9,12 +9,15 @@ import { sortedViewsOf } from '../catalog/sorted-definition.ts';
 import type { Operation, Services } from '../operation.ts';
 import type { Query } from './query.ts';
 
-/** The documents whose entries stand for all in an index size. */
+/** How many documents are sampled to estimate the size of an index. */
 const SAMPLE_SIZE = 128;
 const SAMPLE_BYTES = 4 << 20;
-/** What an entry takes for its document's number. */
+/** The bytes of an index entry that hold its document's number. */
 const NUMBER_BYTES = 4;
-/** With this many counters, those of dropped collections are removed. */
+/**
+ * The counters of dropped collections are removed whenever the number of collections reaches a multiple of
+ * this.
+ */
 const COUNTERS_SWEPT = 1_024;
 
 /** For each region, the commands that have used an index, by collection rid and index name. */

@@ -1,4 +1,7 @@
-/** The sort keys of which a document that satisfies a condition has at least one. */
+/**
+ * Translates one operator of a filter into intervals of sort keys, which bound the scan of a sorted index.
+ * Every document that satisfies the condition has at least one key in the intervals.
+ */
 import {
   complementOf,
   intersectionOf,
@@ -168,7 +171,10 @@ function ofType(given: Value): KeyBounds | undefined {
   return loosely(bracketOf(NUMBER_TYPES.includes(name) ? KEY_TAGS.number : (tags[name] as string)));
 }
 
-/** The intervals for an index that cuts keys at `bytesMax`. The same array if that changes nothing. */
+/**
+ * Widens the intervals for an index that truncates keys at `bytesMax`. Returns the same array if nothing
+ * changes.
+ */
 export function cutIntervals(intervals: KeyIntervals, bytesMax: number): KeyIntervals {
   const isLong = (bound: string) => bound.length - Number(bound.endsWith('\0')) >= bytesMax;
   if (!intervals.some(([from, to]) => isLong(from) || isLong(to))) return intervals;

@@ -19,7 +19,7 @@ import { portableRegex } from '../expression/index.ts';
 
 export type Operator = readonly [name: string, operand: Value];
 
-/** A condition on one value, to be placed at each form of a path. */
+/** A condition on one value. It is applied to each form of a path: direct, or through arrays. */
 type Term = (path: FilterPath) => Filter;
 
 export const allOf = (terms: Filter[]): Filter =>

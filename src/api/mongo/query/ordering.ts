@@ -28,8 +28,8 @@ const FIRST_RING_METERS = 500;
 const RING_GROWTH = 8;
 
 /**
- * Only the first `limit` documents are guaranteed; the caller stops there. Given `fields`, the documents may
- * lack all other dotted paths.
+ * The query's documents in order. Only the first `limit` are guaranteed, so the caller must stop there. If
+ * `fields` is given, the documents may lack all other dotted paths.
  */
 export function ordered(
   query: Query,
@@ -57,13 +57,15 @@ export function ordered(
   return byRank(query, query.byPaths(), () => position--, limit);
 }
 
-/** In the order of the plan. That of a hinted index holds also while the index is being built. */
+/**
+ * The documents in the plan's own order. A hinted index determines the order even while it is being built.
+ */
 async function* byPlan(query: Query, limit?: number, fields?: readonly string[]): Batches {
   const scan = await openIndexScan(query, { limit, fields });
   if (scan !== undefined) return yield* query.resultsOf(scan);
   const { hinted, within, key } = query.plan ?? {};
   if (hinted === undefined || key !== undefined) return yield* query.byPaths(limit);
-  // Unlike a string, a pattern compares by its bytes under every collation.
+  // Wrap the rank in a Regex: unlike a string, it compares by its bytes under every collation.
   const rankOf = (document: Doc) =>
     new Regex(Buffer.from(firstEntryOf(document, hinted, within) ?? '', 'latin1').toString('hex'));
   yield* byRank(query, query.byPaths(), rankOf, limit);

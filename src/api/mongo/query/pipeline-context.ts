@@ -24,7 +24,7 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
       );
     return { database: target.database ?? operation.database, container: target.collection };
   };
-  /** The first writes of `$merge` run together, and one of them creates the collection. */
+  /** The first writes of `$merge` run concurrently, and share one creation of the target collection. */
   let creation: Promise<unknown> | undefined;
   return {
     ...stageContext(operation, context),
@@ -53,7 +53,9 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
   };
 }
 
-/** Whether `_id`, or a unique index that has every document, has exactly these fields and this collation. */
+/**
+ * Whether these fields are `_id`, or exactly the fields of a non-partial unique index with this collation.
+ */
 function areUnique(collection: Collection | undefined, fields: readonly string[], context: Context): boolean {
   const areSame = (own: readonly string[]) =>
     own.length === fields.length && own.every((field) => fields.includes(field));

@@ -24,9 +24,9 @@ import { type Circle, circleOf, lowerCircle, lowerText, RADIUS_METERS_MAX } from
 export class Plan {
   /** The indexes that the plan may use. */
   readonly usable: readonly Index[];
-  /** Those of them that are sorted indexes; `openIndexScan` chooses among them. */
+  /** The usable indexes that are sorted indexes; `openIndexScan` chooses among them. */
   readonly sortedViews: SortedView[] = [];
-  /** The others, which `filter` reads by the postings of each path. */
+  /** The other usable indexes. `filter` reads them through the engine's inverted index. */
   readonly pathIndexes: Index[] = [];
   readonly hinted: SortedView | undefined;
   /** The entries of the hinted index between `min` and `max`. */
@@ -81,7 +81,7 @@ export class Plan {
     return this.used.some(({ weights, geoFields }) => weights !== undefined || geoFields.length > 0);
   }
 
-  /** What a sorted index is asked for. */
+  /** The query's conditions, in the form that the planner of sorted indexes takes. */
   get request(): Omit<AccessRequest, 'sort'> {
     return {
       conjunction: conjunctionOf(this.#implied),
@@ -91,7 +91,10 @@ export class Plan {
     };
   }
 
-  /** The filter if no match has an array on the path of `field`: the engine can then seek to its bounds. */
+  /**
+   * A narrower `filter` for when no match has an array on the path of `field`. It lets the engine seek to the
+   * bounds.
+   */
   filterWithoutArrays(field: string, paths: FieldPaths): Filter | undefined {
     const others = new Map(this.#conjuncts);
     const bounds = lowerField({ ...paths, inArrays: [] }, others.get(field) ?? [], this.#isCollated);
@@ -107,7 +110,7 @@ export class Plan {
   }
 
   #lower(conjuncts: Map<string, Operator[]>): Filter | undefined {
-    // Naming the index that has the most filtered fields keeps `explain` to one index where one suffices.
+    // Prefer the index with the most filtered fields, so that `explain` names one index where one suffices.
     const fit = ({ fields }: Index) =>
       fields.reduce((sum, field) => sum + (conjuncts.has(field) ? 100 : -1), 0);
     const indexes = this.pathIndexes.toSorted((a, b) => fit(b) - fit(a));

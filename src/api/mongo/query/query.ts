@@ -1,3 +1,9 @@
+/**
+ * Runs a filter on a collection. The engine returns a superset of the matches as stored JSON rows, found by
+ * key, through a sorted index, through the inverted index ("by paths") or by a scan. `Query` tests each row
+ * against the MongoDB filter, decodes only the fields that are needed, and records the charge and the
+ * statistics.
+ */
 import type { JsonObject } from '../../../base/index.ts';
 import { mapScanPage, type ScanRequest, type ScanResult, type SortedRequest } from '../../../engine/index.ts';
 import { scanPages } from '../../protocol/index.ts';
@@ -20,7 +26,7 @@ import { sentOptions, withItem } from './sent-items.ts';
 /** Pages grow, so that a small limit reads little and a long scan makes few requests. */
 const FIRST_PAGE_ITEMS = 128;
 const PAGE_ITEMS_MAX = 1024;
-/** Documents that are decoded and matched before other clients may have a turn. */
+/** How many documents are decoded and matched before the query yields to other clients. */
 const SLICE_ITEMS = 128;
 /** What a value from a column counts toward the memory of a cursor. */
 const COLUMN_VALUE_BYTES = 32;
@@ -52,7 +58,7 @@ export class Query {
     access: undefined as IndexAccess | undefined,
     isCovered: false,
     isBackward: false,
-    /** Whether path indexes found them. */
+    /** Whether the inverted index found the documents. */
     usesIndex: false,
     sortsInMemory: false,
     sortField: undefined as string | undefined,
@@ -100,7 +106,10 @@ export class Query {
     return paths && topFieldsOf(paths);
   }
 
-  /** The matching documents without sorted indexes, and so in insertion order unless `scan` has another. */
+  /**
+   * The matching documents, found without sorted indexes. They are in insertion order unless `scan` sets an
+   * order.
+   */
   byPaths(expected = FIRST_PAGE_ITEMS, scan: ScanOptions = {}): AsyncIterable<Doc[]> {
     return this.#match(this.#rows(Math.min(expected, FIRST_PAGE_ITEMS), scan));
   }
@@ -111,8 +120,8 @@ export class Query {
   }
 
   /**
-   * Of each match in `pages`, or else in insertion order, what `keep` makes of its row and of a document with
-   * at least the dotted `paths`.
+   * Maps each match through `keep`, which gets the stored row and a document with at least the dotted
+   * `paths`. The matches come from `pages` if given, or else in insertion order.
    */
   async *partial<T>(
     paths: Iterable<string>,
@@ -124,14 +133,17 @@ export class Query {
       yield this.#matching(rows, matcher, keep);
   }
 
-  /** The final documents of rows that match. */
+  /** Decodes rows that are known to match into result documents. */
   build(rows: readonly Buffer[]): Doc[] {
     const decoder = new RowDecoder(this.options.fields);
     decoder.expect(rows);
     return rows.map((row) => decoder.decode(row));
   }
 
-  /** The same for results that nothing sorts again. If the index proves the match, none is decoded. */
+  /**
+   * Like `documentsOf`, for results that are not sorted again. With `isOnlySent` and exact index bounds, it
+   * decodes no row.
+   */
   resultsOf({ access, pages }: IndexScan): AsyncIterable<Doc[]> {
     const { options, operation, plan } = this;
     const isProven = access.isExact && !plan?.confinesTo && operation.transaction === undefined;
@@ -210,7 +222,7 @@ export class Query {
     return Math.min(count, limit);
   }
 
-  /** The same in parts. The caller stops at `limit`. */
+  /** Like `count`, but yields partial counts. The caller must stop at `limit`. */
   async *counts(limit: number | undefined): AsyncIterable<number> {
     if (this.options.filter.size === 0 && !this.plan?.confinesTo) {
       for await (const page of this.pages(-1, { countOnly: true })) yield page.count;
@@ -278,7 +290,8 @@ export class Query {
   async #rowsByKey(): Promise<readonly Buffer[]> {
     const { operation, collection, plan } = this;
     if (collection === undefined || plan?.key === undefined) return [];
-    // With the time in place, the engine's copy of the request keeps its shape, which is faster.
+    // Set `requestedAtMs` here so that the engine's copy of the request keeps its object shape, which V8 runs
+    // faster.
     const requestedAtMs = operation.services.runtime.monotonicMs();
     const request = { path: collection.path, keys: [plan.key], requestedAtMs, ...operation.readContext };
     const { rows, charge } = await operation.reads.readMany(request);
@@ -320,7 +333,9 @@ export class Query {
     }
   }
 
-  /** Given dotted `paths`, the documents may lack all others. */
+  /**
+   * The documents of the matching rows. If dotted `paths` are given, the documents may lack all other paths.
+   */
   async *#match(pages: AsyncIterable<readonly Buffer[]>, paths?: Iterable<string>): AsyncIterable<Doc[]> {
     const matcher = this.#rowMatcher(paths);
     for await (const rows of pages) yield this.#matching(rows, matcher, (document) => document);

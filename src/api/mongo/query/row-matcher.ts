@@ -21,7 +21,7 @@ export class RowDecoder {
   constructor(fields: TopFields) {
     this.#fields = fields;
     if (fields === undefined) return;
-    // An item that the NoSQL API wrote takes its `_id` from `id`, and has names that nobody escaped.
+    // An item that the NoSQL API wrote takes its `_id` from `id`, and its field names are not escaped.
     const names = new Set(fields.has('_id') ? ['id'] : []);
     for (const field of fields)
       for (const name of [field, ...itemPath([field])]) names.add(name).add(name + ANNOTATION);
@@ -38,7 +38,10 @@ export class RowDecoder {
   }
 }
 
-/** Making a decoder costs a twentieth of a read by `_id`, so those reads share one. */
+/**
+ * Creating a decoder costs a twentieth of a read by `_id`, so all decoders of only `_id` are one shared
+ * instance.
+ */
 let idDecoder: RowDecoder | undefined;
 
 export function decoderOf(fields: TopFields): RowDecoder {
@@ -53,7 +56,10 @@ export class RowMatcher {
   /** Undefined if the tested document has all that the caller reads. */
   readonly #kept: RowDecoder | undefined;
 
-  /** `tested`: what the filter reads. If that is unknown, `kept` must include it. */
+  /**
+   * `tested` are the fields that the filter reads, `kept` those that the caller reads. If `tested` is
+   * undefined, `kept` must include the filter's fields.
+   */
   constructor(matcher: Pick<Matcher, 'test'>, tested: TopFields, kept: TopFields) {
     this.#matcher = matcher;
     const isOneStep = tested === undefined || tested.size === 0;

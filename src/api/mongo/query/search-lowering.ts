@@ -34,7 +34,10 @@ function otherLanguages(path: readonly string[]): Filter[] {
   ];
 }
 
-/** The full-text index is English and skips arrays: a document with either difference is a candidate. */
+/**
+ * Lowers `$text`. The engine's full-text index is English and skips arrays, so a document in another
+ * language, or with its text in an array, is always a candidate.
+ */
 export function lowerText({ weights, spec }: Index, operators: readonly Operator[]): Filter | undefined {
   const options = new Map(operators);
   const search = options.get('$search');

@@ -1,6 +1,7 @@
 /**
- * Results that go to a cursor unread (decision 126). Such a result has only the fields that find and order
- * it, and carries its stored item, which the cursor transcodes.
+ * Fast path for results that are only sent to the client (decision 126). Such a result is a stub: it has only
+ * the fields needed to filter and sort it, and carries its stored item, which the cursor transcodes straight
+ * to BSON.
  */
 import {
   Binary,
@@ -18,7 +19,10 @@ import { compileSelection, isSelection } from '../projection/index.ts';
 import { filterFields } from './covered-fields.ts';
 import { topFieldsOf } from './row-matcher.ts';
 
-/** No path reaches a name with a dot. As a field, the item survives a sort that spills to disk. */
+/**
+ * No user path can name a field with a dot. Storing the item in a field lets it survive a sort that spills to
+ * disk.
+ */
 const ITEM_FIELD = 'stored.item';
 
 /** Turns a result of a cursor into its BSON. */
@@ -63,8 +67,8 @@ export function itemEncoder(projection: Doc | undefined, context: Context): Resu
 const NO_PROJECTION = { selection: undefined, project: (document: Doc): Doc => document };
 
 /**
- * Of valid stages that only skip, limit and project once: the projection, which is empty if there is none,
- * and the other stages.
+ * Splits a valid pipeline of `$skip`, `$limit` and at most one projection into that projection (empty if
+ * there is none) and the other stages. Undefined for any other pipeline.
  */
 export function splitProjection(stages: readonly Doc[]): { projection: Doc; others: Doc[] } | undefined {
   const others = stages.filter((stage) => stage.has('$skip') || stage.has('$limit'));
