@@ -19,7 +19,10 @@ export function originOf({ i }: Timestamp): number {
   return i % ORIGINS;
 }
 
-/** Drivers keep only their latest time, so the result exceeds `seen` even on a slow clock. */
+/**
+ * The time for a reply. Drivers keep only the highest time, so it must exceed `seen` even if this clock is
+ * behind.
+ */
 export function timestampAfter(seen: Timestamp | undefined, unixMs: number, origin: number): Timestamp {
   if (seen === undefined || unixMsOf(seen) < Math.floor(unixMs)) return timestampAt(unixMs, origin);
   const increment = seen.i - originOf(seen) + ORIGINS + origin;

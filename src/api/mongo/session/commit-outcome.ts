@@ -1,6 +1,7 @@
 /**
- * The outcome of a commit whose transaction is not in memory. After an error with the label
- * TransientTransactionError a driver runs the whole transaction again, so no such error may follow a commit.
+ * Finds out whether a transaction committed when it is not in this node's memory, as after a failover. The
+ * answer must be certain: on an error with the label TransientTransactionError, a driver runs the whole
+ * transaction again, so that error must never follow a successful commit.
  */
 import type { Engine } from '../../../engine/index.ts';
 import { MongoError } from '../bson/index.ts';
@@ -34,7 +35,8 @@ export async function isCommitted(operation: Operation): Promise<boolean> {
 }
 
 /**
- * Whether an earlier attempt has committed. If none has, none can any more.
+ * Whether an earlier attempt of the commit succeeded. It fences those attempts, so none can succeed after a
+ * false.
  * @throws MongoError 217 if a region that may hold the commit does not answer.
  */
 export async function settleCommit(operation: Operation, sinceMs: number): Promise<boolean> {
@@ -51,13 +53,17 @@ export async function settleCommit(operation: Operation, sinceMs: number): Promi
   });
   if (await isCommitted(operation)) return true;
   if (silent.length === 0) return false;
-  // The driver asks again, and a shard of this region gets a new leader by itself.
+  // Only shards of this region are silent. They get new leaders on their own, so let the driver retry the
+  // commit.
   if (silent.every((region) => region === undefined))
     throw new MongoError('HostUnreachable', 'A shard that may hold the commit does not answer');
   throw unknownOutcome();
 }
 
-/** Whether this region has had all writes since `sinceMs`: a planned failover brings them along. */
+/**
+ * Whether this region holds all writes since `sinceMs`. A planned failover does not break that: it transfers
+ * them.
+ */
 function isOnlyWriter({ account, region }: Engine, sinceMs: number): boolean {
   const { regions, failovers = [], shards = [] } = account;
   return (

@@ -27,17 +27,20 @@ export class Creations {
     return this.#rids.has(record.rid);
   }
 
-  /** Whether another client has taken the name of one. */
+  /** Whether another client has taken the name of one of these collections, and so deleted it. */
   get isOvertaken(): boolean {
     return [...this.#rids].some((rid) => this.services.catalog.byRid(rid) === undefined);
   }
 
-  /** Resolves when the collections of an abort are deleted. */
+  /** After an abort, resolves when the transaction's collections have been deleted. */
   get discarded(): Promise<void> | undefined {
     return this.#discarding;
   }
 
-  /** Call it before the commit of the writes. @throws MongoError `WriteConflict` */
+  /**
+   * Marks the collections as committing. Call it before the writes commit.
+   * @throws MongoError `WriteConflict`
+   */
   prepare(hasWrites: boolean): Promise<void> | undefined {
     if (this.#rids.size === 0) return undefined;
     const stage = hasWrites ? 'writing' : 'committed';

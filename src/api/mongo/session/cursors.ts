@@ -12,7 +12,9 @@ const IDLE_MS_MAX = 10 * 60_000;
 /** With `noCursorTimeout`, a cursor lives as long as an idle session. */
 const PINNED_IDLE_MS_MAX = 30 * 60_000;
 const CURSORS_MAX = 10_000;
-/** A sort or group holds no more than this, however much it has read. */
+/**
+ * The cap on one cursor's memory estimate: a sort or group holds no more than this, however much it has read.
+ */
 const CURSOR_BYTES_MAX = 100 << 20;
 const REGION_BYTES_MAX = 512 << 20;
 /** A batch ends with the document that reaches this size. */

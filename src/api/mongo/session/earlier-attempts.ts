@@ -1,4 +1,7 @@
-/** Attempts of a command that other shards or regions may have taken, or may still be running. */
+/**
+ * Fences earlier attempts of a retryable command. Another shard or region may have executed one, or may still
+ * be running it, and the command must take effect only once.
+ */
 import { parseSessionTokens } from '../../../causality/index.ts';
 import type { RetryRequest, RetryResult } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -12,7 +15,7 @@ const POLL_MS = 50;
 
 export interface Search {
   readonly collections: readonly Collection[];
-  /** Undefined stands for whichever region leads each shard for this one. */
+  /** The regions to ask. Undefined means whichever region leads each shard on behalf of this one. */
   readonly regions: readonly (string | undefined)[];
   /** Whether to ask again while a region does not answer, as during its restart. */
   readonly isPersistent: boolean;
@@ -44,7 +47,9 @@ export async function endEarlierAttempts(
   return regions.filter((_, at) => answers[at]?.includes(false));
 }
 
-/** Undefined without an answer. */
+/**
+ * Asks the engine for the command's retry record in a collection. Undefined if the engine gives no answer.
+ */
 export async function ask(
   { retry, services }: Operation,
   { path }: Collection,

@@ -1,6 +1,6 @@
 /**
- * What a transaction has written, in case its shard moves before the commit, and what it has read, in case
- * its shards have opened the snapshot at different moments.
+ * Records a transaction's writes and reads. The writes are replayed if their shard moves before the commit.
+ * The reads are validated if the shards opened the snapshot at different moments.
  */
 import { crc32 } from 'node:zlib';
 import { type AccountState, shardOf } from '../../../account/index.ts';
@@ -16,7 +16,7 @@ const KEY_OVERHEAD_BYTES = 128;
 
 /** What was read of one collection in one shard. */
 interface Reads {
-  /** As of the first read. */
+  /** The collection's definition at the first read. */
   readonly collection: Collection;
   readonly shard: number;
   /** Undefined: too many to list. */
@@ -40,7 +40,7 @@ export class Footprint {
   readonly #reads = new Map<string, Reads>();
   readonly writes: Write[] = [];
 
-  /** Returns the bytes of memory that this takes. */
+  /** Records a read. Returns the bytes of memory that the record adds. */
   noteRead({ collection, key }: DocumentPlace): number {
     const shard = shardOfKey(collection.record, key.partitionKey);
     const part = `${collection.record.rid} ${shard}`;
@@ -64,7 +64,9 @@ export class Footprint {
     return [...byShard.values()];
   }
 
-  /** Whether the written documents have moved away from the snapshot, and are together again. */
+  /**
+   * Whether written documents have left the shard that has the snapshot, and are now all in one shard again.
+   */
   hasMoved({ containers }: AccountState): boolean {
     const shards = new Set<number>();
     let isMoved = false;
@@ -78,7 +80,10 @@ export class Footprint {
     return isMoved && shards.size === 1;
   }
 
-  /** For a shard without the snapshot: the arguments of a `transactMany` that compares fingerprints. */
+  /**
+   * The arguments of a `transactMany` that repeats the writes on a shard without the snapshot. It detects
+   * conflicts by comparing fingerprints.
+   */
   replay(): { readonly places: DocumentPlace[]; readonly body: (parts: readonly ItemTransaction[]) => void } {
     const writes = [...this.writes];
     const firstWrites = [...new Map(writes.toReversed().map((write) => [nameOf(write), write])).values()];
@@ -88,7 +93,8 @@ export class Footprint {
     const body = (parts: readonly ItemTransaction[]) => {
       const byName = new Map([...places.keys()].map((name, at) => [name, parts[at] as ItemTransaction]));
       const partOf = (place: DocumentPlace) => byName.get(partitionOf(place)) as ItemTransaction;
-      // All are read before the first mismatch throws, so that a remote shard corrects them at once.
+      // Read all documents before throwing on a mismatch, so that a remote shard can supply them all in one
+      // round trip.
       const present = firstWrites.map((write) => fingerprintOf(partOf(write).get(write.key.id)?.body));
       if (firstWrites.some(({ found }, at) => found !== present[at])) throw writeConflict();
       try {
@@ -118,7 +124,10 @@ function readSetOf({ collection: { record }, shard, keys }: Reads): ReadSet {
   return { containerRid, keys: undefined, epkRanges: own.map(({ range }) => range) };
 }
 
-/** An etag alone would not do: a merge of concurrent edits changes the body under the winner's etag. */
+/**
+ * Identifies a version of a document. The etag is not enough: a merge of concurrent edits changes the body
+ * but keeps the winner's etag.
+ */
 export function fingerprintOf(row: Buffer | undefined): string {
   return row === undefined ? '' : `${etagWithin(row)} ${crc32(row)}`;
 }

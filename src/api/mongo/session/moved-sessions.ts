@@ -1,7 +1,8 @@
 /**
- * With several write regions, a retry can reach another region than its first attempt, and looks like a
- * first attempt there. Clients move when a region starts or another becomes the first. For a short time after
- * either, a session's first write here therefore asks the other regions. No other write pays for that.
+ * Keeps a retryable write from running twice when its client moves to another write region. There the retry
+ * would look like a first attempt. Clients move when a region starts, or when another region becomes the
+ * first by priority. So for a short time after either event, a session's first write here asks the other
+ * regions for earlier attempts. Other writes do not pay that cost.
  */
 import { servingRegions } from '../../../account/index.ts';
 import type { Operation } from '../operation.ts';
@@ -12,13 +13,19 @@ const WINDOW_MS = 60_000;
 
 export class MovedSessions {
   #first: string | undefined;
-  /** When a write first met the present first region, and whether it had met another before. */
+  /** When a write first saw the current first region, and whether a different region was first before. */
   #sinceMs = 0;
   #hasChanged = false;
-  /** The regions that have not answered since then. An isolated region must not wait for them each time. */
+  /**
+   * The regions that failed to answer since `#sinceMs`. They are not asked again, or an isolated region would
+   * wait for them on every write.
+   */
   readonly #silent = new Set<string | undefined>();
 
-  /** `lastMs`: when the session's previous command began here, if one did. */
+  /**
+   * Whether the command may be a retry from another region. `lastMs` is when the session's previous command
+   * began here, if any did.
+   */
   mayHaveMoved({ services, startedMs, retry }: Operation, lastMs: number | undefined): boolean {
     const { account } = services.engine;
     if (!account.multipleWriteRegions || account.regions.length === 1 || retry === undefined) return false;
@@ -31,11 +38,14 @@ export class MovedSessions {
     }
     if (startedMs - this.#sinceMs > WINDOW_MS || (lastMs !== undefined && lastMs >= this.#sinceMs))
       return false;
-    // After a start, nearly every session with the number 1 is new.
+    // After this region starts, nearly every session with `txnNumber` 1 is new, so skip those.
     return this.#hasChanged || retry.sequence > 1;
   }
 
-  /** Brings the retry records of the command here, from the regions that answer. */
+  /**
+   * Fences the command's attempts in the other regions that answer, and waits for their retry records to
+   * arrive.
+   */
   async takeOver(operation: Operation): Promise<void> {
     const { catalog, engine } = operation.services;
     const collection = catalog.find(operation.namespace);

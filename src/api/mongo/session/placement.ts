@@ -22,13 +22,16 @@ export function shardOfKey(record: ContainerRecord, key: PartitionKey): number {
   return shardOf(record, partitionOfKey(record, key));
 }
 
-/** The shards of these shard key values, or of the whole collection. */
+/**
+ * An anchor for each shard that holds these shard key values, or any part of the collection if none are
+ * given.
+ */
 export function anchorsOf({ path, record }: Collection, keys?: readonly PartitionKey[]): Map<number, Anchor> {
   const partitions = keys?.map((key) => partitionOfKey(record, key)) ?? record.partitions;
   return new Map(partitions.map((one) => [shardOf(record, one), { path, epkRange: one.range }]));
 }
 
-/** Whether the partition has changed its shard since the container was as `before`. */
+/** Whether the partition has moved to another shard since `before`, an earlier record of its container. */
 export function hasMovedSince(before: ContainerRecord | undefined, partition: PartitionRecord): boolean {
   const movesOf = (one: PartitionRecord | undefined) => one?.formerLineages?.length ?? 0;
   return movesOf(partition) !== movesOf(before && partitionAt(before, partition.range.min));

@@ -1,6 +1,8 @@
 /**
- * A collection that a transaction creates is a container at once, but provisional (decision 133). No other
- * client sees it or writes to it, so it can be deleted without loss unless the transaction commits.
+ * Manages the collections that transactions create (decision 133). The container is created at once, but is
+ * marked provisional until the transaction commits. No other client sees it or writes to it, so it can be
+ * deleted without loss if the transaction aborts. If the transaction's process crashes, another process finds
+ * out whether it committed, and then publishes or deletes the collection.
  */
 import { takesWrites } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -15,7 +17,7 @@ import { LIFETIME_MS } from './transaction.ts';
 import { writeConflict } from './transaction-errors.ts';
 
 const POLL_MS = 20;
-/** After this time, another process ends a commit that may still be running. */
+/** After this time, another process may settle a commit, even if it is still running. */
 const COMMIT_MS_MAX = 10_000;
 /** An older commit may have lost its retry record. */
 const RECORD_AGE_MS_MAX = 25 * 60_000;
@@ -24,9 +26,11 @@ export class Provisionals {
   readonly #services: () => Services;
   readonly #committed: CatalogIndex['committed'];
   readonly #process: string;
-  /** The owners that are running in this process. */
+  /** The `Creation.owner` of each transaction that is running in this process. */
   readonly running = new Set<string>();
-  /** When each was first seen with its present etag, on the monotonic clock. */
+  /**
+   * By rid and etag: when that revision of a provisional collection was first seen, on the monotonic clock.
+   */
   readonly #seenMs = new Map<string, number>();
 
   constructor(services: () => Services, { committed }: CatalogIndex, process: string) {
@@ -40,8 +44,8 @@ export class Provisionals {
   }
 
   /**
-   * Shows the provisional collections that have documents: the writes of a commit can arrive before the
-   * change of the definition. Undefined if there is none to look at.
+   * Makes visible the provisional collections that hold documents: a commit's writes can arrive before the
+   * catalog change that publishes the collection. Returns undefined if there is no collection to check.
    */
   reveal(database: string | undefined): Promise<unknown> | undefined {
     const { provisional } = this.#services().catalog;
@@ -66,9 +70,10 @@ export class Provisionals {
   }
 
   /**
-   * Deletes a collection whose name a client wants, or waits for its commit. Call it until the name is free
-   * or visible. As in MongoDB, a client outside a transaction wins.
-   * @throws MongoError `WriteConflict` if `by` is a transaction, and the holder's may still be running.
+   * Resolves a provisional collection whose name a client wants: deletes it, or waits for its commit. Call it
+   * until the name is free or visible. As in MongoDB, a client outside a transaction wins.
+   * @throws MongoError `WriteConflict` if `by` is a transaction, and the transaction that created `holder`
+   * may still be running.
    */
   async vacate(holder: Collection, by: Creation | undefined): Promise<void> {
     const { catalog, runtime } = this.#services();
@@ -84,19 +89,22 @@ export class Provisionals {
     }
   }
 
-  /** Records that the transaction begins to commit. @throws MongoError `WriteConflict` if a name is lost. */
+  /**
+   * Records that the transaction is committing.
+   * @throws MongoError `WriteConflict` if one of its collections is gone.
+   */
   async prepare(creation: Creation, rids: Iterable<string>): Promise<void> {
     for (const rid of rids) if (!(await this.#mark(rid, creation, creation))) throw writeConflict();
   }
 
-  /** Ends the creations of a commit that has succeeded. After a failure here, `sweep` does. */
+  /** Makes the collections of a successful commit permanent. If this fails, `sweep` does it later. */
   async publish(session: string, sequence: number): Promise<void> {
     for (const { record, creation } of this.#services().catalog.provisional)
       if (creation?.session === session && creation.sequence === sequence && creation.stage !== 'open')
         await this.#mark(record.rid, creation, undefined).catch(unlessFault);
   }
 
-  /** Deletes the collections of a transaction that has not committed. After a failure here, `sweep` does. */
+  /** Deletes the collections of a transaction that did not commit. If this fails, `sweep` does it later. */
   async abort(owner: string): Promise<void> {
     await this.#discardAll(this.#ownedBy(owner)).catch(unlessFault);
   }
@@ -131,7 +139,7 @@ export class Provisionals {
     for (const { record } of owned) await this.#mark(record.rid, creation, undefined);
   }
 
-  /** If not, the commit of the writes cannot succeed any more. */
+  /** Whether the transaction may have committed. After a false, it can no longer commit. */
   async #mayHaveCommitted(owned: readonly Collection[]): Promise<boolean> {
     if (owned.some(isOpen)) return false;
     const services = this.#services();
@@ -145,19 +153,22 @@ export class Provisionals {
     try {
       return await settleCommit(operation, sinceMs);
     } catch (error) {
-      // The outcome stays unknown, and an empty collection too many is the lesser harm.
+      // The outcome cannot be known. Keep the collection: an extra empty one is better than lost writes.
       if (error instanceof MongoError && error.codeName !== 'HostUnreachable') return true;
       throw error;
     }
   }
 
-  /** The open ones go first: without them, a transaction that is still running cannot commit. */
+  /** Deletes those at stage `open` first: without them, a transaction that is still running cannot commit. */
   async #discardAll(owned: readonly Collection[]): Promise<void> {
     for (const one of [...owned.filter(isOpen), ...owned.filter((other) => !isOpen(other))])
       if (!(await this.#discard(one))) return;
   }
 
-  /** False if the definition has changed. A collection in which another API has written is published. */
+  /**
+   * Deletes a provisional collection, or publishes it if another API has written to it. Returns false if its
+   * definition changed meanwhile.
+   */
   async #discard(collection: Collection): Promise<boolean> {
     const { catalog, engine } = this.#services();
     const { path, record, creation } = collection;
@@ -168,7 +179,10 @@ export class Provisionals {
     return true;
   }
 
-  /** Replaces the creation of a collection of `owner`. False if that is gone or no longer provisional. */
+  /**
+   * Sets the `creation` of a collection of `owner`; undefined publishes it. Returns false if the collection
+   * is gone or no longer provisional.
+   */
   async #mark(rid: string, owner: Creation, creation: Creation | undefined): Promise<boolean> {
     const catalog = this.#services().catalog.seenBy({ creation: owner, onCreated: () => undefined });
     const isOwned = (one: Collection | undefined) => one?.record.rid === rid && one.creation !== undefined;

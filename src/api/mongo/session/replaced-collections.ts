@@ -5,7 +5,10 @@ import { containerIdOf, type Namespace, nameOf, namespaceOf } from '../catalog/n
 import type { Operation } from '../operation.ts';
 import { sourcesOf } from '../views/resolve-view.ts';
 
-/** Refuses a command that would read a name whose collection at `start` is not the present one. */
+/**
+ * Throws if the command reads a name that refers to a different collection now than in the account state
+ * `start`.
+ */
 export function requireSameCollections(operation: Operation, start: AccountState): void {
   const { services, database } = operation;
   if (services.engine.account === start) return;

@@ -1,4 +1,7 @@
-/** Logical sessions: open transactions and running attempts. write/retry.ts keeps the durable part. */
+/**
+ * Logical sessions: their open transactions and running retryable writes, in memory. The durable retry
+ * records are in write/retry.ts.
+ */
 
 import { type Doc, keyOf, MongoError } from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
@@ -24,7 +27,10 @@ interface Session {
   readonly written: Operation['written'];
   /** The latest attempt of a retryable write, which a retry waits for. */
   attempt: Promise<Doc> | undefined;
-  /** When the last command began whose earlier attempts are all known here; undefined if none did. */
+  /**
+   * The start time of the last command whose earlier attempts are all known here; undefined if there was
+   * none.
+   */
   knownMs: number | undefined;
 }
 
@@ -59,7 +65,7 @@ export class Sessions {
     return session.attempt;
   }
 
-  /** Whether the session has come as far as this `txnNumber` here. */
+  /** Whether this node has seen the session reach this `txnNumber`. */
   knows(id: string, txnNumber: number): boolean {
     return (this.#sessions.get(id)?.txnNumber ?? -1) >= txnNumber;
   }
@@ -117,8 +123,8 @@ export class Sessions {
 }
 
 /**
- * A write of unknown outcome, as in a takeover, is safe to send again if it carries a retry record. So is a
- * transaction that has not begun to commit.
+ * Turns a timeout into a retryable error where that is safe. A write of unknown outcome, as after a leader
+ * change, may be sent again if it carries a retry record. So may a transaction that has not begun to commit.
  */
 function asRetryable({ retry, transaction, name }: Operation, error: unknown): unknown {
   const isSafe = retry !== undefined || (transaction !== undefined && name !== 'commitTransaction');
@@ -151,7 +157,9 @@ function mayCreate(operation: Operation, transaction: Transaction): boolean {
   );
 }
 
-/** Any attempt that succeeds shows the collections that the transaction has created. */
+/**
+ * Runs `commitTransaction`. Any attempt that succeeds publishes the collections that the transaction created.
+ */
 async function commit(operation: Operation, command: Command, session: Session): Promise<Doc> {
   const { id, txnNumber, transaction } = session;
   if (transaction === undefined) {
@@ -167,7 +175,7 @@ async function commit(operation: Operation, command: Command, session: Session):
   return reply;
 }
 
-/** Any error aborts the transaction. */
+/** Runs a statement in a transaction. Any error aborts the transaction. */
 async function runInTransaction(
   operation: Operation,
   command: Command,
@@ -195,7 +203,8 @@ async function runInTransaction(
     transaction.abort();
     throw isOvertaken ? writeConflict() : asRetryable(operation, error);
   } finally {
-    // So that the client's next transaction finds the names free, also in another process.
+    // Wait for the deletion, so that the client's next transaction finds the names free, even in another
+    // process.
     if (creations.discarded !== undefined) await creations.discarded;
   }
 }

@@ -1,4 +1,9 @@
-/** The shards in which one snapshot is open. Those that open it together show one moment (decision 133). */
+/**
+ * Opens one snapshot in several shards (decision 133). Each shard takes its own snapshot, so they could show
+ * different moments. To open them together, each shard holds back its replies until all have opened, or for
+ * at most HOLD_MS. No client can then learn of a write that one shard's snapshot lacks and make a write that
+ * another's has, so these shards show one moment. A shard that opens later may not.
+ */
 import { type AccountState, clusterVersionOf } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Namespace } from '../catalog/collection.ts';
@@ -6,15 +11,18 @@ import type { Services } from '../operation.ts';
 import { type Anchor, anchorsOf } from './placement.ts';
 
 /**
- * More shards than this open their snapshots one by one, unless the client asks for the read concern
- * `snapshot`, or a transaction of this node has read several shards within `SPANNING_MS`.
+ * With more shards than this, each opens its snapshot only when it is first read. Exceptions: the client
+ * asked for the read concern `snapshot`, or a transaction of this node read several shards within
+ * `SPANNING_MS`.
  */
 const TOGETHER_MAX = 8;
 const SPANNING_MS = 600_000;
 /** From this cluster version on, every shard locks what a transaction writes. */
 const LOCKS_VERSION = 2;
 const HOLD_MS = 1_000;
-/** Less than `HOLD_MS` by more than two monotonic clocks can drift. */
+/**
+ * Shorter than `HOLD_MS` by more than two monotonic clocks can drift apart, so every hold outlasts this wait.
+ */
 const REPLY_WAIT_MS = 900;
 
 export interface ShardsOptions {
@@ -30,11 +38,11 @@ interface Opened {
   readonly begun: Promise<unknown>;
 }
 
-/** The shards that a new snapshot can expect to answer, each with one of its partitions. */
+/** Tracks which shards are responsive, so that a new snapshot does not wait for those that are not. */
 export class AnsweringShards {
   /** The monotonic time at which a snapshot last entered a second shard. */
   spannedMs = Number.NEGATIVE_INFINITY;
-  /** Whether a probe is in flight, for each shard that did not answer in time. */
+  /** The shards that did not answer in time, each with whether a probe to it is in flight. */
   readonly #silent = new Map<number, boolean>();
   #known: { readonly containers: AccountState['containers']; readonly all: Map<number, Anchor> } | undefined;
 
@@ -76,23 +84,26 @@ export class SnapshotShards {
     this.#options = options;
   }
 
-  /** The number of shards that reads have entered. */
+  /** The number of shards that have been read. */
   get count(): number {
     return this.#entered.size;
   }
 
-  /** Whether the shards that reads have entered show different moments. */
+  /** Whether the shards that have been read may show different moments. */
   get isSkewed(): boolean {
     return [...this.#entered].some((shard) => !this.agreesWithFirst(shard));
   }
 
-  /** Whether the shard shows the same moment as the first that a read has entered. */
+  /** Whether the shard shows the same moment as the first shard that was read. */
   agreesWithFirst(shard: number): boolean {
     const [first = shard] = this.#entered;
     return shard === first || (this.#together.has(shard) && this.#together.has(first));
   }
 
-  /** Resolves when these shards have the snapshot, and those that open it together. */
+  /**
+   * Opens the snapshot in the `needed` shards. The first call may also open it in other shards, together with
+   * them.
+   */
   async enter(needed: ReadonlyMap<number, Anchor>): Promise<void> {
     if (this.#opened.size === 0) this.#opening = this.#openTogether(needed);
     if (this.#opening !== undefined) await this.#opening;
@@ -109,13 +120,15 @@ export class SnapshotShards {
     for (const shard of this.#entered) this.#tell(shard, 'renewTransaction');
   }
 
-  /** Frees the snapshot. A shard that does not hear of it forgets it after its lifetime. */
+  /** Frees the snapshot. A shard that misses this message frees it when its lifetime ends. */
   end(): void {
     for (const shard of this.#opened.keys()) this.#tell(shard, 'endTransaction');
     this.#opened.clear();
   }
 
-  /** Undefined if no other shard takes part. */
+  /**
+   * Opens the snapshot in all responsive shards at one moment. Undefined if that is not needed or too costly.
+   */
   #openTogether(needed: ReadonlyMap<number, Anchor>): Promise<void> | undefined {
     const { engine, sessions, runtime } = this.#services;
     if (engine.account.shards === undefined) return undefined;
@@ -145,7 +158,7 @@ export class SnapshotShards {
         );
     });
     for (const shard of awaited) sessions.shards.noteSilent(shard);
-    // A shard that replies from now on may have opened its snapshot after another's release.
+    // Ignore late replies: such a shard may have opened its snapshot after another shard's hold was released.
     awaited.clear();
     for (const shard of shards.keys()) this.#tell(shard, 'releaseReplies');
   }

@@ -1,4 +1,6 @@
-/** Reads that see the state at the first of them. */
+/**
+ * A snapshot for transactions, snapshot sessions and `validate`: all reads see the data as of the first read.
+ */
 import { type AccountState, shardsOf } from '../../../account/index.ts';
 import type { Items } from '../../../engine/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
@@ -12,9 +14,9 @@ import { requireSameCollections } from './replaced-collections.ts';
 import { type ShardsOptions, SnapshotShards } from './snapshot-shards.ts';
 
 export interface SnapshotOptions extends ShardsOptions {
-  /** The error of a read once a shard has lost the snapshot. */
+  /** Creates the error that a read throws once a shard has lost the snapshot. */
   readonly lost: () => MongoError;
-  /** The other region that has begun the snapshot, and serves its reads. */
+  /** Set if another region opened the snapshot: that region serves its reads. */
   readonly servedBy?: string;
 }
 
@@ -23,7 +25,7 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
   readonly #services: Services;
   readonly #options: SnapshotOptions;
   readonly #shards: SnapshotShards;
-  /** The account at the first read, and the containers that were read since. */
+  /** `#start` is the account state at the first read; `#rids` are the containers that were read since. */
   #start: AccountState | undefined;
   readonly #rids = new Set<string>();
   #isEnded = false;
@@ -40,7 +42,10 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
     return this.#shards.isSkewed;
   }
 
-  /** Makes the command read from here. The first one fixes the state, even if its collection is missing. */
+  /**
+   * Makes the command read from this snapshot. The first command fixes the snapshot's moment, even if its
+   * collection does not exist.
+   */
   async enter(operation: Operation): Promise<void> {
     operation.snapshot = this;
     if (this.#start !== undefined) requireSameCollections(operation, this.#start);
@@ -53,10 +58,10 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
     const first = own ?? catalog.list(database)[0];
     // The command may need only one shard of a collection that spans several.
     const keys = first && shardsOf(first.record).length > 1 ? [] : undefined;
-    // The other collection may be dropped meanwhile.
+    // Ignore an error from a collection that the command did not name: it may have been dropped meanwhile.
     if (first !== undefined)
       await this.#begin(first.path, keys).catch((error) => own && Promise.reject(error));
-    // The snapshot may have a commit that came after the command began.
+    // The snapshot may include a commit, and its new collections, from after the command began.
     await this.#services.provisionals.reveal(database);
   }
 
@@ -70,7 +75,7 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
       this.#services.engine.items.readMany,
     );
 
-  /** Keeps the locks of the transaction that reads here. */
+  /** Renews the locks of the transaction that uses this snapshot. */
   renew(): void {
     this.#shards.renew();
   }
@@ -107,7 +112,8 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
     const needed = anchorsOf(collection, keys);
     await this.#shards.enter(needed);
     if (this.#isEnded) this.#shards.end();
-    // Collections that are read in two shards only because of a move may have been written together.
+    // After a move, two shards may hold data that was written atomically, and their snapshots could show half
+    // of it.
     if (this.#shards.count > 1 && this.#hasMoved()) throw lost();
     // A new collection may lie in a shard that had none when the snapshot was opened.
     const wasThere = rid in this.#start.containers;

@@ -1,4 +1,4 @@
-/** The errors of a transaction, and the limit of its writes to one shard. */
+/** The errors of transactions, and the check that a transaction writes to only one shard. */
 import { isGathering, rangeIdOf } from '../../../account/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
 import { MongoError } from '../bson/index.ts';

@@ -31,7 +31,7 @@ export const LIFETIME_MS = 60_000;
 const BYTES_MAX = 32 << 20;
 const REGION_BYTES_MAX = 256 << 20;
 
-/** What a statement makes of a document: the change, and the document after it. */
+/** A statement's effect on a document: returns the change, and the document after it. */
 type Modification = (current: Doc | undefined) => readonly [Change, Doc | undefined];
 
 export class Transaction {
@@ -47,12 +47,12 @@ export class Transaction {
   readonly #turns = new Turns();
   #firstWrite: DocumentPlace | undefined;
   /**
-   * By document: updates that changed nothing here, but may after a merge. They are staged before the
-   * document's next write or at the commit, so that the first part of the commit has a write with a retry
-   * record.
+   * By document: updates that changed nothing in this region, but may change something once merged with other
+   * regions' writes. They are staged only before the document's next write or at the commit, so that the
+   * first part of the commit has a write with a retry record.
    */
   readonly #idleUpdates = new Map<string, Write[]>();
-  /** The monotonic time of the last write, at which its shard was open. */
+  /** The monotonic time of the last staged write. Its shard was open at that time. */
   #preparedMs = 0;
   /** Only with several shards can reads need validation. */
   readonly #tracksReads: boolean;
@@ -76,7 +76,7 @@ export class Transaction {
     });
   }
 
-  /** Makes a statement read as this transaction does. */
+  /** Makes a statement read from this transaction's snapshot. */
   enter(operation: Operation): Promise<void> {
     return this.#snapshot.enter(operation);
   }
@@ -105,7 +105,8 @@ export class Transaction {
     }
     this.#firstWrite ??= place;
     requireOneCommit(operation, this.#firstWrite, place);
-    // The text of a document can be several times its BSON, and a transaction must hold any document.
+    // Cap the size: a document's JSON can be several times its BSON, and a transaction must be able to hold
+    // any document.
     this.reserve(change.kind === 'put' ? Math.min(change.body.length, BSON_BYTES_MAX) : key.id.length);
     // Change streams take the session and the order of the writes from the commit's retry record.
     const turns = this.#turns.take(collection.record.rid);
@@ -127,7 +128,8 @@ export class Transaction {
   }
 
   /**
-   * An update that changed nothing must not get a transaction refused, so only those in its shard are kept.
+   * Stages `#idleUpdates`. It drops those outside the transaction's shard: a no-op must not make the
+   * transaction fail.
    */
   async #stageIdleUpdates(operation: Operation, names: readonly string[]): Promise<void> {
     const updates = names.flatMap((name) => this.#idleUpdates.get(name) ?? []);
@@ -138,7 +140,7 @@ export class Transaction {
     }
   }
 
-  /** Whether the transaction has written to the collection, or without one to any. */
+  /** Whether the transaction has written to `collection`, or to any collection if none is given. */
   hasWritten(collection?: Collection): boolean {
     return this.#footprint.writes.some(
       (one) => (collection ?? one.collection).record.rid === one.collection.record.rid,
@@ -170,7 +172,7 @@ export class Transaction {
     this.creations.end(false);
   }
 
-  /** Call it every two seconds: it also renews the locks. */
+  /** Aborts the transaction after its lifetime, or else renews its locks. Call it every two seconds. */
   expire(nowMs: number): void {
     if (nowMs - this.#startedMs > LIFETIME_MS) this.abort();
     else if (this.hasWritten()) this.#snapshot.renew();
@@ -209,7 +211,10 @@ export class Transaction {
     }
   }
 
-  /** Reads of different moments form one snapshot only if none of their documents has changed since. */
+  /**
+   * Checks reads from shards that opened at different moments. They form one snapshot only if none of the
+   * documents read has changed since.
+   */
   async #validate({ services: { engine } }: Operation): Promise<void> {
     if (!this.#tracksReads) throw skewedReads();
     const ask = (request: ShardReads): Promise<unknown> =>
@@ -243,7 +248,9 @@ export class Transaction {
     }
   }
 
-  /** `first` is the logical partition of the first write. */
+  /**
+   * Commits by replaying the writes on their new shard. `first` is the logical partition of the first write.
+   */
   #commitAfterMove(
     { services: { engine, runtime } }: Operation,
     first: PartitionScope,
@@ -270,7 +277,10 @@ export class Transaction {
   }
 }
 
-/** Before the commit is sent, the client may repeat the whole transaction after any error of a shard. */
+/**
+ * Turns any engine error into a WriteConflict. The commit has not been sent, so the client may retry the
+ * transaction.
+ */
 function asConflict(error: unknown): never {
   throw error instanceof DatabaseError ? writeConflict() : error;
 }

@@ -13,7 +13,10 @@ export class Turns {
   #rid: string | undefined;
   #turn = -1;
 
-  /** Counts a write. Returns the turns of its collection, or undefined during the first turn. */
+  /**
+   * Counts a write to the collection `rid`. Returns that collection's list of turns, or undefined while the
+   * transaction is in its first turn.
+   */
   take(rid: string): string | undefined {
     const own = this.#byRid.get(rid) ?? { writes: 0, turns: [] };
     this.#byRid.set(rid, own);
@@ -24,7 +27,10 @@ export class Turns {
   }
 }
 
-/** The turn of a collection's write that follows `writes` others, from the result in its retry record. */
+/**
+ * The turn of a write, given the result in its retry record and the number of earlier writes to its
+ * collection.
+ */
 export function turnOf(result: Doc, writes: number): number {
   const turns = String(result.get('turns') ?? '0:0').split(',');
   return Number(turns.findLast((one) => Number.parseInt(one, 10) <= writes)?.split(':')[1] ?? 0);
