@@ -1,6 +1,8 @@
 /**
- * The `updateDescription` of a change event. The log has both versions of the document, and the paths that
- * operators assigned. MongoDB reports those paths, and compares the versions for a pipeline.
+ * Builds the `updateDescription` of a change event from both versions of the document and the paths that
+ * operators assigned, which the log holds. For operators, MongoDB reports those paths. For a pipeline it
+ * compares the versions, and reports whichever is smaller in its oplog, the delta or the whole value; this
+ * file computes the same sizes.
  */
 import {
   bsonSize,
@@ -39,15 +41,18 @@ interface Delta {
 
 const DOCUMENT_DELTA_BYTES = 5;
 const ARRAY_DELTA_BYTES = 9;
-/** Of a delta's list of removed, updated or added fields. */
+/** The overhead of a delta's list of removed, updated or added fields. */
 const SECTION_BYTES = 8;
 const RESIZE_BYTES = 7;
-/** Of a log entry around its delta. */
+/** The overhead of an oplog entry around its delta. */
 const ENTRY_BYTES = 15;
 
 const nameBytes = (name: string | number): number => 2 + Buffer.byteLength(String(name));
 
-/** The assigned paths as a tree by the item's names. A place without children was assigned whole. */
+/**
+ * The assigned paths as a tree, keyed by the item's property names. A node without children was assigned
+ * whole.
+ */
 type Assigned = ReadonlyMap<string, Assigned>;
 
 function treeOf(paths: UpdateKind['assigned']): Assigned {
@@ -81,7 +86,9 @@ function appendedFields(before: Doc, after: Doc): Set<string> {
   return new Set(names.slice(kept));
 }
 
-/** Sorted by name. With `listsEndFirst`, those that were at the end of the document precede the others. */
+/**
+ * The removed fields, sorted by name. With `listsEndFirst`, those from the end of the document come first.
+ */
 function missingFields(before: Doc, after: Doc, listsEndFirst: boolean): string[] {
   const names = [...before.keys()];
   const atEnd = listsEndFirst ? names.splice(names.findLastIndex((name) => after.has(name)) + 1) : [];

@@ -10,7 +10,7 @@ import {
 } from '../bson/index.ts';
 import { childOf, MEMORY_BYTES_MAX } from '../expression/index.ts';
 
-/** Nulls that one update may add to arrays to reach the indexes that it sets. */
+/** The most nulls that one update may add to arrays to reach the indexes that it sets. */
 const PADDING_MAX = 1_500_000;
 
 /** A document being updated. It copies what it changes, once, and leaves the original as it was. */
@@ -19,14 +19,14 @@ export class Draft {
   readonly #copies = new Set<Value>();
   #padding = 0;
   #bytes = 0;
-  /** Set during replay: called from last to first, these take back the changes of the present update. */
+  /** Set during replay: functions that undo the current update's changes when called from last to first. */
   #undo: (() => void)[] | undefined;
 
   constructor(original: Doc) {
     this.root = new Map(original);
   }
 
-  /** Begins one of many updates that replay runs on this draft. Replay checks no size. */
+  /** Starts one of the updates that replay runs on this draft. Replay does not check sizes. */
   beginReplay(): void {
     this.#undo = [];
     this.#padding = 0;
@@ -96,7 +96,7 @@ export class Draft {
   }
 }
 
-/** A function that takes back the assignment of `value`, and keeps the order of the fields. */
+/** A function that undoes the assignment of `value`, and restores the order of the fields. */
 function undoOf(parent: Doc | Value[], name: string, value: MaybeValue): () => void {
   const old = childOf(parent, name);
   if (Array.isArray(parent)) {

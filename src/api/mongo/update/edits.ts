@@ -1,3 +1,7 @@
+/**
+ * Describes an update as path edits on the stored item, so that regions can merge concurrent updates field by
+ * field.
+ */
 import type { Json } from '../../../base/index.ts';
 import type { PathEdit } from '../../../resource/index.ts';
 import {
@@ -27,7 +31,10 @@ export function outsideArrays(root: Doc, parts: readonly string[]): readonly str
   return end < 0 ? parts : parts.slice(0, end);
 }
 
-/** By the dotted path of each outermost array: the item's names for the given paths that lead into it. */
+/**
+ * Groups the paths that lead into an array by the dotted path of the outermost array. Each is given relative
+ * to that array, in the item's property names.
+ */
 function placesInArrays(root: Doc, paths: readonly Path[]): Map<string, Path[]> {
   const places = new Map<string, Path[]>();
   for (const parts of paths) {
@@ -44,9 +51,9 @@ const isSummable = (value: MaybeValue): boolean =>
   !isDecimal(value) && Math.abs(toNumber(value)) <= Number.MAX_SAFE_INTEGER;
 
 /**
- * The edits of the item, by which concurrent updates merge. An array is set whole. An `$inc` is an increment
- * where doubles add it exactly as BSON does. A value and its annotation change together.
- * `reported` are the paths that change streams name.
+ * The item's edits for an update. An array is set whole. An `$inc` becomes an increment if doubles add it
+ * exactly as BSON does. A value and its annotation change together. `reported` are the paths that change
+ * streams name.
  */
 export function editsOf(
   before: Doc,

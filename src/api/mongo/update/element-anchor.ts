@@ -1,4 +1,7 @@
-/** Finds the element of a positional `$` again in replay, after concurrent updates have moved it. */
+/**
+ * When regions merge, they replay updates in a common order, and a concurrent update may have moved the array
+ * element that a positional `$` matched. An anchor describes that element, so that replay can find it again.
+ */
 import { type Doc, doc, fail, isDoc, isIdentical, type MaybeValue, type Value } from '../bson/index.ts';
 import { childOf } from '../expression/index.ts';
 import type { Path } from './edits.ts';
@@ -35,8 +38,8 @@ export function anchorOf(
 }
 
 /**
- * The element's present index. If no element has its identity and none can have moved, it was changed in
- * place.
+ * The anchored element's current index. If no element matches the anchor and none can have moved, the element
+ * was changed in place and keeps its index.
  * @throws MongoError if it may have been removed.
  */
 export function positionOf(anchor: Doc, root: Doc, isDisplaced: boolean): number {

@@ -1,3 +1,6 @@
+/**
+ * Applies an update made of operators (`$set`, `$inc`…) to a document, and records which paths it changed.
+ */
 import { type Doc, fail, isIdentical, type MaybeValue, toNumber, type Value } from '../bson/index.ts';
 import { type Context, entryOf, needDoc, needString } from '../expression/index.ts';
 import type { Matcher } from '../match/index.ts';
@@ -105,7 +108,9 @@ export function compileOperators(
   };
 }
 
-/** MongoDB compares the result of arithmetic with the old number, and NaN equals no number. */
+/**
+ * A NaN result always counts as a change: MongoDB compares it with the old number, and NaN equals nothing.
+ */
 function computesNaN({ operator }: Step, value: MaybeValue): boolean {
   return (operator === '$inc' || operator === '$mul') && Number.isNaN(toNumber(value));
 }

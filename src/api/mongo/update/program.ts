@@ -1,6 +1,7 @@
 /**
- * An update's operators as a program that other regions can replay (decision 054). This region settles the
- * element of the positional `$`, and `$currentDate`. Replay evaluates `$[]` and array filters again.
+ * Translates an update's operators into a program that other regions can replay (decision 054). The writing
+ * region fixes the element of the positional `$` and the value of `$currentDate`. Replay evaluates `$[]` and
+ * array filters again.
  */
 import { type Effect, type Instruction, isAmount, type UpdateProgram } from '../../../resource/index.ts';
 import {
@@ -38,7 +39,7 @@ interface Clause {
 }
 
 export interface ProgramSource {
-  /** Has been compiled without an error. */
+  /** Must have compiled without an error. */
   readonly update: Doc;
   readonly arrayFilters: readonly Value[];
   readonly context: Context;
@@ -46,7 +47,10 @@ export interface ProgramSource {
   readonly fixedPaths: () => Path[];
 }
 
-/** `position` stands for `$`, and `touches` are the clauses that changed `original`. */
+/**
+ * The program for an update. `position` is the index for `$`; `touches` are the clauses that changed
+ * `original`.
+ */
 export function programOf(
   source: ProgramSource,
   original: Doc,
@@ -109,7 +113,7 @@ function instructionOf(
   if (amount !== undefined)
     return { operator, target: parts, operand: typeName(operand), effect: 'add', amount, paths };
   const effect = (outside === parts && EFFECTS[operator]) || 'other';
-  // A bound that changed nothing here does not supersede the bounds before it.
+  // A `$min` or `$max` that changed nothing here must not supersede earlier ones.
   const isIdle =
     (effect === 'raise' || effect === 'lower') &&
     !touches.some((touch) => touch.parts.join('.') === parts.join('.'));
@@ -123,7 +127,10 @@ function instructionOf(
   };
 }
 
-/** See `Instruction.keepsElements`. A scalar that replaces a whole array leaves no element to mistake. */
+/**
+ * See `Instruction.keepsElements`. A scalar that replaces a whole array qualifies: no element is left that a
+ * positional `$` could match by mistake.
+ */
 function keepsElements({ operator, operand }: Clause): boolean {
   if (operator === '$push') return !isDoc(operand) || !operand.has('$each') || operand.size === 1;
   if (['$set', '$min', '$max'].includes(operator)) return !isDoc(operand) && !Array.isArray(operand);
@@ -163,7 +170,7 @@ function wholeInstruction(
   };
 }
 
-/** The properties `v`, the operand, and `c`, the collation if it matters. */
+/** An instruction's operand as JSON: `v` is the operand, and `c` the collation if it matters. */
 function operandText(operator: string, operand: Value, { collation }: Context): string {
   const fields: Doc = new Map([['v', operand]]);
   if (collation !== undefined && COMPARING.has(operator)) fields.set('c', collation.spec);

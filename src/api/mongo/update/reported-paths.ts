@@ -2,7 +2,10 @@
 import { isDoc, type MaybeValue, toNumber, type Value } from '../bson/index.ts';
 import type { Path } from './edits.ts';
 
-/** The paths that one changed value stands for: the new elements if `$push` only appended to others. */
+/**
+ * The paths to report for one changed value: those of the new elements if `$push` only appended to a
+ * non-empty array, or else the value's own path.
+ */
 export function changedPaths(parts: Path, pushed: MaybeValue, old: MaybeValue, value: MaybeValue): Path[] {
   if (pushed === undefined || !Array.isArray(old) || !Array.isArray(value) || !appends(pushed, old, value))
     return [parts];
@@ -24,8 +27,9 @@ function appends(operand: Value, old: readonly Value[], value: readonly Value[])
 }
 
 /**
- * Where `$[]` or array filters select several elements of an array, MongoDB reports the one element that
- * changed whole, or else the array. `selected` has their indexes by the dotted path of the array.
+ * The paths to report. Where `$[]` or array filters select several elements of an array, MongoDB reports the
+ * whole element if only one changed, and otherwise the whole array. `selected` holds the selected indexes, by
+ * the dotted path of their array.
  */
 export function reportedPaths(changed: Path[], selected: ReadonlyMap<string, ReadonlySet<number>>): Path[] {
   if (selected.size === 0) return changed;

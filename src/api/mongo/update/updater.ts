@@ -29,14 +29,19 @@ export interface Updater {
   apply(original: Doc): Updated;
   /** The document to insert when nothing matches the filter. */
   upsert(filter: Doc, newId: () => Value): Doc;
-  /** How operators made the document that `upsert` gave; undefined for the other kinds. */
+  /**
+   * Describes the document that `upsert` returned as an initial value plus operators, so that concurrent
+   * upserts can merge. Only an updater of kind `operators` has it.
+   */
   creationOf?(filter: Doc, inserted: Doc): Creation;
 }
 
 export interface Updated {
   readonly doc: Doc;
   readonly isModified: boolean;
-  /** Undefined if the document is written whole; `isUpdate` then says how it is reported. */
+  /**
+   * Undefined if the document is written whole; `isUpdate` then says whether change streams report an update.
+   */
   readonly edits: PathEdit[] | undefined;
   readonly isUpdate?: boolean;
   /** Set with `edits`. Only accounts with several write regions need the program. */
@@ -44,9 +49,12 @@ export interface Updated {
 }
 
 export interface Creation {
-  /** The item with only the `_id`, the filter's equalities and the fields of `$setOnInsert`. */
+  /**
+   * The initial value: the item with only the `_id`, the filter's equalities and the fields of
+   * `$setOnInsert`.
+   */
   readonly seed: JsonObject;
-  /** The effect of the other operators on the seed. */
+  /** The effect of the other operators on the initial value. */
   readonly edits: PathEdit[];
   readonly program: UpdateProgram;
   readonly isIdGenerated: boolean;

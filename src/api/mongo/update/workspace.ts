@@ -1,5 +1,6 @@
 /**
- * Replays the programs of program.ts. Every host of partitions needs this, whether or not it serves MongoDB.
+ * Replays the update programs of program.ts when regions merge concurrent updates. Every process that hosts
+ * partitions needs this, even if it does not serve the MongoDB API.
  */
 import { type Instruction, ownTtl, type Workspace } from '../../../resource/index.ts';
 import {
@@ -32,7 +33,7 @@ type Compiled =
   /** `appended` is set if the operator only adds elements at the end, which needs no copy of the array. */
   | { readonly kind: 'field'; readonly modify: Modifier; readonly appended: readonly Value[] | undefined };
 
-/** A contended document runs the same instructions whenever another update arrives. */
+/** A cache: a contended document replays the same instructions whenever another update arrives. */
 const compiled = new WeakMap<Instruction, Compiled>();
 
 function compile({ operator, target, operand: text, amount }: Instruction): Compiled {
@@ -81,7 +82,8 @@ export function openMongoWorkspace(itemText: string): Workspace {
 class MongoWorkspace implements Workspace {
   #draft: Draft;
   /**
-   * By top-level field: the keys of the array that `$addToSet` extended, until something else writes there.
+   * By top-level field: the element keys of the array that `$addToSet` extended. Any other write there clears
+   * the entry.
    */
   readonly #sets = new Map<string | undefined, { readonly array: Value[]; readonly keys: Set<string> }>();
 
