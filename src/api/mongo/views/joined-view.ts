@@ -7,7 +7,10 @@ import { Query } from '../query/query.ts';
 import { isSameCollation, type ResolvedView } from './resolve-view.ts';
 import { joinedStages } from './view-stages.ts';
 
-/** For `$lookup`, `$graphLookup` and `$unionWith`: at least the view's documents that match `wanted`. */
+/**
+ * Reads a view for `$lookup`, `$graphLookup` or `$unionWith`: a superset of its documents that match
+ * `wanted`.
+ */
 export function readView(
   operation: Operation,
   { source, stages, collation }: ResolvedView,

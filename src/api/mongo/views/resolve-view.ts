@@ -32,7 +32,7 @@ export function resolveView(catalog: Catalog, namespace: Namespace): ResolvedVie
   let source = catalog.findAny(namespace);
   if (source?.view === undefined) return undefined;
   const { collation } = source;
-  // Two changes at once can form a cycle that neither has seen.
+  // Check again on each read: two concurrent definitions can form a cycle that neither check saw.
   checkViewGraph(catalog, source.path, source.view, collation);
   const stages: Doc[] = [];
   while (source?.view !== undefined) {
