@@ -16,7 +16,10 @@ export const HEADER_BYTES = 16;
 export const MESSAGE_BYTES_MAX = 48_000_000;
 export const BSON_BYTES_MAX = 16 << 20;
 export const HANDSHAKE_BYTES_MAX = 64 << 10;
-/** As many as one document can have: an empty one with a name of one letter takes 8 bytes. */
+/**
+ * The most documents and arrays in a message. It equals the most that fit in one document: an empty one with
+ * a one-letter name takes 8 bytes.
+ */
 const CONTAINERS_MAX = BSON_BYTES_MAX / 8;
 export const WRITE_BATCH_MAX = 100_000;
 /** A command or a change event may exceed the document limit by the size of its own fields. */

@@ -1,6 +1,7 @@
 /**
- * The topology version, with which drivers stream `hello` instead of polling it. Without one, the Node.js
- * driver keeps its monitor's socket after a network error, and can wait on that closed socket for ever.
+ * Maintains the topology version, which lets a driver's monitor (its connection for server discovery) stream
+ * `hello` replies instead of polling. Without a version, the Node.js driver keeps its monitor's socket after
+ * a network error, and can wait on that closed socket forever.
  */
 import { isDraining } from '../../../account/index.ts';
 import { type Cancel, sleep } from '../../../runtime/index.ts';
@@ -11,7 +12,7 @@ import type { RegionNodes } from '../nodes/region-nodes.ts';
 
 /** How often waiting monitors are checked. One timer serves all of them. */
 const CHECK_MS = 200;
-/** A monitor gets a reply at least this often, well within the deadline of an anonymous connection. */
+/** A monitor gets a reply at least this often, well within the deadline of an unauthenticated connection. */
 const AWAIT_MS_MAX = 30_000;
 /** A planned failover pauses writes for at most this long. */
 const HANDOVER_WAIT_MS = 5_000;
@@ -72,8 +73,8 @@ export class Topology {
   }
 
   /**
-   * Gives a state change error a new version, so that the driver's monitor hears from the server soon.
-   * While the region hands over it holds the error back: a driver retries once, and has no new primary yet.
+   * Adds a new topology version to a state change error, so that the driver's monitor soon gets a `hello`.
+   * During a handover it delays the error: a driver retries only once, and there is no new primary yet.
    */
   async announce(reply: Doc, hasSteppedDown: boolean): Promise<Doc> {
     const { engine, runtime } = this.#context;
@@ -85,7 +86,10 @@ export class Topology {
     return isFailover && reply.has('errorLabels') ? this.asShutdown(reply) : this.#withNewVersion(reply);
   }
 
-  /** Gives an error the code after which a driver replaces its connections. The labels stay. */
+  /**
+   * Changes an error's code to ShutdownInProgress, which makes a driver replace its connections. The labels
+   * stay.
+   */
   asShutdown(reply: Doc): Doc {
     return this.#withNewVersion(
       reply.set('code', CODES.ShutdownInProgress).set('codeName', 'ShutdownInProgress'),
@@ -94,7 +98,7 @@ export class Topology {
 
   #withNewVersion(reply: Doc): Doc {
     this.#changes++;
-    // A load balancer may have given the client's monitor to another node.
+    // Tell the other nodes: a load balancer may have sent the client's monitor to one of them.
     const nowMs = this.#context.runtime.monotonicMs();
     if (nowMs - this.#announcedMs >= REPEAT_MS / 2) {
       this.#announcedMs = nowMs;

@@ -58,22 +58,23 @@ export class WireConnection implements ConnectionHandler {
   }
 
   /**
-   * After a bare close, the Node.js driver retries a write only if its connection is the first to fail. So a
-   * write under way gets an error to retry, and the monitor stays for the sake of a write still in transit.
+   * After a plain close, the Node.js driver retries a write only if its connection is the first to fail. So a
+   * running write gets a retryable error, and any other connection, such as the monitor's, stays open briefly
+   * in case a write is still in transit.
    */
   onShutdown(): Promise<void> | undefined {
     this.#isShuttingDown = true;
     if (this.#unanswered === undefined) return sleep(this.#services.runtime, SHUTDOWN_DELAY_MS);
     const { frame, command } = this.#unanswered;
     this.#unanswered = undefined;
-    // This code gets the labels of a command that may have taken effect.
+    // HostUnreachable gets the error labels for a command that may have taken effect.
     this.#refuse(frame, command, 'HostUnreachable');
     return undefined;
   }
 
   /**
-   * An idle connection of a driver's pool stays open until its next command. A close could cross a write in
-   * transit, however long it were delayed, and the Node.js driver would not retry that write.
+   * Keeps an idle pooled connection open until its next command, which gets a retryable error. Closing it at
+   * any time could race with a write in transit, and the Node.js driver would not retry that write.
    */
   retire(): boolean {
     this.#isRetired ||= this.#hasSignedIn && !this.#isBusy && !this.#isShuttingDown;
@@ -135,7 +136,10 @@ export class WireConnection implements ConnectionHandler {
     return reply;
   }
 
-  /** A driver's monitors never sign in, so each reply renews the deadline of an anonymous connection. */
+  /**
+   * A driver's monitors never authenticate, so each reply renews the deadline of an unauthenticated
+   * connection.
+   */
   #reportSignIn(): void {
     this.#hasSignedIn = this.#client.key !== undefined;
     if (this.#hasSignedIn) this.#connection.signIn?.();
