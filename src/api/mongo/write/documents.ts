@@ -51,7 +51,10 @@ export interface Insertion {
   readonly change: PutChange;
 }
 
-/** Edits may be as large as their item. A larger item is written whole, so that its log entry fits. */
+/**
+ * Edits may be as large as their item. An item above this size is logged without edits, so that its entry
+ * fits.
+ */
 const EDITED_BYTES_MAX = 128 << 20;
 
 /** Compiled once for each command, because a validator may read `$$NOW`. */
@@ -151,7 +154,7 @@ export function putOf(
 /** Options of `modifyDocument`. */
 export interface ModifyOptions {
   readonly retry?: RetryableStatement | undefined;
-  /** For a `decide` that writes no new version and reads only some fields. */
+  /** Decodes only some fields. Use it only if `decide` reads no others and returns no new version. */
   readonly decoder?: RowDecoder | undefined;
 }
 
@@ -193,7 +196,8 @@ export async function modifyDocument(
     );
     recordAttempt(operation, target, head);
   } catch (error) {
-    // Another attempt has claimed the command, or the shard has lost the claim in a takeover or a move.
+    // Another attempt has claimed the command, or the shard lost the claim in a leader change or a move.
+    // Claim it again.
     if (retry?.claim !== undefined && isEngineError(error, 'RetryWith')) {
       await operation.pause();
       await retry.claimFirstAttempt(collection);

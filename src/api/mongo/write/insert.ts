@@ -15,7 +15,7 @@ const CHUNK_BYTES = 1 << 20;
 export async function insert(operation: Operation): Promise<Doc> {
   const batch = new WriteBatch<void>(operation, 'documents');
   const collection = await operation.services.catalog.ensure(operation.namespace);
-  // The retry of such a document would get another `_id`, and so another partition.
+  // A retry of such a document would generate another `_id`, and so go to another partition.
   const isUnplaced = (given: Doc): boolean => collection.shardKey === '_id' && !given.has('_id');
   const insertOne = async (given: Doc, position: number): Promise<void> => {
     const retry = RetryableStatement.of(operation, position);
@@ -37,7 +37,10 @@ export async function insert(operation: Operation): Promise<Doc> {
   return batch.reply(doc({ n: batch.results.size }));
 }
 
-/** Commits neighbours of one logical partition together: the order holds without one flush per document. */
+/**
+ * Commits consecutive documents of one logical partition together, which keeps their order without one disk
+ * sync for each.
+ */
 async function insertInChunks(
   operation: Operation,
   collection: Collection,
@@ -80,7 +83,10 @@ async function insertInChunks(
   }
 }
 
-/** An invalid document ends the chunk before it, and throws once it is the first. */
+/**
+ * The next documents to commit together. The chunk stops before an invalid document; it throws if that is the
+ * first.
+ */
 function nextChunk(operation: Operation, collection: Collection, documents: Doc[]): Insertion[] {
   const chunk: Insertion[] = [];
   let bytes = 0;

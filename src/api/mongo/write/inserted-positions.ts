@@ -1,8 +1,11 @@
-/** The retry record of a commit of an ordered insert: one bit for each document, from the commit's first. */
+/**
+ * Encodes which documents one commit of an ordered insert wrote, for its retry record. It is a bitmap over
+ * the positions in the batch, starting at the commit's first document.
+ */
 import { Binary, type Doc, doc, encodeDocument } from '../bson/index.ts';
 import type { AlreadyExecuted } from './retry.ts';
 
-/** `positions` rise. */
+/** `positions` must be ascending. */
 export function encodePositions(positions: readonly number[]): Buffer {
   const offsets = positions.map((position) => position - (positions[0] as number));
   const bits = Buffer.alloc(((offsets.at(-1) ?? 0) >> 3) + 1);
@@ -10,7 +13,10 @@ export function encodePositions(positions: readonly number[]): Buffer {
   return encodeDocument(doc({ inserted: new Binary(bits, 0) }));
 }
 
-/** A record without the bits is that of consecutive documents with one shard key value. */
+/**
+ * The positions that an earlier attempt inserted. A record without a bitmap stands for consecutive documents
+ * with one shard key value.
+ */
 export function decodePositions(first: number, { result, writeCount }: AlreadyExecuted): number[] {
   const inserted = result.get('inserted');
   if (!(inserted instanceof Binary)) return Array.from({ length: writeCount }, (_, offset) => first + offset);

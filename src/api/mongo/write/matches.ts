@@ -29,7 +29,10 @@ export interface WriteOutcome {
   after?: Doc | undefined;
 }
 
-/** Applies `updater` to the selected documents, or ends them. An expiry loses to a concurrent renewal. */
+/**
+ * Updates, deletes or expires the selected documents. Unlike a delete, an expiry loses to a concurrent
+ * renewal.
+ */
 export async function writeMatches(
   query: Query,
   updater: Updater | 'delete' | 'expire',
@@ -92,7 +95,10 @@ async function writeAll(query: Query, write: (key: DocumentKey) => Promise<boole
   }
 }
 
-/** If concurrent writers take all candidates first, searches again for more. */
+/**
+ * Writes the first candidate that still matches. If concurrent writers changed all candidates, it searches
+ * for more.
+ */
 async function writeFirst(
   query: Query,
   sort: Doc | undefined,

@@ -6,14 +6,20 @@ import type { Query } from '../query/query.ts';
 import type { Updater } from '../update/index.ts';
 import type { NewVersion } from './documents.ts';
 
-/** The edits as they are stored. Like operators, a merge creates the documents on their paths. */
+/**
+ * The edits in their stored form. `makesParents` lets a merge create missing parent documents, as operators
+ * do.
+ */
 export function storedEdits(edits: readonly PathEdit[]): readonly PathEdit[] {
   return edits.map((edit) =>
     edit.path.length > 1 && edit.kind !== 'remove' ? { ...edit, makesParents: true } : edit,
   );
 }
 
-/** What an inserting upsert did; undefined if no other region can insert the same document. */
+/**
+ * The edits and program of an upsert that inserted, for merging with a concurrent one. Undefined if no other
+ * region can insert the same document.
+ */
 export function upsertOperators(
   { operation, options }: Query,
   { indexes }: Collection,

@@ -1,6 +1,8 @@
 /**
- * An ordered insert into a sharded collection (decision 139). It takes a window of documents at a time. All
- * shards check and reserve theirs at once, and then each commits those before the first failure in one step.
+ * An ordered insert into a sharded collection (decision 139). No document may be inserted after one that
+ * fails, yet the documents go to different shards, and inserting them one at a time is slow. So it takes a
+ * window of documents, in two steps. First, all shards check and reserve their documents in parallel. Then
+ * each shard atomically commits those that precede the first failure.
  */
 import { shardOf } from '../../../account/index.ts';
 import {
@@ -25,7 +27,7 @@ import type { WriteBatch } from './write-batch.ts';
 
 const WINDOW_DOCUMENTS = 512;
 const WINDOW_BYTES = 1 << 20;
-/** Each log entry of a commit names all the others. */
+/** Limits the ranges in one commit, because each of its log entries names all the others. */
 const COMMIT_RANGES_MAX = 64;
 const RETRY_MS_MIN = 5;
 
@@ -59,9 +61,12 @@ export class OrderedInsert {
   readonly #collection: Collection;
   readonly #batch: WriteBatch<void>;
   readonly #prepare: (given: Doc) => Insertion;
-  /** A retry takes over the reservations of its earlier attempt. */
+  /**
+   * Identifies the reservations. It is the same for a retry, which so takes over those of its earlier
+   * attempt.
+   */
   readonly #owner: string;
-  /** By position, until they are inserted. */
+  /** Validated documents by position, kept until they are inserted. */
   readonly #prepared = new Map<number, Entry>();
   #start = 0;
 
@@ -84,7 +89,8 @@ export class OrderedInsert {
     try {
       while (this.#advance() < this.#batch.statements.length) {
         await this.#insertWindow().catch((error: unknown) => {
-          // A retry fills the gaps that its earlier attempt has left, whatever the throughput.
+          // Wait out throttling while there is a gap: a retry must fill the gaps that its earlier attempt
+          // left.
           if (isThrottled(error) && this.#hasGap) return this.#backOff(error);
           if (!hasMoved(error)) throw error;
           return this.#backOff();
@@ -107,7 +113,10 @@ export class OrderedInsert {
     return this.#batch.results.size > this.#advance();
   }
 
-  /** The error's own code would tell the client that no later document was inserted. */
+  /**
+   * The error to report when there is a gap. The original code would tell the client that no later document
+   * was inserted.
+   */
   #afterGap(reason: unknown): MongoError {
     const error = toMongoError(reason, this.#operation.services);
     if (this.#operation.retry !== undefined && isCommandError(error)) throw reason;
@@ -124,7 +133,8 @@ export class OrderedInsert {
     const [window, before] = [this.#window(), results.size];
     const shares = this.#sharesOf(window);
     let stop = shares.length > 1 ? await this.#insertInAll(shares) : undefined;
-    // After a refused reservation, the documents up to the next shard need none, so the batch advances.
+    // With one shard, or after a refused reservation, insert the leading documents of one shard directly.
+    // They need no reservation, so the batch always advances.
     if (stop?.error === undefined && results.size === before) {
       const { shard, entries } = shares[0] as Share;
       const run = { shard, entries: entries.filter((entry, at) => entry === window[at]) };
@@ -133,7 +143,10 @@ export class OrderedInsert {
     if (stop?.error !== undefined) throw stop.error;
   }
 
-  /** An invalid document ends the window before it, and throws once it is the first. */
+  /**
+   * The next documents to insert. The window stops before an invalid document; it throws if that is the
+   * first.
+   */
   #window(): Entry[] {
     const { statements, results } = this.#batch;
     const record = this.#record;
@@ -168,7 +181,7 @@ export class OrderedInsert {
     return this.#operation.services.engine.account.containers[record.rid] ?? record;
   }
 
-  /** In the order of their first documents. */
+  /** Groups the entries by shard. The groups are in the order of their first documents. */
   #sharesOf(entries: readonly Entry[]): Share[] {
     const record = this.#record;
     const byShard = new Map<number, Entry[]>();
@@ -205,7 +218,10 @@ export class OrderedInsert {
     return failures.find(isUnknown) ?? firstOf(failures) ?? stop;
   }
 
-  /** Commits the reserved documents before `end`, and frees the others. Other shards may have committed. */
+  /**
+   * Commits the reserved documents before position `end`, and releases the other reservations. It retries
+   * until `untilMs`, because other shards may already have committed.
+   */
   async #commit(reserved: readonly Entry[], end: number, untilMs: number): Promise<Stop[]> {
     const { runtime } = this.#operation.services;
     const commit = async (share: Share): Promise<Stop[]> => {
@@ -247,7 +263,8 @@ export class OrderedInsert {
         try {
           insertInto(items[parts[at] as number] as ItemTransaction, collection, insertion);
         } catch (error) {
-          // The retry record lists the commit's documents, so the commit begins anew without this one.
+          // The retry record lists the commit's documents, so abandon this commit and start one that ends
+          // before this document.
           throw new Stop(entry.position, error);
         }
       }
@@ -292,7 +309,10 @@ export class OrderedInsert {
     return { scope, parts };
   }
 
-  /** After an earlier attempt's commit, another shard may have taken its documents for duplicates. */
+  /**
+   * Records the inserted positions. If an earlier attempt had already committed here, it returns a `Stop` to
+   * restart the window, because another shard may have mistaken that attempt's documents for duplicates.
+   */
   #noteInserted(scope: JointScope, head: JointResult, positions: readonly number[]): Stop | undefined {
     const { results } = this.#batch;
     for (const part of head.parts) this.#operation.recordWrite(part.scope, part.head);

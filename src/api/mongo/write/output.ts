@@ -11,7 +11,10 @@ import { type Insertion, insertInto, putOf, withId } from './documents.ts';
 import { onceReplicated } from './write-concern.ts';
 
 const CHUNK_BYTES = 1 << 20;
-/** The most that replaces a collection's documents in one log entry, with some bytes for each change. */
+/**
+ * The size limit of the single log entry of `replaceInPlace`. Each change counts CHANGE_BYTES beyond its
+ * body.
+ */
 const IN_PLACE_BYTES_MAX = 12 << 20;
 const CHANGE_BYTES = 300;
 /** How long the switch waits for other regions, so that their readers find the new documents at once. */
@@ -60,7 +63,7 @@ async function replaceByRename(
         `The options or indexes of ${nameOf(namespace)} changed while $out was running`,
       );
     await catalog.rename(temporary, namespace.container, { dropsTarget: true });
-    // The write concern looks for the documents under their new name.
+    // Update the paths, because the write concern looks for the documents under the new name.
     const { path: renamed } = catalog.require(namespace);
     for (const [key, { scope, head }] of operation.written)
       operation.written.set(key, { scope: { ...scope, path: renamed }, head });
@@ -77,7 +80,7 @@ async function replaceByRename(
 const schemaTextOf = ({ options, indexes, shardKey }: Collection): string =>
   keyOf([options, indexes.map(({ spec }) => spec), shardKey ?? null]);
 
-/** For an account in which no collection can be renamed. */
+/** Replaces the documents without a rename, for an account whose keys may not change metadata. */
 async function replaceInPlace(operation: Operation, collection: Collection, input: Batches): Promise<void> {
   let bytes = 0;
   const reserve = (size: number) => {

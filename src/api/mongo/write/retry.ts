@@ -1,4 +1,7 @@
-/** Retryable writes: a statement's result is logged with its write, and a retry gets that result. */
+/**
+ * Retryable writes. A statement's result is logged with its write, as a retry record. A retry finds that
+ * record and returns the result instead of writing again.
+ */
 
 import { asBuffer } from '../../../base/index.ts';
 import type { Change, PartitionScope, Retried, RetryKey, RetryResult } from '../../../engine/index.ts';
@@ -21,7 +24,7 @@ export class AlreadyExecuted {
   }
 }
 
-/** For `catch`: throws every other error again. */
+/** For use in `catch`: returns an `AlreadyExecuted`, and rethrows any other error. */
 export function earlierAttempt(error: unknown): AlreadyExecuted {
   if (error instanceof AlreadyExecuted) return error;
   throw error;
@@ -51,14 +54,18 @@ export class RetryableStatement {
     return new RetryableStatement(operation, { session, sequence, statement }, describe);
   }
 
-  /** The change with the statement's result. */
+  /** Returns `change` with the statement's result attached, for the retry record. */
   withResult(change: Change, partitionKey: PartitionKey, before?: Doc, after?: Doc): Change {
     if (change.kind === 'keep') return change;
     const result = encodeResult(this.#describe?.(before, after), partitionKey);
     return result === undefined ? change : { result, ...change };
   }
 
-  /** Searches all partitions, for a statement that may not write where it did. @throws AlreadyExecuted */
+  /**
+   * Searches all partitions for the statement's retry record. Use it when a retry may target another
+   * partition than the first attempt did.
+   * @throws AlreadyExecuted
+   */
   async requireFirstAttempt(collection: Collection): Promise<void> {
     const { items } = this.#operation.services.engine;
     await this.#requireNoRecord(
@@ -67,7 +74,10 @@ export class RetryableStatement {
     );
   }
 
-  /** The same before such a write. It also stops an attempt that is still running, as on another node. */
+  /**
+   * Like `requireFirstAttempt`, but also fences any attempt that is still running, for example on another
+   * node. Call it before the write.
+   */
   async claimFirstAttempt(collection: Collection): Promise<void> {
     const operation = this.#operation;
     const { engine, runtime } = operation.services;

@@ -3,7 +3,10 @@ import { type Doc, fail, type MaybeValue, show } from '../bson/index.ts';
 import type { Index } from '../catalog/index-definition.ts';
 import { isTextLanguage, ownLanguagesOf } from '../match/index.ts';
 
-/** A stored document may keep the value that it has. */
+/**
+ * Throws if the document names an unknown language, unless its stored version `before` already had that
+ * value.
+ */
 export function checkTextLanguages({ weights, spec }: Index, document: Doc, before?: Doc): void {
   if (weights === undefined) return;
   const unknownIn = (root: Doc): MaybeValue[] =>

@@ -32,14 +32,18 @@ export async function deleteExpired(services: Services): Promise<void> {
         const operation = new Operation(services, { id: 0, host: '', peer: '' }, command);
         await writeMatches(queryOf(operation, 'filter'), 'expire', { isMulti: true });
       } catch (error) {
-        // Reports faults. After an expected error, such as a failover, the next round continues.
+        // `toMongoError` reports unexpected errors. After an expected one, such as a failover, the next call
+        // resumes.
         toMongoError(error, services);
       }
     }
   }
 }
 
-/** Every shard runs this API once any documents expire. A collection's first shard sweeps it. */
+/**
+ * Whether this shard sweeps the collection. Once any documents can expire, every shard runs this API, so only
+ * a collection's first shard does it.
+ */
 function isSweeper({ engine: { account, region }, shard = 0 }: Services, { record }: Collection): boolean {
   const first = shardsOf(record).find((one) => regionServing(account, one, region) === region);
   return first === undefined || first === shard;

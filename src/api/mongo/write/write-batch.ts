@@ -6,7 +6,10 @@ import { WRITE_BATCH_MAX } from '../wire/message.ts';
 
 /** Writes that start together share a group commit. */
 export const WRITES_AT_ONCE = 256;
-/** Later errors lose their text, so that the reply stays within the message limit. */
+/**
+ * Once the errors reach this size, later ones lose their text, so that the reply stays within the message
+ * limit.
+ */
 const ERROR_BYTES_MAX = 1 << 20;
 
 /** The statements of an insert, update or delete command, with their results and errors. */
@@ -78,7 +81,8 @@ export class WriteBatch<Result> {
   /** Adds `writeErrors` to the command's counts. */
   reply(counts: Doc): Doc {
     if (this.#errors.length === 0) return counts;
-    // Drivers retry a failed command in the next primary, which might repeat the finished statements.
+    // Fail the whole command only if nothing was written: a driver retries it on the next primary, which
+    // could repeat finished statements.
     if (this.#stepDown !== undefined && this.results.size === 0) throw this.#stepDown;
     return counts.set(
       'writeErrors',

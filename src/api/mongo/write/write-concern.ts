@@ -79,11 +79,15 @@ export async function onceReplicated(
     errmsg: 'waiting for replication timed out',
     errInfo: { wtimeout: true },
   });
-  // A retryable write keeps its reply for the next attempt, which may succeed.
+  // Copy the reply: a retryable write keeps the original for its next attempt, which may meet the write
+  // concern.
   return new Map(reply).set('writeConcernError', error);
 }
 
-/** The session token of any read names what the serving region has on disk for that partition. */
+/**
+ * Whether the region `servedBy` has the write on disk. The session token of any read shows what that region
+ * has on disk for the partition.
+ */
 export async function hasReached(
   { engine }: Services,
   servedBy: string,
