@@ -18,7 +18,7 @@ export interface HostedAccount {
   /** The account's management API, without sign-in. */
   readonly manage: HttpHandler;
   readonly monitor: Monitor;
-  /** The global endpoint of the SQL API. It adds the provider's credential to each request. */
+  /** The global endpoint of the NoSQL API. It adds the provider's credential to each request. */
   readonly sql: HttpHandler;
   /** Whether a failure has stopped the account's regions. It must still be closed. */
   hasFailed(): boolean;
@@ -40,10 +40,13 @@ export interface AccountEndpoints {
   readonly apis: Readonly<Record<string, string>>;
 }
 
-/** How a tenant account starts. Once it exists, its own directory has the current regions and policy. */
+/**
+ * The initial settings of a tenant account. Once it exists, its own directory holds the current regions and
+ * policy.
+ */
 export interface TenantPlan {
   readonly name: string;
-  /** Names the account's folder, and enters its keys. */
+  /** Names the account's folder, and is an input to the derivation of its keys. */
   readonly instanceId: string;
   /** Selects the account's block of ports. */
   readonly slot: number;
@@ -76,6 +79,9 @@ export interface ProviderOptions {
   readonly document: { read(): Promise<Json | undefined>; write(value: Json): Promise<void> };
   /** Appends to the audit log; never rejects. */
   readonly audit: (entry: JsonObject) => Promise<void>;
-  /** The audit entries before a position as `value`, newest first, and `before` for the next page. */
+  /**
+   * One page of the audit log before the position `before`. Its `value` has the entries, newest first, and
+   * its `before` is the position for the next page.
+   */
   readonly auditPage: (before: number) => Promise<JsonObject>;
 }

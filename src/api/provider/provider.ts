@@ -1,4 +1,4 @@
-/** The resource provider: its state, its accounts, and the way from a request to a route. */
+/** The resource provider. It holds the state and the accounts, and routes and authorizes each request. */
 import { isJsonObject, type JsonObject } from '../../base/index.ts';
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
 import { type Caller, isForwarded, SUBSCRIPTION_ID, urlOf } from '../protocol/index.ts';
@@ -13,10 +13,13 @@ import { ROUTES } from './routes.ts';
 import { ProviderStore } from './store.ts';
 
 const API_VERSION_MIN = '2015-01-01';
-/** Routes that name no account, but show the resources of any. */
+/**
+ * Routes whose path names no account, but which can show the resources of any. A caller that is confined to
+ * the default account may not use them.
+ */
 const SHARED_ROUTE = /\/(metricAlerts|actionGroups|locks|deployments|eventtypes|\{operation\})(\/|$)/;
 
-/** A request that a route makes for its caller. */
+/** An internal request that a route makes on behalf of its caller. */
 export interface InnerRequest {
   readonly method: string;
   /** The path, not yet escaped. */
@@ -63,8 +66,10 @@ export class Provider {
   }
 
   /**
-   * Serves a request with the rights of the call's caller, and waits for the operation that it starts.
-   * @returns the body of the first response. @throws ProviderError or DatabaseError
+   * Serves an internal request with the rights of the outer call's caller, and waits for any operation that
+   * it starts.
+   * @returns the body of the first response.
+   * @throws ProviderError or DatabaseError
    */
   async send(outer: Call, inner: InnerRequest): Promise<JsonObject> {
     const response = await this.#serve(requestOf(outer, inner), outer.caller);
@@ -72,7 +77,10 @@ export class Provider {
     return response.body === undefined ? {} : JSON.parse(String(response.body));
   }
 
-  /** Throws the refusals of `send` that can be foreseen. Without a body, it checks only rights and locks. */
+  /**
+   * Throws the errors that `send` would throw, as far as they can be foreseen. Without a body, it checks only
+   * rights and locks.
+   */
   check(outer: Call, inner: InnerRequest): void {
     const { route, call } = this.#admit(requestOf(outer, inner), outer.caller);
     if (inner.body !== undefined) route.check?.(call);

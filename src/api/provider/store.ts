@@ -1,4 +1,7 @@
-/** The provider's durable state. What regions must know stays in each account's own directory. */
+/**
+ * The provider's durable state. Whatever an account's regions need is kept in that account's own directory
+ * instead.
+ */
 import { isJsonObject, type Json, type JsonObject, SerialQueue } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { DEFAULT_GROUP } from '../protocol/index.ts';
@@ -17,11 +20,14 @@ export interface AccountRecord {
   capabilities: string[];
   /** Absent for the default account, and in format 1. */
   readonly createdAt?: string;
-  /** These three are shown, and have no effect. */
+  /** `settings`, `identity` and `zoneRedundantRegions` are stored and shown, but have no effect. */
   settings?: JsonObject;
   identity?: JsonObject;
   zoneRedundantRegions?: string[];
-  /** By container rid, the spelling of a definition that the container's API does not keep. */
+  /**
+   * By container rid: parts of a definition as they were written, where the container's API does not preserve
+   * that.
+   */
   spellings?: Record<string, JsonObject>;
 }
 
@@ -33,7 +39,7 @@ export interface LockRecord {
   readonly notes: string;
 }
 
-/** Holds no secure parameter and no key. */
+/** A stored deployment. It holds no secure parameter and no key. */
 export interface DeploymentRecord {
   readonly id: string;
   readonly tags: JsonObject;
@@ -89,7 +95,10 @@ export class ProviderStore {
     return this.#state;
   }
 
-  /** Applies one edit at a time, to a copy that becomes the state once it is durable. An edit may throw. */
+  /**
+   * Applies `edit` to a copy of the state, which replaces the state once it is durable. Edits run one at a
+   * time. If one throws, nothing changes.
+   */
   update<T>(edit: (draft: ProviderState) => T): Promise<T> {
     return this.#turns.take(async () => {
       const draft = structuredClone(this.#state);
@@ -119,7 +128,8 @@ function initialState({ defaultAccount, tenants }: ProviderOptions): ProviderSta
         capabilities: [],
       })),
     ],
-    // A restored account brings its policies along, and becomes a member of the default group.
+    // A restored account keeps its policy assignments. They move to the default resource group, as the
+    // account does.
     policies: geoFences.flatMap(({ assignment }) => (assignment ? [inDefaultGroup(assignment)] : [])),
     operations: [],
     extensions: {},
