@@ -46,7 +46,7 @@ const NEW_ACCOUNT: Current = {
 };
 const REGIONS_MAX = 8;
 const IP_RULES_MAX = 1000;
-/** Accepting one of these would promise a protection that the server does not give. */
+/** Refused, because accepting one of these would promise a protection that the server does not give. */
 const UNSUPPORTED = ['isVirtualNetworkFilterEnabled', 'keyVaultKeyUri'];
 
 export function readAccountRequest(
@@ -117,7 +117,7 @@ export function readPriorities(entries: readonly JsonObject[], current: Current)
   return names;
 }
 
-/** Clients send bounds with every level, but they count only at BoundedStaleness. */
+/** Clients send staleness bounds with every level, but they apply only at BoundedStaleness. */
 function readConsistency(
   policy: JsonObject | undefined,
   old: Current['consistency'],

@@ -1,4 +1,4 @@
-/** An account as the provider shows it. */
+/** Renders an account as the JSON resource of Azure's resource-provider API. */
 import { foldedRegionName, readRegions, securityOf, writeRegions } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import { accountResourceId } from '../../protocol/index.ts';
@@ -18,7 +18,7 @@ export const KEY_NAMES = {
 const REGION_STATES = { joining: 'Creating', leaving: 'Deleting', offline: 'Offline' } as const;
 /** Earlier API versions have `ipRangeFilter` in place of `ipRules`. */
 const IP_RULES_VERSION = '2020-04-01';
-/** What Azure shows at the levels that have no bounds. */
+/** The staleness bounds that Azure shows at consistency levels other than BoundedStaleness. */
 const IDLE_BOUNDS = { maxStalenessPrefix: 100, maxIntervalInSeconds: 5 };
 
 export function accountResource(call: Call, record: AccountRecord): JsonObject {
@@ -79,7 +79,8 @@ function distribution({ url }: Call, record: AccountRecord, hosted: HostedAccoun
       defaultConsistencyLevel: consistency.level,
       maxStalenessPrefix: consistency.stalenessOperations,
       maxIntervalInSeconds: consistency.stalenessSeconds,
-      // The Azure CLI sends these back with a new level, and several regions need larger ones.
+      // Only with one region: the Azure CLI sends the bounds back with a new level, and several regions need
+      // larger ones.
       ...(consistency.level !== 'BoundedStaleness' && regions.length === 1 && IDLE_BOUNDS),
     },
   };

@@ -54,7 +54,7 @@ export const ACCOUNT_ROUTES: readonly Route[] = [
   { method: 'POST', path: `${ACCOUNT}/onlineRegion`, run: bringOnline },
   { method: 'GET', path: `${ACCOUNT}/availableLocations`, run: listAvailableLocations },
   ...['GET', 'POST', 'PUT', 'PATCH', 'DELETE'].flatMap((method): Route[] => [
-    // The SQL API checks the request's own signature.
+    // Needs only the right `read`, because the NoSQL API checks the request's own signature.
     { method, path: `${ACCOUNT}/management/sql/{rest}`, right: 'read', ignoresLocks: true, run: manage },
     { method, path: `${ACCOUNT}/management/{rest}`, ignoresLocks: true, run: manage },
   ]),
@@ -176,7 +176,8 @@ function changePriorities(call: Call): Promise<HttpResponse> {
   if (order.some((name) => !findRegion(state, name)) || serving.some((name) => !order.includes(name)))
     throw badRequest(`The failover policies must list the account's regions: ${serving.join(', ')}.`);
   const [to = ''] = order;
-  // A trial on a copy of the state: it throws the refusal that the failover would meet.
+  // A dry run on a copy of the state, so that a failover that would be refused throws before the operation
+  // starts.
   if (!state.multipleWriteRegions && to !== serving[0]) applyCommand(state, { kind: 'beginHandover', to });
   return call.provider.operations.accept(call, [record.name], () => applyPriorities(hosted, order));
 }
@@ -188,7 +189,10 @@ function regionOf(call: Call): string {
   return region;
 }
 
-/** Takes no lock: an operation that waits for a lost region must not keep that region online. */
+/**
+ * Takes no lock: an operation that holds it while waiting for a lost region must not stop that region going
+ * offline.
+ */
 function takeOffline(call: Call): Promise<HttpResponse> {
   const { directory, changes } = call.account().hosted;
   const region = regionOf(call);
@@ -217,7 +221,7 @@ function listAvailableLocations(call: Call): HttpResponse {
   );
 }
 
-/** Passes the rest of the target, escapes and query included, to the account's management API. */
+/** Forwards the rest of the path, with its escapes and query, to the account's management API. */
 async function manage({ request, account }: Call): Promise<HttpResponse> {
   const prefix = new RegExp(`^(/+[^/]+){${ACCOUNT.split('/').length}}`);
   return account().hosted.manage({ ...request, target: request.target.replace(prefix, '') });

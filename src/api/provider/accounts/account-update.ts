@@ -1,4 +1,4 @@
-/** Brings a running account to the state that a request wants, through valid intermediate states. */
+/** Applies an update request to a running account, in an order that keeps every intermediate state valid. */
 import { isDeepStrictEqual } from 'node:util';
 import { findRegion, securityOf, servingRegions } from '../../../account/index.ts';
 import type { HostedAccount } from '../hosted-account.ts';
@@ -25,13 +25,15 @@ export async function updateAccount(
     wanted.totalThroughputLimit === directory.state.totalThroughputLimit
       ? undefined
       : wanted.totalThroughputLimit;
-  // A lower limit may fit only once a region is gone, and a new region only under a higher one.
+  // Order matters: a lower throughput limit may fit only after a region is removed, and a new region only
+  // after the limit is raised.
   const shrinks = regions !== undefined && regions.length < directory.state.regions.length;
   if (limit !== undefined && !shrinks) await directory.execute({ kind: 'changeThroughputLimit', limit });
   // A planned failover needs automatic failover off, and Strong needs a single write region.
   if (!automaticFailover) await setAutomaticFailover(hosted, false);
   if (!multipleWriteRegions) await changes.changeWriteMode(false);
-  // The bounds were checked against the final number of regions.
+  // `isUnsafe` skips the minimum of the staleness bounds: they were already checked against the final number
+  // of regions.
   if (!isDeepStrictEqual(consistency, directory.state.consistency))
     await directory.execute({ kind: 'changeConsistency', consistency, isUnsafe: true });
   if (multipleWriteRegions) await changes.changeWriteMode(true);
@@ -56,7 +58,10 @@ export function untilJoined(
   return operations.until(() => findRegion(directory.state, region)?.phase !== 'joining');
 }
 
-/** With one write region, another first region means a planned failover. Offline regions stay last. */
+/**
+ * Sets the failover priorities. With one write region, a new first region means a planned failover. Offline
+ * regions stay last.
+ */
 export async function applyPriorities(
   { directory, changes }: HostedAccount,
   order: readonly string[],

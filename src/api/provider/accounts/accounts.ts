@@ -22,7 +22,7 @@ const TENANTS_MAX = 50;
 export class Accounts {
   readonly #options: ProviderOptions;
   readonly #store: ProviderStore;
-  /** The tenants that run, or that have failed since their start, by name. */
+  /** By name: the tenants that were started, including those that have failed since. */
   readonly #tenants = new Map<string, HostedAccount>();
   #isClosed = false;
 
@@ -45,7 +45,7 @@ export class Accounts {
     await this.applyFences();
   }
 
-  /** Names are unique across resource groups. */
+  /** Finds an account, within `group` if given. Account names are unique across resource groups. */
   find(name: string, group?: string): AccountRecord | undefined {
     return this.#store.state.accounts.find(
       (one) => sameName(one.name, name) && sameName(one.group, group ?? one.group),
@@ -140,7 +140,7 @@ export class Accounts {
     });
   }
 
-  /** The fences of an account, existing or planned. */
+  /** The geo-fences of an existing or planned account. */
   fencesOf({ group, location }: Pick<AccountRecord, 'group' | 'location'>): GeoFence[] {
     const { geoFences = [] } = this.#options.defaultAccount.directory.state;
     return [
@@ -150,12 +150,15 @@ export class Accounts {
     ];
   }
 
-  /** Copies the fences to each account's directory, which checks them however a region is added. */
+  /**
+   * Copies the geo-fences to each account's directory, which enforces them on every way of adding a region.
+   */
   async applyFences(): Promise<void> {
     for (const { record, hosted } of this.running()) {
       const stored = hosted.directory.state.geoFences ?? [];
       const isCloud = ({ name }: GeoFence) => name.startsWith(CLOUD_FENCE);
-      // The default account may use names that Azure lacks, unless it is a restored tenant.
+      // The default account may use region names that Azure lacks, so it gets no cloud fence unless it is a
+      // restored tenant.
       const staysInCloud = record.plan !== undefined || stored.some(isCloud);
       const geoFences = this.fencesOf(record).filter((fence) => staysInCloud || !isCloud(fence));
       if (!isDeepStrictEqual(geoFences, stored))

@@ -64,7 +64,10 @@ function listConnectionStrings({ account, url }: Call): HttpResponse {
   return ok({ connectionStrings });
 }
 
-/** Completes before it responds, with the new key: the old one may be the caller's only credential. */
+/**
+ * Completes before it responds, and returns the new key, because the old one may be the caller's only
+ * credential.
+ */
 async function regenerate(call: Call): Promise<HttpResponse> {
   const { hosted } = call.account();
   const given = required(text, call.body(), 'keyKind');

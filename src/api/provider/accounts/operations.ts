@@ -9,12 +9,15 @@ import type { OperationRecord, ProviderStore } from '../store.ts';
 import { accountResource } from './account-resource.ts';
 
 const OPERATIONS_KEPT = 1000;
-/** A poll waits this long for the operation, which spares clients their polling interval. */
+/**
+ * A poll waits this long for the operation to end, so that a quick one does not cost the client a polling
+ * interval.
+ */
 const POLL_WAIT_MS = 1000;
 const STOP_WAIT_MS = 3000;
 const CONDITION_POLL_MS = 100;
 const CONDITION_TIMEOUT_MS = 3_600_000;
-/** Without it the Python clients poll every 30 s. */
+/** Without this header, the Python clients poll only every 30 s. */
 const RETRY_AFTER = ['retry-after', '1'];
 const BASE = `${SUBSCRIPTION}${NAMESPACE}/locations/global`;
 
@@ -34,7 +37,10 @@ export class Operations {
     return this.#locked.has(account);
   }
 
-  /** Takes the locks of all the accounts, and returns their release. @throws ProviderError 412 */
+  /**
+   * Locks all the accounts, and returns a function that unlocks them.
+   * @throws ProviderError 412 if one is locked.
+   */
   lock(accounts: readonly string[]): () => void {
     const busy = accounts.find((name) => this.isLocked(name));
     if (busy !== undefined) {
@@ -118,7 +124,7 @@ export class Operations {
     if (this.#isStopped) throw interrupted();
   }
 
-  /** Waits inside an operation, until the server stops or for an hour at most. */
+  /** Polls until `condition` holds. @throws ProviderError 503 if the server stops, or after an hour. */
   async until(condition: () => boolean): Promise<void> {
     const { runtime } = this.#options;
     const deadlineMs = runtime.monotonicMs() + CONDITION_TIMEOUT_MS;
@@ -161,7 +167,7 @@ async function readStatus({ provider, param }: Call): Promise<HttpResponse> {
   return ok(statusBody(await provider.operations.poll(param('operation'))), 200, RETRY_AFTER);
 }
 
-/** Clients take the result of an update from here, so it is the whole account. */
+/** Clients read the result of an update from this route, so it returns the whole account. */
 async function readResult(call: Call): Promise<HttpResponse> {
   const operation = await call.provider.operations.poll(call.param('operation'));
   if (operation.status === 'Dequeued') return ok(statusBody(operation), 202, RETRY_AFTER);

@@ -25,7 +25,10 @@ const DEFAULTS: JsonObject = {
   cors: [],
 };
 const MONGO_DEFAULTS: JsonObject = { apiProperties: { serverVersion: '7.0' } };
-/** Properties that take effect, or that the provider computes. Clients send the latter back. */
+/**
+ * Properties not to record: they take effect elsewhere, or the provider computes them and clients send them
+ * back.
+ */
 const UNRECORDED = new Set([
   ...['locations', 'readLocations', 'writeLocations', 'failoverPolicies', 'consistencyPolicy'],
   ...['enableMultipleWriteLocations', 'enableAutomaticFailover', 'enableBurstCapacity', 'capacity'],
@@ -40,7 +43,7 @@ const API_OF_CAPABILITY = new Map([
 ]);
 const CHARACTERS_MAX = 16_384;
 
-/** The recorded properties after a request. What the request leaves out stays. */
+/** The recorded properties after a request. A property that the request omits keeps its old value. */
 export function readSettings(properties: JsonObject, old: JsonObject = {}): JsonObject {
   const given = Object.entries(properties).filter(
     ([name, value]) => value !== null && !UNRECORDED.has(name) && !name.endsWith('Endpoint'),

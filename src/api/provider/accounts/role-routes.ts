@@ -18,7 +18,10 @@ import { ACCOUNT, type Call, empty, list, ok, type Route, sameName } from '../ht
 const ROLES_MAX = 100;
 const ASSIGNMENTS_MAX = 2000;
 
-/** One of the two collections. `account` is the account's resource id. */
+/**
+ * Describes role definitions or role assignments, which share their routes. `account` is the account's
+ * resource id.
+ */
 interface Collection<T> {
   readonly segment: string;
   readonly field: 'roles' | 'assignments';
@@ -108,7 +111,7 @@ function idOf({ param }: Call): string {
   return param('role').toLowerCase();
 }
 
-/** Puts `entries` in the place of the addressed entry. */
+/** Replaces the entry that the path names with `entries`. An empty list deletes it. */
 async function replace(
   call: Call,
   field: 'roles' | 'assignments',
@@ -127,7 +130,7 @@ async function replace(
     return;
   const security = { [field]: [...old[field].filter(({ id }) => id !== idOf(call)), ...entries] };
   checkRoles({ ...old, ...security });
-  // A lock of their own, so that access can be revoked during a long operation.
+  // Roles have their own lock, so that access can be revoked during a long operation on the account.
   const release = call.provider.operations.lock([`${record.name}/roles`]);
   await hosted.directory.execute({ kind: 'changeSecurity', security }).finally(release);
 }
