@@ -37,7 +37,10 @@ export const CASSANDRA: Family = {
   },
 };
 
-/** CQL sorts columns and renames types. Terraform would see either as a change in every plan. */
+/**
+ * The columns in the order and spelling of the request. CQL sorts columns and renames types, and Terraform
+ * would report either as a change in every plan.
+ */
 function asDeclared(columns: Schema['columns'], spelling: JsonObject | undefined): JsonObject[] {
   const types = new Map(columns.map(({ name, type }) => [name, type]));
   const declared = (objects(spelling, 'columns') ?? []).filter(
@@ -128,7 +131,10 @@ function readSchema({ resource }: Definition): Schema {
   };
 }
 
-/** The type as `system_schema` spells it. No two words stand side by side, so it cannot declare more. */
+/**
+ * The type as `system_schema` spells it. Adjacent words are refused, so the text cannot inject further CQL
+ * declarations.
+ */
 function readType(given: string): string {
   if (!/^\w[\w<>, ]{0,255}$/.test(given) || /\w +\w|> *\w/.test(given))
     throw badRequest(`'${given}' is not a column type.`);

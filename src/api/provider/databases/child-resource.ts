@@ -4,7 +4,10 @@ import { badRequest } from '../http/errors.ts';
 import { object, required } from '../http/fields.ts';
 import { ACCOUNT, type Call } from '../http/route.ts';
 
-/** Below the account, the segments of an id alternate between types and names. */
+/**
+ * Wraps `properties` as a resource. Below the account, the segments of its id alternate between types and
+ * names.
+ */
 export function childResource(id: string, properties: JsonObject): JsonObject {
   const segments = id.split('/').slice(ACCOUNT.split('/').length);
   const types = segments.filter((_, index) => index % 2 === 0);

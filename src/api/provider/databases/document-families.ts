@@ -30,7 +30,8 @@ function isUnchanged(body: JsonObject, previous: ContainerDefinition): boolean {
   try {
     return isDeepStrictEqual(containerBody(normalizeContainer(body, { previous })), containerBody(previous));
   } catch (error) {
-    // The data plane knows more of the account, and gives the refusal if there is one.
+    // Treat it as changed: the data plane knows more about the account, and refuses the update if it is
+    // invalid.
     if (error instanceof DatabaseError) return false;
     throw error;
   }

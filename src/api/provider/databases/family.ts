@@ -20,17 +20,20 @@ export interface Definition extends Target {
 
 /** How one API's databases and containers appear in the provider. */
 export interface Family {
-  /** The path segment of its databases; absent if it keeps all containers in `fixedDatabase`. */
+  /** The path segment of the API's databases; absent if the API keeps all containers in `fixedDatabase`. */
   readonly databases?: string;
   readonly fixedDatabase?: string;
   readonly containers: string;
-  /** The model of its databases; absent for SQL. */
+  /** The `model.api` of the API's databases; absent for the NoSQL API. */
   readonly api?: Model['api'];
   createDatabase(definition: Definition): Promise<unknown>;
   createContainer(definition: Definition, databaseRid: string): Promise<unknown>;
   /** Changes what differs, except the throughput. Absent if a container has no other settings. */
   updateContainer?(definition: Definition, record: ContainerRecord): Promise<unknown>;
-  /** What `describe` needs to show a definition as it was written. Absent if the API keeps it so. */
+  /**
+   * The parts of a definition that `describe` needs to show it as it was written. Absent if the API preserves
+   * them itself.
+   */
   spellingOf?(definition: Definition): JsonObject;
   /** The API's own members of a container's `resource`. */
   describe?(target: Target, record: ContainerRecord, spelling?: JsonObject): JsonObject | Promise<JsonObject>;

@@ -54,7 +54,10 @@ function shardKeyOf({ resource }: Definition): string | undefined {
   return field;
 }
 
-/** The provider's form has no names, directions or filters, so an index that looks the same is kept. */
+/**
+ * The MongoDB specifications of the requested indexes. The provider's format has no names, directions or
+ * filters, so an existing index that looks the same in that format is kept as it is.
+ */
 function indexesOf({ resource }: Definition, existing: readonly JsonObject[]): JsonObject[] | undefined {
   const specs = objects(resource, 'indexes')?.flatMap((index) => {
     const keys = required(texts, object(index, 'key'), 'keys');
