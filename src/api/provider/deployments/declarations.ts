@@ -13,7 +13,7 @@ const REFERENCES_MAX = 20;
 
 export interface Declaration {
   readonly type: string;
-  /** Also of an object or array with a secure part. */
+  /** Also true for an object or array with a secure part. */
   readonly isSecure: boolean;
   readonly fields: JsonObject;
 }
@@ -39,7 +39,7 @@ function definitionAt(template: JsonObject, reference: Json | undefined): JsonOb
 }
 
 function hasSecurePart(template: JsonObject, fields: JsonObject): boolean {
-  // A set visits what is added during the loop, and each definition once.
+  // Iterating a Set also visits the elements added during the loop, and visits each definition only once.
   const parts = new Set<Json>([fields]);
   for (const part of parts) {
     if (typeof part !== 'object' || part === null) continue;
@@ -52,7 +52,10 @@ function hasSecurePart(template: JsonObject, fields: JsonObject): boolean {
   return false;
 }
 
-/** No message quotes the value. The members of an object or array are not checked. */
+/**
+ * Checks a value against its declaration, but not the members of an object or array. No error quotes the
+ * value, which may be secret.
+ */
 export function checkValue({ type, fields }: Declaration, value: Json): void {
   const field = (name: string) => memberOf(fields, name);
   if (measure(value).isUnknown || (value === null && field('nullable') === true)) return;

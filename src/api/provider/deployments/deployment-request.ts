@@ -1,4 +1,4 @@
-/** Reads the request for a deployment, and refuses what can be seen without evaluating its template. */
+/** Reads a deployment request, and refuses the errors that can be found without evaluating its template. */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
 import { object, required, tagMap, text } from '../http/fields.ts';
 import { type Call, sameName } from '../http/route.ts';
@@ -18,7 +18,7 @@ export interface DeploymentRequest {
   readonly tags: JsonObject;
 }
 
-/** The action of an account that each function calls, by its lower-case name. */
+/** By lower-case name of a template function: the account action that it calls. */
 export const LIST_ACTIONS = new Map([
   ['listkeys', 'listKeys'],
   ['listconnectionstrings', 'listConnectionStrings'],
@@ -85,7 +85,10 @@ export function readParameter(name: string, entry: Json): Json {
   return value;
 }
 
-/** Covers the branches and nested templates that evaluation may not reach. */
+/**
+ * Refuses unknown functions anywhere in a template, even in branches and nested templates that evaluation may
+ * skip.
+ */
 function checkFunctions(value: Json, own: ReadonlyMap<string, Json>): void {
   if (typeof value === 'string') {
     const isKnown = (name: string) =>

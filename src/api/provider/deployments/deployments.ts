@@ -10,15 +10,21 @@ import type { DeploymentRecord, ProviderStore } from '../store.ts';
 import type { Result, TemplateRun } from './template-run.ts';
 import { SECRECY } from './values.ts';
 
-/** Every change of the provider's state rewrites the history, so the oldest deployments make room. */
+/**
+ * The history's size limit. Every change of the provider's state rewrites the history, so the oldest
+ * deployments are dropped.
+ */
 const HISTORY_CHARACTERS_MAX = 2 << 20;
 
 export class Deployments {
   readonly #options: ProviderOptions;
   readonly #store: ProviderStore;
-  /** By lower-case id. */
+  /** The lower-case ids of the running deployments. */
   readonly #running = new Set<string>();
-  /** Outputs with keys are never stored, and so last until the server stops. By lower-case id. */
+  /**
+   * By lower-case id: outputs that may contain account keys. They are never stored, so they are lost when the
+   * server stops.
+   */
   readonly #outputsWithKeys = new Map<string, JsonObject>();
 
   constructor(options: ProviderOptions, store: ProviderStore) {
@@ -54,7 +60,10 @@ export class Deployments {
       throw new ProviderError(409, 'DeploymentActive', `The deployment ${busy} is still running.`);
   }
 
-  /** Records the run as `Running`. The result must be called: it executes the run and records its end. */
+  /**
+   * Records the run as `Running`. The caller must call the returned function, which executes the run and
+   * records its outcome.
+   */
   async begin(run: TemplateRun): Promise<() => Promise<void>> {
     const key = run.request.id.toLowerCase();
     this.demandIdle(key);
@@ -129,7 +138,10 @@ export class Deployments {
   }
 }
 
-/** Leaves out the values above the given secrecy. */
+/**
+ * Parameters or outputs as the API shows them. It omits secure values, and those whose secrecy exceeds
+ * `secrecyMax`.
+ */
 export function showResults(results: ReadonlyMap<string, Result>, secrecyMax: number): JsonObject {
   return Object.fromEntries(
     [...results].map(([name, { type, value, secrecy }]) => [

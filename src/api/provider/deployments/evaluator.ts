@@ -1,4 +1,7 @@
-/** Evaluates the values of one template, with its parameters, variables, loops and own functions. */
+/**
+ * Evaluates the expressions of one Azure Resource Manager template, with its parameters, variables, `copy`
+ * loops and user-defined functions.
+ */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
 import { sameName } from '../http/route.ts';
 import { checkValue, readDeclaration } from './declarations.ts';
@@ -22,12 +25,15 @@ import {
 } from './values.ts';
 import type { Work } from './work.ts';
 
-/** What is in scope at one place, by lower-case name. */
+/** The variables in scope at one place in a template, by lower-case name. */
 export interface Frame {
-  /** The innermost loop of a resource or output also has the empty name. */
+  /**
+   * The current index of each loop. The innermost loop of a resource or output is also listed under the empty
+   * name.
+   */
   readonly loops: ReadonlyMap<string, Json>;
   readonly lambdaVariables?: ReadonlyMap<string, Json>;
-  /** Inside a function of the template, these replace its parameters. */
+  /** Inside a user-defined function: its arguments, which replace the template's parameters. */
   readonly args?: ReadonlyMap<string, Json>;
 }
 
@@ -36,7 +42,7 @@ export interface EvaluatorOptions {
   readonly template: JsonObject;
   /** The given parameters, by lower-case name. */
   readonly given: ReadonlyMap<string, Tracked>;
-  /** Runs the functions that know the deployment and its resources. */
+  /** Runs the functions that depend on the deployment and its resources, such as `reference`. */
   readonly host: (name: string, args: readonly Json[]) => Promise<Json>;
 }
 
@@ -53,7 +59,9 @@ const COPIES_MAX = 800;
 
 export class Evaluator {
   readonly #options: EvaluatorOptions;
-  /** Parameters and variables. Undefined while one is being computed. */
+  /**
+   * Caches parameters and variables. An entry is undefined while it is being computed, which detects cycles.
+   */
   readonly #named = new Map<string, Tracked | undefined>();
 
   constructor(options: EvaluatorOptions) {
@@ -83,7 +91,10 @@ export class Evaluator {
     return this.#sized(await inOrder(frames, (inner) => this.evaluate(loop.input ?? null, inner)));
   }
 
-  /** A frame for each turn of a loop. An unknown count has one turn, with an unknown index. */
+  /**
+   * A frame for each iteration of a loop. If the count is UNKNOWN, there is one iteration, with an UNKNOWN
+   * index.
+   */
   async framesOf(loop: JsonObject, frame: Frame, isDefault: boolean): Promise<Frame[]> {
     const count = await this.evaluate(loop.count ?? null, frame);
     if (count !== UNKNOWN && (asInt(count) < 0 || asInt(count) > COPIES_MAX))
@@ -153,7 +164,7 @@ export class Evaluator {
     const key = await this.#run(expression.key, frame);
     if (target === UNKNOWN || key === UNKNOWN) return UNKNOWN;
     work.raise(markOf(target));
-    // A name in another case is searched for.
+    // Without an exact match, `elementOf` searches all names case-insensitively, so charge for that.
     if (isJsonObject(target) && !Object.hasOwn(target, String(key)))
       await work.step(measure(target).characters);
     const element = elementOf(target, key);

@@ -167,7 +167,7 @@ export function pureFunction(name: string): Pure | undefined {
     try {
       return run(args);
     } catch (error) {
-      // JavaScript's own refusals: of a URL, an escape, JSON, or an empty list.
+      // JavaScript throws these for bad input: an invalid URL, escape or JSON text, or an empty list.
       const isOfInput = [TypeError, URIError, SyntaxError, RangeError].some((kind) => error instanceof kind);
       throw isOfInput ? invalid('The arguments are not valid.') : error;
     }

@@ -1,4 +1,4 @@
-/** The template functions that know where a deployment runs, and the ids of resources. */
+/** The template functions that depend on where a deployment runs, and those that build resource ids. */
 import type { Json, JsonObject } from '../../../base/index.ts';
 import { groupId, SUBSCRIPTION_ID } from '../../protocol/index.ts';
 import type { Call } from '../http/route.ts';

@@ -26,7 +26,7 @@ export function parseDeploymentBody(bytes: Buffer): JsonObject {
     const tokens = (bytes.toString().match(JSON_TOKEN) ?? []).filter((token) => !/^\/[/*]/.test(token));
     body = JSON.parse(tokens.map((token, at) => strictToken(token, tokens[at + 1])).join(' '));
   } catch {
-    // The parser's message quotes the body, which may hold a secure parameter.
+    // Discard the parser's error: it quotes the body, which may hold a secure parameter.
     body = undefined;
   }
   if (!isJsonObject(body))
@@ -41,7 +41,7 @@ function strictToken(token: string, next: string | undefined): string {
   return next === ':' ? JSON.stringify(token) : token;
 }
 
-/** A string in brackets is an expression, unless it begins with two. */
+/** Parses a template string. One in square brackets is an expression, unless it starts with `[[`. */
 export function parseString(text: string): Expression {
   if (!text.startsWith('[') || !text.endsWith(']')) return { kind: 'literal', value: text };
   if (text.startsWith('[[')) return { kind: 'literal', value: text.slice(1) };

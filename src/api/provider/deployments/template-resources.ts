@@ -1,4 +1,7 @@
-/** The resources that a template declares: one for each turn of a loop, with its id. */
+/**
+ * Expands a template's resource declarations into resources with ids, one for each iteration of a `copy`
+ * loop.
+ */
 import type { Json, JsonObject } from '../../../base/index.ts';
 import { groupId, SUBSCRIPTION_ID } from '../../protocol/index.ts';
 import type { Evaluator, Frame } from './evaluator.ts';
@@ -8,10 +11,10 @@ import { asObject, asString, invalid, memberOf, UNKNOWN } from './values.ts';
 export interface Resource {
   readonly id: string;
   readonly type: string;
-  /** With the names of its parents. */
+  /** The full name, including the names of its parents. */
   readonly name: string;
   readonly group: string;
-  /** What `dependsOn` and `reference` may call it, in lower case. */
+  /** The lower-case names by which `dependsOn` and `reference` may refer to it. */
   readonly aliases: readonly string[];
   /** Not yet evaluated. */
   readonly definition: JsonObject;
@@ -22,7 +25,7 @@ export interface Expansion {
   readonly evaluator: Evaluator;
   readonly group: string;
   readonly frame: Frame;
-  /** Called for each resource. It may refuse one too many. */
+  /** Called for each resource. It throws if there are too many. */
   readonly count: (definition: JsonObject) => Promise<void>;
 }
 
@@ -55,7 +58,10 @@ export async function expandResources(
   return resources;
 }
 
-/** The symbolic names and loop names of a template, which name no resource if their loop is empty. */
+/**
+ * The symbolic names and loop names of a template's loops. They are valid in `dependsOn` even if the loop is
+ * empty.
+ */
 export function loopNamesOf(declared: Json): Set<string> {
   const names = Object.entries(Object(declared) as JsonObject).flatMap(([symbol, definition]) => {
     const loop = memberOf(definition, 'copy');
@@ -76,7 +82,7 @@ async function locate(
     return asString(await evaluator.evaluate(value, frame));
   };
   let [type, name] = [await field('type'), await field('name')];
-  // Namespaces have a dot. A type without one continues that of the parent.
+  // A namespace contains a dot. A type without a namespace is relative to the parent's type.
   if (parent !== undefined && !/^[^/]*\./.test(type))
     [type, name] = [`${parent.type}/${type}`, `${parent.name}/${name}`];
   if (name.includes(UNKNOWN)) name = type.split('/').slice(1).fill(UNKNOWN).join('/');

@@ -1,4 +1,7 @@
-/** One pass over a template: its resources one at a time, each after its dependencies, then its outputs. */
+/**
+ * Runs one Azure Resource Manager template, for real or as a dry run. It deploys the resources one at a time,
+ * each after its dependencies, and then computes the outputs.
+ */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
 import { ProviderError } from '../http/errors.ts';
 import { type Call, sameName } from '../http/route.ts';
@@ -47,7 +50,10 @@ export interface Result extends Tracked {
   readonly type: string;
 }
 
-/** A skipped resource has a false condition. A nested deployment has outputs. */
+/**
+ * The result of deploying a resource. It is skipped if its condition is false. Only a nested deployment has
+ * outputs.
+ */
 type Outcome = { readonly isSkipped: boolean; readonly outputs?: ReadonlyMap<string, Result> };
 
 const RESOURCES_MAX = 800;
@@ -188,7 +194,8 @@ export class TemplateRun {
       work.raise(secrecy);
       return this.#send(request);
     };
-    // A resource that may not be deployed must not fail the dry run.
+    // Skip the check if the condition is unknown: a resource that might never be deployed must not fail the
+    // dry run.
     if (condition !== UNKNOWN) await this.#step(id, () => work.track(send));
     return { isSkipped: false };
   }
@@ -212,7 +219,8 @@ export class TemplateRun {
       throw invalid(`It depends on '${name}', which the template does not declare.`);
     if (key.includes(UNKNOWN)) return;
     await this.pass.work.step(named.length);
-    // A bare name can fit several resources. It then means the closest to the top, such as the account.
+    // A bare name can match several resources. It then means those whose full name it is, such as the
+    // account.
     const exact = named.filter((resource) => sameName(resource.name, name));
     for (const resource of exact.length > 0 ? exact : named) {
       if (resource !== dependent || named.length === 1) await this.#ensure(resource);
@@ -229,7 +237,10 @@ export class TemplateRun {
     });
   }
 
-  /** Goes through the provider's routes as the deployment's caller, and into the audit log. */
+  /**
+   * Sends a request through the provider's routes as the deployment's caller, and audits it unless it is a
+   * GET. A dry run only checks it.
+   */
   async #send(request: InnerRequest): Promise<Json> {
     const { call, work, correlationId } = this.pass;
     const { provider, caller } = call;
@@ -265,7 +276,7 @@ export class TemplateRun {
     const given = new Map<string, Tracked>();
     const { parameters = {} } = properties;
     const evaluate = (value: Json) => work.track(() => this.#evaluator.evaluate(value, frame));
-    // Each parameter is evaluated alone, so that a secure one does not hide the others.
+    // Evaluate each parameter separately, so that a secure one does not mark the others as secret.
     const whole = isJsonObject(parameters) ? undefined : await evaluate(parameters);
     for (const [key, entry] of Object.entries(asObject(whole?.value ?? parameters))) {
       const { value, secrecy } = whole ? { ...whole, value: entry } : await evaluate(entry);

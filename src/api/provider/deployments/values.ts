@@ -3,12 +3,18 @@ import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts
 import { ProviderError } from '../http/errors.ts';
 import { sameName } from '../http/route.ts';
 
-/** In a dry run, stands for secure parameters and for what only a deployed resource can tell. */
+/**
+ * In a dry run, the placeholder for secure parameters and for values that only a deployed resource can
+ * supply.
+ */
 export const UNKNOWN = '(known at deployment)';
 export const VALUE_CHARACTERS_MAX = 1 << 20;
 const DEPTH_MAX = 64;
 
-/** What a value was computed from. The highest applies. */
+/**
+ * How secret a value's inputs were: not at all, account keys, or secure parameters. The highest level
+ * applies.
+ */
 export const SECRECY = { none: 0, keys: 1, secure: 2 } as const;
 
 export interface Tracked {
@@ -31,7 +37,10 @@ export function invalid(message: string): ProviderError {
   return new ProviderError(400, 'InvalidTemplate', message);
 }
 
-/** Gives a new object a secrecy of its own, which its siblings do not share. */
+/**
+ * Marks a new object with its own secrecy, so that reading one of its siblings does not count as reading a
+ * secret.
+ */
 export function markSecret(value: JsonObject, secrecy: number): JsonObject {
   marked.set(value, secrecy);
   return value;
@@ -41,7 +50,10 @@ export function markOf(value: Json): number {
   return (isJsonObject(value) && marked.get(value)) || SECRECY.none;
 }
 
-/** Values are immutable and share their parts, so each part is measured once. */
+/**
+ * A value's size, depth and secrecy, and whether it contains UNKNOWN. Values are immutable and share their
+ * parts, so each part is measured once and cached.
+ */
 export function measure(value: Json, level = 0): Measures {
   if (typeof value !== 'object' || value === null) {
     const isUnknown = typeof value === 'string' && value === UNKNOWN;
@@ -101,14 +113,15 @@ export const asBool = expecting<boolean>('bool');
 export const asArray = expecting<Json[]>('array');
 export const asObject = expecting<JsonObject>('object');
 
-/** Names the place of a refusal in front of its message. */
+/** Runs `work`, and prefixes the message of a refusal with `place`. */
 export async function within<T>(place: string, work: () => T | Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (cause) {
     const { status, body, message } = ProviderError.from(cause);
     if (status === 500) throw cause;
-    // A chain of dependencies is long, and its end has the cause.
+    // Stop adding prefixes to a long message: a chain of dependencies can be long, and the cause is at its
+    // end.
     const placed = message.length > 1000 ? message : `${place}: ${message}`;
     throw new ProviderError(status, String(body.code), placed, { ...body, message: placed });
   }

@@ -7,12 +7,18 @@ import { typeOfId } from '../resources/resource-types.ts';
 import type { Pass } from './template-run.ts';
 import { canonical, measure, memberOf, UNKNOWN } from './values.ts';
 
-/** The server adds these to an indexing policy and to a collection's indexes. */
+/**
+ * Entries that the server adds to an indexing policy and to a collection's indexes. The comparison ignores
+ * them.
+ */
 const IMPLICIT = /^\{"path":"\/\\"_etag\\"\/\?"\}$|^\{"key":\{"keys":\["_id"\]\}/;
-/** Children have no location or tags of their own, and only accounts have a kind and an identity. */
+/**
+ * Compared only if the resource has them: child resources have no location or tags, and only accounts have a
+ * kind and an identity.
+ */
 const ENVELOPE = ['location', 'tags', 'kind', 'identity'];
 
-/** Only the properties that the template names are compared. */
+/** The what-if result for one resource. Only the properties that the template names are compared. */
 export async function changeOf({ call, work }: Pass, request: InnerRequest): Promise<JsonObject> {
   const { id, apiVersion, body = {} } = request;
   const after = { id, name: id.replace(/^.*\//, ''), type: typeOfId(id), ...body };
@@ -57,7 +63,10 @@ function isSame(path: string, after: Json, before: Json | undefined): boolean {
   );
 }
 
-/** The server lists regions by priority, and columns in an order of its own. */
+/**
+ * Puts a list in a comparable order: the server lists regions by priority, and columns in an order of its
+ * own.
+ */
 function ordered(path: string, all: readonly Json[]): Json[] {
   const explicit = all.filter((one) => !IMPLICIT.test(canonical(one)));
   const key = path.endsWith('.locations')

@@ -1,4 +1,7 @@
-/** The budget of one pass over a template and its nested ones, and the secrecy of the current value. */
+/**
+ * Limits the work of one pass over a template and its nested ones, and tracks whether the value being
+ * computed depends on a secret.
+ */
 import type { Json } from '../../../base/index.ts';
 import { type Runtime, sleep } from '../../../runtime/index.ts';
 import { ProviderError } from '../http/errors.ts';
@@ -8,7 +11,7 @@ const STEPS_MAX = 500_000;
 const STEPS_PER_TURN = 2000;
 const CHARACTERS_PER_STEP = 50;
 
-/** A pass evaluates one thing at a time. */
+/** Not safe for concurrent use: a pass evaluates one value at a time. */
 export class Work {
   /** A dry run changes nothing, and sees no secret. */
   readonly isDry: boolean;
@@ -22,7 +25,7 @@ export class Work {
     this.isDry = isDry;
   }
 
-  /** Charges a step that reads so many characters, and lets other requests run now and then. */
+  /** Charges one step that reads `characters` characters, and periodically yields to other requests. */
   async step(characters = 0): Promise<void> {
     this.#steps += 1 + characters / CHARACTERS_PER_STEP;
     if (this.#steps > STEPS_MAX) throw invalid(`The template needs over ${STEPS_MAX} steps to evaluate.`);
@@ -36,7 +39,10 @@ export class Work {
     this.#secrecy = Math.max(this.#secrecy, secrecy);
   }
 
-  /** Computes a value apart from the current one. An error that may quote a secret loses its message. */
+  /**
+   * Computes a value and tracks its secrecy separately from the enclosing value's. If it fails after reading
+   * a secret, the error's message is withheld, because it may quote the secret.
+   */
   async track(compute: () => Promise<Json>): Promise<Tracked> {
     const outer = this.#secrecy;
     this.#secrecy = SECRECY.none;
