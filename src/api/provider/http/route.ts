@@ -16,9 +16,12 @@ export interface Route {
   readonly path: string;
   /** By default `read` for GET and HEAD, otherwise `write`. */
   readonly right?: Right;
-  /** Management locks do not refuse it. */
+  /** Whether management locks do not apply to the route. */
   readonly ignoresLocks?: boolean;
-  /** Throws the refusals of `run` that it can foresee, and changes nothing. A dry run calls it. */
+  /**
+   * Throws the errors that `run` would throw, as far as they can be foreseen, and changes nothing. A dry run
+   * calls it.
+   */
   readonly check?: (call: Call) => unknown;
   /** May throw ProviderError or DatabaseError. */
   readonly run: (call: Call) => HttpResponse | Promise<HttpResponse>;
