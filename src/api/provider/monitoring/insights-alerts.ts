@@ -48,7 +48,10 @@ export const INSIGHTS_ALERT_ROUTES: readonly Route[] = [
   { method: 'DELETE', path: ACTION_GROUP, run: deleteActionGroup },
 ];
 
-/** Deletes the alerts of the path's resource group, whose action groups are gone already. */
+/**
+ * Deletes the alerts of the resource group that the path names. Call it after the group's action groups are
+ * deleted.
+ */
 export async function deleteAlertsOfGroup(call: Call): Promise<void> {
   for (const { alerts, rule, resource } of allAlerts(call)) {
     if (isInGroup(call)(resource)) await alerts.delete(rule.name);
