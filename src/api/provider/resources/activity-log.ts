@@ -24,7 +24,7 @@ const FIELDS: Readonly<Record<string, (event: Event) => string>> = {
   'status eq': (event) => event.status.value,
 };
 const VERBS: Readonly<Record<string, string>> = { PUT: 'write', PATCH: 'write', DELETE: 'delete' };
-/** A write of one of these goes on after its response, and its outcome has an entry of its own. */
+/** These writes continue after their response, and their outcome gets its own audit entry. */
 const LONG_RUNNING = /\/(databaseAccounts|deployments)\/write$/i;
 
 export const ACTIVITY_LOG_ROUTES: readonly Route[] = [
@@ -58,7 +58,8 @@ async function listEvents(call: Call): Promise<HttpResponse> {
 
 function eventOf(entry: JsonObject) {
   const segments = unescapePath(String(entry.path)).split('/').filter(Boolean);
-  // An action follows the id, whose segments come in pairs. The account's management API counts as one.
+  // An id has an even number of segments, so an odd last one is an action. A whole path into the account's
+  // management API counts as one action.
   const managed = sameName(segments[8] ?? '', 'management');
   const action = segments.splice(managed ? 8 : segments.length - (segments.length % 2)).join('/');
   const resourceId = `/${segments.join('/')}`;

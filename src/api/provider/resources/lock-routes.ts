@@ -28,7 +28,7 @@ export const LOCK_ROUTES: readonly Route[] = [SUBSCRIPTION, GROUP, ...RESOURCE_P
     return [
       { method: 'GET', path: scope + LOCKS, run: listLocks },
       { method: 'GET', path, run: (call) => ok(show(found(find(call), call.id, 'LockNotFound'))) },
-      // An operator works under the locks, and so may not change them.
+      // Locks restrict callers with the right `write`, so changing one needs `administer`.
       { method: 'PUT', path, right: 'administer', ignoresLocks: true, check: readLock, run: put },
       { method: 'DELETE', path, right: 'administer', ignoresLocks: true, run: remove },
     ];

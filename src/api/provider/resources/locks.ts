@@ -3,7 +3,10 @@ import { ProviderError } from '../http/errors.ts';
 import { isWithin } from '../http/route.ts';
 import type { LockRecord } from '../store.ts';
 
-/** A lock covers its scope and all below it, and keeps what contains the scope from being deleted. */
+/**
+ * Throws 409 if a lock forbids the request. A lock covers its scope and everything below it, and also
+ * prevents the deletion of anything that contains its scope.
+ */
 export function demandUnlocked(locks: readonly LockRecord[], method: string, id: string): void {
   if (method === 'GET' || method === 'HEAD') return;
   const lock = locks.find(({ scope, level }) =>

@@ -1,4 +1,4 @@
-/** The lists that know no particular type: resources, and resource providers. */
+/** The generic list routes: all resources, and all resource providers. */
 import { foldedRegionName } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
@@ -13,7 +13,7 @@ import { RESOURCE_TYPES } from './resource-types.ts';
 const ACCOUNT_TYPE = 'Microsoft.DocumentDB/databaseAccounts';
 /** As in Azure, the list has no child resources. */
 const LISTED_TYPES = [ACCOUNT_TYPE, 'Microsoft.Insights/metricAlerts', 'Microsoft.Insights/actionGroups'];
-/** Clients take the first. Every route also accepts any other version. */
+/** Clients use the first of these. Every route also accepts other versions. */
 const API_VERSIONS = ['2025-10-15', '2024-11-15', '2021-10-15'];
 const TERMS = ['resourcegroup eq', 'resourcetype eq', 'name eq', 'location eq'];
 const TAG_TERMS = ['tagname eq', 'tagname startswith', 'tagvalue eq'];
