@@ -16,7 +16,10 @@ export type Location = {
   readonly boundary: string;
 };
 
-/** The boundaries that are not the first word of their regions' names. Each sovereign cloud is one. */
+/**
+ * The data residency boundaries whose name is not the first word of their regions' names. Each sovereign
+ * cloud is a boundary.
+ */
 const BOUNDARIES = {
   ...SOVEREIGN_CLOUDS,
   US: / US\b/,

@@ -1,4 +1,7 @@
-/** The built-in policy definitions, and the geo-fences that their assignments amount to. */
+/**
+ * The built-in policy definitions, and the translation of their assignments into geo-fences, which limit an
+ * account's regions.
+ */
 import { describeViolation, fenceAgainst, type GeoFence } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import { groupId } from '../../protocol/index.ts';

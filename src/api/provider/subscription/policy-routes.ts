@@ -28,7 +28,7 @@ export const POLICY_ROUTES: readonly Route[] = [
     return [
       { method: 'GET', path: scope + ASSIGNMENTS_PATH, run: listAssignments },
       { method: 'GET', path, run: (call) => ok(found(find(call), call.id, 'PolicyAssignmentNotFound')) },
-      // An operator works under the policies, and so may not change them.
+      // Policies restrict callers with the right `write`, so changing one needs `administer`.
       { method: 'PUT', path, right: 'administer', run: assign },
       { method: 'DELETE', path, right: 'administer', run: unassign },
     ];

@@ -1,4 +1,7 @@
-/** What clients need around the provider: the subscription, its locations and its resource groups. */
+/**
+ * The Resource Manager routes that clients need besides the provider's own: the subscription, its locations
+ * and its resource groups.
+ */
 import { foldedRegionName } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
