@@ -1,3 +1,12 @@
+/**
+ * A region that trims its log past writes that a peer lacks can give them to that peer only as a checkpoint,
+ * and two checkpoints cannot be merged. So two regions must never each trim writes that the other lacks. To
+ * prevent that, a region first announces such a trim in the account directory, which refuses it unless the
+ * region holds all writes that the others have announced (decision 142).
+ *
+ * `base` is the version vector of the writes that a trim removes, and `holds` that of the writes which the
+ * region has. A write is *stable* once every region has it, and *committed* once no failover can undo it.
+ */
 import {
   type AnnouncedTrim,
   type ContainerRecord,
@@ -59,7 +68,7 @@ export class TrimAnnouncer {
     return trims?.find(({ region }) => region === this.#context.region);
   }
 
-  /** The regions that keep `origin` from announcing a trim while it has only `holds`. */
+  /** The regions that have announced to trim writes which `origin` lacks. They block its announcement. */
   blockers(record: PartitionRecord, origin: Origin, holds: VersionVector): string[] {
     return regionsTrimmedPast(this.#context.directory.state, record, origin, holds);
   }

@@ -1,6 +1,6 @@
 /**
- * Expands a template's resource declarations into resources with ids, one for each iteration of a `copy`
- * loop.
+ * Expands the resource declarations of an Azure Resource Manager template into resources with ids, one for
+ * each iteration of a `copy` loop.
  */
 import type { Json, JsonObject } from '../../../base/index.ts';
 import { groupId, SUBSCRIPTION_ID } from '../../protocol/index.ts';
