@@ -3,7 +3,8 @@ import { createServer } from 'node:net';
 /** The first of ten free ports in a row, as the port plan of `orrery start` wants them. */
 export async function freePorts() {
   for (let attempt = 0; attempt < 50; attempt++) {
-    const first = 20_000 + Math.floor(Math.random() * 20_000);
+    // Below the range from which the system gives out ports.
+    const first = 20_000 + Math.floor(Math.random() * 12_000);
     const free = await Promise.all(Array.from({ length: 10 }, (_, index) => isFree(first + index)));
     if (free.every(Boolean)) return first;
   }

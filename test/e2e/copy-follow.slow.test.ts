@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Account, connectionTo, orrery, startCopy } from './kit/copy-accounts.ts';
+import { freeAddress } from './kit/free-address.ts';
 import { manage, pause } from './kit/server-process.ts';
 import { keyHeader } from './kit/sql-client.ts';
 
@@ -11,13 +12,15 @@ const WAIT = { timeout: 60_000, interval: 200 };
 
 async function startAccounts(...targetFlags) {
   const folder = await mkdtemp(join(tmpdir(), 'orrery-follow-'));
-  const source = new Account(folder, 'source', '--regions', 'One');
-  const target = new Account(folder, 'target', ...targetFlags);
+  const source = new Account(folder, 'source', '--apis', 'sql', '--regions', 'One');
+  const target = new Account(folder, 'target', '--apis', 'sql', ...targetFlags);
   onTestFinished(async () => {
     await Promise.all([source.stop(), target.stop()]);
     await rm(folder, { recursive: true });
   });
-  await Promise.all([source.start(), target.start()]);
+  // While a server is down, any other test could get a port that the system had chosen for it.
+  const portFrom = async (first) => (await freeAddress(first, 400)).split(':')[1];
+  await Promise.all([source.start(await portFrom(11_000)), target.start(await portFrom(11_500))]);
   await source.client.makeContainer('shop', 'orders', 4000);
   return { source, target, state: join(folder, 'state.json') };
 }

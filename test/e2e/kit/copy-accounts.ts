@@ -39,8 +39,8 @@ export class Account {
   }
 
   /** A second start takes the port of the first. */
-  async start(): Promise<void> {
-    const port = this.ready === undefined ? '0' : new URL(this.ready.endpoint).port;
+  async start(firstPort = '0'): Promise<void> {
+    const port = this.ready === undefined ? firstPort : new URL(this.ready.endpoint).port;
     this.server = new ServerProcess([...this.#flags, '--port', port]);
     this.ready = JSON.parse(await this.server.firstLine());
     this.client ??= new SqlClient(this.ready.endpoint);

@@ -221,8 +221,8 @@ describe('the sum of runs', () => {
     const taken = await runOf([{ term: 'a', number: 1, isRemoved: true }]);
     if (given === undefined || taken === undefined) throw new Error('runs have postings');
     expect(read([given, taken], ALL)).toEqual([]);
-    expect(() => read([taken, taken], ALL)).toThrow('taken away once');
-    expect(() => compact([taken, taken], LIMITS)).toThrow('taken away once');
+    expect(() => read([taken, taken], ALL)).toThrow('additions and removals');
+    expect(() => compact([taken, taken], LIMITS)).toThrow('additions and removals');
   });
 
   test('overlapping lists of many blocks are merged, and removals cancel additions', async () => {
