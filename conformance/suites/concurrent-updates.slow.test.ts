@@ -134,28 +134,10 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       }
     });
 
-    test('a MongoDB update that changes nothing in its region keeps its turn, and causes no event', async () => {
-      const [west, east] = collections('idle');
-      await west.insertOne({ _id: 1, x: 1, y: 0 });
-      const stream = west.watch();
-      await stream.tryNext();
-      await duringCut(async () => {
-        await east.updateOne({ _id: 1 }, { $set: { x: 2 } });
-        await east.updateOne({ _id: 1 }, { $set: { y: 2 } });
-        await west.updateOne({ _id: 1 }, { $set: { y: 1 } });
-        expect(await west.updateOne({ _id: 1 }, { $set: { x: 1 } })).toMatchObject({ modifiedCount: 0 });
-        await west.insertOne({ _id: 2 });
-        const events = [await stream.next(), await stream.next()];
-        expect(events.map(({ operationType }) => operationType)).toEqual(['update', 'insert']);
-        await stream.close();
-      });
-      for (const side of [west, east]) expect(await side.findOne({ _id: 1 })).toEqual({ _id: 1, x: 1, y: 1 });
-    });
-
-    test.each(['alone', 'first'])(
-      'a transaction keeps the turn of such an update, if it comes %s',
+    test.each(['outside a transaction', 'alone in a transaction', 'before an insert in a transaction'])(
+      'a MongoDB update that changes nothing keeps its turn, and causes no event, %s',
       async (place) => {
-        const [west, east] = collections(`idle-${place}`);
+        const [west, east] = collections(`idle-${place.split(' ')[0]}`);
         const client = west.db.client;
         await west.insertOne({ _id: 1, x: 1, y: 0 });
         const stream = west.watch();
@@ -164,13 +146,15 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
           await east.updateOne({ _id: 1 }, { $set: { x: 2 } });
           await east.updateOne({ _id: 1 }, { $set: { y: 2 } });
           await west.updateOne({ _id: 1 }, { $set: { y: 1 } });
-          await client.withSession((session) =>
-            session.withTransaction(async () => {
-              await west.updateOne({ _id: 1 }, { $set: { x: 1 } }, { session });
-              if (place === 'first') await west.insertOne({ _id: 2 }, { session });
-            }),
-          );
-          if (place === 'alone') await west.insertOne({ _id: 2 });
+          const hasInsert = place.startsWith('before');
+          const work = async (session?) => {
+            const result = await west.updateOne({ _id: 1 }, { $set: { x: 1 } }, { session });
+            expect(result.modifiedCount).toBe(0);
+            if (hasInsert) await west.insertOne({ _id: 2 }, { session });
+          };
+          if (place.startsWith('outside')) await work();
+          else await client.withSession((session) => session.withTransaction(work));
+          if (!hasInsert) await west.insertOne({ _id: 2 });
           const events = [await stream.next(), await stream.next()];
           expect(events.map(({ operationType }) => operationType)).toEqual(['update', 'insert']);
           await stream.close();
