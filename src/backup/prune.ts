@@ -37,7 +37,7 @@ export interface Pruning {
 }
 
 const OWN_BLOB = /^\d+(\.account|-\d+-\d+\.entries|-\d+-\w+\.checkpoint)$/;
-/** A file is rewritten once this share of its entries is obsolete, which bounds write amplification. */
+/** A file is rewritten once this share of its bytes is obsolete, which bounds write amplification. */
 const OBSOLETE_SHARE_MIN = 0.25;
 
 /**
@@ -150,8 +150,20 @@ async function shortenLog(blobs: BlobStore, chain: Chain, number: PartitionNumbe
   log.head = cut + 1;
   log.files = log.files.filter(({ lastLsn }) => lastLsn > cut);
   const [file] = log.files;
-  if (file && log.head - file.firstLsn >= OBSOLETE_SHARE_MIN * (file.lastLsn + 1 - file.firstLsn))
+  if (file && (await isWorthRewriting(blobs, file, log.head)))
     log.files[0] = await copyFrom(blobs, file, log.head, entriesName(chain, number, log.head));
+}
+
+/** Weighs the entries before `head` by their bytes, because a few large ones can outweigh many small ones. */
+async function isWorthRewriting(blobs: BlobStore, file: EntriesFile, head: Lsn): Promise<boolean> {
+  if (head <= file.firstLsn) return false;
+  let [lsn, obsoleteBytes] = [file.firstLsn, 0];
+  for await (const block of readBlocks(blobs, file.name, file.sizeBytes)) {
+    for (const entry of entriesIn(block)) if (lsn++ < head) obsoleteBytes += entry.length;
+    if (obsoleteBytes >= OBSOLETE_SHARE_MIN * file.sizeBytes) return true;
+    if (lsn >= head) break;
+  }
+  return false;
 }
 
 /** Copies a file's entries from `firstLsn` on into a new blob. */

@@ -44,7 +44,8 @@ async function start() {
   const hasCheckpoint = (path, lsn) =>
     readdirSync(path).some((name) => name.endsWith('.checkpoint') && Number(name.split('-')[1]) >= lsn);
   /** Writes 500 KB over one item, which then is small, waits for its checkpoint, and copies both. */
-  async function overwrite(writer) {
+  async function overwrite(writer, smallWrites = 0) {
+    for (let count = 0; count < smallWrites; count++) await items.put(server.client, 'hot', '');
     for (let count = 0; count < 25; count++) await items.put(server.client, 'hot', 'x'.repeat(20_000));
     const lsn = items.count;
     await eventually(async () => {
@@ -72,7 +73,8 @@ test('the folder stays bounded under overwrites, and restores what it keeps', as
   writeFileSync(`${to}/notes.txt`, 'mine');
   const moments = [await overwrite(writer)];
   for (let round = 0; round < 3; round++) {
-    moments.push(await overwrite(writer));
+    // In the first round, the obsolete entries are few, but half of their file's bytes.
+    moments.push(await overwrite(writer, round === 0 ? 150 : 0));
     const expectedBytes = sizeOf(to) - (await writer.prune(moments.at(-2).atMs));
     await writer.sweep();
     expect(sizeOf(to), 'but for the catalog').toBeCloseTo(expectedBytes, -4);
