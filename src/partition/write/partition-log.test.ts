@@ -49,6 +49,14 @@ test('the log of a split child continues that of its parent, over several genera
   expect(await readAll(grandchild, 6)).toBe('fg');
 });
 
+test('a child whose log was replaced by a seed refuses to read what its parent still keeps', async () => {
+  await log.append(2, 0, [bytes('a'), bytes('b')]);
+  const [child, sibling] = [new PartitionLog(log, 3, [2]), new PartitionLog(log, 4, [2])];
+  await child.startAt(10);
+  await expect(child.read(1, 1 << 20)).rejects.toThrow(RangeError);
+  expect(await readAll(sibling)).toBe('ab');
+});
+
 test('peers get only the changes to the items of a child from the entries of its ancestors', async () => {
   const entry = (n: number, itemKey: string) => {
     const head = { dot: { origin: 1, n }, context: new VersionVector(), time: 1 };

@@ -97,6 +97,9 @@ export class PartitionLog {
 
   /** See Log.read. One read does not cross the end of an ancestor's part. */
   read(fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]> {
+    // An ancestor keeps its entries for the siblings. After a seed, they are no longer this partition's.
+    if (this.#ancestors.length > 0 && fromLsn < this.head())
+      return Promise.reject(new RangeError(`the log of partition ${this.#number} begins after ${fromLsn}`));
     let before = 0;
     for (const ancestor of this.#ancestors) {
       const length = this.#log.tail(ancestor);
