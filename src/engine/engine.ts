@@ -213,7 +213,7 @@ export interface QueryRequest extends FeedScope {
 }
 
 export interface KeyDeletion extends FeedScope {
-  /** A deletion that cannot end in time returns `isUnfinished`, instead of timing out. */
+  /** A deletion that cannot end in time does not time out. At cluster version 1 it returns `isUnfinished`. */
   readonly maySuspend?: boolean;
 }
 

@@ -14,6 +14,7 @@ import type { Positions } from './changes/positions.ts';
 import type { PartitionHistory } from './checkpoint/partition-history.ts';
 import type { ItemKey } from './codec/item-key.ts';
 import type { Position } from './codec/record.ts';
+import type { KeyDeletions } from './deletion/key-deletions.ts';
 import type { CollectionHorizon, Horizon } from './gc/horizon.ts';
 import type { UnsettledItems } from './gc/unsettled-items.ts';
 import type { IndexRuns } from './indexing/index-runs.ts';
@@ -61,6 +62,7 @@ export interface PartitionReader
   /** The items that have merge state besides their visible version. */
   readonly unsettled: UnsettledItems;
   readonly expiry: ExpiryRule;
+  readonly deletions: KeyDeletions;
   /** The expired items that are still in the store. */
   readonly due: DueItems;
   readonly retries: RetryTable;
@@ -92,7 +94,10 @@ export interface PartitionWriter extends PartitionReader {
   /** Begins a transaction on one logical partition. One that is never committed needs no clean-up. */
   begin(epk: EffectivePartitionKey, at?: CommitPoint): Transaction;
   readonly keepsHistory: boolean;
-  readonly writes: Pick<LocalWrites, 'commitPoint' | 'changesOf' | 'expire' | 'reportVisibility'>;
+  readonly writes: Pick<
+    LocalWrites,
+    'commitPoint' | 'changesOf' | 'expire' | 'reportVisibility' | 'deleteKey' | 'deleteHidden'
+  >;
   readonly sequencer: Pick<Sequencer, 'commit'>;
 }
 

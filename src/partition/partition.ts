@@ -26,6 +26,7 @@ import { decodeEntry } from './codec/entry.ts';
 import type { ItemKey } from './codec/item-key.ts';
 import { decodePosition, type Position, START } from './codec/record.ts';
 import { manifestKey, positionKey } from './codec/store-key.ts';
+import { KeyDeletions } from './deletion/key-deletions.ts';
 import { CollectionHorizon, type Horizon } from './gc/horizon.ts';
 import type { UnsettledItems } from './gc/unsettled-items.ts';
 import { familyIn, holds } from './host/split-lineage.ts';
@@ -65,6 +66,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   readonly #items: PartitionItems;
   readonly horizon: CollectionHorizon;
   readonly expiry: ExpiryRule;
+  readonly deletions: KeyDeletions;
   readonly rollback: Rollback;
   readonly modelKeys: UniqueKeyChanges;
   readonly due: DueItems;
@@ -85,6 +87,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     this.index = new IndexRuns(manifest === undefined ? NO_RUNS : decodeManifest(manifest));
     this.history = options.history;
     this.applied = new AppliedPosition(this.#flushed, options.origin, options.descent);
+    this.deletions = new KeyDeletions(this.applied, () => this.rollback.fences);
     this.indexes = new PartitionIndexes(options, this.applied);
     this.#items = new PartitionItems({
       ...options,
@@ -151,7 +154,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   }
 
   shown(item: HeldItem | undefined): StoredPut | undefined {
-    return this.expiry.shown(item?.visible);
+    return this.deletions.hides(item) ? undefined : this.expiry.shown(item?.visible);
   }
 
   keyOf(number: Incarnation): ItemKey | undefined {
@@ -201,7 +204,13 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   }
 
   #noteChange(key: ItemKey, old: StoredPut | undefined, now: StoredPut | undefined, isNew: boolean): void {
-    this.#options.versions?.note(this, key, old, now);
+    if (now !== undefined) this.deletions.note(key, now.incarnation);
+    this.#options.versions?.note(
+      this,
+      key,
+      this.deletions.ends(key, old?.incarnation) ? undefined : old,
+      now,
+    );
     if (old !== now) this.indexes.vectors?.note(this.applied.lsn, old?.incarnation, now?.incarnation);
     this.#options.onDirty(this, now?.body.length ?? 0, isNew ? (old ? 'changed' : 'created') : 'waiting');
   }

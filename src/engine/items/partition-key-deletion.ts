@@ -1,4 +1,4 @@
-import { type Directory, demandWriteRole, isSealed } from '../../account/index.ts';
+import { clusterVersionOf, type Directory, demandWriteRole, isSealed } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type ItemKey, itemKey, type PartitionHost, type PartitionWriter } from '../../partition/index.ts';
 import { completeKey, effectivePartitionKey, partitionKeyRange } from '../../resource/index.ts';
@@ -28,15 +28,17 @@ type TimeLeft = () => number;
 
 /** Items deleted at a time, so that their log entries share a group. */
 const CHUNK = 100;
+/** A logical partition with more items and tombstones than this is deleted in the background. */
+const FOREGROUND_ITEMS_MAX = 1000;
 /** The interval between retries of a delete that the staleness bound has refused. */
 const ROOM_RETRY_MS = 20;
 /** The share of its time that a deletion which may be suspended leaves for its last chunk and its answer. */
 const RESERVE_SHARE = 0.3;
 
 /**
- * Deletes every item of one logical partition that this region has, after waiting for the session token. It
- * stops at the operation's deadline. Items deleted until then stay deleted, and a repeated request deletes
- * more.
+ * Deletes every item of one logical partition that this region has, after waiting for the session token. One
+ * log entry hides all items of a large one (decision 055). A small one is deleted item by item while there is
+ * time. At cluster version 1 every one is, and a repeated request deletes what the deadline has left.
  */
 export function deletePartitionKey(options: DeletionOptions, scope: KeyDeletion): Promise<KeyDeletionResult> {
   const { runtime, operationTimeoutMs } = options;
@@ -65,15 +67,37 @@ async function deleteAll(
   const write = (step: () => Promise<void>) => withinBound(options, leftMs, step);
   let charge = 0;
   const head = () => headOf(directory.state, handle, record, partition, Math.max(1, charge));
+  const mayHide = clusterVersionOf(directory.state) >= 2;
+  const hideAll = async () => {
+    const highest = await options.host.highestNumbers(partition, epk);
+    await write(() => {
+      containers.requireOpen(place.handle, record, partition);
+      return partition.writes.deleteKey(epk, highest);
+    });
+    charge += createCharge(0);
+    return head();
+  };
+  if (mayHide && (await isLarge(options.host, partition, epk))) return hideAll();
   const isDue = () =>
     scope.maySuspend === true && charge > 0 && leftMs() < RESERVE_SHARE * options.operationTimeoutMs;
   for await (const keys of keysOf(options, { handle, partition, key })) {
-    if (isDue()) return { ...head(), isUnfinished: true };
+    if (isDue()) return mayHide ? hideAll() : { ...head(), isUnfinished: true };
     await Promise.all(keys.map((one) => write(() => items.deleteByKey(place.handle, record, one))));
     await write(() => takeAwayExpired(directory, partition, keys));
     charge += keys.length * createCharge(0);
   }
   return head();
+}
+
+async function isLarge(host: PartitionHost, partition: PartitionWriter, epk: string): Promise<boolean> {
+  // '0' is the character after the slash.
+  const scan = { from: itemKey(epk, ''), to: `${epk}0`, reverse: false, batchSize: CHUNK };
+  let count = 0;
+  for await (const rows of host.scanKeys(partition, scan)) {
+    count += rows.length;
+    if (count > FOREGROUND_ITEMS_MAX) return true;
+  }
+  return false;
 }
 
 /**

@@ -23,6 +23,7 @@ import type { Store } from '../../store/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import { type Change, decodeEntry, type Entry, type EntryHead, peekDot } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
+import { isWholeKey } from '../codec/key-deletion-record.ts';
 import { holds } from '../host/split-lineage.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
@@ -144,7 +145,7 @@ class AllVersions implements ChangeScan {
     const { changes, replaced } = entry;
     const start = this.told.length;
     for (const [place, { itemKey, operation }] of changes.entries()) {
-      if (operation.kind === 'refer' || !holds(this.#request.range, itemKey)) continue;
+      if (operation.kind === 'refer' || isWholeKey(itemKey) || !holds(this.#request.range, itemKey)) continue;
       if (operation.time < this.#request.since) continue;
       if (isFenced(this.#partition.rollback.fences, itemKey, dot)) continue;
       const item = glance(this.#partition, this.#store, itemKey);

@@ -17,9 +17,9 @@ export function recorded(changes: readonly Change[], items: Recorded): Entry {
   const ended = new Set<ItemKey>();
   const replaced = changes.map(({ itemKey, operation }): Dot | undefined => {
     const item = items.lookup(itemKey);
-    // An expiry or a settle may be about an item that is hidden, because it has expired or is suppressed.
+    // The other kinds may be about a hidden item: it has expired, is suppressed, or its key is being deleted.
     const visible =
-      operation.kind === 'expire' || operation.kind === 'settle' ? candidateOf(item) : items.shown(item);
+      operation.kind === 'put' || operation.kind === 'refer' ? items.shown(item) : candidateOf(item);
     const isThere = !ended.has(itemKey);
     if (operation.kind === 'delete' || operation.kind === 'expire') ended.add(itemKey);
     return isThere ? visible?.dot : undefined;

@@ -113,7 +113,8 @@ class NewestVersions implements ChangeScan {
     if (item === undefined) return;
     // An item that lost a unique value to another is still reported, because it can become visible again
     // without a further write.
-    const put = this.#partition.expiry.shown(candidateOf(item));
+    const { deletions, expiry } = this.#partition;
+    const put = deletions.hides(item) ? undefined : expiry.shown(candidateOf(item));
     // An entry older than `since` may be the last of several merged patches, to which newer ones deferred.
     if (Math.max(time, put?.time ?? 0) < this.#request.since) return;
     this.basedOn = Math.max(this.basedOn, item.lsn);

@@ -15,6 +15,7 @@ import {
 import { type HeldItem, isSuppressed } from '../cache/item-cache.ts';
 import type { ItemKey } from './item-key.ts';
 import { decodeOtherParts, encodeOtherParts, type OtherPart } from './joint-record.ts';
+import { decodeKeyDeletions, encodeKeyDeletions, type KeyDeletionRecord } from './key-deletion-record.ts';
 import { readPut } from './put-record.ts';
 
 /**
@@ -37,6 +38,8 @@ export interface Position {
   readonly fenceGeneration: number;
   /** The entries that this partition's transactions have in the shard's partitions; see other-parts.ts. */
   readonly otherParts: readonly OtherPart[];
+  /** The deletions of logical partitions that have not finished; see key-deletions.ts. */
+  readonly keyDeletions: readonly KeyDeletionRecord[];
 }
 
 export const START: Position = {
@@ -49,6 +52,7 @@ export const START: Position = {
   unsettled: 0,
   fenceGeneration: 0,
   otherParts: [],
+  keyDeletions: [],
 };
 
 const FORMAT = 1;
@@ -58,9 +62,11 @@ export function encodePosition(position: Position): Buffer {
   position.vector.encode(writer);
   writer.f64(position.time).uint(position.sequence);
   writer.uint(position.itemCount).uint(position.itemBytes).uint(position.unsettled);
-  const { fenceGeneration, otherParts } = position;
-  if (fenceGeneration > 0 || otherParts.length > 0) writer.uint(fenceGeneration);
-  if (otherParts.length > 0) encodeOtherParts(writer, otherParts);
+  const { fenceGeneration, otherParts, keyDeletions } = position;
+  const hasLists = otherParts.length > 0 || keyDeletions.length > 0;
+  if (fenceGeneration > 0 || hasLists) writer.uint(fenceGeneration);
+  if (hasLists) encodeOtherParts(writer, otherParts);
+  if (keyDeletions.length > 0) encodeKeyDeletions(writer, keyDeletions);
   return writer.finish();
 }
 
@@ -77,6 +83,7 @@ export function decodePosition(bytes: Uint8Array): Position {
     unsettled: reader.uint(),
     fenceGeneration: reader.remaining === 0 ? 0 : reader.uint(),
     otherParts: reader.remaining === 0 ? [] : decodeOtherParts(reader),
+    keyDeletions: reader.remaining === 0 ? [] : decodeKeyDeletions(reader),
   };
 }
 

@@ -5,6 +5,7 @@ import type { Store } from '../../store/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey } from '../codec/store-key.ts';
+import { sweepDeletions } from '../deletion/sweep.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
 import { DuplicateUpserts } from '../unique/duplicate-upserts.ts';
 import { isLostForGood } from '../write/cascaded-deletes.ts';
@@ -43,7 +44,7 @@ export interface GarbageCollectorOptions {
   readonly backpressure: () => Promise<void> | undefined;
 }
 
-/** Drops merge state that is causally stable, and removes expired and permanently suppressed items. */
+/** Drops causally stable merge state, and removes expired, deleted and permanently suppressed items. */
 export class GarbageCollector {
   readonly #options: GarbageCollectorOptions;
   readonly #duplicates = new DuplicateUpserts();
@@ -63,6 +64,8 @@ export class GarbageCollector {
       // A region that is still catching up must not write, and has nothing stable until it has caught up.
       if (partition.unique !== undefined && stableIn(partition).total() > 0)
         await reportVisibility(partition, isOurs);
+      if (partition.deletions.all.length > 0)
+        await sweepDeletions(partition, { ...this.#options, stable: stableIn(partition), isOurs });
       if (partition.unsettled.overgrown.size > 0 && !partition.isEnded) await compactHistories(partition);
       if (partition.isEnded) continue;
       const { expiry } = partition;

@@ -1,17 +1,18 @@
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import type { Indexer } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type { EpkRange } from '../../resource/index.ts';
+import type { EffectivePartitionKey, EpkRange } from '../../resource/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
 import { type ItemVersions, readVersions } from '../changes/all-versions.ts';
 import type { ChangesRequest } from '../changes/change-scan.ts';
 import { type ChangedItems, readNewest } from '../changes/newest-versions.ts';
 import { stateKey } from '../codec/store-key.ts';
+import { highestNumbers } from '../deletion/key-numbers.ts';
 import type { Partition } from '../partition.ts';
 import type { FlushablePartition, PartitionReader } from '../partition-interfaces.ts';
 import type { EarlierVersions } from '../read/earlier-versions.ts';
 import { type KeyedText, type KeyScan, scanKeys } from '../read/key-scan.ts';
-import { openSource, type SourceView } from '../read/partition-source.ts';
+import { keyListing, openSource, type SourceView } from '../read/partition-source.ts';
 import type { OpenedListener, PartitionTable, ReplicatedPartition } from '../replicated-partition.ts';
 import { receiveTogether } from '../write/receive.ts';
 import { rollBackAll } from '../write/rollback.ts';
@@ -77,6 +78,11 @@ export class PartitionHost implements PartitionTable {
   /** Opens a read-only snapshot for a query; see `SourceView`. */
   openSource(partition: PartitionReader, view: SourceView = {}): Promise<QuerySource> {
     return openSource(partition, this.#shared.options.store, this.#shared.dependencies, view);
+  }
+
+  /** The argument of `LocalWrites.deleteKey`. */
+  highestNumbers(partition: PartitionReader, epk: EffectivePartitionKey): Promise<number[]> {
+    return highestNumbers(keyListing(partition, this.#shared.options.store, this.#shared.dependencies), epk);
   }
 
   scanBackpressure(partition: PartitionReader): Promise<void> | undefined {

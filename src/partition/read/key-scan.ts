@@ -6,6 +6,7 @@ import type { Store } from '../../store/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { settledNumber } from '../codec/record.ts';
 import { keyText, stateKey } from '../codec/store-key.ts';
+import { endedBy } from '../deletion/key-deletions.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import { DocumentLoader } from './document-loader.ts';
 import { loadItem } from './item-loader.ts';
@@ -43,9 +44,10 @@ export async function* scanKeys(
     .sort(compare);
   const shadowed = new Set(dirty.map(({ key }) => key));
   const shown = partition.expiry.asOfNow();
-  const expires = partition.expiry.hides;
+  const deletions = partition.deletions.inForce;
+  const mayHide = partition.expiry.hides || deletions.length > 0;
   const rowOf = (key: ItemKey, put: StoredPut | undefined): KeyedText => {
-    const body = shown(put)?.body;
+    const body = put && !endedBy(deletions, key, put.incarnation) ? shown(put)?.body : undefined;
     return { key, text: body && asBuffer(body) };
   };
   const { number } = partition;
@@ -61,7 +63,7 @@ export async function* scanKeys(
     const documents = await loader.load(current.map(({ state }) => settledNumber(state)));
     const rows = current.map(({ key }, index) => {
       const document = documents[index];
-      if (document !== undefined && !expires) return { key, text: document.text };
+      if (document !== undefined && !mayHide) return { key, text: document.text };
       return rowOf(key, document?.put ?? loadItem(snapshot, number, key)?.visible);
     });
     const beyond = last === undefined ? -1 : dirty.findIndex((item) => compare(item, last) > 0);

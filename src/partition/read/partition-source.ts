@@ -34,6 +34,8 @@ import { type DirtyItem, termsOf } from '../cache/dirty-item.ts';
 import { impliedValues } from '../cache/dirty-lookup.ts';
 import { documentKey, kindEnd, manifestKey, trailingNumber } from '../codec/store-key.ts';
 import { StoredDocument } from '../codec/stored-document.ts';
+import { endedBy } from '../deletion/key-deletions.ts';
+import { type KeyListing, listNumbers } from '../deletion/key-numbers.ts';
 import { commonCoverage } from '../indexing/index-conversion.ts';
 import { type BlockCache, IndexReader } from '../indexing/index-reader.ts';
 import {
@@ -85,7 +87,7 @@ export interface SourceView {
   readonly overlayNow?: () => TransactionOverlay;
   /** Includes unindexed items, for listings of all items. Only scans of numbers return them. */
   readonly withUnindexed?: boolean;
-  /** Includes expired items that have not been removed yet, for callers that remove them. */
+  /** Includes items that have expired or whose key is being deleted, for callers that remove them. */
   readonly withExpired?: boolean;
   /** The caller wants only the items that match. The source may show others in an outdated state. */
   readonly matching?: Filter;
@@ -122,6 +124,12 @@ export async function openSource(
     const { matching: _, backpressure: __, ...whole } = view;
     return wait.then(() => openSource(partition, store, dependencies, whole));
   }
+  const deletions = view.withExpired === true ? [] : partition.deletions.inForce;
+  const unlisted = deletions.find(({ isListed }) => !isListed);
+  if (unlisted !== undefined) {
+    await listNumbers(keyListing(partition, store, dependencies), unlisted);
+    return openSource(partition, store, dependencies, view);
+  }
   // The views of an ended partition may be deleted at any time, and its expiry index may be incomplete.
   partition.demandOpen();
   const overlay = view.overlayNow?.() ?? view.overlay;
@@ -130,10 +138,11 @@ export async function openSource(
   const unstored = found ?? partition.dirty.list();
   if (unstored.length < partition.dirty.size) source.allowOutdated(partition.dirty);
   const shown = view.withExpired === true ? (put?: StoredPut) => put : partition.expiry.asOfNow();
+  const isShown = (key: string, put: StoredPut) => !!shown(put) && !endedBy(deletions, key, put.incarnation);
   const { indexer } = partition;
   const { lsn } = partition.applied;
   try {
-    await source.correct(unstored, shown, indexer);
+    await source.correct(unstored, isShown, indexer);
     if (overlay !== undefined) source.lay(overlay, indexer);
     await partition.settled(lsn);
     return source;
@@ -141,6 +150,11 @@ export async function openSource(
     await source.close();
     throw error;
   }
+}
+
+export function keyListing(partition: PartitionReader, store: Store, shared: SourceDependencies): KeyListing {
+  const view = { withUnindexed: true, withExpired: true };
+  return { open: () => openSource(partition, store, shared, view), turn: shared.turn };
 }
 
 class PartitionSource implements QuerySource {
@@ -190,8 +204,9 @@ class PartitionSource implements QuerySource {
     this.#documents = new DocumentLoader(partition, this.#snapshot);
     this.lsn = partition.applied.lsn;
     this.#fenceGeneration = partition.applied.fenceGeneration;
-    const hidesExpired = partition.expiry.hides && view.withExpired !== true;
-    this.#hidden = new HiddenNumbers(hidesExpired ? partition.due.copy() : undefined);
+    const expired = partition.deletions.inForce.map(({ numbers }) => numbers);
+    if (partition.expiry.hides) expired.push(partition.due.copy());
+    this.#hidden = new HiddenNumbers(view.withExpired === true ? [] : expired);
     this.#passing = { hidden: this.#hidden, turn };
     this.#vectors = partition.indexes.vectors;
     const { indexer } = partition;
@@ -208,7 +223,7 @@ class PartitionSource implements QuerySource {
   /** Overlays the snapshot with the items that were dirty when it was taken. */
   async correct(
     unstored: readonly DirtyItem[],
-    shown: (visible: StoredPut | undefined) => StoredPut | undefined,
+    isShown: (key: string, visible: StoredPut) => boolean,
     indexer: Indexer,
   ): Promise<void> {
     for (let place = 0; place < unstored.length; place++) {
@@ -223,7 +238,7 @@ class PartitionSource implements QuerySource {
       if (visible === undefined || this.#isLeftOut(visible)) continue;
       const isKnown = dirty.terms?.indexer === indexer;
       const terms = isKnown ? dirty.termsBy(indexer) : () => dirty.termsBy(indexer);
-      const items = shown(visible) === undefined ? this.#expired : this.#dirty;
+      const items = isShown(item.key, visible) ? this.#dirty : this.#expired;
       items.set(visible.incarnation, new UnstoredItem(item.key, visible, terms));
     }
   }

@@ -17,7 +17,7 @@ function makeScan(): PostingScan {
 }
 
 function passing() {
-  const hidden = new HiddenNumbers(undefined);
+  const hidden = new HiddenNumbers([]);
   for (let number = 0; number < LAST; number++) hidden.add(number);
   const state = { turns: 0, hidden, turn: async () => void state.turns++ };
   return state;

@@ -25,20 +25,22 @@ const MERGE_WORK_PER_POSTING = 4;
 
 /** The item numbers whose stored version a query must skip, because it is outdated or expired. */
 export class HiddenNumbers {
-  readonly #expired: NumberSet | undefined;
+  readonly #expired: readonly NumberSet[];
   readonly #others = new Set<ItemNumber>();
 
-  /** `expired` is undefined if the source hides no expired items. */
-  constructor(expired: NumberSet | undefined) {
-    this.#expired = expired?.isEmpty === true ? undefined : expired;
+  /** The items of a logical partition that is being deleted count as `expired` too. */
+  constructor(expired: readonly NumberSet[]) {
+    this.#expired = expired.filter(({ isEmpty }) => !isEmpty);
   }
 
   get isEmpty(): boolean {
-    return this.#others.size === 0 && this.#expired === undefined;
+    return this.#others.size === 0 && this.#expired.length === 0;
   }
 
   has(number: ItemNumber): boolean {
-    return this.#others.has(number) || this.#expired?.has(number) === true;
+    if (this.#others.has(number)) return true;
+    for (const numbers of this.#expired) if (numbers.has(number)) return true;
+    return false;
   }
 
   /** Whether the item is hidden only because it has expired. */
@@ -48,8 +50,8 @@ export class HiddenNumbers {
 
   /** Yields the numbers for which `isExpired` holds, up to `count` at a time. */
   *expired(count: number): Generator<ItemNumber[]> {
-    const left = this.#expired?.copy();
-    while (left?.isEmpty === false) yield left.take(count).filter((number) => this.isExpired(number));
+    for (const left of this.#expired.map((numbers) => numbers.copy()))
+      while (!left.isEmpty) yield left.take(count).filter((number) => this.isExpired(number));
   }
 
   add(number: ItemNumber): void {

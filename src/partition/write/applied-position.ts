@@ -22,6 +22,7 @@ export class AppliedPosition implements Position {
   itemBytes: number;
   unsettled: number;
   fenceGeneration: number;
+  keyDeletions: Position['keyDeletions'];
   readonly #otherParts: OtherParts;
   readonly #origin: Origin;
   /**
@@ -45,6 +46,7 @@ export class AppliedPosition implements Position {
     this.itemBytes = start.itemBytes;
     this.unsettled = start.unsettled;
     this.fenceGeneration = start.fenceGeneration;
+    this.keyDeletions = start.keyDeletions;
     this.#otherParts = new OtherParts(start.otherParts);
     this.#origin = origin;
     this.#stride = 2 ** (descent?.moved?.splits ?? descent?.ancestors.length ?? 0);
@@ -69,8 +71,12 @@ export class AppliedPosition implements Position {
 
   /** Raises the insertion sequence past the number of the operation's item. */
   noteItem(operation: ItemOperation): void {
-    if (operation.kind !== 'put') return;
-    this.sequence = Math.max(this.sequence, Math.floor(operation.incarnation / ORIGINS));
+    if (operation.kind === 'put') this.noteNumber(operation.incarnation);
+  }
+
+  /** Ensures that every later item gets a higher number, also after a restart. */
+  noteNumber(number: Incarnation): void {
+    this.sequence = Math.max(this.sequence, Math.floor(number / ORIGINS));
   }
 
   /** Reserves the number of a new item. It is not given out again, even if the item is never written. */

@@ -8,6 +8,9 @@ import type { PartitionItems } from '../cache/partition-items.ts';
 import { recorded } from '../changes/history.ts';
 import { type Change, type Entry, encodeEntry } from '../codec/entry.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
+import { wholeKey } from '../codec/key-deletion-record.ts';
+import { deleteDraft, withHiddenDeleted } from '../deletion/deletion-drafts.ts';
+import { creatorOf } from '../deletion/key-deletions.ts';
 import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import { cascadedDeletesOf, endSuppressedBy } from './cascaded-deletes.ts';
@@ -33,11 +36,12 @@ type Host = Pick<
   FlushablePartition,
   'number' | 'family' | 'lookup' | 'shown' | 'settled' | 'expiry' | 'unique' | 'retries' | 'replay'
 > &
-  Pick<PartitionWriter, 'keepsHistory'>;
+  Pick<PartitionWriter, 'keepsHistory' | 'deletions'>;
 type Options = Pick<PartitionOptions, 'origin' | 'clock' | 'admitWrite' | 'admitEntry'>;
 
 export class LocalWrites implements TransactionHost {
   readonly expiry: Host['expiry'];
+  readonly deletions: Host['deletions'];
   readonly watches: Sequencer['watches'];
   readonly #host: Host;
   readonly #items: PartitionItems;
@@ -46,6 +50,7 @@ export class LocalWrites implements TransactionHost {
 
   constructor(host: Host, items: PartitionItems, sequencer: Sequencer, options: Options) {
     this.expiry = host.expiry;
+    this.deletions = host.deletions;
     this.watches = sequencer.watches;
     this.#host = host;
     this.#items = items;
@@ -78,6 +83,7 @@ export class LocalWrites implements TransactionHost {
       return Promise.reject(error);
     }
     const before = this.lookup(key);
+    if (this.deletions.hides(before)) return this.#writeAlone(key, decide);
     let intent: Intent;
     try {
       intent = decide(this.shown(before));
@@ -101,7 +107,7 @@ export class LocalWrites implements TransactionHost {
     return sequencer.append(expectedTail, [entry], { lsn: sequencer.applied.lsn, put });
   }
 
-  /** As `write`, in a transaction, to enforce unique keys. */
+  /** As `write`, in a transaction, to enforce unique keys or to delete a hidden item first. */
   async #writeAlone(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome> {
     const transaction = this.begin(epkOf(key));
     try {
@@ -154,7 +160,8 @@ export class LocalWrites implements TransactionHost {
   changesOf(logicalPartitions: readonly (readonly ItemDraft[])[], stamp: CommitPoint['stamp']): Change[] {
     this.#admit();
     const [head, host] = [this.#head(stamp), this.#host];
-    const changes = logicalPartitions.flatMap((drafts) => {
+    const changes = logicalPartitions.flatMap((written) => {
+      const drafts = withHiddenDeleted(written, host);
       const casualties = this.unique === undefined ? [] : cascadedDeletesOf(drafts, this.unique, host);
       return [...expiryChanges(head, casualties, host), ...draftedChanges(head, drafts, host)];
     });
@@ -171,6 +178,31 @@ export class LocalWrites implements TransactionHost {
     const ended = new Set(keys);
     if (this.unique !== undefined) endSuppressedBy(keys, this.unique, this, ended);
     return this.#commitChanges(expiryChanges(this.#head(stamp), ended, this.#host));
+  }
+
+  /**
+   * Begins the deletion of a logical partition: of the items that this region has created so far, and of
+   * those of other regions up to the numbers `highest`. Resolves when that is durable.
+   * @throws DatabaseError if the write is refused.
+   */
+  deleteKey(epk: EffectivePartitionKey, highest: readonly Incarnation[]): Promise<void> {
+    this.#admit();
+    const others = highest.filter((number) => creatorOf(number) !== this.#options.origin);
+    const head = this.#head(this.commitPoint().stamp);
+    const operation = { kind: 'delete' as const, ...head, incarnations: [...others, this.takeNumber()] };
+    const changes = [{ itemKey: wholeKey(epk), operation }];
+    this.#options.admitEntry?.(this.#host.number, changes);
+    return this.#sequencer.commit([{ changes, bytes: encodeEntry(recorded(changes, this.#host)) }]);
+  }
+
+  /**
+   * Deletes those of the items of one logical partition that its deletion hides; undefined if it hides none.
+   * @throws DatabaseError if the write is refused.
+   */
+  deleteHidden(keys: readonly ItemKey[]): Promise<Lsn> | undefined {
+    const drafts = keys.map((key) => deleteDraft(key, this.lookup(key)));
+    const hidden = drafts.filter(({ before }) => this.deletions.hides(before));
+    return hidden.length === 0 ? undefined : this.commitDrafts(hidden, this.commitPoint());
   }
 
   /**

@@ -14,6 +14,7 @@ import {
 import { crossedFences, fencesOver } from '../checkpoint/partition-history.ts';
 import { type Change, decodeEntry, itemKeysIn, peekDot } from '../codec/entry.ts';
 import { type ItemKey, idIn } from '../codec/item-key.ts';
+import { isWholeKey } from '../codec/key-deletion-record.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 
@@ -95,7 +96,7 @@ export class Rollback {
       const dot = peekDot(entry);
       for (const key of itemKeysIn(entry)) if (isFenced(fences, key, dot)) keys.add(key);
     });
-    return [...keys].filter((key) => this.#partition.holds(key));
+    return [...keys].filter((key) => this.#partition.holds(key) && !isWholeKey(key));
   }
 
   /** Computes the items in `states` from a checkpoint without fenced writes, and the log after it. */

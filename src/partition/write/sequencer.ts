@@ -10,7 +10,8 @@ import type { ItemOperation, StoredPut } from '../../merge/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
 import type { PartitionItems } from '../cache/partition-items.ts';
 import type { Entry } from '../codec/entry.ts';
-import type { ItemKey } from '../codec/item-key.ts';
+import { epkOf, type ItemKey } from '../codec/item-key.ts';
+import { isWholeKey } from '../codec/key-deletion-record.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import type { AppliedPosition } from './applied-position.ts';
@@ -19,7 +20,7 @@ import { DurableLog, interruptedAppend } from './durable-log.ts';
 import { KeyWatches } from './key-watches.ts';
 
 type Options = Pick<PartitionOptions, 'origin' | 'clock' | 'history' | 'onBroken'>;
-type Host = Pick<PartitionReader, 'holds' | 'retries'>;
+type Host = Pick<PartitionReader, 'holds' | 'retries' | 'deletions'>;
 
 export class Sequencer {
   readonly applied: AppliedPosition;
@@ -48,7 +49,10 @@ export class Sequencer {
   applyChange(key: ItemKey, before: HeldItem | undefined, operation: ItemOperation): StoredPut | undefined {
     this.applied.noteItem(operation);
     this.watches.note(key);
-    return this.#items.apply(key, before, operation);
+    if (operation.kind !== 'delete' || !isWholeKey(key)) return this.#items.apply(key, before, operation);
+    for (const bound of operation.incarnations) this.applied.noteNumber(bound);
+    this.#host.deletions.begin({ epk: epkOf(key), dot: operation.dot, bounds: operation.incarnations });
+    return undefined;
   }
 
   /** Advances the position and applies all changes of an entry. */

@@ -22,6 +22,7 @@ import {
 import type { HeldItem } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { RetryRecord } from '../codec/retry-record.ts';
+import type { KeyDeletions } from '../deletion/key-deletions.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import type { Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { KeyWatch, KeyWatches } from './key-watches.ts';
@@ -65,6 +66,7 @@ export interface TransactionHost {
   /** The version of an item that readers see now. */
   shown(item: HeldItem | undefined): StoredPut | undefined;
   readonly expiry: Pick<ExpiryRule, 'asOfNow'>;
+  readonly deletions: Pick<KeyDeletions, 'hides'>;
   commitPoint(): CommitPoint;
   /**
    * Reserves a new item's number. It stays the same until the commit: a script may store the rid elsewhere.
@@ -367,7 +369,8 @@ export class Transaction {
     for (const [key, { initial }] of this.#touched) {
       const present = this.#host.lookup(key);
       // A query may have returned the item before it expired, and before the transaction read it by key.
-      const found = this.#shownToQueries?.(present?.visible) ?? initial;
+      const queried = this.#host.deletions.hides(present) ? undefined : present?.visible;
+      const found = this.#shownToQueries?.(queried) ?? initial;
       if (!isSame(this.#host.shown(present), initial) || !isSame(found, initial)) return present?.lsn ?? 0;
     }
     return undefined;

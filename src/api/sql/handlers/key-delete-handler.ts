@@ -13,8 +13,8 @@ import { dataHeaders } from '../http/response.ts';
 const HELD_MS_MAX = 45_000;
 
 /**
- * `…/operations/partitionkeydelete`. A large key takes several engine operations. Before the client would
- * time out, it gets 429, which makes it send the request again.
+ * `…/operations/partitionkeydelete`. Only at cluster version 1 does a large key take several engine
+ * operations. Before the client would time out, it then gets 429, which makes it send the request again.
  */
 export async function handleKeyDelete(exchange: Exchange): Promise<HttpResponse> {
   const { request, route, service, startedMs } = exchange;

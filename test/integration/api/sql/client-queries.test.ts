@@ -1,6 +1,6 @@
 // Queries as the Java, Python, Go and Rust clients send them.
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { dueReport, rangesOf } from '../../../../src/account/index.ts';
+import { dueReport, namesOfVersion, rangesOf } from '../../../../src/account/index.ts';
 import { partitionKeyRange } from '../../../../src/resource/index.ts';
 import { EngineDeployment } from '../../../kit/engine-deployment.ts';
 import { DOCS, KEY_P, sqlClient } from '../../../kit/sql-client.ts';
@@ -274,8 +274,9 @@ test('the deletion of a partition key lists its items once in an operation, howe
   expect((await client.query('SELECT * FROM c', KEY_P)).json.Documents).toEqual([]);
 });
 
-test('a deletion that outlasts a request answers 429, and the repeated request finishes it', async () => {
+test('at cluster version 1, a deletion that outlasts a request answers 429, and its repeat finishes it', async () => {
   await open();
+  deployment.directory.state.features = namesOfVersion(1);
   await fill(1_300, () => ({}));
   const partition = deployment.region(0).host.get(container().partitions[0].number);
   const deleted = () => partition.vector.total() - 1_300;
