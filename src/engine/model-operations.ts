@@ -165,6 +165,13 @@ export interface IdRange {
   readonly from?: Bound<string> | undefined;
   readonly to?: Bound<string> | undefined;
   readonly isDescending?: boolean | undefined;
+  /**
+   * Reads only these ids, each range from `from` (inclusive) to `to` (exclusive); disjoint and ascending.
+   * Like `headId`, it needs a whole partition key and cluster version 2.
+   */
+  readonly slices?: readonly { readonly from: string; readonly to: string }[] | undefined;
+  /** Each page also has this item as `ScanResult.head`, from the same snapshot as its rows. */
+  readonly headId?: string | undefined;
 }
 
 export interface ScanRequest extends FeedScope, InTransaction {
@@ -174,6 +181,12 @@ export interface ScanRequest extends FeedScope, InTransaction {
    * order as in SQL. Without an order, each partition returns its items in insertion order.
    */
   readonly order?: readonly PathOrder[] | IdRange | undefined;
+  /**
+   * Returns one item for each of the first values, and no continuation: the caller repeats the scan with a
+   * later range until it gets no row. It needs cluster version 2, an order by one path whose values the index
+   * does not truncate, and no filter but a range on that path.
+   */
+  readonly isDistinct?: boolean | undefined;
   /** Returns no rows. Add up the `count` of all pages. */
   readonly countOnly?: boolean | undefined;
   /** For a caller that reads a few properties of all matches, without an order: see `ScanResult.table`. */
@@ -193,6 +206,8 @@ export interface ColumnRequest {
 /** A page may be short or empty; the scan ends when `continuation` is undefined. */
 export interface ScanResult extends FeedResult {
   readonly rows: readonly Buffer[];
+  /** The item of `IdRange.headId`, if it exists. */
+  readonly head?: Buffer | undefined;
   /**
    * Set if the indexes gave the `columns`; `rows` then has only the items of its opaque rows. It may
    * include items that do not match the filter. Read such a page with `mapScanPage`.

@@ -30,6 +30,7 @@ export {
   type StoredPut,
 } from '../merge/index.ts';
 export type { HeldItem } from './cache/item-cache.ts';
+export type { KeyRange } from './cache/key-list.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
 export { extendChangeIndex, indexedLsn, latestTimeIn } from './changes/change-index.ts';
 export { writesBefore } from './changes/time-search.ts';
@@ -67,7 +68,7 @@ export { ALL_ITEMS_PATH_ID } from './indexing/index-runs.ts';
 export { Partition } from './partition.ts';
 export type { FlushablePartition, PartitionReader, PartitionWriter } from './partition-interfaces.ts';
 export type { ShardSnapshot } from './read/earlier-versions.ts';
-export type { KeyedText } from './read/key-scan.ts';
+export type { KeyedText } from './read/listed-scan.ts';
 export {
   conflictsIn,
   contendersOf,

@@ -95,6 +95,7 @@ export {
   canonicalText,
   compareForOrder,
   compareRelational,
+  compareStrings,
   deepEqual,
   elementOf,
   emptyObject,

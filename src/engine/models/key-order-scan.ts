@@ -1,7 +1,15 @@
 /** Scans in key order, one partition after the other. The continuation is the last key. */
-import { type ItemKey, idIn, itemKey, type KeyedText, type PartitionHost } from '../../partition/index.ts';
+import { asBuffer, assert } from '../../base/index.ts';
+import {
+  type ItemKey,
+  idIn,
+  itemKey,
+  type KeyedText,
+  type KeyRange,
+  type PartitionHost,
+} from '../../partition/index.ts';
 import type { EffectivePartitionKey, EpkRange } from '../../resource/index.ts';
-import { compareForOrder, isWithin } from '../../scan/index.ts';
+import { compareStrings, isWithin } from '../../scan/index.ts';
 import type { Part } from '../feeds/feed-sources.ts';
 import type { IdRange } from '../model-operations.ts';
 import type { ScanPage } from './scan-page.ts';
@@ -18,10 +26,12 @@ export interface KeyOrderScope {
 
 /** Fills the page. Returns the key after which the next page starts; undefined at the end. */
 export async function scanInKeyOrder(scope: KeyOrderScope, page: ScanPage): Promise<ItemKey | undefined> {
-  const { from, to } = scope.ids;
+  const { from, to, slices, headId } = scope.ids;
+  const isSought = scope.soleKey !== undefined;
+  assert(isSought || (slices ?? headId) === undefined, 'slices and a head need a whole partition key');
   const last = await page.fill(batchesOf(scope, page), ({ key, text }) => {
-    const id = idIn(key);
-    if (text !== undefined && isWithin(id, from, 1) && isWithin(id, to, -1)) page.offer(text);
+    if (text === undefined) return;
+    if (isSought || (isWithin(idIn(key), from, 1) && isWithin(idIn(key), to, -1))) page.offer(text);
   });
   return last?.key;
 }
@@ -32,29 +42,56 @@ export async function scanInKeyOrder(scope: KeyOrderScope, page: ScanPage): Prom
 const BATCH_SIZE_MIN = 16;
 
 async function* batchesOf(scope: KeyOrderScope, page: ScanPage): AsyncGenerator<KeyedText[]> {
-  const { from, to } = keyBounds(scope);
-  if (compareForOrder(from, to) >= 0) return;
-  const reverse = scope.ids.isDescending === true;
+  const { soleKey, ids } = scope;
+  const reverse = ids.isDescending === true;
+  const bounds = keyBounds(scope);
+  const ranges = rangesWithin(bounds, scope);
+  if (reverse) ranges.reverse();
   for (const { record, partition } of reverse ? scope.parts.toReversed() : scope.parts) {
-    if (record.range.max <= from || record.range.min >= to) continue;
-    const batchSize = Math.max(BATCH_SIZE_MIN, page.batchSize);
-    yield* scope.host.scanKeys(partition, { from, to, reverse, batchSize, firstBatchSize: page.batchSize });
+    // `scanKeys` takes its snapshot in this same step.
+    if (soleKey !== undefined && ids.headId !== undefined) {
+      partition.demandOpen();
+      const body = partition.shown(partition.lookup(itemKey(soleKey, ids.headId)))?.body;
+      if (body !== undefined) page.setHead(asBuffer(body));
+    } else if (ranges.length === 0 || record.range.max <= bounds.from || record.range.min >= bounds.to)
+      continue;
+    const { batchSize: firstBatchSize, limits } = page;
+    yield* scope.host.scanKeys(partition, {
+      ranges,
+      reverse,
+      batchSize: Math.max(BATCH_SIZE_MIN, firstBatchSize),
+      firstBatchSize,
+      page: soleKey === undefined || limits === undefined ? undefined : { epk: soleKey, ...limits },
+    });
   }
 }
 
-function keyBounds({ epkRange, soleKey, ids, after }: KeyOrderScope): { from: string; to: string } {
-  const lower = [epkRange.min];
-  const upper = [epkRange.max];
+const higher = (a: string, b: string): string => (compareStrings(a, b) >= 0 ? a : b);
+const lower = (a: string, b: string): string => (compareStrings(a, b) <= 0 ? a : b);
+
+function keyBounds({ epkRange, soleKey, ids, after }: KeyOrderScope): KeyRange {
+  let { min, max } = epkRange;
   if (soleKey !== undefined) {
     const { from, to } = ids;
-    if (from) lower.push(itemKey(soleKey, from.isInclusive ? from.value : successor(from.value)));
-    if (to) upper.push(itemKey(soleKey, to.isInclusive ? successor(to.value) : to.value));
+    if (from) min = higher(min, itemKey(soleKey, from.isInclusive ? from.value : successor(from.value)));
+    if (to) max = lower(max, itemKey(soleKey, to.isInclusive ? successor(to.value) : to.value));
   }
-  if (after !== undefined) {
-    if (ids.isDescending === true) upper.push(after);
-    else lower.push(successor(after));
-  }
-  return { from: lower.sort(compareForOrder).at(-1) as string, to: upper.sort(compareForOrder)[0] as string };
+  if (after === undefined) return { from: min, to: max };
+  return ids.isDescending === true
+    ? { from: min, to: lower(max, after) }
+    : { from: higher(min, successor(after)), to: max };
+}
+
+/** The ranges to read, in ascending order. */
+function rangesWithin(bounds: KeyRange, { soleKey, ids: { slices } }: KeyOrderScope): KeyRange[] {
+  const ranges =
+    soleKey === undefined || slices === undefined
+      ? [bounds]
+      : slices.map(({ from, to }) => ({
+          from: higher(bounds.from, itemKey(soleKey, from)),
+          to: lower(bounds.to, itemKey(soleKey, to)),
+        }));
+  return ranges.filter(({ from, to }) => compareStrings(from, to) < 0);
 }
 
 function successor(text: string): string {

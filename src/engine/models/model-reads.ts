@@ -37,6 +37,7 @@ import type { TokenSeal } from '../requests/token-seal.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import type { AttemptFences } from './attempt-fences.ts';
 import { versionOf } from './container-versions.ts';
+import { scanDistinct } from './distinct-scan.ts';
 import { compileRegex } from './filter-regex.ts';
 import { scanInKeyOrder } from './key-order-scan.ts';
 import { chooseOrderIndex } from './order-index.ts';
@@ -232,6 +233,7 @@ export class ModelReads {
       sessionToken: [head.sessionToken, ...remoteTokens].join(','),
       chargedElsewhere: page.chargedElsewhere,
       rows,
+      head: page.head,
       table: page.table,
       count,
       examinedCount,
@@ -274,7 +276,7 @@ export class ModelReads {
 
   async #byIndex(
     context: ScanContext,
-    { sorted }: ScanRequest,
+    { sorted, isDistinct = false }: ScanRequest,
     order: readonly PathOrder[],
   ): Promise<ScanOutcome> {
     const { handle, epkRange, page, start } = context;
@@ -315,7 +317,9 @@ export class ModelReads {
           'The index that ordered the earlier pages is no longer available.',
         );
       }
-      const next = await new OrderedScan(scope, index, page, start as OrderPosition | undefined).run();
+      const next = isDistinct
+        ? await scanDistinct(scope, index, page)
+        : await new OrderedScan(scope, index, page, start as OrderPosition | undefined).run();
       return { next, isOrdered: true, indexPaths };
     } finally {
       const { charge, examinedCount: retrievedCount, examinedBytes: retrievedBytes } = page;

@@ -21,6 +21,7 @@ export class ScanPage {
   readonly isCountOnly: boolean;
   readonly columns: ColumnRequest | undefined;
   table: ColumnTable | undefined;
+  head: Buffer | undefined;
   count = 0;
   examinedCount = 0;
   examinedBytes = 0;
@@ -58,6 +59,19 @@ export class ScanPage {
   /** One more than fits, to learn whether a next page exists; grows as the filter rejects items. */
   get batchSize(): number {
     return Math.min(BATCH_SIZE_MAX, this.room + 1 + Math.max(0, this.examinedCount - this.count));
+  }
+
+  /** What an empty page takes; undefined if a filter decides that, or the page only counts. */
+  get limits(): { readonly countMax: number; readonly bytesMax: number } | undefined {
+    if (this.filter !== NO_FILTER || this.isCountOnly) return undefined;
+    return { countMax: this.#countMax, bytesMax: PAGE_BYTES };
+  }
+
+  /** See `IdRange.headId`. */
+  setHead(text: Buffer): void {
+    this.head = text;
+    this.examinedCount++;
+    this.examinedBytes += text.length;
   }
 
   /** Adds the item if it matches. `isMatch`: an index has already shown that it does. */

@@ -13,6 +13,8 @@ import type { ItemKey } from '../codec/item-key.ts';
 import { encodeDocument, StoredDocument } from '../codec/stored-document.ts';
 import { DocumentCache } from './document-cache.ts';
 import { HintTable } from './hint-table.ts';
+import { KeyList } from './key-list.ts';
+import { KeyLists } from './key-lists.ts';
 import { PackedItems, settledItem, settledPut } from './packed-item.ts';
 
 /** An item's in-memory form. */
@@ -51,8 +53,8 @@ export class ItemCache {
   readonly documents: DocumentCache;
   /** Numbers of settled items by the hashes of their keys. They save a point read one of its two lookups. */
   readonly numbers: HintTable;
-  /** Hot items, and items whose document is not their whole state, by the hashes of their keys. */
-  readonly decoded: WeightedCache<number, HeldItem>;
+  /** Hot items, items whose document is not their whole state, and key lists, by the hashes of their keys. */
+  readonly decoded: WeightedCache<number, HeldItem | KeyList>;
   #owners = 0;
 
   constructor(bytesMax: number) {
@@ -82,11 +84,13 @@ export class PartitionCache {
   #owner: number;
   #flushes = 0;
   #hits = 0;
+  keyLists: KeyLists<HeldItem>;
 
   constructor(shared: ItemCache, newOwner: () => number) {
     this.#shared = shared;
     this.#newOwner = newOwner;
     this.#owner = newOwner();
+    this.keyLists = new KeyLists(shared.decoded, this.#owner);
   }
 
   /** The slabs into which dirty items are packed. */
@@ -104,7 +108,7 @@ export class PartitionCache {
     const { numbers, decoded, documents } = this.#shared;
     const hash = hashText(key, this.#owner);
     const known = decoded.get(hash);
-    if (known?.key === key) return known;
+    if (known?.key === key && !(known instanceof KeyList)) return known;
     const number = numbers.get(hash);
     if (number === undefined) return undefined;
     const cached = documents.get(this.#owner, number, this.#flushes, 'copy');
@@ -172,6 +176,7 @@ export class PartitionCache {
   clear(): void {
     this.#shared.documents.retire(this.#owner);
     this.#owner = this.#newOwner();
+    this.keyLists = new KeyLists(this.#shared.decoded, this.#owner);
   }
 }
 

@@ -238,6 +238,7 @@ export class PartitionItems {
     applied.itemBytes += (now?.body.length ?? 0) - (old?.body.length ?? 0);
     this.unsettled.note(before, after);
     applied.unsettled = this.unsettled.size;
+    this.#options.cache.keyLists.note(after.key, now !== undefined);
     onReplaced(after.key, old, now, this.dirty.replace(before, after));
   }
 

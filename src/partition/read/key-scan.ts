@@ -1,8 +1,11 @@
 /** Reads items in key order, by merging the store's `k` records with the dirty items. */
 import { asBuffer } from '../../base/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
-import { compareForOrder } from '../../scan/index.ts';
-import type { Store } from '../../store/index.ts';
+import { compareStrings } from '../../scan/index.ts';
+import type { Store, StoreCursor } from '../../store/index.ts';
+import type { DirtyItem } from '../cache/dirty-item.ts';
+import { type KeyRange, type ListedKey, MAY_BE_DIRTY } from '../cache/key-list.ts';
+import type { ListedRange } from '../cache/key-lists.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { settledNumber } from '../codec/record.ts';
 import { keyText, stateKey } from '../codec/store-key.ts';
@@ -10,76 +13,111 @@ import { endedBy } from '../deletion/key-deletions.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import { DocumentLoader } from './document-loader.ts';
 import { loadItem } from './item-loader.ts';
+import { type KeyedText, type LogicalPage, readListed } from './listed-scan.ts';
 
-/** Item keys from `from` (inclusive) to `to` (exclusive), in code point order. */
 export interface KeyScan {
-  readonly from: string;
-  readonly to: string;
+  /** Disjoint, not empty, and in reading order. */
+  readonly ranges: readonly KeyRange[];
   readonly reverse: boolean;
   /** How many records to read from the store at a time. */
   readonly batchSize: number;
   /** The size of the first batch, if that is likely to suffice. */
   readonly firstBatchSize?: number;
+  /** Set if the ranges lie in one logical partition, and the caller takes no more than this page of them. */
+  readonly page?: LogicalPage | undefined;
 }
 
-export interface KeyedText {
-  readonly key: ItemKey;
-  /** Undefined for a deleted or expired item, which is reported so that a page can end on it. */
-  readonly text: Buffer | undefined;
-}
+/** `number` is undefined for a deleted item. */
+type ScannedItem = KeyedText & { readonly number: ListedKey['number'] | undefined };
 
-/** Yields batches from one durable snapshot, unindexed items included. */
+/**
+ * Yields batches from one durable snapshot, unindexed items included. The snapshot is the partition's state
+ * at the first call of `next`.
+ */
 export async function* scanKeys(
   partition: PartitionReader,
   store: Store,
   scan: KeyScan,
 ): AsyncGenerator<KeyedText[]> {
-  const { from, to, reverse, firstBatchSize = scan.batchSize } = scan;
   partition.demandOpen();
+  const listed = scan.page && readListed(partition, scan, scan.page);
+  if (listed === undefined) return yield* scanStore(partition, store, scan);
+  await partition.settled(partition.applied.lsn);
+  yield listed;
+}
+
+async function* scanStore(
+  partition: PartitionReader,
+  store: Store,
+  { ranges, reverse, batchSize, firstBatchSize = batchSize, page }: KeyScan,
+): AsyncGenerator<KeyedText[]> {
   const compare = (a: { key: ItemKey }, b: { key: ItemKey }) =>
-    (reverse ? -1 : 1) * compareForOrder(a.key, b.key);
-  const dirty = partition.dirty
-    .list()
-    .filter(({ key }) => compareForOrder(key, from) >= 0 && compareForOrder(key, to) < 0)
-    .sort(compare);
-  const shadowed = new Set(dirty.map(({ key }) => key));
+    (reverse ? -1 : 1) * compareStrings(a.key, b.key);
+  const [lowest, highest] = reverse ? [ranges.at(-1), ranges[0]] : [ranges[0], ranges.at(-1)];
+  const hull = { from: lowest?.from ?? '', to: highest?.to ?? '' };
+  const allDirty = dirtyWithin(partition.dirty.list(), hull).sort(compare);
+  const shadowed = new Set(allDirty.map(({ key }) => key));
   const shown = partition.expiry.asOfNow();
   const deletions = partition.deletions.inForce;
   const mayHide = partition.expiry.hides || deletions.length > 0;
-  const rowOf = (key: ItemKey, put: StoredPut | undefined): KeyedText => {
+  const rowOf = (key: ItemKey, put: StoredPut | undefined, number = put?.incarnation): ScannedItem => {
     const body = put && !endedBy(deletions, key, put.incarnation) ? shown(put)?.body : undefined;
-    return { key, text: body && asBuffer(body) };
+    return { key, text: body && asBuffer(body), number: put && number };
   };
   const { number } = partition;
   const snapshot = store.snapshot();
   const loader = new DocumentLoader(partition, snapshot);
-  const range = { from: stateKey(number, from), to: stateKey(number, to), reverse };
-  const cursor = snapshot.scan(range);
   // A separate function: the generator's own locals would outlive the batch, and reach V8's old generation.
-  const readBatch = async (batchSize: number): Promise<{ rows: KeyedText[]; isLast: boolean }> => {
-    const records = (await cursor.next(batchSize)).map(([key, state]) => ({ key: keyText(key), state }));
-    const last = records[batchSize - 1];
+  const readBatch = async (cursor: StoreCursor, dirty: DirtyItem[], size: number) => {
+    const records = (await cursor.next(size)).map(([key, state]) => ({ key: keyText(key), state }));
+    const last = records[size - 1];
     const current = shadowed.size === 0 ? records : records.filter(({ key }) => !shadowed.has(key));
     const documents = await loader.load(current.map(({ state }) => settledNumber(state)));
-    const rows = current.map(({ key }, index) => {
+    const rows = current.map(({ key }, index): ScannedItem => {
       const document = documents[index];
-      if (document !== undefined && !mayHide) return { key, text: document.text };
+      if (document !== undefined && !mayHide) return { key, text: document.text, number: document.number };
       return rowOf(key, document?.put ?? loadItem(snapshot, number, key)?.visible);
     });
     const beyond = last === undefined ? -1 : dirty.findIndex((item) => compare(item, last) > 0);
     for (const item of dirty.splice(0, beyond < 0 ? dirty.length : beyond))
-      rows.push(rowOf(item.key, item.hold().visible));
-    return { rows: rows.length > current.length ? rows.sort(compare) : rows, isLast: last === undefined };
+      rows.push(rowOf(item.key, item.hold().visible, MAY_BE_DIRTY));
+    return { rows: rows.length > current.length ? rows.sort(compare) : rows, lastKey: last?.key };
   };
+  const endFill = page && partition.cache.keyLists.beginFill(page.epk);
+  const read: ListedRange[] = [];
+  let cursor: StoreCursor | undefined;
   try {
     await partition.settled(partition.applied.lsn);
-    for (let size = firstBatchSize; ; size = scan.batchSize) {
-      const { rows, isLast } = await readBatch(size);
-      yield rows;
-      if (isLast) return;
+    let size = firstBatchSize;
+    for (const [index, range] of ranges.entries()) {
+      const dirty = dirtyWithin(allDirty, range);
+      const listed: ListedKey[] = [];
+      cursor = snapshot.scan({ from: stateKey(number, range.from), to: stateKey(number, range.to), reverse });
+      for (let isLast = false; !isLast; size = batchSize) {
+        const { rows, lastKey } = await readBatch(cursor, dirty, size);
+        isLast = lastKey === undefined;
+        if (endFill !== undefined) {
+          for (const { key, number } of rows) if (number !== undefined) listed.push({ key, number });
+          read[index] = { ...rangeUpTo(range, lastKey, reverse), listed };
+        }
+        yield rows;
+      }
+      await cursor.close();
+      cursor = undefined;
     }
   } finally {
-    await cursor.close();
+    endFill?.(reverse ? read.map((one) => ({ ...one, listed: one.listed.toReversed() })) : read);
+    await cursor?.close();
     await snapshot.close();
   }
+}
+
+function dirtyWithin(items: readonly DirtyItem[], { from, to }: KeyRange): DirtyItem[] {
+  return items.filter(({ key }) => compareStrings(key, from) >= 0 && compareStrings(key, to) < 0);
+}
+
+/** The part of a range that a scan has read once it has passed `lastKey`; without a key, all of it. */
+function rangeUpTo(range: KeyRange, lastKey: ItemKey | undefined, reverse: boolean): KeyRange {
+  if (lastKey === undefined) return range;
+  return reverse ? { from: lastKey, to: range.to } : { from: range.from, to: `${lastKey}\0` };
 }

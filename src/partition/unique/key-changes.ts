@@ -13,7 +13,7 @@ import type { UniqueIndex, UniqueValue } from '../write/unique-index.ts';
 import { ModelKey } from './model-key.ts';
 
 const BATCH_SIZE = 128;
-const ALL_KEYS = { from: '', to: 'FF', reverse: false, batchSize: BATCH_SIZE };
+const ALL_KEYS = { ranges: [{ from: '', to: 'FF' }], reverse: false, batchSize: BATCH_SIZE };
 
 type Options = Pick<PartitionOptions, 'store' | 'turn' | 'onBehind'>;
 

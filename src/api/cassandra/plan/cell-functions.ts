@@ -1,5 +1,5 @@
 /** `writetime`, `maxwritetime` and `ttl`, which read a column's cells instead of its value. */
-import type { Json } from '../../../base/index.ts';
+import { assert, type Json } from '../../../base/index.ts';
 import { type Cell, decodeRow, jsonInteger } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
@@ -21,6 +21,7 @@ export interface CellSelection {
 function cellsOf(row: Row | undefined, column: Column): [string, Cell | undefined][] {
   const item = columnValue(row, column) === null ? undefined : itemOf(row, column);
   if (item === undefined) return [];
+  assert(row?.kind === 'parsed', 'a statement that reads cells gets parsed rows');
   const { cells, groups } = decodeRow(item);
   if (!column.type.isMultiCell) return [['', cells.get(column.property)]];
   const live = new Map(

@@ -2,8 +2,8 @@
 import type { Json } from '../../../base/index.ts';
 import { CqlError, refuse } from '../errors.ts';
 import type { Request, Rows } from '../request.ts';
-import type { Row } from '../rows/row.ts';
-import type { RowAddress, Verdict } from '../rows/row-reader.ts';
+import type { RowAddress, Verdict } from '../rows/read-options.ts';
+import { parsedRow, type Row } from '../rows/row.ts';
 import type { RowTranscoder } from '../rows/row-transcoder.ts';
 import { sizeOf } from '../types/values.ts';
 import type { Accumulator } from './aggregates.ts';
@@ -28,7 +28,7 @@ export interface PageRules {
 
 const PAGE_BYTES = 16 << 20;
 const UNPAGED_BYTES_MAX = 128 << 20;
-const NO_ROW: Row = { item: { id: '', _pk: '' } };
+const NO_ROW = parsedRow({ id: '', _pk: '' });
 
 /** The state starts with `@` and the partition's `_token` if the table has a token index. */
 function parsePosition(state: Buffer): Position {
@@ -71,10 +71,14 @@ export class Page {
     this.#isOneGroup = rules.groupKey === undefined && rules.selection.aggregates.length > 0;
   }
 
-  /** How many rows to fetch at first. One more than the page holds shows whether another page follows. */
+  /** How many more rows to fetch. One more than the page holds shows whether another page follows. */
   get expected(): number {
     const { limit, partitionLimit } = this.#rules;
-    return Math.max(1, Math.min(this.#size + 1, limit - this.#position.total, partitionLimit));
+    if (this.#isOneGroup) return partitionLimit;
+    return Math.max(
+      1,
+      Math.min(this.#size + 1 - this.#rows.length, limit - this.#position.total, partitionLimit),
+    );
   }
 
   add(row: Row): Verdict {

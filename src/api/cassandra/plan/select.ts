@@ -1,6 +1,6 @@
 /**
  * Compiles SELECT: checks it by Cassandra's rules, and connects the choice of keys or index (`access.ts`),
- * the reading of rows (`RowReader`) and the building of result pages (`Page`).
+ * the reading of rows (`readRows`) and the building of result pages (`Page`).
  */
 import type { Json } from '../../../base/index.ts';
 import type { Select, Term } from '../cql/syntax.ts';
@@ -9,8 +9,9 @@ import { refuse } from '../errors.ts';
 import type { Request, Rows } from '../request.ts';
 import { readCovered } from '../rows/covered-reader.ts';
 import { rowIdOf, STATIC_ID } from '../rows/keys.ts';
+import type { Screen, Verdict } from '../rows/read-options.ts';
 import { columnValue, type Row } from '../rows/row.ts';
-import { RowReader, type Screen, type Verdict } from '../rows/row-reader.ts';
+import { readRows } from '../rows/row-reader.ts';
 import { RowTranscoder } from '../rows/row-transcoder.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
@@ -52,21 +53,24 @@ export function compileSelect(select: Select, scope: Scope) {
       if (await readCovered(table, request, { ...access, columns: covered }, (row) => totals.add(row)))
         return totals.finish();
     }
-    const page = new Page(request, rules);
+    let page = new Page(request, rules);
     const visit = (row: Row): Verdict => {
       if (!access.matches(row)) return 'next row';
       const verdict = page.add(row);
       return select.isDistinct && verdict === 'next row' ? 'next partition' : verdict;
     };
-    await new RowReader(table, request, access, {
+    await readRows(table, request, access, {
       isReversed,
       isUnordered,
-      expected: page.expected,
+      expected: () => page.expected,
       after: page.after,
       transcoder: rules.transcoder,
       visit,
+      restart: () => {
+        page = new Page(request, rules);
+      },
       screen: screenOf(access, aggregated),
-    }).read();
+    });
     return page.finish();
   };
   const run = (request: Request): Promise<Rows> => {
@@ -85,11 +89,6 @@ export function compileSelect(select: Select, scope: Scope) {
       (access.partitions?.length ?? 0) > 1 &&
       (groupKey || selection.aggregates.length === 0);
     if (!isMerged) return read(request, access, rules);
-    if (rules.limit > (request.options.pageSize ?? rules.limit))
-      refuse(
-        'Cannot page queries with both ORDER BY and a IN restriction on the partition key; you must either ' +
-          'remove the ORDER BY or the IN and sort client side, or disable paging for this query',
-      );
     const keyOf = clusteringKeyUpTo(table, table.column(lastOrdered.name));
     return mergePartitions(request, rules, { keyOf, isReversed }, (unpaged, each) =>
       read(unpaged, access, each),
@@ -124,8 +123,8 @@ async function readNearest(
     if (access.matches(row)) best.add(row);
     return 'next row';
   };
-  const options = { isReversed: false, expected: Number.POSITIVE_INFINITY, after: undefined, visit };
-  await new RowReader(table, request, access, { ...options, screen: screenOf(access) }).read();
+  const options = { isReversed: false, expected: () => Number.POSITIVE_INFINITY, after: undefined, visit };
+  await readRows(table, request, access, { ...options, screen: screenOf(access) });
   return {
     kind: 'rows',
     columns: selection.specs,
@@ -144,6 +143,11 @@ async function mergePartitions(
   read: (request: Request, rules: PageRules) => Promise<Rows>,
 ): Promise<Rows> {
   const { selection, limit, partitionLimit } = rules;
+  if (limit > (request.options.pageSize ?? limit))
+    refuse(
+      'Cannot page queries with both ORDER BY and a IN restriction on the partition key; you must either ' +
+        'remove the ORDER BY or the IN and sort client side, or disable paging for this query',
+    );
   const unpaged = { ...request, options: { ...request.options, pageSize: undefined } };
   const result = await read(unpaged, {
     ...rules,

@@ -10,7 +10,7 @@ import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
 import { readContextOf } from './consistency.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
-import { liveItem, parseItem, type Row, rangeDeletionOf } from './row.ts';
+import { liveItem, parsedRow, parseItem, type Row, rangeDeletionOf } from './row.ts';
 
 /** A range of partition key hashes. After its first read, `etag` is its position in the engine's feed. */
 interface Stretch extends EpkRange {
@@ -103,7 +103,7 @@ async function liveRows(table: Table, request: Request, changed: readonly ItemKe
     const item = isStatic
       ? statics
       : liveItem(table, stored, request.nowSeconds, rangeDeletionOf(staticItem, stored.id));
-    return item === undefined ? [] : [{ item, statics }];
+    return item === undefined ? [] : [parsedRow(item, statics)];
   });
 }
 

@@ -7,8 +7,8 @@ import { TYPES } from '../types/cql-type.ts';
 import { afterPrefix, type ItemKey, rowIdOf, STATIC_ID } from './keys.ts';
 import type { PartitionWriter } from './partition-writer.ts';
 import { wholeRing } from './ring.ts';
-import { columnValue, type Row } from './row.ts';
-import { RowReader } from './row-reader.ts';
+import { columnValue, parsedRow, type Row } from './row.ts';
+import { readRows } from './row-reader.ts';
 
 /** The IF clause of a statement. */
 export interface Condition {
@@ -95,13 +95,13 @@ export class Conditions {
     { items, statics }: Failure,
     columns: readonly Column[],
   ): Promise<Row[]> {
-    if (items.length > 0) return items.map((item) => ({ item, statics }));
+    if (items.length > 0) return items.map((item) => parsedRow(item, statics));
     // If only static columns were tested, Cassandra reports the partition's first row. Skip that read if the
     // result has none of the row's columns.
     const staticsSuffice = statics !== undefined && columns.every(({ kind }) => kind === 'static');
     const needsFirstRow = this.#tested.size === 1 && this.#tested.has(STATIC_ID) && !staticsSuffice;
     const item = (needsFirstRow ? await firstRowOf(request, this.#statements) : undefined) ?? statics;
-    return item ? [{ item, statics }] : [];
+    return item ? [parsedRow(item, statics)] : [];
   }
 }
 
@@ -126,16 +126,16 @@ async function firstRowOf(
     withStaticRows: false,
   };
   let first: ItemKey | undefined;
-  await new RowReader(table, read, access, {
+  await readRows(table, read, access, {
     isReversed: false,
-    expected: 1,
+    expected: () => 1,
     after: undefined,
     visit({ item }) {
       if (!seesValues && !metadataOf(item).marker) return 'next row';
       first = seesValues ? item : (decodeRow(item).key as ItemKey);
       return 'stop';
     },
-  }).read();
+  });
   request.charge = read.charge;
   return first;
 }

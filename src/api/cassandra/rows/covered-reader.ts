@@ -8,8 +8,8 @@ import type { Request } from '../request.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { readContextOf } from './consistency.ts';
 import type { ItemKey } from './keys.ts';
+import type { Access } from './read-options.ts';
 import { liveItem, type Row } from './row.ts';
-import type { Access } from './row-reader.ts';
 
 interface CoveredAccess extends Access {
   readonly columns: readonly Column[];
@@ -36,7 +36,8 @@ export async function readCovered(
   const columns = { paths: access.columns.map(({ property }) => [property]), wholeIf, isRequired: true };
   const convert = (stored: JsonObject, isWhole: boolean): Row | null => {
     const item = isWhole ? liveItem(table, stored as ItemKey, nowSeconds) : (stored as ItemKey);
-    return item !== undefined && access.matches({ item }) ? { item } : null;
+    const row: Row | undefined = item && { kind: isWhole ? 'parsed' : 'partial', item };
+    return row !== undefined && access.matches(row) ? row : null;
   };
   const scan: ScanRequest = {
     path: table.path,

@@ -18,7 +18,7 @@ import { refuse } from '../errors.ts';
 import { nowMsOf, type Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
-import { liveItem, parseItem, type Row, rangeDeletionOf, removeDroppedColumns } from './row.ts';
+import { liveItem, parsedRow, parseItem, type Row, rangeDeletionOf, removeDroppedColumns } from './row.ts';
 
 /** Reads and edits the rows of one partition inside an engine transaction. Reads do not see the edits. */
 export class PartitionWriter {
@@ -62,7 +62,7 @@ export class PartitionWriter {
   row(id: string): Row | undefined {
     const statics = this.live(STATIC_ID);
     const item = this.live(id) ?? statics;
-    return item && { item, statics };
+    return item && parsedRow(item, statics);
   }
 
   /**

@@ -9,74 +9,32 @@
  * Rows go to a visitor, without expired cells and without what range tombstones have deleted.
  */
 
+import { assert, type FieldExtractor } from '../../../base/index.ts';
 import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
-import { type CellTime, type Filter, NEVER_DELETED } from '../../../resource/index.ts';
+import { type CellTime, type Filter, metadataOf, NEVER_DELETED } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
-import type { Column, Table } from '../schema/table.ts';
+import type { Table } from '../schema/table.ts';
 import { compareText } from '../types/values.ts';
 import { readContextOf } from './consistency.ts';
 import { afterPrefix, type ItemKey, type Slice, STATIC_ID } from './keys.ts';
-import { type Placed, positionAfter, positionOf, type RingRange, TOKEN_PROPERTY } from './ring.ts';
-import { columnExtractor, hasDeadCells, liveItem, parseItem, type Row, rangeDeletionOf } from './row.ts';
-import { type RowTranscoder, SkimmedItem } from './row-transcoder.ts';
+import type { Access, ReadOptions, RowAddress, Verdict } from './read-options.ts';
+import { type Placed, positionAfter, positionOf, type RingRange } from './ring.ts';
+import {
+  columnExtractor,
+  hasDeadCells,
+  type LoadedItem,
+  liveItem,
+  parsedRow,
+  parseItem,
+  rangeDeletionOf,
+} from './row.ts';
+import { readSlices, SNAPSHOT_ROWS_MAX } from './slice-reader.ts';
 import { systemItems } from './system-rows.ts';
-import { BATCH_MAX, firstPartitions, idRangeOf, scanTable } from './table-scan.ts';
+import { BATCH_MAX, firstPartitions, lookUp, scanPage, scanTable } from './table-scan.ts';
+import { byToken, isOfSameSnapshot, SORTED_ROWS_MAX, splitPage } from './token-index.ts';
 
-/**
- * Which rows to read. A scan may ignore `slices`: they are exact only for listed partitions of user tables.
- */
-export interface Access {
-  /** The partition keys to read. Undefined means every partition whose position is in `ring`. */
-  readonly partitions: readonly string[] | undefined;
-  readonly ring: RingRange;
-  /** Disjoint and ascending. */
-  readonly slices: readonly Slice[];
-  /** A condition that a secondary index serves. */
-  readonly filter: Filter | undefined;
-  /** Bounds on an indexed column, worth using only if few rows are within them. */
-  readonly narrowing?: Filter | undefined;
-  /** Whether a partition with static values and no rows gives one row. */
-  readonly withStaticRows: boolean;
-}
-
-export type RowAddress = Placed & { readonly id: string };
-
-export interface ReadOptions {
-  readonly isReversed: boolean;
-  /** Set if the visitor reads the whole table in one page, and accepts partitions in any order. */
-  readonly isUnordered?: boolean;
-  /** How many rows the visitor is likely to take. */
-  readonly expected: number;
-  /** The last row of the previous page. */
-  readonly after: RowAddress | undefined;
-  /**
-   * If set, the visitor may get a `SkimmedItem` in place of a parsed one. Only this transcoder can encode it.
-   */
-  readonly transcoder?: RowTranscoder | undefined;
-  readonly visit: (row: Row) => Verdict;
-  readonly screen?: Screen | undefined;
-}
-
-/** Lets a scan decode only some columns of each row. The visitor may still get rows that do not match. */
-export interface Screen {
-  readonly columns: readonly Column[];
-  /**
-   * Tests the decoded columns before the whole row is parsed. Undefined if the visitor needs no other
-   * columns.
-   */
-  readonly matches: ((row: Row) => boolean) | undefined;
-}
-
-export type Verdict = 'next row' | 'next partition' | 'stop';
-
-/**
- * A stored item. If `body` is set, `item` has only the columns of the `Screen`, and `body` is its full JSON.
- */
-interface Loaded {
-  readonly item: ItemKey;
-  readonly body: Buffer | undefined;
-}
+type Load = (body: Buffer, sibling?: Placed) => LoadedItem;
 
 interface OpenPartition {
   readonly key: string;
@@ -85,18 +43,28 @@ interface OpenPartition {
   hasRows: boolean;
 }
 
-/**
- * The token index lists a partition's rows unsorted. A partition above these limits is read by key instead.
- */
-const SORTED_PARTITION_MAX = { count: 32, bytes: 4 << 20 };
+/** A scan takes the keys of up to this many large partitions from the token index at a time. */
+const LISTED_MAX = 32;
 /** For a page of at most this many rows, `#readFew` tries to avoid loading all matches of an index. */
 const FEW_ROWS_MAX = 250;
 const FEW_MATCHES = 32;
 /** Index matches are sorted in memory. With more than this, the table is scanned instead. */
 const INDEX_MATCHES_MAX = { count: 20_000, bytes: 32 << 20 };
 
+export async function readRows(
+  table: Table,
+  request: Request,
+  access: Access,
+  options: ReadOptions,
+): Promise<void> {
+  if (await new RowReader(table, request, access, options, 1).read()) return;
+  options.restart?.();
+  const isDone = await new RowReader(table, request, access, options, SNAPSHOT_ROWS_MAX).read();
+  assert(isDone, 'a pass that reads the largest snapshots at once compares none');
+}
+
 /** One pass over a table. */
-export class RowReader {
+class RowReader {
   readonly #table: Table;
   readonly #request: Request;
   readonly #access: Access;
@@ -109,8 +77,14 @@ export class RowReader {
    */
   #rowsLeft = Number.POSITIVE_INFINITY;
   #stoppedAt: ItemKey | undefined;
+  /** The fewest rows to read of a partition's slices. */
+  readonly #sliceRowsMin: number;
+  #isTorn = false;
+  /** Decodes the columns of the `Screen`. */
+  #fields: FieldExtractor | undefined;
 
-  constructor(table: Table, request: Request, access: Access, options: ReadOptions) {
+  constructor(table: Table, request: Request, access: Access, options: ReadOptions, sliceRowsMin: number) {
+    this.#sliceRowsMin = sliceRowsMin;
     this.#table = table;
     this.#request = request;
     this.#access = access;
@@ -122,7 +96,8 @@ export class RowReader {
     return this.#verdict === 'stop';
   }
 
-  async read(): Promise<void> {
+  /** Returns false, having stopped, if a partition has changed between two steps of reading it. */
+  async read(): Promise<boolean> {
     const { partitions } = this.#access;
     const { after } = this.#options;
     // The state has a `_token` and the table none, or the reverse: the table was dropped and created again.
@@ -131,8 +106,8 @@ export class RowReader {
     if (this.#table.keyspace.isSystem) {
       const items = await systemItems(this.#table, this.#request, this.#access);
       this.#offerUnordered(
-        items.map((item) => ({ item, body: undefined })),
-        [],
+        items.map((item) => ({ kind: 'parsed', item })),
+        new Map(),
       );
     } else if (partitions !== undefined) {
       const start = after === undefined ? 0 : partitions.indexOf(after._pk);
@@ -145,6 +120,7 @@ export class RowReader {
       if (!isRead) await this.#readAll();
     }
     this.#closePartition();
+    return !this.#isTorn;
   }
 
   /**
@@ -154,7 +130,7 @@ export class RowReader {
   async #selectiveNarrowing(): Promise<Filter | undefined> {
     const filter = this.#access.narrowing;
     if (filter === undefined) return undefined;
-    const countMax = Math.min(INDEX_MATCHES_MAX.count, Math.max(BATCH_MAX, this.#options.expected));
+    const countMax = Math.min(INDEX_MATCHES_MAX.count, Math.max(BATCH_MAX, this.#options.expected()));
     const { count, continuation } = await this.#count({ filter });
     return continuation === undefined && count <= countMax ? filter : undefined;
   }
@@ -173,7 +149,7 @@ export class RowReader {
    * still read the rest of the page.
    */
   async #readFew(filter: Filter): Promise<boolean> {
-    const { expected } = this.#options;
+    const expected = this.#options.expected();
     if (expected > FEW_ROWS_MAX || this.#access.withStaticRows) return false;
     if (await this.#readByIndex(filter, Math.max(FEW_MATCHES, 2 * expected))) return true;
     const [matches, all] = [(await this.#count({ filter })).count, (await this.#count({})).count];
@@ -205,100 +181,78 @@ export class RowReader {
   #closePartition(): void {
     const statics = this.#partition?.statics;
     if (statics && !this.#partition?.hasRows && this.#access.withStaticRows && !this.#isStopped)
-      this.#verdict = this.#options.visit({ item: statics, statics });
+      this.#verdict = this.#options.visit(parsedRow(statics, statics));
   }
 
-  /**
-   * Passes a row to the visitor if it is live. Returns whether more rows of the open partition are wanted. If
-   * `body` is given, `stored` has only the columns of the `Screen`.
-   */
-  #offer(stored: ItemKey, body?: Buffer): boolean {
+  /** Passes a live row to the visitor. Returns whether more rows of the open partition are wanted. */
+  #offer(loaded: LoadedItem): boolean {
     if (this.#verdict !== 'next row') return false;
-    if (stored.id === STATIC_ID) return true;
+    if (loaded.item.id === STATIC_ID) return true;
     const partition = this.#partition as OpenPartition;
-    const { nowSeconds } = this.#request;
-    const deletedAt = rangeDeletionOf(partition.staticItem, stored.id);
-    if (body !== undefined && hasDeadCells(this.#table, stored, nowSeconds, deletedAt))
-      return this.#offer(parseItem(body));
-    let item = this.#live(stored, deletedAt);
-    if (item === undefined) return true;
+    const { statics } = partition;
+    const { visit, screen } = this.#options;
+    let live = this.#live(loaded, rangeDeletionOf(partition.staticItem, loaded.item.id));
+    if (live === undefined) return true;
     partition.hasRows = true;
-    const matches = this.#options.screen?.matches;
-    if (body !== undefined && matches !== undefined) {
-      if (!matches({ item, statics: partition.statics })) return true;
-      item = this.#parse(body);
+    if (live.kind === 'partial' && screen?.matches !== undefined) {
+      if (!screen.matches({ kind: 'partial', item: live.item, statics })) return true;
+      live = this.#decode(live.body, live.item);
     }
-    this.#verdict = this.#options.visit({ item, statics: partition.statics });
+    this.#verdict = visit(statics === undefined ? live : { statics, ...live });
     return this.#verdict === 'next row';
   }
 
-  #live(stored: ItemKey, deletedAt: CellTime): ItemKey | undefined {
-    const item: unknown = stored;
-    if (item instanceof SkimmedItem && deletedAt === NEVER_DELETED) return stored;
-    const whole = item instanceof SkimmedItem ? parseItem(SkimmedItem.bodyOf(item)) : stored;
-    return liveItem(this.#table, whole, this.#request.nowSeconds, deletedAt);
+  /** The item with only its live cells; undefined if it has none. */
+  #live(loaded: LoadedItem, deletedAt: CellTime): LoadedItem | undefined {
+    const { nowSeconds } = this.#request;
+    if (loaded.kind === 'skimmed' && deletedAt === NEVER_DELETED) return loaded;
+    if (loaded.kind === 'partial' && !hasDeadCells(this.#table, loaded.item, nowSeconds, deletedAt))
+      return metadataOf(loaded.item).empty ? undefined : loaded;
+    const whole = loaded.kind === 'parsed' ? loaded.item : parseItem(loaded.body);
+    const item = liveItem(this.#table, whole, nowSeconds, deletedAt);
+    return item && { kind: 'parsed', item };
   }
 
-  #parse(body: Buffer): ItemKey {
-    return this.#options.transcoder?.skim(body, this.#request.nowSeconds) ?? parseItem(body);
+  /** Decodes all that the visitor needs. `sibling` is an item of the same partition. */
+  #decode(body: Buffer, sibling?: Placed): LoadedItem {
+    const skimmed = this.#options.transcoder?.skim(body, this.#request.nowSeconds, sibling);
+    return skimmed ?? { kind: 'parsed', item: parseItem(body) };
   }
 
-  async #lookUp(keys: { partitionKey: string[]; id: string }[]): Promise<ItemKey[]> {
-    const { engine, runtime } = this.#request.node.context;
-    const { path } = this.#table;
-    // If the request already has this field, the engine's copy of it keeps V8's hidden class, which is
-    // faster.
-    const requestedAtMs = runtime.monotonicMs();
-    const { rows, charge } = await engine.items.readMany({ path, keys, requestedAtMs, ...this.#context });
-    this.#request.charge += charge;
-    this.#request.examined += rows.length;
-    return rows.map((body) => this.#parse(body));
-  }
-
-  /**
-   * Calls `take` with each page's item bodies and a function that decodes one, until `take` returns false.
-   */
-  #scan(
-    scope: Partial<ScanRequest>,
-    take: (bodies: readonly Buffer[], load: (body: Buffer) => Loaded) => boolean | Promise<boolean>,
-  ): Promise<boolean> {
-    const { expected, screen } = this.#options;
-    const itemCountMax = Math.min(BATCH_MAX, expected);
-    const fields = screen && columnExtractor(this.#table, screen.columns);
-    const load = (body: Buffer): Loaded => {
-      const part = fields?.read(body) as ItemKey | undefined;
-      return part === undefined || part.id === STATIC_ID
-        ? { item: this.#parse(body), body: undefined }
-        : { item: part, body };
+  /** Returns a function that decodes these bodies, if possible only the columns of the `Screen`. */
+  #loaderOf(bodies: readonly Buffer[]): Load {
+    if (this.#request.session.isClosed) refuse('The connection has closed');
+    const { screen } = this.#options;
+    if (screen === undefined) return (body, sibling) => this.#decode(body, sibling);
+    this.#fields ??= columnExtractor(this.#table, screen.columns);
+    const fields = this.#fields;
+    fields.expect(bodies);
+    return (body) => {
+      const item = fields.read(body) as ItemKey;
+      return item.id === STATIC_ID ? this.#decode(body) : { kind: 'partial', item, body };
     };
-    return scanTable(
-      this.#request,
-      { path: this.#table.path, itemCountMax, ...scope, ...this.#context },
-      (bodies) => {
-        if (this.#request.session.isClosed) refuse('The connection has closed');
-        fields?.expect(bodies);
-        return take(bodies, load);
-      },
-    );
   }
 
-  /** Like `#scan`, item by item. */
+  /** Calls `take` with each item of a scan, until it returns false. */
   async #scanItems(
     scope: Partial<ScanRequest>,
-    take: (loaded: Loaded, bytes: number) => boolean,
+    take: (loaded: LoadedItem, bytes: number) => boolean,
   ): Promise<void> {
-    await this.#scan(scope, (bodies, load) =>
-      bodies.every((body) => {
+    const itemCountMax = Math.min(BATCH_MAX, this.#options.expected());
+    const scan = { path: this.#table.path, itemCountMax, ...scope, ...this.#context };
+    await scanTable(this.#request, scan, (bodies) => {
+      const load = this.#loaderOf(bodies);
+      return bodies.every((body) => {
         const loaded = load(body);
         return take(loaded, body.length) && this.#spend(loaded.item);
-      }),
-    );
+      });
+    });
   }
 
-  /** The slices of a partition that earlier pages have not covered, in reading order. */
+  /** The slices of a partition that earlier pages have not covered, in ascending order. */
   #slicesOf(key: string): readonly Slice[] {
     const { after, isReversed } = this.#options;
-    const slices = isReversed ? this.#access.slices.toReversed() : this.#access.slices;
+    const { slices } = this.#access;
     if (after?._pk !== key) return slices;
     const start = afterPrefix(after.id);
     const clip = (slice: Slice): Slice => {
@@ -309,21 +263,41 @@ export class RowReader {
   }
 
   async #readPartition(key: string): Promise<void> {
-    const partitionKey = [key];
+    const { isReversed, expected } = this.#options;
     const slices = this.#slicesOf(key);
-    const arePoints = slices.every(({ isPoint }) => isPoint);
-    const keys = arePoints ? slices.map(({ from }) => ({ partitionKey, id: from })) : [];
+    if (slices.every(({ isPoint }) => isPoint)) return this.#readPoints(key, slices);
+    let sibling: Placed | undefined;
+    const isWhole = await readSlices(this.#request, {
+      table: this.#table,
+      context: this.#context,
+      key,
+      slices,
+      isReversed,
+      count: Math.max(this.#sliceRowsMin, expected()),
+      open: (body) => this.#openPartition(key, body && parseItem(body)),
+      take: (bodies) => {
+        const load = this.#loaderOf(bodies);
+        return bodies.every((body) => {
+          const loaded = load(body, sibling);
+          sibling = loaded.item;
+          return this.#offer(loaded) && this.#spend(loaded.item);
+        });
+      },
+    });
+    if (isWhole) return;
+    this.#isTorn = true;
+    this.#verdict = 'stop';
+  }
+
+  async #readPoints(key: string, points: readonly Slice[]): Promise<void> {
+    const partitionKey = [key];
+    const keys = points.map(({ from }) => ({ partitionKey, id: from }));
+    if (this.#options.isReversed) keys.reverse();
     if (this.#table.clustering.length > 0) keys.unshift({ partitionKey, id: STATIC_ID });
-    const items = await this.#lookUp(keys);
-    this.#openPartition(key, items[0]?.id === STATIC_ID ? items[0] : undefined);
+    const bodies = await lookUp(this.#request, this.#table, this.#context, keys);
+    const items = bodies.map((body) => this.#decode(body));
+    this.#openPartition(key, items[0]?.item.id === STATIC_ID ? items[0].item : undefined);
     for (const item of items) this.#offer(item);
-    for (const slice of arePoints ? [] : slices) {
-      if (this.#verdict !== 'next row') return;
-      await this.#scanItems(
-        { partitionKey, order: idRangeOf(slice, this.#options.isReversed) },
-        ({ item, body }) => this.#offer(item, body),
-      );
-    }
   }
 
   async #readAll(): Promise<void> {
@@ -337,67 +311,80 @@ export class RowReader {
     // it.
     if (isUnordered && after === undefined && this.#rowsLeft === Number.POSITIVE_INFINITY)
       return this.#readByHash({});
-    const needsFew = this.#options.expected < SORTED_PARTITION_MAX.count;
-    for (let countMax = needsFew ? 0 : SORTED_PARTITION_MAX.count; !this.#isStopped; ) {
-      const large = await this.#readSmallPartitions(range, countMax);
-      if (large === undefined) return;
-      const { examined } = this.#request;
-      await this.#readPartition(large._pk);
-      // After a large partition, expect another: take only the next partition's key from the index.
-      const wasSmall =
-        this.#verdict === 'next row' && this.#request.examined - examined <= SORTED_PARTITION_MAX.count;
-      countMax = wasSmall ? SORTED_PARTITION_MAX.count : 0;
-      range.min = positionAfter(large);
-    }
-  }
-
-  #readByHash(scope: Pick<ScanRequest, 'epkRange'>): Promise<void> {
-    return this.#scanItems({ ...scope, order: {} }, ({ item, body }) => {
-      if (item._pk !== this.#partition?.key)
-        this.#openPartition(item._pk, item.id === STATIC_ID ? item : undefined);
-      this.#offer(item, body);
-      return !this.#isStopped;
-    });
+    return this.#readByToken(range);
   }
 
   /**
-   * Reads through the token index until a partition is too large to sort in memory. Returns that one, unread.
+   * Takes the rows of small partitions from the token index. Of large ones it takes only the keys, and reads
+   * their rows by key. It expects the next partitions to be like the last one.
    */
-  async #readSmallPartitions({ min, max }: RingRange, countMax: number): Promise<Placed | undefined> {
-    const path = [TOKEN_PROPERTY];
-    const filter: Filter = {
-      kind: 'range',
-      path,
-      from: { value: min, isInclusive: true },
-      to: { value: max, isInclusive: false },
-    };
+  async #readByToken(range: { min: string; max: string }): Promise<void> {
+    const expected = this.#options.expected();
     const hasOneRow = this.#table.clustering.length === 0;
-    // The items of the last partition so far, which the next page may continue.
-    let open: Loaded[] = [];
-    let openBytes = 0;
-    let large: Placed | undefined;
-    const size = hasOneRow ? {} : { itemCountMax: countMax + 1 };
-    const isIndexed = await this.#scan({ filter, order: [{ path }], ...size }, async (bodies, load) => {
-      const complete: Loaded[] = [];
-      for (const body of bodies) {
-        const loaded = load(body);
-        if (loaded.item._pk !== open[0]?.item._pk) {
-          complete.push(...open.splice(0));
-          openBytes = 0;
-        }
-        (hasOneRow ? complete : open).push(loaded);
-        openBytes += body.length;
-        if (open.length <= countMax && openBytes <= SORTED_PARTITION_MAX.bytes) continue;
-        large = loaded.item;
-        open = [];
-        break;
+    let areSmall = hasOneRow || expected >= SORTED_ROWS_MAX;
+    let count = hasOneRow ? Math.min(BATCH_MAX, expected) : areSmall ? SORTED_ROWS_MAX + 1 : 1;
+    while (!this.#isStopped) {
+      const unread = await (areSmall ? this.#readSmallPartitions(range, count) : this.#list(range, count));
+      if (unread === undefined) return this.#readWithoutIndex(range);
+      if (unread.length === 0) return;
+      let isSmall = false;
+      for (const partition of unread) {
+        if (this.#isStopped) return;
+        const { examined } = this.#request;
+        await this.#readPartition(partition._pk);
+        isSmall = this.#verdict === 'next row' && this.#request.examined - examined <= SORTED_ROWS_MAX;
+        range.min = positionAfter(partition);
       }
-      await this.#offerFromIndex(complete);
-      return large === undefined && !this.#isStopped;
+      if (isSmall === areSmall) count = Math.min(areSmall ? BATCH_MAX : LISTED_MAX, 4 * count);
+      else count = isSmall ? SORTED_ROWS_MAX + 1 : 2;
+      areSmall = isSmall;
+    }
+  }
+
+  /** The first partitions of a range, unread. Undefined if the token index is not complete. */
+  async #list(range: RingRange, itemCountMax: number): Promise<Placed[] | undefined> {
+    const scan = { ...byToken(this.#table, range), isDistinct: true, itemCountMax, ...this.#context };
+    const { rows, isOrdered } = await scanPage(this.#request, scan);
+    const load = this.#loaderOf(rows);
+    return isOrdered ? rows.map((body) => load(body).item) : undefined;
+  }
+
+  /**
+   * Reads through the token index until a partition is large, or goes on in another page. Returns that one,
+   * unread. Undefined if the index is not complete.
+   */
+  async #readSmallPartitions(range: RingRange, itemCountMax: number): Promise<Placed[] | undefined> {
+    const hasOneRow = this.#table.clustering.length === 0;
+    const scan = { ...byToken(this.#table, range), itemCountMax, ...this.#context };
+    let unread: Placed | undefined;
+    const isIndexed = await scanTable(this.#request, scan, async (bodies, isLast) => {
+      const { partitions, rest } = splitPage(bodies, this.#loaderOf(bodies), isLast || hasOneRow);
+      const statics = await this.#staticItemsOf(partitions.map(([{ item }]) => item._pk));
+      for (const items of partitions) {
+        if (this.#isStopped) return false;
+        const { _pk } = items[0].item;
+        if (!isOfSameSnapshot(statics.get(_pk), items)) {
+          await this.#readPartition(_pk);
+          continue;
+        }
+        this.#openPartition(_pk, statics.get(_pk));
+        items.every((loaded) => this.#offer(loaded) && this.#spend(loaded.item));
+      }
+      unread = rest;
+      return rest === undefined && !this.#isStopped;
     });
-    if (!isIndexed) await this.#readWithoutIndex({ min, max });
-    else if (!this.#isStopped) await this.#offerFromIndex(open);
-    return this.#isStopped ? undefined : large;
+    if (!isIndexed) return undefined;
+    return unread === undefined ? [] : [unread];
+  }
+
+  #readByHash(scope: Pick<ScanRequest, 'epkRange'>): Promise<void> {
+    return this.#scanItems({ ...scope, order: {} }, (loaded) => {
+      const { item } = loaded;
+      if (item._pk !== this.#partition?.key)
+        this.#openPartition(item._pk, item.id === STATIC_ID ? item : undefined);
+      this.#offer(loaded);
+      return !this.#isStopped;
+    });
   }
 
   async #readWithoutIndex(range: RingRange): Promise<void> {
@@ -410,7 +397,7 @@ export class RowReader {
 
   /** Returns false, having visited nothing, if there are too many matches. */
   async #readByIndex(filter: Filter, countMax = INDEX_MATCHES_MAX.count): Promise<boolean> {
-    const matches: Loaded[] = [];
+    const matches: LoadedItem[] = [];
     let total = 0;
     const fits = () => matches.length <= countMax && total <= INDEX_MATCHES_MAX.bytes;
     await this.#scanItems({ filter, itemCountMax: Math.min(BATCH_MAX, countMax + 1) }, (loaded, bytes) => {
@@ -418,38 +405,34 @@ export class RowReader {
       total += bytes;
       return fits();
     });
-    if (fits()) await this.#offerFromIndex(matches);
-    return fits();
+    if (!fits()) return false;
+    const keys = new Set(matches.map(({ item }) => item._pk));
+    this.#offerUnordered(matches, await this.#staticItemsOf([...keys]));
+    return true;
   }
 
-  /**
-   * Offers index results in order. Each partition's static item is read by key first, because no index lists
-   * one that holds only range tombstones.
-   */
-  async #offerFromIndex(items: readonly Loaded[]): Promise<void> {
-    const partitions =
-      this.#table.clustering.length === 0 ? [] : [...new Set(items.map(({ item }) => item._pk))];
+  /** By partition key. They are read by key, because no index lists one that holds only range tombstones. */
+  async #staticItemsOf(partitions: readonly string[]): Promise<Map<string, ItemKey>> {
+    if (this.#table.clustering.length === 0 || partitions.length === 0) return new Map();
     const keys = partitions.map((key) => ({ partitionKey: [key], id: STATIC_ID }));
-    this.#offerUnordered(items, keys.length === 0 ? [] : await this.#lookUp(keys));
+    const items = (await lookUp(this.#request, this.#table, this.#context, keys)).map(parseItem);
+    return new Map(items.map((item) => [item._pk, item]));
   }
 
-  #offerUnordered(items: readonly Loaded[], staticItems: readonly ItemKey[]): void {
+  #offerUnordered(items: readonly LoadedItem[], statics: ReadonlyMap<string, ItemKey>): void {
     const { after, isReversed } = this.#options;
-    const statics = new Map(staticItems.map((item) => [item._pk, item]));
     const placeOf = (address: RowAddress) => positionOf(address) + address.id;
     const compare = (a: string, b: string) => (isReversed ? compareText(b, a) : compareText(a, b));
     const start = after && placeOf(after);
     const sorted = items
       .map((loaded) => ({ loaded, place: placeOf(loaded.item) }))
       .sort((a, b) => compare(a.place, b.place));
-    for (const {
-      loaded: { item, body },
-      place,
-    } of sorted) {
+    for (const { loaded, place } of sorted) {
+      const { item } = loaded;
       if (this.#isStopped) return;
       if (start !== undefined && compare(place, start) <= 0) continue;
       if (item._pk !== this.#partition?.key) this.#openPartition(item._pk, statics.get(item._pk));
-      this.#offer(item, body);
+      this.#offer(loaded);
       this.#spend(item);
     }
   }

@@ -8,8 +8,8 @@ import { Writer } from '../types/bytes.ts';
 import { type CqlType, isCollection, partOf } from '../types/cql-type.ts';
 import { writeValue } from '../types/values.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
-import { TOKEN_PROPERTY } from './ring.ts';
-import { columnValue, type Row } from './row.ts';
+import { type Placed, TOKEN_PROPERTY } from './ring.ts';
+import { columnValue, type Row, type SkimmedItem } from './row.ts';
 
 const QUOTE = 0x22;
 const COMMA = 0x2c;
@@ -35,42 +35,6 @@ const VALUE = Buffer.from(',"value":');
 const out = new Writer();
 const encodedRows = new ByteSlabs();
 
-/**
- * Stands in for a parsed item whose cells are all live. It has only its keys and the columns that are tested.
- */
-export class SkimmedItem {
-  readonly id: string;
-  readonly _pk: string;
-  readonly #body: Buffer;
-  /** For each column that was looked for, where its value starts and ends; zeros if it has none. */
-  readonly #spans: readonly number[];
-
-  constructor(id: string, partitionKey: string, body: Buffer, spans: readonly number[]) {
-    this.id = id;
-    this._pk = partitionKey;
-    this.#body = body;
-    this.#spans = spans;
-  }
-
-  /** Decoded on demand, because most queries need it for one row at most. In the JSON it follows `_pk`. */
-  get _token(): string | undefined {
-    const body = this.#body;
-    const keyEnd = endOfString(body, ID.length + this.id.length + PARTITION_KEY.length);
-    if (!spells(body, keyEnd, TOKEN)) return undefined;
-    const from = keyEnd + TOKEN.length;
-    return body.toString('latin1', from, body.indexOf(QUOTE, from));
-  }
-
-  /** The accessors are static, because a column of the same name would hide a method of the instance. */
-  static bodyOf(item: SkimmedItem): Buffer {
-    return item.#body;
-  }
-
-  static spansOf(item: SkimmedItem): readonly number[] {
-    return item.#spans;
-  }
-}
-
 /** Serves a SELECT of bare columns. It relies on the JSON layout of `encodeRow`, which writes every row. */
 export class RowTranscoder {
   readonly #table: Table;
@@ -91,8 +55,9 @@ export class RowTranscoder {
 
   /**
    * Locates the columns in a stored row. Undefined for a static item, or if `liveItem` might change the row.
+   * `sibling` is another item of the same partition, whose key saves decoding this one's.
    */
-  skim(body: Buffer, nowSeconds: number): ItemKey | undefined {
+  skim(body: Buffer, nowSeconds: number, sibling?: Placed): SkimmedItem | undefined {
     if (!spells(body, 0, ID) || spells(body, 0, STATIC)) return undefined;
     const idEnd = endOfString(body, ID.length - 1);
     if (!spells(body, idEnd, PARTITION_KEY)) return undefined;
@@ -114,29 +79,25 @@ export class RowTranscoder {
     }
     if (!this.#isAllLive(body, at + METADATA.length, nowSeconds)) return undefined;
     const id = body.toString('latin1', ID.length, idEnd - 1);
-    const item = new SkimmedItem(
-      id,
-      valueIn(body, keyFrom, keyEnd) as string,
-      body,
-      spans,
-    ) as unknown as ItemKey;
+    const _pk = sibling?._pk ?? (valueIn(body, keyFrom, keyEnd) as string);
+    const _token = sibling ? sibling._token : tokenAt(body, keyEnd);
+    const item: ItemKey = _token === undefined ? { id, _pk } : { id, _pk, _token };
     for (const { column, place } of this.#tested) {
       const from = spans[2 * place] as number;
       if (from > 0) item[column.property] = valueIn(body, from, spans[2 * place + 1] as number);
     }
-    return item;
+    return { kind: 'skimmed', item, body, spans };
   }
 
   /** Encodes the selected cells as `writeValue` would. The row may be skimmed or fully parsed. */
   encode(row: Row): Buffer {
-    const item: unknown = row.item;
     out.clear();
     for (const { column, place } of this.#selected) {
-      if (item instanceof SkimmedItem && column.kind !== 'static') {
-        const spans = SkimmedItem.spansOf(item);
+      if (row.kind === 'skimmed' && column.kind !== 'static') {
+        const { body, spans } = row;
         const from = spans[2 * place] as number;
         if (from === 0) out.int(-1);
-        else writeCell(column.type, SkimmedItem.bodyOf(item), from, spans[2 * place + 1] as number);
+        else writeCell(column.type, body, from, spans[2 * place + 1] as number);
       } else writeValue(out, column.type, columnValue(row, column));
     }
     return out.take(encodedRows);
@@ -170,6 +131,13 @@ export class RowTranscoder {
     }
     return !mayHaveDropped;
   }
+}
+
+/** In the JSON, `_token` follows `_pk`. */
+function tokenAt(body: Buffer, keyEnd: number): string | undefined {
+  if (!spells(body, keyEnd, TOKEN)) return undefined;
+  const from = keyEnd + TOKEN.length;
+  return body.toString('latin1', from, endOfString(body, from - 1) - 1);
 }
 
 /** As `writeValue`, for the value whose JSON is from `from` to `to`. Only scalars are decoded. */

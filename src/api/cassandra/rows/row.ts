@@ -15,13 +15,40 @@ import type { Column, Table } from '../schema/table.ts';
 import type { ItemKey } from './keys.ts';
 import { TOKEN_PROPERTY } from './ring.ts';
 
-export interface Row {
-  /** In a partition that has only static values, this is the static item. */
+/** An item with all of its properties. */
+interface ParsedItem {
+  readonly kind: 'parsed';
   readonly item: ItemKey;
+}
+
+/** An item of which `item` has only the key and the columns that the statement tests or aggregates. */
+interface PartialItem {
+  readonly kind: 'partial';
+  readonly item: ItemKey;
+  /** The whole JSON, unless the values come from indexes. */
+  readonly body?: Buffer;
+}
+
+/** An item whose cells are all live. `item` has only the key and the columns that the statement tests. */
+export interface SkimmedItem {
+  readonly kind: 'skimmed';
+  readonly item: ItemKey;
+  readonly body: Buffer;
+  /** Where the value of each column of the `RowTranscoder` starts and ends; zeros if it has none. */
+  readonly spans: readonly number[];
+}
+
+/** A stored item, decoded as far as a statement needs it. */
+export type LoadedItem = ParsedItem | Required<PartialItem> | SkimmedItem;
+
+/** In a partition that has only static values, `item` is the static item. */
+export type Row = (ParsedItem | PartialItem | SkimmedItem) & {
   readonly statics?: ItemKey | undefined;
   /** With aggregates: their values for the group whose first row this is. */
   readonly aggregates?: readonly Json[];
-}
+};
+
+export const parsedRow = (item: ItemKey, statics?: ItemKey): Row => ({ kind: 'parsed', item, statics });
 
 export const parseItem = (body: Buffer): ItemKey => JSON.parse(body.toString());
 

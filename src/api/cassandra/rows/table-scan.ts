@@ -1,6 +1,6 @@
 /** Scans of a table's items in the engine. */
 import { FieldExtractor } from '../../../base/index.ts';
-import type { ScanRequest } from '../../../engine/index.ts';
+import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
 import { scanPages } from '../../protocol/index.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
@@ -19,17 +19,39 @@ const LISTED_PARTITIONS_MAX = 10_000;
 export async function scanTable(
   request: Request,
   scan: ScanRequest,
-  take: (bodies: readonly Buffer[]) => boolean | Promise<boolean>,
+  take: (bodies: readonly Buffer[], isLast: boolean) => boolean | Promise<boolean>,
 ): Promise<boolean> {
   const nextSize = (size = BATCH_MAX): number => Math.min(BATCH_MAX, 4 * size);
+  const reads = { scan: (one: ScanRequest) => scanPage(request, one) };
+  for await (const { rows, isOrdered, continuation } of scanPages(reads, scan, { nextSize }))
+    if (!isOrdered || !(await take(rows, continuation === undefined))) return isOrdered;
+  return true;
+}
+
+/** Reads one page, and adds its cost to the request. */
+export async function scanPage(request: Request, scan: ScanRequest): Promise<ScanResult> {
   const { steps, node } = request;
   const { items } = node.context.engine;
-  const reads = {
-    scan: (one: ScanRequest) => (steps.hasEffect ? steps.read(() => items.scan(one)) : items.scan(one)),
-  };
-  for await (const { rows, isOrdered } of scanPages(reads, scan, { payer: request, nextSize }))
-    if (!isOrdered || !(await take(rows))) return isOrdered;
-  return true;
+  const page = await (steps.hasEffect ? steps.read(() => items.scan(scan)) : items.scan(scan));
+  request.charge += page.charge;
+  request.examined += page.examinedCount;
+  return page;
+}
+
+/** Reads items by key, and adds their cost to the request. */
+export async function lookUp(
+  request: Request,
+  { path }: Table,
+  context: RequestContext,
+  keys: readonly { readonly partitionKey: readonly string[]; readonly id: string }[],
+): Promise<readonly Buffer[]> {
+  const { engine, runtime } = request.node.context;
+  // If the request already has this field, the engine's copy of it keeps V8's hidden class, which is faster.
+  const requestedAtMs = runtime.monotonicMs();
+  const { rows, charge } = await engine.items.readMany({ path, keys, requestedAtMs, ...context });
+  request.charge += charge;
+  request.examined += rows.length;
+  return rows;
 }
 
 export function idRangeOf({ from, to }: Slice, isDescending = false) {

@@ -1,0 +1,86 @@
+/**
+ * Reads the slices of one partition and its static item from one snapshot, which shows no half batch.
+ *
+ * One page of the engine is one snapshot. If the caller needs more rows than the first page had, a larger
+ * page is read from the start. Its first rows must equal those that the caller already has.
+ */
+import { clusterVersionOf } from '../../../account/index.ts';
+import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
+import type { Request } from '../request.ts';
+import type { Table } from '../schema/table.ts';
+import { type Slice, STATIC_ID } from './keys.ts';
+import { idRangeOf, lookUp, scanPage, scanTable } from './table-scan.ts';
+
+/** The drivers' default page, and one row to tell whether another follows. */
+export const SNAPSHOT_ROWS_MAX = 5001;
+/** Older nodes ignore `IdRange.slices` and `headId`. */
+const SNAPSHOT_VERSION = 2;
+
+export interface SliceRead {
+  readonly table: Table;
+  readonly context: RequestContext;
+  readonly key: string;
+  /** Ascending, even if `isReversed`. */
+  readonly slices: readonly Slice[];
+  readonly isReversed: boolean;
+  /** How many stored rows to read at first. */
+  readonly count: number;
+  /** Called once, before any row. */
+  readonly open: (staticItem: Buffer | undefined) => void;
+  /** Returns whether more rows are wanted. */
+  readonly take: (bodies: readonly Buffer[]) => boolean;
+}
+
+/** Returns false if the rows that were taken have changed before the rest was read. */
+export async function readSlices(request: Request, read: SliceRead): Promise<boolean> {
+  if (clusterVersionOf(request.node.context.engine.account) < SNAPSHOT_VERSION) {
+    await readSeparately(request, read);
+    return true;
+  }
+  const { table, context, key, slices, isReversed, open, take } = read;
+  const scanOf = (itemCountMax: number): ScanRequest => ({
+    path: table.path,
+    partitionKey: [key],
+    order: { slices, isDescending: isReversed, headId: STATIC_ID },
+    itemCountMax,
+    ...context,
+  });
+  let count = Math.min(SNAPSHOT_ROWS_MAX, read.count);
+  let page = await scanPage(request, scanOf(count));
+  open(page.head);
+  for (let taken = 0; take(page.rows.slice(taken)) && page.continuation !== undefined; ) {
+    const { continuation } = page;
+    const earlier = page;
+    taken = earlier.rows.length;
+    if (taken < count || count === SNAPSHOT_ROWS_MAX) {
+      await scanTable(request, { ...scanOf(count), continuation }, take);
+      break;
+    }
+    count = Math.min(SNAPSHOT_ROWS_MAX, 4 * count);
+    page = await scanPage(request, scanOf(count));
+    if (!startsWith(page, earlier)) return false;
+  }
+  return true;
+}
+
+function startsWith(page: ScanResult, start: ScanResult): boolean {
+  const isSame = (a: Buffer | undefined, b: Buffer | undefined) => (a && b ? a.equals(b) : a === b);
+  return isSame(page.head, start.head) && start.rows.every((body, at) => isSame(page.rows[at], body));
+}
+
+async function readSeparately(request: Request, read: SliceRead): Promise<void> {
+  const { table, context, slices, isReversed, count } = read;
+  const partitionKey = [read.key];
+  const [staticItem] = await lookUp(request, table, context, [{ partitionKey, id: STATIC_ID }]);
+  read.open(staticItem);
+  let wantsMore = true;
+  for (const slice of isReversed ? slices.toReversed() : slices) {
+    const order = idRangeOf(slice, isReversed);
+    const scan = { path: table.path, partitionKey, order, itemCountMax: count, ...context };
+    await scanTable(request, scan, (bodies) => {
+      wantsMore = read.take(bodies);
+      return wantsMore;
+    });
+    if (!wantsMore) return;
+  }
+}
