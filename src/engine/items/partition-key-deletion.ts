@@ -91,7 +91,7 @@ async function deleteAll(
 
 async function isLarge(host: PartitionHost, partition: PartitionWriter, epk: string): Promise<boolean> {
   // '0' is the character after the slash.
-  const scan = { from: itemKey(epk, ''), to: `${epk}0`, reverse: false, batchSize: CHUNK };
+  const scan = { ranges: [{ from: itemKey(epk, ''), to: `${epk}0` }], reverse: false, batchSize: CHUNK };
   let count = 0;
   for await (const rows of host.scanKeys(partition, scan)) {
     count += rows.length;

@@ -62,7 +62,11 @@ async function advance(
   { store, isOurs, turn, backpressure }: SweepOptions,
 ): Promise<void> {
   // '0' is the character after the slash.
-  const scan = { from: pass.from, to: `${record.epk}0`, reverse: false, batchSize: DELETES_IN_ENTRY };
+  const scan = {
+    ranges: [{ from: pass.from, to: `${record.epk}0` }],
+    reverse: false,
+    batchSize: DELETES_IN_ENTRY,
+  };
   let batches = 0;
   for await (const rows of scanKeys(partition, store, scan)) {
     for (let from = 0; from < rows.length; from += DELETES_IN_ENTRY) {
