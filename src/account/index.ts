@@ -33,7 +33,7 @@ export { applyCommand } from './commands/apply-command.ts';
 export type { Command, CommandResult, RangePosition } from './commands/command.ts';
 export type { FailoverReport } from './commands/failover-reports.ts';
 export { mustTakeOver } from './commands/fencing.ts';
-export { purgeTimeOf } from './commands/former-names.ts';
+export { type NameReport, purgeTimeOf } from './commands/former-names.ts';
 export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
 export { demandWithinThroughputLimit, NO_THROUGHPUT_LIMIT } from './commands/throughput-limit.ts';
 export { regionsTrimmedPast, type TrimCommand } from './commands/trims.ts';

@@ -1,4 +1,4 @@
-import type { Origin } from '../causality/index.ts';
+import type { HybridTime, Origin } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import type { Fence } from '../merge/index.ts';
 import type {
@@ -206,10 +206,12 @@ export interface FormerName {
   readonly unwritten?: Readonly<Record<Origin, readonly string[]>>;
   /** Complete once no origin is awaited. */
   readonly writes: Positions;
+  /** No reported write is later than this. Undefined if the name ended before cluster version 2. */
+  readonly lastTime?: HybridTime;
 }
 
 /** A former name of a container whose data is deleted. */
-export interface PurgedName extends Pick<FormerName, 'id' | 'untilMs'> {
+export interface PurgedName extends Pick<FormerName, 'id' | 'untilMs' | 'lastTime'> {
   readonly rid: string;
   readonly database: string;
   /** Set for the name that the drop ended, if all regions had reported. */
@@ -320,7 +322,9 @@ export interface AccountState {
   readonly totalThroughputLimit?: number;
   /** In a cluster: the regions that were wiped, and serve no client until they have caught up. */
   readonly wiped?: readonly string[];
-  /** The latest `FormerName.untilMs`. */
+  /** The MongoDB databases that were dropped recently, oldest first. */
+  readonly droppedDatabases?: readonly Pick<FormerName, 'id' | 'untilMs'>[];
+  /** The latest `untilMs` of a former name or a dropped database. */
   readonly lastNameEndMs?: number;
   /** Tells a change stream what it has missed. Names that ended up to `forgottenMs` may be left out. */
   readonly purged?: { readonly names: readonly PurgedName[]; readonly forgottenMs: number };

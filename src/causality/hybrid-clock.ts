@@ -21,6 +21,14 @@ export function hybridTime(ms: number): HybridTime {
   return Math.max(0, Math.floor(ms) - EPOCH_MS) * COUNTS_PER_MS;
 }
 
+/**
+ * The time of an entry's change number `place`. An entry takes one tick of the clock for each change, so that
+ * change streams can tell its changes apart. The ticks of an entry span less than a millisecond.
+ */
+export function tickOf(entryTime: HybridTime, place: number): HybridTime {
+  return entryTime + Math.min(place, COUNTS_PER_MS - 1);
+}
+
 /** One region's hybrid clock. Every reading is later than all earlier ones and than all times observed. */
 export class HybridClock {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
@@ -68,7 +76,7 @@ export class HybridClock {
     return this.#refused;
   }
 
-  /** Makes all later readings exceed `time`. Used after a restart, with the latest time in the local log. */
+  /** Makes all later readings exceed `time`, which must be a time in the local log. */
   resumeAfter(time: HybridTime): void {
     this.#last = Math.max(this.#last, time);
   }

@@ -17,9 +17,9 @@
 
 export { type ClockSkew, joinSkews, type OnClockAhead, SKEW_MS_MIN } from './clock-skews.ts';
 export { coveringToken } from './covering-token.ts';
-export { HybridClock, type HybridTime, hybridTime, unixMs } from './hybrid-clock.ts';
+export { HybridClock, type HybridTime, hybridTime, tickOf, unixMs } from './hybrid-clock.ts';
 export { formatMergedToken, withoutLanes } from './merged-token.ts';
-export { type ClockReading, PeerClocks, READING_MS_MAX } from './peer-clocks.ts';
+export { type ClockReading, PeerClocks, READING_MS_MAX, SPREAD_MS_MAX } from './peer-clocks.ts';
 export {
   formatSessionToken,
   joinSessionTokens,

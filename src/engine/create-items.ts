@@ -4,6 +4,7 @@ import type { Containers } from './catalog/containers.ts';
 import type { RangeBarrier } from './catalog/range-barrier.ts';
 import { throughSplits } from './catalog/region-partitions.ts';
 import { ChangeFeed } from './change-feed/change-feed.ts';
+import { logHeads } from './change-feed/log-heads.ts';
 import { logMarks } from './change-feed/log-marks.ts';
 import { pollChanges } from './change-feed/long-poll.ts';
 import { ConsistencyGuard } from './consistency/consistency-guard.ts';
@@ -115,6 +116,7 @@ function coreReads(
     query: (request) => feeds.query(request),
     changes: (request) => changes.read(request),
     logMarks: async (request) => logMarks(context, request),
+    logHeads: (request) => logHeads({ ...context, forwarder }, request),
     snapshot: (request) => snapshots.serve(request, items),
     readMany: (request) => throughSplits(() => reads.readMany(request)),
     readRetry: (request) => throughSplits(() => reads.readRetry(request)),

@@ -6,12 +6,14 @@ import type {
   Positions,
 } from '../account/index.ts';
 import type { Json, JsonObject } from '../base/index.ts';
+import type { HybridTime } from '../causality/index.ts';
 import type { DatabaseError } from '../errors/index.ts';
 import type { ContainerModel, EpkRange, Filter, Model, PartitionKey, Throughput } from '../resource/index.ts';
 import type { Explanation, MissingIndexes, QuerySpec, TraceDetail } from '../sql/index.ts';
 import type { AccessResources } from './catalog/access-resources.ts';
 import type { ScriptResources } from './catalog/script-resources.ts';
 import type { KeyProposals } from './catalog/unique-key-proposal.ts';
+import type { LogHeads, LogHeadsRequest } from './change-feed/log-heads.ts';
 import type { LogMarks, LogMarksRequest } from './change-feed/log-marks.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
 import type { ModelOperations } from './model-operations.ts';
@@ -38,7 +40,7 @@ export interface RequestContext {
   readonly consistency?: ConsistencyLevel;
   /** Low-priority requests are rate limited first. */
   readonly priority?: 'Low';
-  /** Forwards a `scan`, `readMany` or `readRetry` to the named region. Other operations are not affected. */
+  /** Forwards a `scan`, `readMany`, `readRetry` or `logHeads` to the named region, and no other operation. */
   readonly servedBy?: string | undefined;
   /** Makes a `transact`, `scan` or `readMany` linearizable with the other operations that have this flag. */
   readonly isSerial?: boolean;
@@ -77,6 +79,13 @@ export interface ResultHead {
   readonly charge: number;
   /** The part of `charge` that other shards pay from their budgets, for their work in this read. */
   readonly chargedElsewhere?: number | undefined;
+  /**
+   * For `modify`, `transact` and `transactMany`: the time of the entry's last change (see `tickOf`). If
+   * nothing was written, the time of the partition's latest change.
+   */
+  readonly lastTime?: HybridTime | undefined;
+  /** For a part of a joint commit: the time that the commit's entries share. */
+  readonly time?: HybridTime | undefined;
   /** The number and size of the items in the partition. */
   readonly usage?: Pick<ContainerUsage, 'itemCount' | 'itemBytes'> | undefined;
 }
@@ -236,8 +245,8 @@ export interface ChangeRequest extends FeedScope {
   readonly mode: 'latest' | 'all';
   readonly start: ChangeStart;
   /**
-   * In mode `all`: rows get `previous`, and `isPatch`, `assigned`, `timeMs`, `time` and `entry`; `start` may
-   * be a time, and `path` that of a dropped container.
+   * In mode `all`: rows get `previous`, and `isPatch`, `assigned`, `timeMs`, `time`, `tick` and `entry`;
+   * `start` may be a time, and `path` that of a dropped container.
    */
   readonly withDetails?: boolean;
   /** In mode `latest`: each row is `{"current":…,"metadata":…}`, as in mode `all`. */
@@ -300,6 +309,8 @@ export interface Items extends ModelOperations, TransactionOperations {
   changes(request: ChangeRequest): Promise<ChangeResult>;
   /** Tells which containers of a shard have new writes. Costs no request units. */
   logMarks(request: LogMarksRequest): Promise<LogMarks>;
+  /** Tells how far the logs of a shard's MongoDB collections reach. Free; needs cluster version 2. */
+  logHeads(request: LogHeadsRequest): Promise<LogHeads>;
   deletePartitionKey(request: KeyDeletion): Promise<KeyDeletionResult>;
   /** Also resolves when an operation fails, which aborts the whole batch: check `isCommitted`. */
   batch(request: BatchRequest): Promise<BatchResult>;
@@ -321,6 +332,10 @@ export interface Resources {
   databaseOf(database: string): DatabaseRecord;
   /** `ifEmpty`: fails with `PreconditionFailed` if the database has a container. */
   deleteDatabase(database: string, ifMatch?: string, ifEmpty?: boolean): Promise<void>;
+  /**
+   * Needs cluster version 2. @throws DatabaseError `PreconditionFailed` if another API has a container in it.
+   */
+  dropMongoDatabase(database: string): Promise<void>;
   listContainers(database: string): JsonObject[];
   readContainer(path: ContainerPath): JsonObject;
   /** With a model, the body may omit the partition key: the container is then one logical partition. */

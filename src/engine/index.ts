@@ -27,6 +27,7 @@ export { guardDefinitions } from './catalog/definition-guard.ts';
 export { openPartitions } from './catalog/open-partitions.ts';
 export { numbersOf, rangeGone, servingPartition } from './catalog/region-partitions.ts';
 export type { ScriptPath } from './catalog/script-resources.ts';
+export type { LogHeads } from './change-feed/log-heads.ts';
 export type { LogMarks } from './change-feed/log-marks.ts';
 export { NARROW_RANGES_MAX } from './change-feed/wide-feed.ts';
 export type { Peer } from './conflicts/conflict-barrier.ts';

@@ -1,4 +1,5 @@
 /** The item operations on which the Table, MongoDB, Cassandra and Gremlin APIs are built. */
+import type { HybridTime } from '../causality/index.ts';
 import type { EarlierOutcome, RetryKey } from '../partition/index.ts';
 import type {
   Bound,
@@ -85,6 +86,8 @@ export interface PartitionScope extends RequestContext {
   readonly preparedAgoMs?: number;
   /** The write fails with `RetryWith` unless this is the shard's highest claim; see `RetryRequest.claim`. */
   readonly claim?: number | undefined;
+  /** The write gets a later time than this, unless it is too far ahead of the shard's clock. */
+  readonly afterTime?: HybridTime | undefined;
 }
 
 export interface Retried extends ResultHead {

@@ -19,6 +19,7 @@ export const OPERATIONS = {
   query: { isRead: true, isLongRunning: true },
   changes: { isRead: true, isLongRunning: true },
   logMarks: { isRead: true, isLongRunning: false },
+  logHeads: { isRead: true, isLongRunning: false },
   scan: { isRead: true, isLongRunning: true },
   readMany: { isRead: true, isLongRunning: true },
   readRetry: { isRead: true, isLongRunning: false },

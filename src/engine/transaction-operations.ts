@@ -67,7 +67,7 @@ export interface ValidateRequest extends OpenTransactionRequest {
   readonly reads: readonly ReadSet[];
 }
 
-export interface CommitRequest extends ValidateRequest {
+export interface CommitRequest extends ValidateRequest, Pick<PartitionScope, 'afterTime'> {
   readonly retry?: RetryKey | undefined;
 }
 

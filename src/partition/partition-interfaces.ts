@@ -96,7 +96,7 @@ export interface PartitionWriter extends PartitionReader {
   readonly keepsHistory: boolean;
   readonly writes: Pick<
     LocalWrites,
-    'commitPoint' | 'changesOf' | 'expire' | 'reportVisibility' | 'deleteKey' | 'deleteHidden'
+    'follow' | 'commitPoint' | 'changesOf' | 'expire' | 'reportVisibility' | 'deleteKey' | 'deleteHidden'
   >;
   readonly sequencer: Pick<Sequencer, 'commit'>;
 }

@@ -40,7 +40,7 @@ import { accessRemovedWith, deleteAccess, putAccess } from './access.ts';
 import type { Command, CommandResult, RegionCommand } from './command.ts';
 import { allot, checkMatch, type Decision, find, nameTaken, stamp, step } from './decision.ts';
 import { reportFailover } from './failover-reports.ts';
-import { decideFormerName, endNames, type FormerNameCommand, findLive } from './former-names.ts';
+import { decideFormerName, endDatabase, endNames, type FormerNameCommand, findLive } from './former-names.ts';
 import { beginMerge, reportMerge } from './merges.ts';
 import { decidePolicy } from './policies.ts';
 import { decideRegions, markWiped, renewAllOrigins, renewOrigin } from './region-commands.ts';
@@ -160,6 +160,7 @@ function decideUpkeep(
     case 'completeSerialHandover':
       return completeSerialHandover(view.state, command.revision);
     case 'reportFormerName':
+    case 'reportFormerNames':
     case 'keepDropped':
     case 'purgeDropped':
       return decideFormerName(view, command);
@@ -236,11 +237,15 @@ function deleteDatabase(view: AccountView, command: Of<'deleteDatabase'>): Decis
   const containers = view.containersOf(database.rid).map(({ rid }) => rid);
   if (command.ifEmpty && containers.length > 0)
     throw new DatabaseError('PreconditionFailed', 'The database has containers.');
+  const isOfOtherApi = ({ definition }: ContainerRecord) => definition.model?.api !== 'mongo';
+  if (command.isMongoDrop && view.containersOf(database.rid).some(isOfOtherApi))
+    throw new DatabaseError('PreconditionFailed', 'The database has containers of another API.');
   const offers = [database.rid, ...containers].flatMap((rid) => view.offerFor(rid)?.rid ?? []);
   const edits = endNames(view, containers, command.timeMs);
   const change = {
     ...step(state),
     ...edits,
+    ...(command.isMongoDrop && endDatabase(state, database.id, command.timeMs ?? 0, edits)),
     databases: { ...edits.databases, removed: [database.rid] },
     offers: { removed: offers },
     ...accessRemovedWith(state, database.rid),

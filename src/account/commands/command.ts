@@ -74,6 +74,11 @@ export type Command =
       readonly ifMatch?: string | undefined;
       /** Refuses a database that has containers. */
       readonly ifEmpty?: boolean | undefined;
+      /**
+       * MongoDB's `dropDatabase`: refuses a database that has containers of another API, and tells change
+       * streams. Needs cluster version 2.
+       */
+      readonly isMongoDrop?: true;
       /** As in `deleteContainer`. */
       readonly timeMs?: number | undefined;
     }
@@ -324,6 +329,7 @@ export interface CommandResults {
   readonly beginMerge: MergeRecord;
   readonly reportMerge: undefined;
   readonly reportFormerName: undefined;
+  readonly reportFormerNames: undefined;
   readonly keepDropped: undefined;
   readonly purgeDropped: undefined;
   readonly announceTrim: undefined;

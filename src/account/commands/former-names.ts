@@ -1,8 +1,9 @@
 /** The commands that end the name of a container, and delete a dropped one; see dropped-containers.ts. */
-import { type Origin, VersionVector } from '../../causality/index.ts';
+import { type HybridTime, type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { historyMinutes, SCRIPTS_MAX, type ScriptDefinition } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
+import { clusterVersionOf } from '../cluster-version.ts';
 import type { AccountChange } from '../directory/account-change.ts';
 import {
   DROPPED_DATABASE,
@@ -21,15 +22,20 @@ const NAME_KEEP_MS = 60 * 60_000;
 const FORMER_NAMES_MAX = 128;
 const PURGED_NAMES_MAX = 512;
 
+/** What one shard of a region had durably when it learned that the name had ended. */
+export interface NameReport {
+  readonly containerRid: string;
+  readonly untilMs: number;
+  readonly origin: Origin;
+  readonly writes: Positions;
+  /** The time of the latest of these writes. A node of cluster version 1 does not send it. */
+  readonly lastTime?: HybridTime;
+}
+
 export type FormerNameCommand = { readonly timeMs: number } & (
-  | {
-      /** What one shard of a region had durably when it learned that the name had ended. */
-      readonly kind: 'reportFormerName';
-      readonly containerRid: string;
-      readonly untilMs: number;
-      readonly origin: Origin;
-      readonly writes: Positions;
-    }
+  | ({ readonly kind: 'reportFormerName' } & NameReport)
+  /** Needs cluster version 2. Ignores the containers that no longer exist. */
+  | { readonly kind: 'reportFormerNames'; readonly reports: readonly NameReport[] }
   /** Defers the deletion, because a change stream has yet to read the container. */
   | { readonly kind: 'keepDropped'; readonly containerRid: string }
   /** Deletes the dropped containers whose time is up, or with `isUrgent` all. */
@@ -81,6 +87,18 @@ export function endNames(
   };
 }
 
+/** Records that a MongoDB database was dropped, after the drops of its collections that `edits` make. */
+export function endDatabase(
+  state: AccountState,
+  id: string,
+  timeMs: number,
+  edits: Edits,
+): Pick<Edits, 'fields'> {
+  const untilMs = Math.max(Math.floor(timeMs), (edits.fields?.lastNameEndMs ?? state.lastNameEndMs ?? 0) + 1);
+  const droppedDatabases = [...(state.droppedDatabases ?? []), { id, untilMs }].slice(-PURGED_NAMES_MAX);
+  return { fields: { lastNameEndMs: untilMs, droppedDatabases } };
+}
+
 /** @throws DatabaseError `NotFound`, also for a dropped container. */
 export function findLive({ containers }: AccountState, rid: string): ContainerRecord {
   const record = find(containers, rid);
@@ -98,6 +116,7 @@ function withEndedName(state: AccountState, record: ContainerRecord, untilMs: nu
   const recent = (record.formerNames ?? []).filter((name) => name.untilMs > untilMs - NAME_KEEP_MS);
   const ended = {
     ...{ id: record.definition.id, untilMs, writers, awaited: writers, writes: {} },
+    ...(clusterVersionOf(state) >= 2 && { lastTime: 0 }),
     ...(unwritten.length > 0 && { unwritten: Object.fromEntries(unwritten) }),
   };
   return [...recent, ended].slice(-FORMER_NAMES_MAX);
@@ -120,30 +139,30 @@ export function purgeTimeOf({ dropped, formerNames = [] }: ContainerRecord): num
 export function decideFormerName(view: AccountView, command: FormerNameCommand): Decision<undefined> {
   const { state } = view;
   if (command.kind === 'purgeDropped') return { change: purge(view, command), result: undefined };
-  const old = find(state.containers, command.containerRid);
-  const { dropped, formerNames = [] } = old;
-  const keptUntilMs = Math.max(dropped?.keptUntilMs ?? 0, Math.floor(command.timeMs) + DROPPED_KEEP_MS);
-  const record = {
-    ...old,
-    ...(dropped && { dropped: { ...dropped, keptUntilMs } }),
-    formerNames: formerNames.map((name) =>
-      command.kind === 'reportFormerName' && command.untilMs === name.untilMs
-        ? reported(old, name, command)
-        : name,
-    ),
-  };
-  return { change: { ...step(state), containers: { put: [record] } }, result: undefined };
+  const records = new Map<string, ContainerRecord>();
+  const isBatch = command.kind === 'reportFormerNames';
+  for (const one of isBatch ? command.reports : [command]) {
+    const rid = one.containerRid;
+    if (isBatch && !Object.hasOwn(state.containers, rid)) continue;
+    const old = records.get(rid) ?? find(state.containers, rid);
+    const { dropped, formerNames = [] } = old;
+    const keptUntilMs = Math.max(dropped?.keptUntilMs ?? 0, Math.floor(command.timeMs) + DROPPED_KEEP_MS);
+    records.set(rid, {
+      ...old,
+      ...(dropped && { dropped: { ...dropped, keptUntilMs } }),
+      formerNames: formerNames.map((name) =>
+        'untilMs' in one && one.untilMs === name.untilMs ? reported(old, name, one) : name,
+      ),
+    });
+  }
+  return { change: { ...step(state), containers: { put: [...records.values()] } }, result: undefined };
 }
 
 /**
  * Adds a report to a former name. Only the reporter's own writes count, and those of origins that do not
  * report: it may already have writes that another region made under the next name.
  */
-function reported(
-  { partitions }: ContainerRecord,
-  name: FormerName,
-  report: { readonly origin: Origin; readonly writes: Positions },
-): FormerName {
+function reported({ partitions }: ContainerRecord, name: FormerName, report: NameReport): FormerName {
   if (!name.awaited.includes(report.origin)) return name;
   const writes = { ...name.writes };
   const ids = [...(name.reported?.[report.origin] ?? [])];
@@ -159,11 +178,14 @@ function reported(
     writes[id] = [...vector.entries()];
     ids.push(id);
   }
-  const partial = { ...name, writes, reported: { ...name.reported, [report.origin]: ids } };
+  const time = name.lastTime !== undefined && {
+    lastTime: Math.max(name.lastTime, report.lastTime ?? Number.MAX_SAFE_INTEGER),
+  };
+  const partial = { ...name, ...time, writes, reported: { ...name.reported, [report.origin]: ids } };
   if (partitions.some((one) => owesReport(partial, report.origin, one))) return partial;
   const awaited = name.awaited.filter((origin) => origin !== report.origin);
   const { reported: _, ...whole } = name;
-  return { ...(awaited.length === 0 ? whole : name), writes, awaited };
+  return { ...(awaited.length === 0 ? whole : name), ...time, writes, awaited };
 }
 
 function purge(
@@ -175,9 +197,10 @@ function purge(
   const due = all.filter((record) => isUrgent || purgeTimeOf(record) <= timeMs);
   if (due.length === 0) throw new DatabaseError('Conflict', 'No dropped container is due for deletion.');
   const added = due.flatMap(({ rid, dropped, formerNames = [] }) =>
-    formerNames.map(({ id, untilMs, awaited, writes }, at) => ({
+    formerNames.map(({ id, untilMs, awaited, writes, lastTime }, at) => ({
       ...{ rid, database: dropped?.database ?? '', id, untilMs },
       ...(at === formerNames.length - 1 && awaited.length === 0 && { writes }),
+      ...(lastTime !== undefined && { lastTime }),
     })),
   );
   const known = [...(state.purged?.names ?? []), ...added].sort((a, b) => a.untilMs - b.untilMs);

@@ -54,6 +54,7 @@ export interface AccountChange {
       | 'failovers'
       | 'lastNameEndMs'
       | 'purged'
+      | 'droppedDatabases'
       | 'automaticFailover'
     >
   >;

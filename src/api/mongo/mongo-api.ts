@@ -11,6 +11,7 @@ import { toMongoError } from './error-reply.ts';
 import { type NodeMessage, RegionNodes } from './nodes/region-nodes.ts';
 import { answerNode } from './nodes/relay.ts';
 import type { Services } from './operation.ts';
+import { ClusterClock } from './session/cluster-time.ts';
 import { Cursors } from './session/cursors.ts';
 import { Provisionals } from './session/provisionals.ts';
 import { Sessions } from './session/sessions.ts';
@@ -30,12 +31,19 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
   const processId = newObjectId();
   const index = new CatalogIndex(context.engine);
   const provisionals = new Provisionals(() => services, index, processId.hex);
-  const catalog = new Catalog({ ...context, index, vacate: (holder, by) => provisionals.vacate(holder, by) });
+  const clock = new ClusterClock(runtime);
+  const catalog = new Catalog({
+    ...context,
+    clock,
+    index,
+    vacate: (holder, by) => provisionals.vacate(holder, by),
+  });
   const nodes = new RegionNodes(context);
   const services: Services = {
     ...context,
     nodes,
     catalog,
+    clock,
     provisionals,
     temporaries: new Temporaries(catalog, runtime),
     activity: new Activity(Number.parseInt(processId.hex.slice(8, 15), 16)),

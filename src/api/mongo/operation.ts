@@ -2,11 +2,13 @@
  * The state that a command runs with: the region's `Services`, the connection's `Client`, and its own
  * `Operation`.
  */
+import { findRegion } from '../../account/index.ts';
+import type { HybridTime } from '../../causality/index.ts';
 import type { Items, PartitionScope, RequestContext, ResultHead, RetryKey } from '../../engine/index.ts';
 import type { CooperativeScheduler } from '../../runtime/index.ts';
 import type { ApiContext, ApiKey } from '../protocol/index.ts';
 import type { Activity } from './activity.ts';
-import { type Doc, MongoError, type ObjectId, parseCollation } from './bson/index.ts';
+import { type Doc, MongoError, type ObjectId, parseCollation, Timestamp } from './bson/index.ts';
 import type { CappedTrimmer } from './capped/capped-trimmer.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import type { Collection, Namespace } from './catalog/collection.ts';
@@ -17,7 +19,7 @@ import { Fields } from './fields.ts';
 import { Interruption, interrupted } from './interruption.ts';
 import type { RegionNodes } from './nodes/region-nodes.ts';
 import type { Query } from './query/query.ts';
-import { timestampAt } from './session/cluster-time.ts';
+import { type ClusterClock, catalogTime, timeOf, timestampOf } from './session/cluster-time.ts';
 import type { Cursors } from './session/cursors.ts';
 import type { Provisionals } from './session/provisionals.ts';
 import type { Sessions } from './session/sessions.ts';
@@ -35,6 +37,7 @@ export interface Services extends Omit<ApiContext, 'nodes'> {
   readonly activity: Activity;
   readonly capped: CappedTrimmer;
   readonly catalog: Catalog;
+  readonly clock: ClusterClock;
   readonly cursors: Cursors;
   readonly nodes: RegionNodes;
   readonly temporaries: Temporaries;
@@ -82,6 +85,8 @@ export type Commands = Readonly<Record<string, Command>>;
 export interface WritePosition {
   readonly scope: PartitionScope;
   readonly head: Pick<ResultHead, 'rangeId' | 'sessionToken'>;
+  /** The time of the write's last change event. Undefined if a shard of cluster version 1 took it. */
+  readonly time?: HybridTime | undefined;
 }
 
 /** One run of a command: its fields, timeout and charge. A cursor keeps the operation that opened it. */
@@ -166,10 +171,46 @@ export class Operation extends Fields {
     return Math.max(0, this.#deadlineMs - this.services.runtime.monotonicMs());
   }
 
+  /** The latest cluster time that the client has seen. */
+  get seenTimestamp(): Timestamp | undefined {
+    const seen = this.document('$clusterTime')?.get('clusterTime');
+    return seen instanceof Timestamp ? seen : undefined;
+  }
+
+  /** The origin of the region that serves the command. */
+  get origin(): number {
+    const { account, region } = this.services.engine;
+    return findRegion(account, this.readContext?.servedBy ?? region)?.origin ?? 0;
+  }
+
+  /** The node's time, once it has passed the latest drop or rename, and the collection's last change. */
+  timeAfter(collection: Collection | undefined): HybridTime {
+    const { clock, engine } = this.services;
+    clock.observe(catalogTime(Math.max(engine.account.lastNameEndMs ?? 0, collection?.changedMs ?? 0)));
+    return clock.now;
+  }
+
+  /** Makes a write to the collection follow all that this node and its client have seen. */
+  stamped<Scope extends PartitionScope>(collection: Collection, scope: Scope): Scope {
+    const seen = this.seenTimestamp === undefined ? 0 : timeOf(this.seenTimestamp);
+    const afterTime = Math.max(this.timeAfter(collection), this.services.clock.isPlausible(seen) ? seen : 0);
+    return { ...scope, afterTime };
+  }
+
+  /** A timestamp that this node has not issued before. */
+  readonly newTimestamp = (): Timestamp => timestampOf(this.services.clock.tick(), this.origin);
+
   /** Charges a write, counts it as progress, and notes its position for the write concern. */
-  recordWrite(scope: PartitionScope, { charge, containerRid, rangeId, sessionToken }: ResultHead): void {
+  recordWrite(scope: PartitionScope, head: ResultHead): void {
+    const { charge, containerRid, rangeId, sessionToken, lastTime } = head;
+    const key = containerRid + rangeId;
+    // The events of a transaction share the time of its commit.
+    const own = this.name === 'commitTransaction' ? (head.time ?? lastTime) : lastTime;
+    const earlier = this.written.get(key)?.time;
+    const time = own === undefined ? earlier : Math.max(own, earlier ?? 0);
     this.charge += charge;
-    this.written.set(containerRid + rangeId, { scope, head: { rangeId, sessionToken } });
+    this.written.set(key, { scope, head: { rangeId, sessionToken }, time });
+    if (lastTime !== undefined) this.services.clock.observe(lastTime);
     this.noteStep();
   }
 
@@ -201,7 +242,8 @@ export class Operation extends Fields {
     const context: Context = {
       nowMs: this.startedMs,
       random: () => this.services.runtime.random(),
-      clusterTime: timestampAt(this.startedMs),
+      clusterTime: timestampOf(this.services.clock.now, 0),
+      newTimestamp: this.newTimestamp,
       collation: parseCollation(statement.document('collation') ?? collection?.collation),
       textFields: collection?.textIndex?.weights,
       textLanguage: collection?.textIndex?.spec.get('default_language'),

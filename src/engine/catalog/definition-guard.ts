@@ -25,6 +25,7 @@ export function guardDefinitions(engine: Engine): Engine {
       createDatabase: guard((...all) => resources.createDatabase(...all)),
       replaceDatabase: guard((...all) => resources.replaceDatabase(...all)),
       deleteDatabase: guard((...all) => resources.deleteDatabase(...all)),
+      dropMongoDatabase: guard((...all) => resources.dropMongoDatabase(...all)),
       createContainer: guard((...all) => resources.createContainer(...all)),
       replaceContainer: guard((...all) => resources.replaceContainer(...all)),
       renameContainer: guard((...all) => resources.renameContainer(...all)),

@@ -135,6 +135,11 @@ class AccountResources implements Resources {
     await this.#execute({ kind: 'deleteDatabase', rid, ifMatch, ifEmpty, timeMs: this.#runtime.nowMs() });
   }
 
+  async dropMongoDatabase(database: string): Promise<void> {
+    const { rid } = this.#containers.database(database);
+    await this.#execute({ kind: 'deleteDatabase', rid, isMongoDrop: true, timeMs: this.#runtime.nowMs() });
+  }
+
   databaseRid(database: string): string {
     return this.#containers.database(database).rid;
   }

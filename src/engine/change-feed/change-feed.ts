@@ -264,8 +264,8 @@ export class ChangeFeed {
   ): Promise<(Step | RemoteStep)[]> {
     const { containers, directory, gate, runtime } = this.#options;
     const { path, start, withDetails } = request;
-    const startMs = withDetails && start.kind === 'time' ? start.ms : token?.madeMs;
-    if (request.mode === 'all') checkRetention(handle, start, startMs, runtime.nowMs());
+    // A change stream may read all that the log still has. It fails only if a write that it needs is trimmed.
+    if (request.mode === 'all' && !withDetails) checkRetention(handle, start, token?.madeMs, runtime.nowMs());
     await this.#hearOf(path, token?.places ?? []);
     const known = withMergedParts(token?.places ?? [], records);
     const steps: ((Step | RemoteStep) & { readonly turn: number })[] = [];

@@ -26,7 +26,7 @@ export function versionRow(
   version: ItemVersion,
   withDetails = false,
 ): Buffer {
-  const { kind, lsn, time, body, previous, isExpired, key } = version;
+  const { kind, lsn, time, tick, body, previous, isExpired, key } = version;
   const metadata: JsonObject = { lsn, crts: Math.floor(unixMs(time) / 1000), operationType: kind };
   if (previous?.lsn !== undefined) metadata.previousImageLSN = previous.lsn;
   if (kind === 'delete') {
@@ -34,7 +34,8 @@ export function versionRow(
     metadata.id = idIn(key);
     if (previous?.body !== undefined) metadata.partitionKey = keyOf(handle, previous.body);
   }
-  if (withDetails) Object.assign(metadata, { isPatch: version.isPatch === true, timeMs: unixMs(time), time });
+  if (withDetails)
+    Object.assign(metadata, { isPatch: version.isPatch === true, timeMs: unixMs(time), time, tick });
   if (withDetails) metadata.entry = { rangeId, origin: version.dot.origin, n: version.dot.n };
   if (withDetails && version.assigned !== undefined)
     metadata.assigned = version.assigned.map((path) => [...path]);

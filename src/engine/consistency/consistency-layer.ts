@@ -35,6 +35,7 @@ export function withConsistency(inner: Items, guard: ConsistencyGuard, poll: Pol
     snapshot: (request) => ('read' in request ? inner : guarded).snapshot(request),
     readRetry: inner.readRetry,
     logMarks: inner.logMarks,
+    logHeads: inner.logHeads,
     transact: (scope, body) => guard.withLease(() => inner.transact(scope, body), scope),
     transactMany: (scope, body) => guard.withLease(() => inner.transactMany(scope, body), scope),
     releaseReplies: inner.releaseReplies,

@@ -68,16 +68,20 @@ export function transact(
     const earlier = scope.retry && partition.retries.find(scope.retry);
     if (earlier !== undefined) {
       await partition.settled(partition.applied.lsn);
-      return { ...head(LOOKUP_CHARGE), earlier };
+      return { ...head(LOOKUP_CHARGE), lastTime: partition.applied.time, earlier };
     }
     requireUnfenced(runtime, attempts, scope);
+    partition.writes.follow(scope.afterTime);
     const transaction = new ModelTransaction(handle, scope, partition.begin(epk));
     try {
-      await transaction.run(body, attempts.reservations);
+      const running = transaction.run(body, attempts.reservations);
+      // The entry is applied by now, and no other has followed it yet.
+      const lastTime = partition.applied.time;
+      await running;
+      return { ...head(transaction.charge), lastTime };
     } catch (error) {
       throw ResultError.withHead(error, head(LOOKUP_CHARGE));
     }
-    return head(transaction.charge);
   });
 }
 

@@ -22,6 +22,7 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
     snapshot: parts.snapshot,
     changes: (request) => (request.roomBytes === undefined ? timed : parts).changes(request),
     logMarks: inner.logMarks,
+    logHeads: inner.logHeads,
     // Part of a retryable write, which is itself admitted and counted.
     readRetry: inner.readRetry,
     // The commit is admitted and counted for the whole transaction.

@@ -1,3 +1,4 @@
+import type { HybridTime } from '../../causality/index.ts';
 import { JointCommit, type PartitionWriter } from '../../partition/index.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -25,10 +26,14 @@ export function transactMany(
   return throughSplits(async () => {
     const places = await openAll(options, scope);
     const physical = [...new Map(places.toReversed().map((one) => [one.partition, one])).values()];
-    const resultOf = (charge: number): JointResult => {
+    const timesNow = () => physical.map(({ partition }) => partition.applied.time);
+    const resultOf = (charge: number, lastTimes = timesNow(), time?: HybridTime): JointResult => {
       const headAt = ({ handle, record, partition }: Place, own: number) =>
         headOf(directory.state, handle, record, partition, own);
-      const parts = physical.map((place) => ({ scope: place.scope, head: headAt(place, 0) }));
+      const parts = physical.map((place, at) => ({
+        scope: place.scope,
+        head: { ...headAt(place, 0), time, lastTime: lastTimes[at] },
+      }));
       return { ...headAt(places[0] as Place, charge), parts };
     };
     for (const { handle, record, partition } of physical) containers.requireOpen(handle, record, partition);
@@ -38,6 +43,7 @@ export function transactMany(
       return { ...resultOf(LOOKUP_CHARGE), ...earlier };
     }
     requireUnfenced(runtime, attempts, scope);
+    physical[0]?.partition.writes.follow(scope.afterTime);
     const joint = new JointCommit();
     try {
       const parts = places.map(
@@ -56,9 +62,11 @@ export function transactMany(
         return resultOf(0);
       }
       if (reservations.blocks(claimants, reserver)) await reservations.refuse(claimants, reserver);
-      await joint.commit();
+      const committing = joint.commit();
+      const lastTimes = timesNow();
+      await committing;
       if (reserver !== undefined) reservations.end(claimants, reserver);
-      return resultOf(roundCharge(parts.reduce((sum, { charge }) => sum + charge, 0)));
+      return resultOf(roundCharge(parts.reduce((sum, { charge }) => sum + charge, 0)), lastTimes, joint.time);
     } catch (error) {
       // An error may reveal stored data, so it waits until that data is durable.
       await joint.settled();

@@ -64,12 +64,12 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
       for (const read of reads) validate(options, transaction, read);
       transactions.markCommitting(transaction);
     },
-    async commitTransaction({ transaction: id, reads, retry }) {
+    async commitTransaction({ transaction: id, reads, retry, afterTime }) {
       const [first, ...others] = transactions.get(id).scopes;
       // The partition has moved here, where the transaction has only a snapshot.
       if (first === undefined) throw transactionLost();
       if (retry !== undefined && attempts.stops(retry)) throw transactionLost();
-      return transactMany(options, { ...first, others, retry }, (parts) => {
+      return transactMany(options, { ...first, others, retry, afterTime }, (parts) => {
         const transaction = transactions.get(id);
         for (const read of reads) validate(options, transaction, read);
         transaction.replay(parts, (rid, key) =>

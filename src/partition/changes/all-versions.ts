@@ -7,7 +7,7 @@
  * *echo*: the item's visible version, reported again.
  */
 
-import { type Dot, type HybridTime, sameDot, type VersionVector } from '../../causality/index.ts';
+import { type Dot, type HybridTime, sameDot, tickOf, type VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import {
@@ -41,6 +41,8 @@ export interface ItemVersion {
   /** The entry's dot. */
   readonly dot: Dot;
   readonly time: HybridTime;
+  /** When the entry reported this version; see `tickOf`. For an echo it is later than `time`. */
+  readonly tick: HybridTime;
   /** The item's text; undefined for a deletion. */
   readonly body: Uint8Array | undefined;
   /** Whether the deletion is an expiry. */
@@ -151,19 +153,21 @@ class AllVersions implements ChangeScan {
       const item = glance(this.#partition, this.#store, itemKey);
       this.basedOn = Math.max(this.basedOn, item?.lsn ?? 0);
       const shown = candidateOf(item);
+      const tick = tickOf(operation.time, place);
       if (operation.kind !== 'settle') {
         const isNew = replaced !== undefined && replaced[place] === undefined;
         const doubt = shown === undefined ? doubtIn(itemKey, operation, this.#request.seen) : undefined;
         const told = toldOf(operation, isNew);
         const edits = this.#request.withPrevious && told.isPatch && editsIn(operation);
-        this.#tell({ ...told, ...edits, key: itemKey, lsn, dot, replaced: replaced?.[place], doubt });
+        this.#tell({ ...told, ...edits, key: itemKey, lsn, dot, tick, replaced: replaced?.[place], doubt });
       }
       if (operation.kind === 'settle' && item?.visible === undefined) {
         // The item has lost a unique value, or its last version was settled as a conflict.
         const last = replaced?.[place];
         const end = { kind: 'delete', time: operation.time, body: undefined, isExpired: false } as const;
         const previous = shown && { lsn: undefined, body: shown.body };
-        if (last !== undefined) this.#tell({ ...end, key: itemKey, lsn, dot, replaced: last, previous });
+        if (last !== undefined)
+          this.#tell({ ...end, key: itemKey, lsn, dot, tick, replaced: last, previous });
         continue;
       }
       if (shown === undefined || isAhead(shown, this.#request.seen) || isMadeBy(shown, operation)) continue;
@@ -177,6 +181,7 @@ class AllVersions implements ChangeScan {
         key: itemKey,
         lsn,
         dot,
+        tick,
         replaced: undefined,
         isEcho: true,
       });
@@ -203,7 +208,7 @@ class AllVersions implements ChangeScan {
       if (!holds(range, key) || time < since || isFenced(this.#partition.rollback.fences, key, dot)) continue;
       if (!isLast) this.bytes += body?.length ?? 0;
       this.told.push({
-        ...{ kind, key, lsn, dot, time, body, commit, isExpired: false },
+        ...{ kind, key, lsn, dot, time, tick: time, body, commit, isExpired: false },
         ...(isPatch && { isPatch, assigned }),
         replaced: earlier === undefined ? first.get(key)?.replaced : undefined,
         previous: earlier?.body && { lsn, body: earlier.body },

@@ -34,6 +34,11 @@ export class JointCommit {
   readonly #shares = new Map<PartitionWriter, Share>();
   #time: HybridTime | undefined;
 
+  /** The time of the entries; undefined until a partition has joined. */
+  get time(): HybridTime | undefined {
+    return this.#time;
+  }
+
   /** The transaction of one logical partition; `range` is that of `partition`. Do not commit it by itself. */
   join(partition: PartitionWriter, epk: EffectivePartitionKey, range: EpkRange): Transaction {
     let share = this.#shares.get(partition);

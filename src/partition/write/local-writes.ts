@@ -1,5 +1,5 @@
 /** The writes that originate in this region: each is admitted, decided and stamped, and then sequenced. */
-import type { Origin } from '../../causality/index.ts';
+import type { HybridTime, Origin } from '../../causality/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import type { Incarnation, ItemOperation, StoredPut } from '../../merge/index.ts';
 import type { EffectivePartitionKey } from '../../resource/index.ts';
@@ -123,6 +123,11 @@ export class LocalWrites implements TransactionHost {
   begin(epk: EffectivePartitionKey, at?: CommitPoint): Transaction {
     this.#sequencer.demandOpen();
     return new Transaction(this, epk, at);
+  }
+
+  /** Makes later writes follow `time`, unless it is too far ahead of this region's clock. */
+  follow(time: HybridTime | undefined): void {
+    if (time !== undefined) this.#options.clock.observe(time);
   }
 
   commitPoint(): CommitPoint {

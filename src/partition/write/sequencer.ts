@@ -4,6 +4,7 @@
  * prefix of the log plus the entries in flight.
  */
 import { assert } from '../../base/index.ts';
+import { tickOf } from '../../causality/index.ts';
 import type { DatabaseError } from '../../errors/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import type { ItemOperation, StoredPut } from '../../merge/index.ts';
@@ -59,10 +60,12 @@ export class Sequencer {
   applyEntry({ changes, retry, joint }: Entry): void {
     const [first] = changes;
     assert(first !== undefined, 'an entry changes something');
-    const { dot, time } = first.operation;
+    const { dot } = first.operation;
+    const time = tickOf(first.operation.time, changes.length - 1);
     const isOwn = dot.origin === this.#options.origin;
+    if (isOwn) this.#options.clock.resumeAfter(time);
     // A timestamp too far ahead stays out of the position, so the clock also ignores it after a restart.
-    this.advance(first.operation, isOwn || this.#options.clock.observe(time));
+    this.advance({ dot, time }, isOwn || this.#options.clock.observe(time));
     if (joint?.parts.length) this.applied.noteParts(dot.origin, joint.parts);
     for (const { itemKey, operation } of changes) {
       if (!this.#host.holds(itemKey)) this.applied.noteItem(operation);

@@ -1,13 +1,14 @@
 /** A region's part in renames and drops of MongoDB collections; see account/dropped-containers.ts. */
 import {
   type ContainerRecord,
+  clusterVersionOf,
   type Directory,
   DROPPED_DATABASE,
   type FormerName,
   isAmong,
   isInShard,
+  type NameReport,
   owesReport,
-  type Positions,
   purgeTimeOf,
 } from '../../account/index.ts';
 import type { Origin } from '../../causality/index.ts';
@@ -28,10 +29,17 @@ export interface FormerNamesOptions {
   readonly isStopped: () => boolean;
 }
 
+interface Unsent {
+  report: NameReport;
+  isSending: boolean;
+  /** Each waits until a partition's reported writes are durable. */
+  syncs: (() => Promise<void> | undefined)[];
+}
+
 export class FormerNames {
   readonly #options: FormerNamesOptions;
   /** By `untilMs`: the reports that the directory has not accepted yet. */
-  readonly #reports = new Map<number, { writes: Positions; isSending: boolean }>();
+  readonly #reports = new Map<number, Unsent>();
   #isPurging = false;
 
   constructor(options: FormerNamesOptions) {
@@ -43,52 +51,67 @@ export class FormerNames {
    * change: the next write may be one under the new name.
    */
   async look(records: readonly ContainerRecord[]): Promise<void> {
-    const reports: Promise<void>[] = [];
+    const due: Unsent[] = [];
     for (const record of records)
-      for (const name of record.formerNames ?? [])
-        if (name.awaited.includes(this.#options.origin)) reports.push(this.#report(record, name));
-    await Promise.all(reports);
+      for (const name of record.formerNames ?? []) {
+        const unsent = name.awaited.includes(this.#options.origin) ? this.#take(record, name) : undefined;
+        if (unsent?.isSending === false) due.push(unsent);
+      }
+    if (due.length === 0) return;
+    const isBatched = clusterVersionOf(this.#options.directory.state) >= 2;
+    await (isBatched ? this.#send(due) : Promise.all(due.map((one) => this.#send([one]))));
   }
 
   /** Call it about once a second. */
   async tick(): Promise<void> {
     const { containers } = this.#options.directory.state;
     const named = Object.values(containers).filter(({ formerNames }) => formerNames !== undefined);
-    for (const untilMs of this.#reports.keys()) {
-      const isOpen = (name: FormerName) => name.untilMs === untilMs && name.awaited.length > 0;
-      if (!named.some(({ formerNames }) => formerNames?.some(isOpen))) this.#reports.delete(untilMs);
-    }
+    const names = named.flatMap(({ formerNames = [] }) => formerNames);
+    const open = new Set(names.filter(({ awaited }) => awaited.length > 0).map(({ untilMs }) => untilMs));
+    for (const untilMs of this.#reports.keys()) if (!open.has(untilMs)) this.#reports.delete(untilMs);
     await Promise.all([this.look(named), this.#purge()]);
   }
 
-  async #report(container: ContainerRecord, name: FormerName): Promise<void> {
-    const { runtime, directory, origin, host, isStopped } = this.#options;
+  /** Notes the writes that this shard has under the name. Undefined if it has nothing to report now. */
+  #take(container: ContainerRecord, name: FormerName): Unsent | undefined {
+    const { directory, origin, host } = this.#options;
     const { untilMs } = name;
-    const report = this.#reports.get(untilMs) ?? { writes: {}, isSending: false };
-    const writes = { ...report.writes };
-    const syncs: (() => Promise<void> | undefined)[] = [];
+    const known = this.#reports.get(untilMs);
+    const writes = { ...known?.report.writes };
+    let lastTime = known?.report.lastTime ?? 0;
+    const syncs: Unsent['syncs'] = [];
     for (const record of container.partitions) {
       if (!isInShard(directory.state, container, record) || !owesReport(name, origin, record)) continue;
       const partition = servingPartition(host, record);
-      if (partition === undefined) return;
+      if (partition === undefined) return undefined;
       if (!isAmong(Object.keys(writes), record)) writes[record.id] = [...partition.applied.vector.entries()];
+      lastTime = Math.max(lastTime, partition.applied.time);
       syncs.push(() => partition.settled(partition.applied.lsn));
     }
-    if (syncs.length === 0) return;
-    report.writes = writes;
-    this.#reports.set(untilMs, report);
-    if (report.isSending) return;
-    report.isSending = true;
+    if (syncs.length === 0) return undefined;
+    const report = { containerRid: container.rid, untilMs, origin, writes, lastTime };
+    const unsent = Object.assign(known ?? { isSending: false }, { report, syncs });
+    this.#reports.set(untilMs, unsent);
+    return unsent;
+  }
+
+  /** Several reports go into one command, so that a drop of many collections takes one directory write. */
+  async #send(due: readonly Unsent[]): Promise<void> {
+    const { runtime, directory, isStopped } = this.#options;
+    const reports = due.map(({ report }) => report);
+    for (const one of due) one.isSending = true;
     try {
-      await Promise.all(syncs.map((sync) => sync()));
+      await Promise.all(due.flatMap(({ syncs }) => syncs.map((sync) => sync())));
       if (isStopped()) return;
-      const command = { kind: 'reportFormerName', containerRid: container.rid, untilMs, origin } as const;
-      await directory.execute({ ...command, writes, timeMs: runtime.nowMs() });
+      const timeMs = runtime.nowMs();
+      await (reports.length === 1
+        ? directory.execute({ kind: 'reportFormerName', ...(reports[0] as NameReport), timeMs })
+        : directory.execute({ kind: 'reportFormerNames', reports, timeMs }));
     } catch (error) {
       // The next tick tries again.
       if (!(error instanceof DatabaseError)) throw error;
     } finally {
-      report.isSending = false;
+      for (const one of due) one.isSending = false;
     }
   }
 

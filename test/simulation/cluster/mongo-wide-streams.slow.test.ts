@@ -47,7 +47,7 @@ test.each([1, 3])('a stream watches 150 ranges in %i shards, through splits and 
       await run(insert('s', range(600, 900)));
       events.push(...(await eventsOf(run, cursor)));
       expect(idsOf(events)).toEqual(range(0, 900));
-      expect(Math.max(...events.map(({ _id }) => _id._data.length))).toBeLessThan(2_500);
+      expect(Math.max(...events.map(({ _id }) => _id._data.length))).toBeLessThan(3_800);
       for (const at of [0, 310, 599, 750]) {
         const resumed = await eventsOf(run, await watch(run, 's', { resumeAfter: events[at]._id }));
         expect(idsOf(resumed)).toEqual(expect.arrayContaining(idsOf(events.slice(at + 1))));
@@ -75,7 +75,7 @@ test.each([1, 8])('a token from %i ranges resumes when they have become over 64'
       await run(insert('s', [-1]));
       // The fields that the first release wrote.
       const { _data } = (await watch(run, 's')).postBatchResumeToken;
-      const etags = decodeDocument(Buffer.from(_data, 'base64url')).get('etags');
+      const etags = decodeDocument(Buffer.from(_data.slice(30), 'hex')).get('etags');
       const resumeAfter = { _data: encodeDocument(new Map([['etags', etags]])).toString('base64url') };
       await run(insert('s', range(0, 50)));
       await run({ customAction: 'UpdateCollection', collection: 's', offerThroughput: 660_000 });
@@ -97,15 +97,20 @@ test('a stream on 100 collections keeps their order, has short tokens and reads 
     const events = await eventsOf(run, cursor);
     const brief = (all) => all.map(({ documentKey, operationType }) => documentKey?._id ?? operationType);
     expect(brief(events)).toEqual([...range(0, 120), 'drop']);
-    expect(Math.max(...events.map(({ _id }) => _id._data.length))).toBeLessThan(5_000);
+    expect(Math.max(...events.map(({ _id }) => _id._data.length))).toBeLessThan(7_500);
     for (const at of [0, 7, 64, 119]) {
       const resumed = await watch(run, 1, { resumeAfter: events[at]._id });
       expect(brief(await eventsOf(run, resumed))).toEqual(brief(events.slice(at + 1)));
     }
     await idleCalls(run, cursor);
+    // After a minute, the floor has passed the last write of every shard.
+    for (let polls = 0; polls < 4; polls++) await run(nextBatchOf(cursor, { maxTimeMS: 25_000 }));
+    const { postBatchResumeToken } = (await run(nextBatchOf(cursor, { maxTimeMS: 100 }))).cursor;
+    expect(postBatchResumeToken._data.length).toBeLessThan(300);
+    expect(await eventsOf(run, await watch(run, 1, { resumeAfter: postBatchResumeToken }))).toEqual([]);
     expect((await idleCalls(run, await watch(run, 1))).reads).toBe(0);
     const { _data } = events[0]._id;
-    const damaged = { _data: `${_data.slice(0, 30)}${'_'.repeat(100)}${_data.slice(130)}` };
+    const damaged = { _data: `${_data.slice(0, 30)}${'F'.repeat(100)}${_data.slice(130)}` };
     await expect(watch(run, 1, { resumeAfter: damaged })).rejects.toMatchObject({ code: 260 });
   }));
 

@@ -272,6 +272,12 @@ class Transcoder {
       case TYPE_CODES.null:
         out.text('null');
         return NO_NOTE;
+      case TYPE_CODES.timestamp: {
+        const start = this.#take(8, last);
+        // An insert replaces an empty timestamp in a top-level field.
+        if (depth === 1 && view.getBigUint64(start) === 0n) throw UNUSUAL;
+        return this.#rare(type, start, last);
+      }
       case TYPE_CODES.javascriptWithScope:
         throw UNUSUAL;
       default:

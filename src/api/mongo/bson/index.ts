@@ -22,6 +22,7 @@ export {
   toItemBytes,
   toItemText,
   toProperties,
+  withTimestamps,
 } from './item-mapping.ts';
 export { type FieldSelection, transcodeItem } from './item-transcoder.ts';
 export { CODES, type CodeName, fail, MongoError, unsupported } from './mongo-error.ts';

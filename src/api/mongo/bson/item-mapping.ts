@@ -29,6 +29,7 @@ import {
   type MaybeValue,
   ObjectId,
   Regex,
+  Timestamp,
   toNumber,
   typeName,
   UNDEFINED,
@@ -258,6 +259,17 @@ export function checkStorable(document: Doc): Doc {
   if (document instanceof ReceivedDocument) return document;
   checkStoredDepth(document, 1);
   return id === undefined || firstName(document) === '_id' ? document : new Map([['_id', id], ...document]);
+}
+
+/** Replaces the empty timestamps in the top-level fields other than `_id`, as MongoDB does. */
+export function withTimestamps(document: Doc, next: () => Timestamp): Doc {
+  // The transcoder leaves a document that has one to the decoder.
+  if (document instanceof ReceivedDocument) return document;
+  let result = document;
+  for (const [name, value] of document)
+    if (value instanceof Timestamp && value.t === 0 && value.i === 0 && name !== '_id')
+      result = (result === document ? new Map(document) : result).set(name, next());
+  return result;
 }
 
 function checkStoredDepth(value: Value, depth: number): void {

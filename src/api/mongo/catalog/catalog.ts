@@ -1,10 +1,12 @@
-import { type DatabaseRecord, DROPPED_KEEP_MS } from '../../../account/index.ts';
+import { clusterVersionOf, type DatabaseRecord, DROPPED_KEEP_MS } from '../../../account/index.ts';
+import { unixMs } from '../../../causality/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import type { ErrorCode } from '../../../errors/index.ts';
 import type { ContainerModel, Throughput } from '../../../resource/index.ts';
 import type { Runtime } from '../../../runtime/index.ts';
 import { MongoError } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
+import type { ClusterClock } from '../session/cluster-time.ts';
 import type { CatalogIndex } from './catalog-index.ts';
 import {
   type Collection,
@@ -25,6 +27,7 @@ const ALTER_ATTEMPTS_MAX = 64;
 export interface CatalogParts {
   readonly engine: Engine;
   readonly runtime: Runtime;
+  readonly clock: ClusterClock;
   readonly index: CatalogIndex;
   /**
    * Resolves a provisional collection that holds a wanted name: frees the name, or makes the collection
@@ -71,6 +74,11 @@ export class Catalog {
     creation === undefined ||
     creation.owner === this.#creator?.creation.owner ||
     this.#parts.index.committed.has(record.rid);
+
+  /** The time for a change of a definition, which must follow what this node has acknowledged. */
+  get #nowMs(): number {
+    return unixMs(this.#parts.clock.now + 1);
+  }
 
   /** All provisional collections, visible or not. */
   get provisional(): readonly Collection[] {
@@ -175,7 +183,7 @@ export class Catalog {
   async create(namespace: Namespace, given: Schema, throughput?: Throughput): Promise<Collection> {
     const { database } = namespace;
     const id = checkNewName(namespace);
-    const createdMs = Math.floor(this.#runtime.nowMs());
+    const createdMs = this.#nowMs;
     const history = extended([], changesOfCreation(given), createdMs);
     const creation = this.#creator?.creation;
     const schema = completeSchema({ ...given, createdMs, history, creation });
@@ -234,7 +242,7 @@ export class Catalog {
         indexes === current.indexes && options === current.options && history === current.history;
       if (isSame && changed.creation === current.creation) return;
       const changes = changesBetween(current, changed);
-      const schema = { ...changed, history: extended(history, changes, this.#runtime.nowMs()) };
+      const schema = { ...changed, history: extended(history, changes, this.#nowMs) };
       const present = current.record.definition.model?.uniqueKeys ?? [];
       const body = containerBodyOf(current.path.container, schema);
       const model = await this.#modelOf(schema, { present, collatesIds });
@@ -269,7 +277,7 @@ export class Catalog {
         history: extended(
           current.history,
           [changeOfRename(current, collectionNameOf(id), dropped)],
-          this.#runtime.nowMs(),
+          this.#nowMs,
         ),
       }));
       if (await succeeds(resources.renameContainer(record.rid, id, deleted), 'Conflict', 'NotFound')) return;
@@ -314,13 +322,18 @@ export class Catalog {
   }
 
   /**
-   * Drops the database's collections and views, then the database itself unless it has containers of another
-   * API.
+   * Drops the database with its collections in one step. If another API has containers in it, only its
+   * collections and views go, one by one.
    */
   async dropDatabase(id: string): Promise<void> {
     await this.#vacateDatabase(id);
+    const { resources, account } = this.#engine;
+    // Views go first, because the directory would keep them for change streams.
+    for (const one of this.listAll(id)) if (one.view !== undefined) await this.drop(one);
+    const isOneStep = this.#databaseOf(id)?.model?.api === 'mongo' && clusterVersionOf(account) >= 2;
+    if (isOneStep && (await succeeds(resources.dropMongoDatabase(id), 'NotFound', 'PreconditionFailed')))
+      return;
     for (const collection of this.listAll(id)) await this.drop(collection);
-    const { resources } = this.#engine;
     if (this.#databaseOf(id)?.model?.api === 'mongo' && resources.listContainers(id).length === 0)
       await succeeds(resources.deleteDatabase(id), 'NotFound');
   }

@@ -146,6 +146,11 @@ export class Collection implements Schema {
     return collectionNameOf(this.path.container);
   }
 
+  /** When the collection was created, or its definition last changed. */
+  get changedMs(): number {
+    return this.history.at(-1)?.timeMs ?? this.createdMs;
+  }
+
   get uuid(): Binary {
     return new Binary(createHash('md5').update(this.record.rid).digest(), 4);
   }

@@ -1,5 +1,6 @@
 /** Builds MongoDB change events from rows of the engine's change feed and from changes of a definition. */
 import type { JsonObject } from '../../../base/index.ts';
+import { unixMs } from '../../../causality/index.ts';
 import {
   type Binary,
   DateTime,
@@ -8,10 +9,11 @@ import {
   doc,
   fromItem,
   isIdentical,
+  type Timestamp,
 } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { DefinitionChange } from '../catalog/definition-history.ts';
-import { timestampAt } from '../session/cluster-time.ts';
+import { catalogTimestamp, timeOf, timestampOf } from '../session/cluster-time.ts';
 import { describeUpdate } from '../update/index.ts';
 
 /** A row of the engine's change feed, read with `withDetails`. */
@@ -29,6 +31,8 @@ export interface ChangeRow {
     readonly timeMs: number;
     /** The write's hybrid time. */
     readonly time: number;
+    /** The hybrid time of this change within its entry. A shard of cluster version 1 does not send it. */
+    readonly tick?: number;
     /** The partition and the dot of the write's entry. */
     readonly entry: { readonly rangeId: string; readonly origin: number; readonly n: number };
     /** For a write in a transaction: the `txnNumber`, and base64 BSON that holds the `lsid`. */
@@ -55,14 +59,19 @@ export interface Subject {
   readonly uuid: Binary | undefined;
 }
 
+/** The `clusterTime` of a write. The writes of a transaction share one. */
+export function clusterTimeOf({ metadata: { time, tick = time, entry, commit } }: ChangeRow): Timestamp {
+  return timestampOf(commit === undefined ? tick : time, entry?.origin ?? 0);
+}
+
 /** The fields that all events have. */
-export function eventHead(token: Doc, operationType: string, timeMs: number, subject?: Subject): Doc {
+export function eventHead(token: Doc, operationType: string, clusterTime: Timestamp, subject?: Subject): Doc {
   return doc({
     _id: token,
     operationType,
-    clusterTime: timestampAt(timeMs),
+    clusterTime,
     collectionUUID: subject?.uuid,
-    wallTime: new DateTime(Math.floor(timeMs)),
+    wallTime: new DateTime(unixMs(timeOf(clusterTime))),
     ns: subject?.database === undefined ? undefined : { db: subject.database, coll: subject.name },
   });
 }
@@ -78,17 +87,18 @@ export function definitionEvent(
     operationDescription: isExpanded && type !== 'drop' ? description : undefined,
     stateBeforeChange: before,
   });
-  return new Map([...eventHead(token, type, timeMs, subject), ...details]);
+  return new Map([...eventHead(token, type, catalogTimestamp(timeMs), subject), ...details]);
 }
 
 /** The event for a write. Undefined for an update that changed nothing, which a region may log for replay. */
 export function changeEvent(
   collection: Collection,
   named: Subject,
-  { current, previous, metadata }: ChangeRow,
+  row: ChangeRow,
   token: Doc,
   images: Shown,
 ): Doc | undefined {
+  const { current, previous, metadata } = row;
   const before = previous && fromItem(previous);
   const after = metadata.operationType === 'delete' ? undefined : fromItem(current);
   const kind = { isPipeline: metadata.assigned?.length === 0, assigned: metadata.assigned ?? [] };
@@ -109,5 +119,5 @@ export function changeEvent(
     updateDescription: update,
     fullDocumentBeforeChange: images.before && type !== 'insert' ? (before ?? null) : undefined,
   });
-  return new Map([...eventHead(token, type, metadata.timeMs, named), ...details]);
+  return new Map([...eventHead(token, type, clusterTimeOf(row), named), ...details]);
 }

@@ -7,10 +7,11 @@
  * region made under that name.
  */
 import type { FormerName, PurgedName } from '../../../account/index.ts';
+import type { HybridTime } from '../../../causality/index.ts';
 import { NARROW_RANGES_MAX } from '../../../engine/index.ts';
 import { sleep } from '../../../runtime/index.ts';
-import { type Doc, firstName, keyOf, MongoError, Timestamp } from '../bson/index.ts';
-import type { Collection, Namespace } from '../catalog/collection.ts';
+import { type Doc, firstName, keyOf, MongoError } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
 import { type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
 import { collectionNameOf } from '../catalog/namespace.ts';
 import { Fields } from '../fields.ts';
@@ -18,21 +19,22 @@ import type { Operation } from '../operation.ts';
 import { type Batches, runPipeline } from '../pipeline/index.ts';
 import { batchesOf } from '../query/aggregation.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
-import { unixMsOf } from '../session/cluster-time.ts';
+import { catalogTimestamp } from '../session/cluster-time.ts';
 import type { CursorSource } from '../session/cursors.ts';
-import { settleAll } from '../write/write-batch.ts';
 import { changeEvent, definitionEvent, eventHead, type Shown, type Subject } from './change-event.ts';
 import { CollectionFeed, type Pending, precedes } from './collection-feed.ts';
+import { type EventKey, eventKey, firstKeyAt, timestampOfKey } from './event-key.ts';
 import {
-  decodeToken,
-  emptyPosition,
-  encodeToken,
   forget,
+  ridsOf,
   type StreamPosition,
-  seenText,
+  type TokenHead,
   TokenPacker,
+  type Watched,
 } from './resume-token.ts';
 import { ShardMarks } from './shard-marks.ts';
+import { StreamFloor } from './stream-floor.ts';
+import { collectionsOf, inGroups, knownMsOf, type StreamStart, startOf, tokenHead } from './stream-start.ts';
 
 const STAGES = [
   '$match',
@@ -57,7 +59,6 @@ const POLL_MS = 100;
 /** The polling interval while a drop or a rename waits for the writes of other regions. */
 const STALL_POLL_MS = 20;
 const WAIT_MS_MAX = 30_000;
-const READS_AT_ONCE = 16;
 /** Limits on one batch: the number of events, and the total length of their resume tokens. */
 const EVENTS_MAX = 1000;
 const TOKENS_LENGTH_MAX = 8 << 20;
@@ -68,13 +69,6 @@ const TOKENS_LENGTH_MAX = 8 << 20;
 const STEP_MS_MIN = 1_000;
 /** Once a batch has events, the stream keeps reading for at most this long to add those still pending. */
 const GATHER_MS_MAX = 100;
-
-interface Watched {
-  /** Undefined for the account. */
-  readonly database: string | undefined;
-  /** Set for a stream on one collection, which ends when that collection is dropped or renamed. */
-  readonly name: string | undefined;
-}
 
 interface StreamOptions extends Watched {
   readonly shown: Shown;
@@ -108,65 +102,12 @@ export async function openChangeStream(
     database: options.flag('allChangesForCluster') ? undefined : database,
     name: container && collectionNameOf(container),
   };
-  const token = options.nested('resumeAfter') ?? options.nested('startAfter');
-  const position = token
-    ? decodeToken(token)
-    : await startPosition(operation, collectionsOf(operation, watched), options);
+  const start = await startOf(operation, watched, options);
   const isExpanded = options.flag('showExpandedEvents');
   const shown = { after: after !== 'default', before: before !== 'off', isExpanded };
-  return new ChangeStream(operation, { ...watched, shown, transform }, position);
-}
-
-function collectionsOf({ services }: Operation, { database, name }: Watched): Collection[] {
-  return services.catalog.list(database).filter((one) => (name ?? one.name) === one.name);
-}
-
-/** One resume token for each physical partition, for parallel readers. */
-export async function rangeTokens(operation: Operation, namespace: Namespace): Promise<Doc[]> {
-  const collection = operation.services.catalog.require(namespace);
-  const tokens: Doc[] = [];
-  // With many ranges, a shared position that covers them all would make every token long.
-  const isWide = collection.record.partitions.length > NARROW_RANGES_MAX;
-  const shared = isWide ? undefined : await startPosition(operation, [collection], operation);
-  for (const { range } of collection.record.partitions) {
-    const position = shared ?? (await startPosition(operation, [collection], operation, range));
-    tokens.push(encodeToken({ ...position, range }));
-  }
-  return tokens;
-}
-
-async function startPosition(
-  operation: Operation,
-  collections: Collection[],
-  options: Fields,
-  epkRange?: StreamPosition['range'],
-): Promise<StreamPosition> {
-  const time = options.value('startAtOperationTime');
-  if (time instanceof Timestamp) return { ...emptyPosition(), sinceMs: unixMsOf(time) };
-  if (time !== undefined) options.wrongType('startAtOperationTime', 'timestamp');
-  const position = { ...emptyPosition(), droppedMs: operation.services.engine.account.lastNameEndMs ?? 0 };
-  await inGroups(collections, async (collection) => {
-    const { path, record } = collection;
-    // A write that lands during this read is concurrent with opening the stream.
-    const { etag, seen } = await operation.services.engine.items.changes({
-      path,
-      mode: 'all',
-      start: { kind: 'now' },
-      withDetails: true,
-      isWide: true,
-      ...(epkRange && { epkRange }),
-    });
-    position.etags.set(record.rid, etag);
-    if (seen !== undefined) position.seen.set(record.rid, seenText(seen));
-    const last = historyOf(collection).at(-1);
-    if (last !== undefined) position.defined.set(record.rid, last.timeMs);
-  });
-  return position;
-}
-
-async function inGroups<T>(all: readonly T[], read: (one: T) => Promise<void>): Promise<void> {
-  for (let at = 0; at < all.length; at += READS_AT_ONCE)
-    await settleAll(all.slice(at, at + READS_AT_ONCE).map(read));
+  const stream = new ChangeStream(operation, { ...watched, shown, transform }, start);
+  await stream.shortenTokens();
+  return stream;
 }
 
 class ChangeStream implements CursorSource {
@@ -176,28 +117,26 @@ class ChangeStream implements CursorSource {
   readonly #feeds = new Map<string, CollectionFeed>();
   readonly #marks = new ShardMarks();
   readonly #packer = new TokenPacker();
+  readonly #floor: StreamFloor;
+  /** The highest key of a token so far. */
+  #key: EventKey;
+  readonly #owesInvalidate: boolean;
   #tokenLength = 0;
   /** Counts the times that the stream has read its collections. */
   #round = 0;
   #isInvalidated = false;
+  /** The first round that began after the stream knew of this drop of a database. */
+  #droppedSince = { untilMs: 0, round: 0 };
 
-  constructor(operation: Operation, options: StreamOptions, position: StreamPosition) {
+  constructor(operation: Operation, options: StreamOptions, { position, key, isEnding }: StreamStart) {
     this.#operation = operation;
     this.#options = options;
     this.#position = position;
-    for (const rid of [...position.etags.keys(), ...position.defined.keys(), ...position.delivered.keys()])
-      this.#feeds.set(rid, new CollectionFeed(rid, position));
-    const { lastNameEndMs = 0 } = operation.services.engine.account;
-    if (position.sinceMs === undefined) position.droppedMs ??= lastNameEndMs;
-    this.#follow();
-    const { database, name } = options;
-    const isForeign = (feed: CollectionFeed): boolean =>
-      feed.database === undefined
-        ? Object.hasOwn(operation.services.engine.account.containers, feed.rid)
-        : (database ?? feed.database) !== feed.database ||
-          (position.etags.has(feed.rid) && (name ?? feed.name) !== feed.name);
-    if ([...this.#feeds.values()].some(isForeign))
-      throw new MongoError('InvalidResumeToken', 'The resume token belongs to another namespace');
+    this.#floor = new StreamFloor(operation.services, position);
+    this.#key = key;
+    this.#owesInvalidate = isEnding === true;
+    for (const rid of ridsOf(position)) this.#feeds.set(rid, new CollectionFeed(rid, position));
+    if (!this.#owesInvalidate) this.#follow();
     operation.services.catalog.streams.add(this.#needs);
   }
 
@@ -217,10 +156,15 @@ class ChangeStream implements CursorSource {
     return this.#options.name === undefined || this.#feeds.size === 0;
   }
 
-  /** The time up to which the stream has accounted for all drops and renames. */
   get #knownMs(): number {
-    const { droppedMs = 0, sinceMs = 0 } = this.#position;
-    return Math.max(droppedMs, sinceMs - 1);
+    return knownMsOf(this.#position);
+  }
+
+  /** The next drop of a watched database that the stream has yet to report. */
+  get #droppedDatabase(): Pick<FormerName, 'id' | 'untilMs'> | undefined {
+    const { droppedDatabases, lastNameEndMs = 0 } = this.#operation.services.engine.account;
+    if (this.#options.name !== undefined || lastNameEndMs <= this.#knownMs) return undefined;
+    return droppedDatabases?.find((one) => this.#isMissed(one.id, one));
   }
 
   /** Whether the stream watches this name, and a drop or rename ended it after the stream's position. */
@@ -237,16 +181,36 @@ class ChangeStream implements CursorSource {
   }
 
   resumeToken(): Doc {
-    const token = this.#packer.encode(this.#position);
+    return this.#token(this.#key, 'batch');
+  }
+
+  #token(key: EventKey, mark: TokenHead['mark']): Doc {
+    if (key > this.#key) this.#key = key;
+    const head = tokenHead(this.#operation.services, { key, mark, watched: this.#options });
+    const token = this.#packer.encode(this.#position, head, this.#floor.floor);
     this.#tokenLength = String(token.get('_data')).length;
     return token;
   }
 
+  readonly #collections = (): Collection[] =>
+    [...this.#feeds.values()].flatMap((feed) => feed.collection ?? []);
+
+  /** Looks for a higher floor. A floor does not tell which changes of definitions were delivered. */
+  shortenTokens(): Promise<void> | undefined {
+    return this.#options.shown.isExpanded ? undefined : this.#floor.ask(this.#collections);
+  }
+
   async next(waitMs: number): Promise<Doc[] | undefined> {
-    const { runtime } = this.#operation.services;
+    const { runtime, clock } = this.#operation.services;
     const endMs = runtime.monotonicMs() + Math.min(waitMs, WAIT_MS_MAX);
+    const startTime = clock.now;
     while (!this.#isInvalidated) {
-      const events = await this.#read(Math.max(0, endMs - runtime.monotonicMs()));
+      void this.shortenTokens();
+      const events = this.#owesInvalidate
+        ? [this.#invalidate(this.#key)]
+        : await this.#read(Math.max(0, endMs - runtime.monotonicMs()));
+      // The writes that were in flight before a wait have been read by its end.
+      if (events.length === 0 && waitMs > 0 && runtime.monotonicMs() >= endMs) this.#idleUntil(startTime);
       const tokens = new Set(events.map((event) => keyOf(event.get('_id') ?? null)));
       const results: Doc[] = [];
       for await (const batch of this.#options.transform(events)) results.push(...batch);
@@ -259,6 +223,15 @@ class ChangeStream implements CursorSource {
       await this.#operation.pause();
     }
     return undefined;
+  }
+
+  /** Moves the tokens' time on while there are no events, as tools that measure a stream's lag expect. */
+  #idleUntil(time: HybridTime): void {
+    const key = firstKeyAt(time + 1);
+    const isIdle = [...this.#feeds.values()].every(
+      (feed) => feed.needsRead && feed.emptyRound >= this.#round,
+    );
+    if (isIdle && !this.#hasEnding && key > this.#key) this.#key = key;
   }
 
   /** Reads until some events can be delivered, or none is pending. */
@@ -280,6 +253,7 @@ class ChangeStream implements CursorSource {
       else await inGroups(due, (feed) => feed.read(operation, round, waits ? waitMs : 0));
       await operation.services.provisionals.reveal(this.#options.database);
       this.#follow();
+      this.#floor.raise(this.#collections);
       const awaitsRead = this.#merge(events);
       if (events.length > 0) {
         gatherUntilMs ??= runtime.monotonicMs() + GATHER_MS_MAX;
@@ -322,6 +296,7 @@ class ChangeStream implements CursorSource {
   }
 
   get #hasEnding(): boolean {
+    if (this.#droppedDatabase !== undefined) return true;
     return [...this.#feeds.values()].some(({ ending }) => ending !== undefined);
   }
 
@@ -332,7 +307,7 @@ class ChangeStream implements CursorSource {
     const isBehind = lastNameEndMs > this.#knownMs;
     if (this.#isOpenToOthers) {
       const missed = isBehind ? this.#missedCollections() : [];
-      const found = [...missed, ...collectionsOf(this.#operation, this.#options)];
+      const found = [...missed, ...collectionsOf(this.#operation.services, this.#options)];
       for (const { record } of this.#options.name === undefined ? found : found.slice(0, 1))
         if (!this.#feeds.has(record.rid))
           this.#feeds.set(record.rid, new CollectionFeed(record.rid, this.#position));
@@ -385,7 +360,19 @@ class ChangeStream implements CursorSource {
       // The lost writes may precede any change that is still pending in another feed.
       const lost = feeds.find((feed) => feed.hasLostWrites(this.#round, nowMs));
       if (lost !== undefined && events.length === 0) throw historyLost(lost.name);
-      if (lost !== undefined || first === undefined) break;
+      if (lost !== undefined) break;
+      const dropped = this.#droppedDatabase;
+      if (dropped !== undefined && (first?.pending.timeMs ?? Infinity) > dropped.untilMs) {
+        if (feeds.some(({ ending }) => (ending?.untilMs ?? Infinity) < dropped.untilMs)) break;
+        // Another database may have earlier writes that were not read yet.
+        if (this.#droppedSince.untilMs !== dropped.untilMs)
+          this.#droppedSince = { ...dropped, round: this.#round + 1 };
+        if (feeds.some(({ needsRead, emptyRound }) => needsRead && emptyRound < this.#droppedSince.round))
+          return true;
+        events.push(...this.#dropDatabase(dropped));
+        continue;
+      }
+      if (first === undefined) break;
       const { round, timeMs } = first.pending;
       if (feeds.some(({ needsRead, emptyRound }) => needsRead && emptyRound < round)) return true;
       if (feeds.some((feed) => feed.next === undefined && (feed.ending?.untilMs ?? Infinity) <= timeMs))
@@ -405,10 +392,12 @@ class ChangeStream implements CursorSource {
     feed.deliver(pending);
     if (pending.kind === 'write') {
       const event =
-        isWatched && changeEvent(collection as Collection, subject, pending.row, this.resumeToken(), shown);
+        isWatched &&
+        changeEvent(collection as Collection, subject, pending.row, this.#token(pending.key, 'event'), shown);
       return event ? [event] : [];
     }
-    const { change } = pending;
+    // A rename is dated by the end of its old name, which orders it among the other events.
+    const change = { ...pending.change, timeMs: pending.timeMs };
     if (change.type === 'drop') {
       this.#feeds.delete(feed.rid);
       const { catalog } = this.#operation.services;
@@ -423,26 +412,46 @@ class ChangeStream implements CursorSource {
       return [];
     }
     if (change.type === 'rename')
-      return isWatched || change.to === watched ? this.#ending(subject, change) : [];
-    return isWatched && shown.isExpanded ? [definitionEvent(subject, change, this.resumeToken(), true)] : [];
+      return isWatched || change.to === watched ? this.#ending(subject, change, pending.change.timeMs) : [];
+    if (!isWatched || !shown.isExpanded) return [];
+    return [definitionEvent(subject, change, this.#token(catalogKey(change.timeMs), 'event'), true)];
   }
 
   /** The events for a drop or a rename. A stream on that one collection also gets `invalidate`, and ends. */
-  #ending(subject: Subject, change: DefinitionChange): Doc[] {
+  #ending(subject: Subject, change: DefinitionChange, recordedMs = change.timeMs): Doc[] {
     const { name, shown } = this.#options;
     const position = this.#position;
-    this.#isInvalidated = name !== undefined;
-    if (this.#isInvalidated) void this.close();
-    if (this.#isInvalidated && change.type === 'rename') {
+    if (name !== undefined && change.type === 'rename') {
       // A stream resumed with `startAfter` follows whichever collection has the name next.
       forget(position);
-      position.sinceMs = change.timeMs + 1;
+      position.sinceMs = recordedMs + 1;
     }
-    const event = definitionEvent(subject, change, this.resumeToken(), shown.isExpanded);
-    return this.#isInvalidated
-      ? [event, eventHead(this.resumeToken(), 'invalidate', change.timeMs)]
-      : [event];
+    const key = catalogKey(change.timeMs);
+    const token = this.#token(key, name === undefined ? 'event' : 'ending');
+    const event = definitionEvent(subject, change, token, shown.isExpanded);
+    return name === undefined ? [event] : [event, this.#invalidate(key)];
   }
+
+  /** A stream on that one database also gets `invalidate`, and ends. */
+  #dropDatabase({ id, untilMs }: Pick<FormerName, 'id' | 'untilMs'>): Doc[] {
+    const isLast = this.#options.database !== undefined;
+    this.#position.droppedMs = untilMs;
+    const key = catalogKey(untilMs);
+    const subject = { database: id, name: undefined, uuid: undefined };
+    const token = this.#token(key, isLast ? 'ending' : 'event');
+    const event = eventHead(token, 'dropDatabase', timestampOfKey(key), subject);
+    return isLast ? [event, this.#invalidate(key)] : [event];
+  }
+
+  #invalidate(key: EventKey): Doc {
+    this.#isInvalidated = true;
+    void this.close();
+    return eventHead(this.#token(key, 'invalidate'), 'invalidate', timestampOfKey(key));
+  }
+}
+
+function catalogKey(timeMs: number): EventKey {
+  return eventKey(catalogTimestamp(timeMs));
 }
 
 function historyLost(name: string | undefined): MongoError {

@@ -18,7 +18,7 @@ import { VersionVector } from '../../../causality/index.ts';
 import type { ChangeResult, ChangeStart } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { sleep } from '../../../runtime/index.ts';
-import { type Doc, decodeDocument, doc, keyOf, MongoError } from '../bson/index.ts';
+import { type Doc, decodeDocument, doc, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { creationOf, type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
 import { collectionNameOf } from '../catalog/namespace.ts';
@@ -26,7 +26,8 @@ import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { turnOf } from '../session/turns.ts';
 import { isInsertResult } from '../write/inserted-positions.ts';
-import type { ChangeRow } from './change-event.ts';
+import { type ChangeRow, clusterTimeOf } from './change-event.ts';
+import { type EventKey, eventKey, firstKeyAt, unixMsOfKey } from './event-key.ts';
 import { forget, type StreamPosition, seenText } from './resume-token.ts';
 
 /** Allowance for skew: a write's timestamp may be earlier than its collection's creation time. */
@@ -38,17 +39,11 @@ const QUIET_MS_MAX = 30_000;
 const identityOf = ({ current, metadata: { id, timeMs } }: ChangeRow): string =>
   JSON.stringify([current.id ?? id, current._etag, timeMs]);
 
-/** The position of a write within its transaction. */
-interface Step {
-  readonly transaction: string;
-  readonly turn: number;
-}
-
 /**
  * A change that awaits delivery. `round` is the first round of reads that began after the stream knew of it.
  */
 export type Pending = { readonly timeMs: number; readonly round: number } & (
-  | { readonly kind: 'write'; readonly row: ChangeRow; readonly digest: string; readonly step?: Step }
+  | { readonly kind: 'write'; readonly row: ChangeRow; readonly digest: string; readonly key: EventKey }
   | {
       readonly kind: 'definition';
       readonly change: DefinitionChange;
@@ -63,12 +58,10 @@ export type Pending = { readonly timeMs: number; readonly round: number } & (
 type PendingWrite = Pending & { readonly kind: 'write' };
 type PendingDefinition = Pending & { readonly kind: 'definition' };
 
-/** Within a millisecond, writes are ordered by their hybrid time, and precede changes of a definition. */
+/** Within a millisecond, writes are ordered by their keys, and precede changes of a definition. */
 export function precedes(a: Pending, b: Pending): boolean {
-  if (a.kind === 'write' && b.kind === 'write' && a.step && a.step.transaction === b.step?.transaction)
-    return a.step.turn < b.step.turn;
-  const timeOf = (one: Pending): number => (one.kind === 'write' ? one.row.metadata.time : Infinity);
-  return a.timeMs === b.timeMs ? timeOf(a) < timeOf(b) : a.timeMs < b.timeMs;
+  if (a.timeMs !== b.timeMs) return a.timeMs < b.timeMs;
+  return a.kind === 'write' && (b.kind !== 'write' || a.key < b.key);
 }
 
 export class CollectionFeed {
@@ -332,15 +325,16 @@ export class CollectionFeed {
     if (page === undefined) return;
     operation.charge += page.charge;
     const resumedDigest = this.#position.delivered.get(this.rid);
+    const start = this.#position.starts.get(this.rid) ?? '';
     const hash = createHash('sha1');
     for (const text of page.rows) {
       const row = this.#rowOf(text);
-      const { timeMs } = row.metadata;
       hash.update(identityOf(row));
       const digest = hash.copy().digest('base64url');
-      const step = this.#stepOf(row);
+      const key = this.#keyOf(row);
       if (digest === resumedDigest) this.#writes = [];
-      else this.#writes.push({ kind: 'write', row, digest, timeMs, round: round + 1, ...step });
+      else if (key >= start)
+        this.#writes.push({ kind: 'write', row, digest, key, timeMs: unixMsOfKey(key), round: round + 1 });
       operation.matchedBytes += text.length;
     }
     this.#etag = page.etag;
@@ -355,6 +349,8 @@ export class CollectionFeed {
     // delivered. And storing an etag would imply that a pending `create` event was delivered.
     if (resumedDigest !== undefined || this.#definitions[0]?.change.type === 'create') return;
     this.#endPage();
+    const isPastStart = !page.isModified && start <= firstKeyAt(operation.services.clock.now + 1);
+    if (isPastStart && !this.#position.rewinds.has(this.rid)) this.#position.starts.delete(this.rid);
     if (mark !== undefined && !page.isModified && this.#definitions.length === 0)
       this.#quiet = { mark, untilMs: operation.services.runtime.monotonicMs() + QUIET_MS_MAX };
   }
@@ -370,11 +366,10 @@ export class CollectionFeed {
     return isInsertResult(this.#commit.result) ? { ...row, metadata } : row;
   }
 
-  #stepOf({ metadata: { commit } }: ChangeRow): { readonly step?: Step } {
-    if (!commit?.result || this.#commit === undefined) return {};
-    const { result } = this.#commit;
-    const transaction = `${commit.sequence} ${keyOf(result.get('lsid') ?? null)}`;
-    return { step: { transaction, turn: turnOf(result, this.#commit.writes++) } };
+  #keyOf(row: ChangeRow): EventKey {
+    if (!row.metadata.commit?.result || this.#commit === undefined) return eventKey(clusterTimeOf(row));
+    const write = this.#commit.writes++;
+    return eventKey(clusterTimeOf(row), turnOf(this.#commit.result, write), write);
   }
 
   #endPage(): void {
@@ -396,8 +391,10 @@ export class CollectionFeed {
         : catalog.byRid(this.rid)?.path;
     const path = pathNow();
     if (path === undefined) return undefined;
-    const { range, sinceMs = 0 } = this.#position;
-    const ms = Math.max(sinceMs, createdMs - CLOCK_SKEW_MS);
+    const { range, starts, sinceMs = 0 } = this.#position;
+    const key = starts.get(this.rid);
+    // An entry of the millisecond before can have changes whose ticks reach the key.
+    const ms = Math.max(key === undefined ? sinceMs : unixMsOfKey(key) - 1, createdMs - CLOCK_SKEW_MS);
     const start: ChangeStart = etag === undefined ? { kind: 'time', ms } : { kind: 'etag', etag };
     const request = {
       path,

@@ -1,10 +1,15 @@
 /**
- * Encodes a change stream's position as a resume token, and decodes it. Every event carries a token, and a
- * position grows with the number of collections and ranges, so long positions are compressed.
+ * Encodes a change stream's position as a resume token, and decodes it. A token is hexadecimal, and starts
+ * like MongoDB's: the byte 0x82 and a cluster time, which tools read. The rest of an event key, a mark and
+ * the position as BSON follow. Tokens of cluster version 1 are the position alone, in base64url.
+ *
+ * Every event carries a token. So it omits the collections that its floor describes, and a position that is
+ * still long is compressed.
  */
 import { createHash } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { Positions } from '../../../account/index.ts';
+import type { HybridTime } from '../../../causality/index.ts';
 import type { EpkRange } from '../../../resource/index.ts';
 import {
   Binary,
@@ -17,6 +22,44 @@ import {
   type Value,
 } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
+import { type EventKey, KEY_LENGTH } from './event-key.ts';
+
+/** What a stream watches. */
+export interface Watched {
+  /** Undefined for the account. */
+  readonly database: string | undefined;
+  /** Set for a stream on one collection, which ends when that collection is dropped or renamed. */
+  readonly name: string | undefined;
+}
+
+/**
+ * Where a token was issued, in the order in which tokens of one key sort: with an event, with an event that
+ * `invalidate` follows, with `invalidate`, or after a batch.
+ */
+const MARKS = ['event', 'ending', 'invalidate', 'batch'] as const;
+
+export interface TokenHead {
+  readonly key: EventKey;
+  readonly mark: (typeof MARKS)[number];
+  readonly watched: Watched;
+}
+
+/**
+ * Stands for the positions of many collections: the stream has delivered exactly their writes before `time`.
+ */
+export interface Floor {
+  readonly time: HybridTime;
+  /** By rid: the `seen` of each such collection. Once that has changed, the floor no longer describes it. */
+  readonly seen: ReadonlyMap<string, string>;
+}
+
+export interface DecodedToken {
+  readonly position: StreamPosition;
+  /** Undefined for a token of cluster version 1. */
+  readonly head: TokenHead | undefined;
+  /** The `Floor.time` of the watched collections that the position lacks. */
+  readonly floorTime: HybridTime | undefined;
+}
 
 /** Where a change stream is. It is valid in every region. */
 export interface StreamPosition {
@@ -51,13 +94,16 @@ export interface StreamPosition {
    * that name.
    */
   readonly renamed: Map<string, number>;
+  /** By rid, until the stream has caught up with the collection: it skips the writes before this key. */
+  readonly starts: Map<string, EventKey>;
 }
 
 /** The fields of a position that are maps by container rid. */
-const TABLES = ['etags', 'seen', 'defined', 'delivered', 'rewinds', 'renamed'] as const;
+const TABLES = ['etags', 'seen', 'defined', 'delivered', 'rewinds', 'renamed', 'starts'] as const;
 type Table = (typeof TABLES)[number];
 type Tables = Record<Table, Map<string, string | number>>;
 
+const TOKEN_FORM = new RegExp(`^82([0-9A-F]{${KEY_LENGTH}})0([0-3])([0-9A-F]+)$`, 'i');
 const SEEN_LENGTH_MAX = 128;
 /** A longer token is compressed. */
 const PLAIN_LENGTH_MAX = 2_048;
@@ -87,6 +133,7 @@ export const emptyPosition = (): StreamPosition => ({
   delivered: new Map(),
   rewinds: new Map(),
   renamed: new Map(),
+  starts: new Map(),
 });
 
 /** Removes one collection from the position, or all. */
@@ -97,10 +144,37 @@ export function forget(position: StreamPosition, rid?: string): void {
   }
 }
 
-const tokenOf = (fields: Doc): Doc => doc({ _data: encodeDocument(fields).toString('base64url') });
+/** The rids of the collections that the position mentions. */
+export function ridsOf(position: StreamPosition): Set<string> {
+  return new Set(TABLES.flatMap((table) => [...position[table].keys()]));
+}
+
+/** Without `head`, the token has the form of cluster version 1. */
+function tokenOf(fields: Doc, head: TokenHead | undefined, floorTime?: HybridTime): Doc {
+  if (head === undefined) return doc({ _data: encodeDocument(fields).toString('base64url') });
+  const { database: db, name: coll } = head.watched;
+  const body = encodeDocument(new Map([...fields, ...doc({ db, coll, floor: floorTime })]));
+  return doc({ _data: `82${head.key}0${MARKS.indexOf(head.mark)}${body.toString('hex').toUpperCase()}` });
+}
+
+/** The position without the collections that the floor describes. */
+function aboveFloor(position: StreamPosition, { seen }: Floor): StreamPosition {
+  const rest = { ...position, ...emptyPosition() };
+  const { delivered, rewinds } = position;
+  const rids = [...delivered.keys(), ...rewinds.keys(), ...position.starts.keys()];
+  for (const rid of position.etags.keys())
+    if (seen.get(rid) !== (position.seen.get(rid) ?? '')) rids.push(rid);
+  for (const rid of position.defined.keys()) if (!seen.has(rid)) rids.push(rid);
+  for (const table of TABLES)
+    for (const rid of rids) {
+      const value = position[table].get(rid);
+      if (value !== undefined) (rest as Tables)[table].set(rid, value);
+    }
+  return rest;
+}
 
 function fieldsOf(position: StreamPosition): Doc {
-  const { etags, seen, defined, sinceMs, droppedMs, range, delivered, rewinds, renamed } = position;
+  const { etags, seen, defined, sinceMs, droppedMs, range, delivered, rewinds, renamed, starts } = position;
   // The token format stores the first digest as `rid` and `digest`, and any others in `digests`.
   const [[rid, digest] = [], ...digests] = delivered;
   const more = {
@@ -110,13 +184,9 @@ function fieldsOf(position: StreamPosition): Doc {
     seen: seen.size > 0 ? seen : undefined,
     rewinds: rewinds.size > 0 ? rewinds : undefined,
     renamed: renamed.size > 0 ? renamed : undefined,
+    starts: starts.size > 0 ? starts : undefined,
   };
   return doc({ etags, sinceMs, ...range, rid, digest, ...more });
-}
-
-/** The uncompressed form. */
-export function encodeToken(position: StreamPosition): Doc {
-  return tokenOf(fieldsOf(position));
 }
 
 /**
@@ -126,18 +196,20 @@ export function encodeToken(position: StreamPosition): Doc {
 export class TokenPacker {
   #base: { readonly tables: Tables; readonly packed: Binary } | undefined;
 
-  encode(position: StreamPosition): Doc {
+  encode(whole: StreamPosition, head: TokenHead | undefined, floor?: Floor): Doc {
+    const position = floor === undefined ? whole : aboveFloor(whole, floor);
     let edits = this.#base && editsOf(this.#base.tables, position);
     if (this.#base === undefined || edits === undefined) {
-      const bytes = encodeDocument(fieldsOf(position));
+      const fields = fieldsOf(position);
       this.#base = undefined;
-      if (bytes.length <= PLAIN_LENGTH_MAX) return doc({ _data: bytes.toString('base64url') });
+      const bytes = encodeDocument(fields);
+      if (bytes.length <= PLAIN_LENGTH_MAX) return tokenOf(fields, head, floor?.time);
       const copies = TABLES.map((table) => [table, new Map<string, string | number>(position[table])]);
       this.#base = { tables: Object.fromEntries(copies), packed: new Binary(deflateRawSync(bytes)) };
       edits = new Map();
     }
     const { sinceMs, droppedMs } = position;
-    return tokenOf(doc({ packed: this.#base.packed, edits, sinceMs, droppedMs }));
+    return tokenOf(doc({ packed: this.#base.packed, edits, sinceMs, droppedMs }), head, floor?.time);
   }
 }
 
@@ -159,11 +231,20 @@ function editsOf(base: Tables, position: StreamPosition): Doc | undefined {
   return edits;
 }
 
-export function decodeToken(token: Fields): StreamPosition {
+export function decodeToken(token: Fields): DecodedToken {
   try {
-    const fields = new Fields('token', decodeDocument(Buffer.from(token.string('_data') ?? '', 'base64url')));
+    const text = token.string('_data') ?? '';
+    const [, key, mark, body] = TOKEN_FORM.exec(text) ?? [];
+    const bytes = body === undefined ? Buffer.from(text, 'base64url') : Buffer.from(body, 'hex');
+    const fields = new Fields('token', decodeDocument(bytes));
     const packed = fields.value('packed');
-    return packed instanceof Binary ? unpack(packed, fields) : positionOf(fields);
+    const position = packed instanceof Binary ? unpack(packed, fields) : positionOf(fields);
+    const watched = { database: fields.string('db'), name: fields.string('coll') };
+    const head =
+      key === undefined
+        ? undefined
+        : { key: key.toUpperCase(), mark: MARKS[Number(mark)] ?? 'batch', watched };
+    return { position, head, floorTime: fields.count('floor') };
   } catch (error) {
     throw error instanceof MongoError ? invalidToken() : error;
   }
@@ -208,5 +289,6 @@ function positionOf(fields: Fields): StreamPosition {
     delivered: rid === undefined ? digests : digests.set(rid, digest),
     rewinds: tableOf('rewinds', String),
     renamed: tableOf('renamed', toNumber),
+    starts: tableOf('starts', String),
   };
 }

@@ -1,6 +1,6 @@
 /** The command table, and the checks and reply fields that all commands share. */
 
-import { findRegion, isWriteRegion, servingRegions } from '../../../account/index.ts';
+import { clusterVersionOf, isWriteRegion } from '../../../account/index.ts';
 import {
   Binary,
   type Doc,
@@ -17,7 +17,7 @@ import {
 } from '../bson/index.ts';
 import { errorReply, isEngineError } from '../error-reply.ts';
 import { type Client, type Command, Operation, type Services } from '../operation.ts';
-import { originOf, timestampAfter } from '../session/cluster-time.ts';
+import { regionOf, timestampFrom } from '../session/cluster-time.ts';
 import { onceReplicated, writeConcernOf } from '../write/write-concern.ts';
 import { AGGREGATE_COMMANDS } from './aggregate.ts';
 import { COLLECTION_COMMANDS } from './collections.ts';
@@ -83,7 +83,6 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
     const access = COMMANDS.get(name)?.access;
     if (access !== 'open' && !isSignedIn(services, client))
       throw new MongoError('Unauthorized', `Command ${name} requires authentication`);
-    const seen = operation.document('$clusterTime')?.get('clusterTime');
     running = operation;
     // Keep unauthenticated commands out of `currentOp`: they include the SASL exchange, which no other client
     // may see.
@@ -94,12 +93,10 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
     if (spreading !== undefined) await spreading;
     noteIfSlow(operation, reply);
     client.lastRequest = { name, charge: operation.charge, durationMs: services.runtime.nowMs() - startedMs };
-    const { account, region } = services.engine;
-    const origin = findRegion(account, operation.readContext?.servedBy ?? region)?.origin ?? 0;
-    const time = timestampAfter(seen instanceof Timestamp ? seen : undefined, startedMs, origin);
     reply.set('ok', OK);
     // A command that touched no data must not move a causally consistent session to this region.
     if (operation.charge === 0 && isSecondary(services)) return reply;
+    const time = operationTimeOf(operation);
     const clusterTime = new Map<string, Value>().set('clusterTime', time).set('signature', SIGNATURE);
     return reply.set('$clusterTime', clusterTime).set('operationTime', time);
   } catch (error) {
@@ -110,6 +107,21 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
   } finally {
     services.activity.end(opid);
   }
+}
+
+/** The time of the command's last change event if it wrote, and otherwise the node's time. */
+function operationTimeOf(operation: Operation): Timestamp {
+  const { name, body, database, services, written, seenTimestamp, origin } = operation;
+  let time = 0;
+  for (const one of written.values()) time = Math.max(time, one.time ?? 0);
+  if (time === 0) {
+    const container = body.get(name);
+    const isNamed = typeof container === 'string' && COMMANDS.get(name)?.access === 'write';
+    time = operation.timeAfter(isNamed ? services.catalog.findAny({ database, container }) : undefined);
+  }
+  // A node of version 1 takes the two low bits of the counter for a part of the origin.
+  if (clusterVersionOf(services.engine.account) < 2) time = Math.ceil(time / 4) * 4;
+  return timestampFrom(seenTimestamp, time, origin);
 }
 
 /** Whether the command only reads and has time left, so that its driver may retry it or resume its stream. */
@@ -212,9 +224,8 @@ function applyReadConcern(operation: Operation): void {
     operation.readContext = { consistency: 'Strong' };
   const after = concern.value('afterClusterTime');
   if (after === undefined || operation.body.has('txnNumber')) return;
-  const origin =
-    after instanceof Timestamp ? originOf(after) : concern.wrongType('afterClusterTime', 'timestamp');
-  const servedBy = servingRegions(account).find((one) => one.origin === origin)?.name ?? region;
+  const time = after instanceof Timestamp ? after : concern.wrongType('afterClusterTime', 'timestamp');
+  const servedBy = regionOf(account, time) ?? region;
   const hasAllWrites = !account.multipleWriteRegions && !isSecondary(operation.services);
   if (servedBy !== region && !hasAllWrites) operation.readContext = { ...operation.readContext, servedBy };
 }

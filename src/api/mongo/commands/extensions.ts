@@ -5,7 +5,7 @@ import { type Doc, doc, double, firstName, type Literal, MongoError, unsupported
 import { DEFAULT_SCHEMA, type Namespace, nameOf } from '../catalog/collection.ts';
 import { parseIndex, withIndex } from '../catalog/index-definition.ts';
 import { parseNamespace } from '../catalog/namespace.ts';
-import { rangeTokens } from '../change-stream/change-stream.ts';
+import { rangeTokens } from '../change-stream/stream-start.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { buildIndexes } from './indexes.ts';
 

@@ -3,7 +3,7 @@ import { foldedRegionName, readRegions, takesWrites, writeRegions } from '../../
 import { Binary, DateTime, type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
 import type { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
-import { timestampAt } from '../session/cluster-time.ts';
+import { timestampOf } from '../session/cluster-time.ts';
 import { SESSION_TIMEOUT_MINUTES } from '../session/sessions.ts';
 import { BSON_BYTES_MAX, MESSAGE_BYTES_MAX, WRITE_BATCH_MAX } from '../wire/message.ts';
 import { authenticationFailed, SCRAM_DIGESTS } from '../wire/scram.ts';
@@ -66,7 +66,10 @@ async function hello(operation: Operation): Promise<Doc> {
     primary: members.find(({ isPrimary }) => isPrimary)?.address,
     me: self?.address,
     tags: { region },
-    lastWrite: { opTime: { ts: timestampAt(nowMs), t: BigInt(account.epoch) }, lastWriteDate: now },
+    lastWrite: {
+      opTime: { ts: timestampOf(services.clock.now, 0), t: BigInt(account.epoch) },
+      lastWriteDate: now,
+    },
     maxBsonObjectSize: BSON_BYTES_MAX,
     maxMessageSizeBytes: MESSAGE_BYTES_MAX,
     maxWriteBatchSize: WRITE_BATCH_MAX,

@@ -14,7 +14,7 @@ import { WriteBatch } from '../write/write-batch.ts';
 const UPDATE_FIELDS = ['q', 'u', 'upsert', 'multi', 'collation', 'arrayFilters', 'hint'];
 const DELETE_FIELDS = ['q', 'limit', 'collation', 'hint'];
 
-function updaterOf(statement: Fields, field: string, { options, matcher }: Query): Updater {
+function updaterOf(statement: Fields, field: string, { operation, options, matcher }: Query): Updater {
   const update = statement.value(field) ?? statement.missing(field);
   if (!isDoc(update) && !Array.isArray(update))
     throw new MongoError('FailedToParse', 'Update argument must be either an object or an array');
@@ -22,6 +22,7 @@ function updaterOf(statement: Fields, field: string, { options, matcher }: Query
     arrayFilters: statement.documents('arrayFilters'),
     filter: options.filter,
     matcher,
+    keepsEmptyTimestamps: operation.flag('bypassEmptyTsReplacement'),
   });
 }
 
@@ -139,7 +140,12 @@ async function findAndModify(operation: Operation): Promise<Doc> {
 }
 
 function writeCommand(run: Command['run'], fields: string[]): Command {
-  return { access: 'write', isTransactional: true, fields: [...fields, 'bypassDocumentValidation'], run };
+  return {
+    access: 'write',
+    isTransactional: true,
+    fields: [...fields, 'bypassDocumentValidation', 'bypassEmptyTsReplacement'],
+    run,
+  };
 }
 
 const FIND_AND_MODIFY = writeCommand(findAndModify, [

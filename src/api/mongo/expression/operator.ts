@@ -25,6 +25,8 @@ export interface Context {
   readonly nowMs: number;
   random(): number;
   readonly clusterTime?: Timestamp | undefined;
+  /** Returns another timestamp each time. */
+  readonly newTimestamp?: (() => Timestamp) | undefined;
   readonly collation?: Collation | undefined;
   /** The values of `let`. */
   readonly variables?: Doc | undefined;

@@ -1,8 +1,8 @@
 /** The read concern `snapshot` outside transactions. A session names its snapshot by `atClusterTime`. */
-import { findRegion, servingRegions } from '../../../account/index.ts';
+import { findRegion } from '../../../account/index.ts';
 import { type Doc, isDoc, MongoError, Timestamp } from '../bson/index.ts';
 import type { Command, Operation } from '../operation.ts';
-import { originOf, timestampAfter } from './cluster-time.ts';
+import { regionOf, timestampAfter } from './cluster-time.ts';
 import { Snapshot } from './snapshot.ts';
 
 /** MongoDB's default `minSnapshotHistoryWindowInSeconds`. */
@@ -59,7 +59,7 @@ export class SnapshotReads {
     const known = this.#open.get(id)?.snapshot;
     if (known !== undefined) return known;
     const { account, region } = services.engine;
-    const servedBy = servingRegions(account).find(({ origin }) => origin === originOf(time))?.name ?? region;
+    const servedBy = regionOf(account, time) ?? region;
     if (servedBy === region) throw lost();
     return new Snapshot(services, { id, lifetimeMs: LIFETIME_MS, isExact: true, lost, servedBy });
   }

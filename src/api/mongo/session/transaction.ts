@@ -230,7 +230,10 @@ export class Transaction {
     const [first] = this.#footprint.writes;
     if (first === undefined) return;
     const { engine } = operation.services;
-    const target = first.collection.target(first.key, RetryableStatement.of(operation, 0)?.key);
+    const target = operation.stamped(
+      first.collection,
+      first.collection.target(first.key, RetryableStatement.of(operation, 0)?.key),
+    );
     const request = { ...target, transaction: this.#snapshot.id, reads: [] };
     try {
       const { charge, parts } = await engine.items.commitTransaction(request).catch((error: unknown) => {

@@ -85,9 +85,9 @@ export const MODIFIERS: Readonly<Record<string, ModifierBuilder>> = {
   $mul: arithmetic('$mul', multiply),
   $min: bounding(-1),
   $max: bounding(1),
-  $currentDate: (operand, _, { nowMs, clusterTime }) => {
+  $currentDate: (operand, _, { nowMs, newTimestamp }) => {
     const type = isDoc(operand) && operand.size === 1 ? operand.get('$type') : undefined;
-    if (type === 'timestamp') return () => clusterTime ?? new Timestamp(Math.floor(nowMs / 1000), 1);
+    if (type === 'timestamp') return () => newTimestamp?.() ?? new Timestamp(Math.floor(nowMs / 1000), 1);
     if (type === 'date' || typeof operand === 'boolean') return () => new DateTime(nowMs);
     return mismatch(2, '$currentDate', "a boolean, or a $type of 'date' or 'timestamp'", operand);
   },

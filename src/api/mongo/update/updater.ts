@@ -10,8 +10,10 @@ import {
   isIdentical,
   type MaybeValue,
   Regex,
+  type Timestamp,
   toItem,
   type Value,
+  withTimestamps,
 } from '../bson/index.ts';
 import { type Context, splitPath } from '../expression/index.ts';
 import { isOperatorDoc, type Matcher } from '../match/index.ts';
@@ -67,6 +69,8 @@ interface UpdateOptions {
   /** The filter and its matcher, for the positional `$`. */
   readonly filter?: Doc | undefined;
   readonly matcher?: Matcher | undefined;
+  /** A replacement keeps its empty timestamps. */
+  readonly keepsEmptyTimestamps?: boolean;
 }
 
 /** The values that a filter fixes by equality. */
@@ -140,7 +144,7 @@ function wholeUpdater(kind: Updater['kind'], reshape: Reshape): Updater {
 export function compileUpdate(
   update: Doc | Value[],
   context: Context,
-  { arrayFilters = [], filter: query, matcher }: UpdateOptions = {},
+  { arrayFilters = [], filter: query, matcher, keepsEmptyTimestamps }: UpdateOptions = {},
 ): Updater {
   const filters = compileArrayFilters(arrayFilters, context);
   if (Array.isArray(update)) {
@@ -149,7 +153,9 @@ export function compileUpdate(
     return wholeUpdater('pipeline', compileReshapes(update, context));
   }
   if (!isOperatorDoc(update)) {
-    const replacing = wholeUpdater('replacement', () => update);
+    const replacing = wholeUpdater('replacement', () =>
+      keepsEmptyTimestamps || !context.newTimestamp ? update : withTimestamps(update, context.newTimestamp),
+    );
     return {
       ...replacing,
       apply(original) {
@@ -158,20 +164,33 @@ export function compileUpdate(
       },
     };
   }
-  const run = compileOperators(update, filters, context, matcher);
-  const source = { update, arrayFilters, context, fixedPaths: () => (query ? fixedPathsOf(query) : []) };
+  // Each document gets its own timestamp from `$currentDate`, and its program must name the same one.
+  let stamp: Timestamp | undefined;
+  const { newTimestamp } = context;
+  const own =
+    newTimestamp && update.has('$currentDate')
+      ? { ...context, newTimestamp: () => (stamp ??= newTimestamp()) }
+      : context;
+  const run = compileOperators(update, filters, own, matcher);
+  const source = { update, arrayFilters, context: own, fixedPaths: () => (query ? fixedPathsOf(query) : []) };
   return {
     kind: 'operators',
     apply(original) {
+      stamp = undefined;
       const { result, touches, reported, position } = run(original, false);
+      const used = stamp;
       return {
         doc: checked(original, result),
         isModified: touches.length > 0,
         edits: editsOf(original, result, touches, reported),
-        program: () => programOf(source, original, position, touches),
+        program: () => {
+          stamp = used;
+          return programOf(source, original, position, touches);
+        },
       };
     },
     upsert(filter, newId) {
+      stamp = undefined;
       const seed = seedOf(filter, false);
       return withId(checked(seed, run(seed, true).result), newId);
     },

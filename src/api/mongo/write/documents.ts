@@ -12,6 +12,7 @@ import {
   MongoError,
   toItemBytes,
   valueAtPath,
+  withTimestamps,
 } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { collationOf } from '../catalog/sorted-definition.ts';
@@ -65,6 +66,12 @@ export function withId({ services }: Operation, document: Doc): Doc {
   return checkStorable(
     document.has('_id') ? document : new Map([['_id', services.newObjectId()], ...document]),
   );
+}
+
+/** Like `withId`, for a document of `insert`. */
+export function asInserted(operation: Operation, given: Doc): Doc {
+  const isKept = operation.flag('bypassEmptyTsReplacement');
+  return withId(operation, isKept ? given : withTimestamps(given, operation.newTimestamp));
 }
 
 /** A document for which `$expr` throws fails the validation. */
@@ -185,7 +192,7 @@ export async function modifyDocument(
   if (transaction !== undefined)
     return transaction.modify(operation, { collection, key }, (current) => [changeOf(current), written]);
   try {
-    const place = collection.target(key, retry?.key);
+    const place = operation.stamped(collection, collection.target(key, retry?.key));
     const target = retry?.claim === undefined ? place : { ...place, claim: retry.claim };
     const head = await throughOverload(operation, () =>
       services.engine.items.modify(target, (item) => {

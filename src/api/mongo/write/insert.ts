@@ -3,7 +3,7 @@ import { samePartitionKey } from '../../../resource/index.ts';
 import { type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Operation } from '../operation.ts';
-import { type Insertion, insertDocument, insertInto, putOf, withId } from './documents.ts';
+import { asInserted, type Insertion, insertDocument, insertInto, putOf } from './documents.ts';
 import { OrderedInsert } from './ordered-insert.ts';
 import { throughOverload } from './overload.ts';
 import { earlierAttempt, RetryableStatement, recordAttempt } from './retry.ts';
@@ -21,7 +21,7 @@ export async function insert(operation: Operation): Promise<Doc> {
     const retry = RetryableStatement.of(operation, position);
     try {
       if (isUnplaced(given)) await retry?.claimFirstAttempt(collection);
-      await insertDocument(operation, collection, withId(operation, given), retry);
+      await insertDocument(operation, collection, asInserted(operation, given), retry);
     } catch (error) {
       earlierAttempt(error);
     }
@@ -67,7 +67,9 @@ async function insertInChunks(
         }
       };
       const { engine } = operation.services;
-      const head = await throughOverload(operation, () => engine.items.transact(scope, insertChunk));
+      const head = await throughOverload(operation, () =>
+        engine.items.transact(operation.stamped(collection, scope), insertChunk),
+      );
       try {
         recordAttempt(operation, scope, head);
       } catch (error) {
@@ -92,7 +94,7 @@ function nextChunk(operation: Operation, collection: Collection, documents: Doc[
   let bytes = 0;
   try {
     for (const given of documents) {
-      const document = withId(operation, given);
+      const document = asInserted(operation, given);
       const key = collection.keyOf(document);
       if (bytes > CHUNK_BYTES || !samePartitionKey(key.partitionKey, (chunk[0]?.key ?? key).partitionKey))
         break;

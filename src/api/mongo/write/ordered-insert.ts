@@ -271,7 +271,10 @@ export class OrderedInsert {
     };
     let head: JointResult;
     try {
-      head = await operation.services.engine.items.transactMany({ ...scope, reservation }, insertAll);
+      head = await operation.services.engine.items.transactMany(
+        operation.stamped(collection, { ...scope, reservation }),
+        insertAll,
+      );
     } catch (error) {
       if (!(error instanceof Stop)) throw error;
       return (await this.#write(share, error.position, reservation)) ?? error;

@@ -144,10 +144,13 @@ async function commit(
     partitionKey: UNSHARDED,
     intendedContainerRid: collection.record.rid,
   };
-  const head = await operation.services.engine.items.transact(scope, (items) => {
-    for (const id of deletedIds) items.write(id, { kind: 'delete' });
-    for (const put of puts) insertInto(items, collection, put);
-  });
+  const head = await operation.services.engine.items.transact(
+    operation.stamped(collection, scope),
+    (items) => {
+      for (const id of deletedIds) items.write(id, { kind: 'delete' });
+      for (const put of puts) insertInto(items, collection, put);
+    },
+  );
   operation.recordWrite(scope, head);
   await operation.pause();
 }

@@ -1,0 +1,223 @@
+/** Where a change stream starts: now, at a cluster time, or at the token of any stream that overlaps it. */
+import { clusterVersionOf } from '../../../account/index.ts';
+import { NARROW_RANGES_MAX } from '../../../engine/index.ts';
+import { type Doc, MongoError, Timestamp } from '../bson/index.ts';
+import type { Collection, Namespace } from '../catalog/collection.ts';
+import { historyOf } from '../catalog/definition-history.ts';
+import { collectionNameOf } from '../catalog/namespace.ts';
+import type { Fields } from '../fields.ts';
+import type { Operation, Services } from '../operation.ts';
+import { catalogTimestamp } from '../session/cluster-time.ts';
+import { settleAll } from '../write/write-batch.ts';
+import { type EventKey, eventKey, firstKeyAt, unixMsOfKey } from './event-key.ts';
+import {
+  type DecodedToken,
+  decodeToken,
+  emptyPosition,
+  forget,
+  ridsOf,
+  type StreamPosition,
+  seenText,
+  type TokenHead,
+  TokenPacker,
+  type Watched,
+} from './resume-token.ts';
+
+const READS_AT_ONCE = 16;
+
+export interface StreamStart {
+  readonly position: StreamPosition;
+  /** The key of the stream's tokens until its first event. */
+  readonly key: EventKey;
+  /** The stream resumes after its last event but `invalidate`. */
+  readonly isEnding?: boolean;
+}
+
+export async function inGroups<T>(all: readonly T[], read: (one: T) => Promise<void>): Promise<void> {
+  for (let at = 0; at < all.length; at += READS_AT_ONCE)
+    await settleAll(all.slice(at, at + READS_AT_ONCE).map(read));
+}
+
+export function collectionsOf({ catalog }: Services, { database, name }: Watched): Collection[] {
+  return catalog.list(database).filter((one) => (name ?? one.name) === one.name);
+}
+
+/** Undefined while nodes that read only the older tokens may serve the account. */
+export function tokenHead({ engine }: Services, head: TokenHead): TokenHead | undefined {
+  return clusterVersionOf(engine.account) >= 2 ? head : undefined;
+}
+
+export async function startOf(operation: Operation, watched: Watched, options: Fields): Promise<StreamStart> {
+  const token = options.nested('resumeAfter') ?? options.nested('startAfter');
+  if (token !== undefined) return resumed(operation.services, watched, decodeToken(token));
+  return freshStart(operation, watched, options);
+}
+
+/** One resume token for each physical partition, for parallel readers. */
+export async function rangeTokens(operation: Operation, namespace: Namespace): Promise<Doc[]> {
+  const collection = operation.services.catalog.require(namespace);
+  const watched = { database: namespace.database, name: collection.name };
+  const tokens: Doc[] = [];
+  // With many ranges, a shared position that covers them all would make every token long.
+  const isWide = collection.record.partitions.length > NARROW_RANGES_MAX;
+  const shared = isWide ? undefined : await freshStart(operation, watched, operation);
+  for (const { range } of collection.record.partitions) {
+    const { position, key } = shared ?? (await freshStart(operation, watched, operation, range));
+    const head = tokenHead(operation.services, { key, mark: 'batch', watched });
+    tokens.push(new TokenPacker().encode({ ...position, range }, head));
+  }
+  return tokens;
+}
+
+async function freshStart(
+  operation: Operation,
+  watched: Watched,
+  options: Fields,
+  epkRange?: StreamPosition['range'],
+): Promise<StreamStart> {
+  const { services } = operation;
+  const time = options.value('startAtOperationTime');
+  if (time instanceof Timestamp) {
+    const key = eventKey(time);
+    const position = { ...emptyPosition(), sinceMs: unixMsOfKey(key) };
+    for (const { record } of followed(services, watched, position)) position.starts.set(record.rid, key);
+    return { position, key };
+  }
+  if (time !== undefined) options.wrongType('startAtOperationTime', 'timestamp');
+  const key = firstKeyAt(operation.timeAfter(undefined) + 1);
+  const position = { ...emptyPosition(), droppedMs: services.engine.account.lastNameEndMs ?? 0 };
+  await inGroups(collectionsOf(services, watched), async (collection) => {
+    const { path, record } = collection;
+    // A write that lands during this read is concurrent with opening the stream.
+    const { etag, seen } = await services.engine.items.changes({
+      path,
+      mode: 'all',
+      start: { kind: 'now' },
+      withDetails: true,
+      isWide: true,
+      ...(epkRange && { epkRange }),
+    });
+    position.etags.set(record.rid, etag);
+    if (seen !== undefined) position.seen.set(record.rid, seenText(seen));
+    const last = historyOf(collection).at(-1);
+    if (last !== undefined) position.defined.set(record.rid, last.timeMs);
+  });
+  return { position, key };
+}
+
+/** The time up to which a stream has accounted for all drops and renames. */
+export function knownMsOf({ droppedMs = 0, sinceMs = 0 }: StreamPosition): number {
+  return Math.max(droppedMs, sinceMs - 1);
+}
+
+/** Whether a stream on `outer` reports all that one on `inner` does. */
+function contains(outer: Watched, inner: Watched): boolean {
+  return (outer.database ?? inner.database) === inner.database && (outer.name ?? inner.name) === inner.name;
+}
+
+/** The name that a collection had at a position, and when it lost that name; Infinity if it still has it. */
+function nameAt({ path, record, name }: Collection, position: StreamPosition): Watched & { untilMs: number } {
+  const former = record.formerNames?.find(({ untilMs }) => untilMs > knownMsOf(position));
+  const { database } = path;
+  return {
+    database,
+    name: former ? collectionNameOf(former.id) : name,
+    untilMs: former?.untilMs ?? Infinity,
+  };
+}
+
+/** The collections that a stream follows from a position, with those that were dropped later. */
+function followed({ catalog }: Services, watched: Watched, position: StreamPosition): Collection[] {
+  const isLater = ({ record }: Collection) =>
+    (record.formerNames?.at(-1)?.untilMs ?? 0) > knownMsOf(position);
+  const found = [...catalog.list(watched.database), ...[...catalog.dropped.values()].filter(isLater)].filter(
+    (one) => contains(watched, nameAt(one, position)),
+  );
+  if (watched.name === undefined) return found;
+  // Of several collections that have had the name in turn, the stream begins with the first.
+  return found.sort((a, b) => nameAt(a, position).untilMs - nameAt(b, position).untilMs).slice(0, 1);
+}
+
+function resumed(services: Services, watched: Watched, token: DecodedToken): StreamStart {
+  const { position, head } = token;
+  const { lastNameEndMs = 0 } = services.engine.account;
+  if (position.sinceMs === undefined) position.droppedMs ??= lastNameEndMs;
+  if (head === undefined) {
+    const listed = ridsOf(position).size;
+    narrow(services, watched, position, true);
+    if (listed > 0 && ridsOf(position).size === 0) throw foreignToken();
+    return { position, key: firstKeyAt(0) };
+  }
+  const [isWithin, isAround] = [contains(head.watched, watched), contains(watched, head.watched)];
+  if (!isWithin && !isAround && head.mark !== 'batch') throw foreignToken();
+  if (!isWithin && position.range !== undefined) throw foreignToken();
+  if (!isWithin) {
+    // The token's stream did not report the drops and renames of the other collections.
+    const isAfter = head.mark !== 'batch' && head.key >= eventKey(catalogTimestamp(unixMsOfKey(head.key)));
+    position.droppedMs = Math.min(knownMsOf(position), unixMsOfKey(head.key) - (isAfter ? 0 : 1));
+  }
+  if (!isAround) narrow(services, watched, position, false);
+  placeUnlisted(services, watched, token, head);
+  return { position, key: head.key, isEnding: head.mark === 'ending' && isWithin && isAround };
+}
+
+/** Removes the collections that the stream does not watch from a position. */
+function narrow(services: Services, watched: Watched, position: StreamPosition, keepsUnknown: boolean): void {
+  const { catalog, engine } = services;
+  const { containers, purged } = engine.account;
+  for (const rid of ridsOf(position)) {
+    const collection = catalog.byRid(rid) ?? catalog.dropped.get(rid);
+    const gone = purged?.names.find((one) => one.rid === rid && one.untilMs > knownMsOf(position));
+    const name = collection
+      ? nameAt(collection, position)
+      : gone && { ...gone, name: collectionNameOf(gone.id) };
+    if (name ? !contains(watched, name) : !keepsUnknown || Object.hasOwn(containers, rid))
+      forget(position, rid);
+  }
+}
+
+/**
+ * Gives a start to the collections that a token does not list: its floor if its stream watched them, and
+ * otherwise its own key.
+ */
+function placeUnlisted(services: Services, watched: Watched, token: DecodedToken, head: TokenHead): void {
+  const { position, floorTime } = token;
+  const listed = ridsOf(position);
+  if (watched.name !== undefined && listed.size > 0) return;
+  const floorKey = floorTime === undefined ? undefined : firstKeyAt(floorTime);
+  const startOf = (name: Watched) => (contains(head.watched, name) ? floorKey : head.key);
+  for (const name of services.engine.account.purged?.names ?? []) {
+    const { rid, database, id, untilMs, writes, lastTime } = name;
+    const own = { database, name: collectionNameOf(id) };
+    if (untilMs <= knownMsOf(position) || listed.has(rid) || !contains(watched, own)) continue;
+    // The data is deleted, but if the stream needs none of it, the drop can still be reported.
+    if (writes && lastTime !== undefined && firstKeyAt(lastTime) < (startOf(own) ?? ''))
+      position.seen.set(rid, seenText(writes));
+    if (watched.name !== undefined) return;
+  }
+  for (const collection of followed(services, watched, position)) {
+    const { rid } = collection.record;
+    const start = listed.has(rid) ? undefined : startOf(nameAt(collection, position));
+    if (start === undefined) continue;
+    position.starts.set(rid, start);
+    const reportedMs = unixMsOfKey(head.key) - 1;
+    if (collection.createdMs <= reportedMs)
+      position.defined.set(rid, definedMs(collection, position, reportedMs));
+  }
+}
+
+/**
+ * The time up to which changes of the definition count as delivered. `droppedMs` decides that for renames.
+ */
+function definedMs(collection: Collection, position: StreamPosition, reportedMs: number): number {
+  const { formerNames = [], dropped } = collection.record;
+  const names = dropped ? formerNames.slice(0, -1) : formerNames;
+  const renames = historyOf(collection).filter(({ type }) => type === 'rename');
+  const done = renames.length - names.filter(({ untilMs }) => untilMs > knownMsOf(position)).length;
+  const nextMs = renames[Math.max(0, done)]?.timeMs ?? Infinity;
+  return Math.max(renames[done - 1]?.timeMs ?? 0, Math.min(reportedMs, nextMs - 1));
+}
+
+function foreignToken(): MongoError {
+  return new MongoError('InvalidResumeToken', 'The resume token belongs to another namespace');
+}
