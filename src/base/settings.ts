@@ -18,6 +18,8 @@ export interface Settings {
   readonly httpFastPath?: boolean | undefined;
   /** Listeners refuse plain connections, so the addresses that the server announces ask for TLS. */
   readonly requireTls?: boolean | undefined;
+  /** Every Cassandra driver is told of all regions. */
+  readonly cassandraPeers?: boolean | undefined;
   /** Origins of the web pages that may be clients; `*` allows every origin. */
   readonly cors: readonly string[];
   /** The issuer of bearer tokens; the development issuer unless given. */

@@ -163,7 +163,7 @@ export const NODE_OPTIONS = {
     variable: false,
     help: "Refill an empty account directory from this node's copy of the account.",
   },
-  ...shared('publicUrl', 'requireTls'),
+  ...shared('publicUrl', 'requireTls', 'cassandraPeers'),
   ...shared('apis', 'mongoPort', 'cassandraPort', 'gremlinPort', 'tablePort', 'operationTimeout'),
   ...shared('rateLimit', 'probeSeconds', 'slowMs', 'oidcIssuer', 'oidcAudience', 'cacheSize', 'httpFastPath'),
   ...shared('checkpointBytes', 'logKeep', 'strict', 'cors', 'tlsCert', 'tlsKey', 'logLevel', 'json'),

@@ -84,6 +84,12 @@ export const OPTIONS = {
     ...API_PORT,
     help: 'Global Cassandra port: 10350, or a free one with --port or if that is taken.',
   },
+  cassandraPeers: {
+    type: 'switch',
+    default: undefined,
+    see: 'cassandra.md#regions-and-consistency',
+    help: 'List all regions as data centers for every Cassandra driver, not only for Java; off unless given.',
+  },
   gremlinPort: {
     ...API_PORT,
     help: 'Global Gremlin port: 8901, or a free one with --port or if that is taken.',

@@ -114,6 +114,7 @@ export function readOptions(
     rateLimit: values.rateLimit,
     httpFastPath: values.httpFastPath,
     requireTls: values.requireTls,
+    cassandraPeers: values.cassandraPeers,
     probeSeconds: values.probeSeconds,
     slowMs: values.slowMs,
     ...readTokenSettings(values, values.key === WELL_KNOWN_KEY, problems),

@@ -242,6 +242,7 @@ export class RegionApis {
       strict,
       access: this.#options.access,
       origins: settings?.cors,
+      listsAllPeers: settings?.cassandraPeers,
       nodes: this.#options.nodes,
       shard: this.#options.shard,
       onFault,

@@ -13,3 +13,9 @@ for (const file of ['test_driver.py', 'test_cqlengine.py']) {
   process.exitCode ||= code;
 }
 await server.stop();
+
+const listing = await start({ regions: ['West US', 'North Europe'], cassandraPeers: true });
+const settings = { CASSANDRA_SETTINGS: JSON.stringify(listing.apis.cassandra) };
+const code = await runPython(python, new URL('test_regions.py', import.meta.url), settings);
+process.exitCode ||= code;
+await listing.stop();

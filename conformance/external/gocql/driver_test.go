@@ -27,15 +27,20 @@ func equal(t *testing.T, got, want interface{}) {
 	}
 }
 
-// connect opens a session and runs the statements in it.
-func connect(t *testing.T, statements ...string) *gocql.Session {
+// clusterOf configures the driver for the server whose settings are in that environment variable.
+func clusterOf(t *testing.T, variable string) *gocql.ClusterConfig {
 	var settings struct{ ContactPoint, Username, Password string }
-	check(t, json.Unmarshal([]byte(os.Getenv("CASSANDRA_SETTINGS")), &settings))
+	check(t, json.Unmarshal([]byte(os.Getenv(variable)), &settings))
 	cluster := gocql.NewCluster(settings.ContactPoint)
 	cluster.Authenticator = gocql.PasswordAuthenticator{Username: settings.Username, Password: settings.Password}
 	// The defaults of 600 ms would make the tests depend on the machine's load.
 	cluster.Timeout, cluster.ConnectTimeout = 30*time.Second, 30*time.Second
-	session, err := cluster.CreateSession()
+	return cluster
+}
+
+// connect opens a session and runs the statements in it.
+func connect(t *testing.T, statements ...string) *gocql.Session {
+	session, err := clusterOf(t, "CASSANDRA_SETTINGS").CreateSession()
 	check(t, err)
 	t.Cleanup(session.Close)
 	keyspace := "CREATE KEYSPACE IF NOT EXISTS ks WITH replication = {'class': 'SimpleStrategy'}"
@@ -43,6 +48,25 @@ func connect(t *testing.T, statements ...string) *gocql.Session {
 		check(t, session.Query(statement).Exec())
 	}
 	return session
+}
+
+func TestLocalDataCenter(t *testing.T) {
+	cluster := clusterOf(t, "CASSANDRA_SETTINGS_WITH_PEERS")
+	cluster.PoolConfig.HostSelectionPolicy = gocql.DCAwareRoundRobinPolicy("North Europe")
+	session, err := cluster.CreateSession()
+	check(t, err)
+	defer session.Close()
+	serving := func() (region string) {
+		check(t, session.Query("SELECT data_center FROM system.local").Scan(&region))
+		return region
+	}
+	// The policy uses another region until the driver has connected to the local one.
+	for attempt := 0; attempt < 600 && serving() != "North Europe"; attempt++ {
+		time.Sleep(100 * time.Millisecond)
+	}
+	for range [6]int{} {
+		equal(t, serving(), "North Europe")
+	}
 }
 
 func TestTypes(t *testing.T) {

@@ -9,11 +9,15 @@ requireProgram('go', 'apt-get install golang-go');
 if (!existsSync(`${GOPATH}/src/github.com/gocql/gocql`))
   notRun('gocql is missing: apt-get install golang-github-gocql-gocql-dev');
 const server = await start({ regions: ['West US'] });
-const CASSANDRA_SETTINGS = JSON.stringify(server.apis.cassandra);
+const listing = await start({ regions: ['West US', 'North Europe'], cassandraPeers: true });
+const servers = {
+  CASSANDRA_SETTINGS: JSON.stringify(server.apis.cassandra),
+  CASSANDRA_SETTINGS_WITH_PEERS: JSON.stringify(listing.apis.cassandra),
+};
 const { status } = spawnSync('go', ['test', '-v', '-vet=off', '-count=1'], {
   cwd: new URL('.', import.meta.url),
   stdio: 'inherit',
-  env: { ...process.env, GOPATH, GO111MODULE: 'off', CGO_ENABLED: '0', CASSANDRA_SETTINGS },
+  env: { ...process.env, GOPATH, GO111MODULE: 'off', CGO_ENABLED: '0', ...servers },
 });
-await server.stop();
+await Promise.all([server.stop(), listing.stop()]);
 process.exitCode = status ?? 1;

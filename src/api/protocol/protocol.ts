@@ -49,6 +49,8 @@ export interface ApiContext {
   readonly strict: boolean;
   /** This API in each serving region, by failover priority, as the given connection's client reaches it. */
   readonly addresses: (client: { readonly host: string }) => readonly RegionAddress[];
+  /** `--cassandra-peers`. */
+  readonly listsAllPeers?: boolean | undefined;
   /** Absent: this process has all of the region's connections. */
   readonly nodes?: ApiNodes | undefined;
   /** In a region with several shards, each has its own instance of the API. */

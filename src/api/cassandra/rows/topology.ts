@@ -26,12 +26,13 @@ function localDataCenter({ session, node }: Request): string {
 }
 
 /**
- * Whether the driver can be shown all regions. Only the Java drivers tell nodes apart by port and stay in one
- * data center by default. gocql rotates among all nodes, and cqlsh among all nodes at its address, so they
- * would send writes to read-only regions.
+ * Whether the driver is shown all regions. Only the Java drivers always stay in one data center unless told
+ * otherwise. By default gocql rotates among all nodes, and cqlsh among all nodes at its address, so they
+ * would send writes to read-only regions. So the others need `--cassandra-peers`.
  */
 function choosesDataCenter({ session, node }: Request): boolean {
-  return !node.context.strict && /\bjava\b/i.test(session.driverName ?? '');
+  const { listsAllPeers = false, strict } = node.context;
+  return listsAllPeers || (!strict && /\bjava\b/i.test(session.driverName ?? ''));
 }
 
 function nodeRecord({ node: { catalog, context } }: Request, region: string, address: string): JsonObject {

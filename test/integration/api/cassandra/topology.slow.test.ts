@@ -44,6 +44,15 @@ test.each(['DataStax Python Driver', 'github.com/gocql/gocql', 'JavaScript drive
   },
 );
 
+test('with --cassandra-peers every driver finds each data center', async () => {
+  const listing = await openApiDeployment('cassandra', { context, settings: { cassandraPeers: true } });
+  const until = (promise) => listing.regions.until(promise);
+  const connection = await until(signIn({ connect: () => listing.endpoint('A').connect(GLOBAL_PORT) }));
+  const { text } = await until(answerOf((frame) => connection.request(frame), PEERS));
+  expect(text.split(' | ').slice(1)).toEqual(['"B" 10370', '"C" 10380']);
+  await listing.regions.close();
+});
+
 test.each(["'replication_factor': 3", "'datacenter1': 1"])(
   'NetworkTopologyStrategy with %s shows one replica in each region, and DESCRIBE what was typed',
   async (factor) => {
