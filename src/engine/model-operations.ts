@@ -190,6 +190,8 @@ export interface ScanRequest extends FeedScope, InTransaction {
    * does not truncate, and no filter but a range on that path.
    */
   readonly isDistinct?: boolean | undefined;
+  /** A page with `itemCountMax` rows gets no continuation, which saves signing one. */
+  readonly endsWhenFull?: boolean | undefined;
   /** Returns no rows. Add up the `count` of all pages. */
   readonly countOnly?: boolean | undefined;
   /** For a caller that reads a few properties of all matches, without an order: see `ScanResult.table`. */

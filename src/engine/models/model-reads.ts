@@ -226,7 +226,8 @@ export class ModelReads {
       ? this.#byIndex(context, request, order)
       : this.#byKey(context, request, order));
     const { rows, count, examinedCount, meter } = page;
-    const next = window.positionAt(reached);
+    const isOver = request.endsWhenFull === true && count === request.itemCountMax;
+    const next = isOver ? undefined : window.positionAt(reached);
     const head = this.#headOf(handle, parts, page.charge);
     // Not a spread: V8 adds the properties that follow a spread one by one, which took 5 % of a small query.
     return Object.assign(head, {

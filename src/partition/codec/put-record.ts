@@ -14,10 +14,10 @@ export function writePut(writer: ByteWriter, put: StoredPut): ByteWriter {
   return writer.raw(put.body);
 }
 
-/** Decodes the output of `writePut`, and adds the item number. The body is a view. */
-export function readPut(reader: ByteReader, incarnation: Incarnation): StoredPut {
+/** Decodes the output of `writePut`, and adds the item number. The body is a view, or the given one. */
+export function readPut(reader: ByteReader, incarnation: Incarnation, body?: Buffer): StoredPut {
   const head = decodePutHead(reader);
   const { dot, time, priority, ttl, patch } = head;
-  const put = { dot, time, incarnation, priority, ttl, patch, body: reader.rest() };
+  const put = { dot, time, incarnation, priority, ttl, patch, body: body ?? reader.rest() };
   return isUnmarked(head) ? put : Object.assign(put, marksOf(head));
 }

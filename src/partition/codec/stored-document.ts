@@ -59,12 +59,12 @@ export class StoredDocument implements SourceItem {
   }
 
   get put(): StoredPut {
-    return readPut(afterKey(this.record), this.number);
+    return readPut(afterKey(this.layout.bytes, this.layout.start), this.number, this.text);
   }
 }
 
-function afterKey(record: Buffer): ByteReader {
-  const reader = new ByteReader(record);
+function afterKey(bytes: Buffer, start = 0): ByteReader {
+  const reader = new ByteReader(bytes, start);
   const keyBytes = reader.uint();
-  return new ByteReader(record, reader.position + keyBytes);
+  return new ByteReader(bytes, reader.position + keyBytes);
 }

@@ -20,6 +20,7 @@ const CLOSING_BRACE = 0x7d;
 
 /** Up to this length, a loop searches faster than a native call. */
 const SHORT_BYTES = 96;
+const REST_BYTES = 2048;
 
 const ID = Buffer.from('{"id":"');
 const STATIC = Buffer.from(`{"id":"${STATIC_ID}"`);
@@ -156,7 +157,14 @@ function writeCell(type: CqlType, body: Buffer, from: number, to: number): void 
 }
 
 function hasBackslash(body: Buffer, from: number, to: number): boolean {
-  if (to - from > SHORT_BYTES) return body.subarray(from, to).includes(BACKSLASH);
+  if (to - from > SHORT_BYTES) {
+    // A view costs more than searching a short rest of the row in vain.
+    const at =
+      body.length - to < REST_BYTES
+        ? body.indexOf(BACKSLASH, from)
+        : from + body.subarray(from, to).indexOf(BACKSLASH);
+    return at >= from && at < to;
+  }
   for (let at = from; at < to; at++) if (body[at] === BACKSLASH) return true;
   return false;
 }

@@ -43,19 +43,19 @@ export async function readSlices(request: Request, read: SliceRead): Promise<boo
     partitionKey: [key],
     order: { slices, isDescending: isReversed, headId: STATIC_ID },
     itemCountMax,
+    endsWhenFull: itemCountMax < SNAPSHOT_ROWS_MAX,
     ...context,
   });
   let count = Math.min(SNAPSHOT_ROWS_MAX, read.count);
   let page = await scanPage(request, scanOf(count));
   open(page.head);
-  for (let taken = 0; take(page.rows.slice(taken)) && page.continuation !== undefined; ) {
-    const { continuation } = page;
+  for (let taken = 0; take(page.rows.slice(taken)); ) {
     const earlier = page;
+    const { continuation } = earlier;
+    if (continuation !== undefined)
+      await scanTable(request, { ...scanOf(SNAPSHOT_ROWS_MAX), continuation }, take);
     taken = earlier.rows.length;
-    if (taken < count || count === SNAPSHOT_ROWS_MAX) {
-      await scanTable(request, { ...scanOf(count), continuation }, take);
-      break;
-    }
+    if (taken < count || count === SNAPSHOT_ROWS_MAX) break;
     count = Math.min(SNAPSHOT_ROWS_MAX, 4 * count);
     page = await scanPage(request, scanOf(count));
     if (!startsWith(page, earlier)) return false;
