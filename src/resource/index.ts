@@ -45,7 +45,16 @@ export {
   ROW_MARKER,
   retentionOf,
   setsOf,
+  tombstoneSecondsOf,
 } from './cells/cell-row.ts';
+export {
+  type CellSchema,
+  hasDeadCells,
+  rangeDeletionOf,
+  removeDroppedColumns,
+  STATIC_ID,
+  withoutDeadCells,
+} from './cells/live-cells.ts';
 export { cellTimeOf, decodeRow, encodeRow, jsonInteger, metadataOf } from './cells/row-item.ts';
 export {
   checkReplacement,

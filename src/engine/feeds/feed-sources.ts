@@ -8,6 +8,7 @@ import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { FeedScope, OtherShards } from '../engine.ts';
 import { RemoteSource } from '../remote/remote-source.ts';
 import { loadCharge } from '../requests/charge.ts';
+import type { CellView } from './live-cell-source.ts';
 
 /** A partition that a step reads from. */
 export interface Part {
@@ -28,6 +29,7 @@ export interface PartsScope {
   readonly transaction?: string | undefined;
   /** See OpenRequest. */
   readonly waitsForBudget?: boolean;
+  readonly cells?: CellView | undefined;
 }
 
 export interface OpenParts {
@@ -105,6 +107,7 @@ function openRemote(
     withUnindexed,
     transaction,
     waitsForBudget,
+    cells,
   }: PartsScope,
   { range }: PartitionRecord,
   otherShards: OtherShards | undefined,
@@ -120,6 +123,7 @@ function openRemote(
     ...(transaction && { transaction }),
     ...(priority && { priority }),
     ...(waitsForBudget && { waitsForBudget }),
+    ...(cells && { cells }),
   });
 }
 

@@ -30,6 +30,7 @@ import { timedFunctionCaller } from '../scripts/function-caller.ts';
 import { narrower } from './feed-scope.ts';
 import { billOtherShards, type OpenParts, openParts, type Part } from './feed-sources.ts';
 import type { FeedStep } from './feed-token.ts';
+import { type CellView, openLiveCells } from './live-cell-source.ts';
 import { partitionGrouper } from './partition-groups.ts';
 import type { SuspendedQueries } from './suspended-queries.ts';
 
@@ -117,8 +118,13 @@ export class RangeReader {
     const { handle, step, parts, withUnindexed, compiled, request, environment, confine, room, run } = range;
     const { inner } = step;
     const epkRange = narrower(step, confine);
-    const scope = { handle, request, records: step.records, parts, withUnindexed };
-    const opened = await openParts(scope, (one) => openSource(one, { withUnindexed }), otherShards);
+    const cells = cellViewOf(range, runtime);
+    const scope = { handle, request, records: step.records, parts, withUnindexed, cells };
+    const open = (one: PartitionReader) =>
+      cells === undefined
+        ? openSource(one, { withUnindexed })
+        : openLiveCells(handle, one, cells, () => openSource(one, {}));
+    const opened = await openParts(scope, open, otherShards);
     const { source, remoteTokens } = opened;
     // An explanation lists the reads of one execution.
     const isParallel = remoteTokens.length > 0 && (request.metrics ?? 'times') === 'times';
@@ -199,4 +205,10 @@ function keyOf({ run, step, confine, withUnindexed, request, room }: RangeRead):
   const hash = createHash('sha256').update(JSON.stringify([place, asked]));
   hash.update(stringifyWithLongs([spec.parameters, spec.resumeFilter]));
   return `${run.name} ${hash.digest('base64')}`;
+}
+
+/** Set for a query of a Cassandra table. A listing shows the items as they are stored. */
+function cellViewOf({ handle, withUnindexed, compiled }: RangeRead, runtime: Runtime): CellView | undefined {
+  if (withUnindexed || handle.record.definition.model?.mergeRule !== 'cells') return undefined;
+  return { nowSeconds: Math.floor(runtime.nowMs() / 1000), isSorted: compiled.order.length > 0 };
 }

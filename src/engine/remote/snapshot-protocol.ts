@@ -1,8 +1,10 @@
 /** How one shard reads a snapshot of another shard's partition, for the length of one page. Decision 171. */
+
 import type { EpkRange } from '../../resource/index.ts';
 import type { IndexScope, ItemNumber, NearestRequest, QuerySource } from '../../scan/index.ts';
 import type { PartialGroups, QuerySpec } from '../../sql/index.ts';
 import type { ContainerPath, FeedResult, RequestContext } from '../engine.ts';
+import type { CellView } from '../feeds/live-cell-source.ts';
 
 type ScanMethod = 'scanIndex' | 'scanIndexNumbers' | 'scanValues' | 'scanNumbers';
 
@@ -61,6 +63,8 @@ export interface OpenRequest extends RequestContext {
   readonly transaction?: string;
   /** The shard waits for its budget to refill, as for any later page of a scan. */
   readonly waitsForBudget?: boolean;
+  /** Hides the dead cells of a Cassandra table. A node of cluster version 1 ignores it, and shows them. */
+  readonly cells?: CellView;
 }
 
 export interface ReadRequest extends RequestContext, SnapshotAddress {

@@ -9,6 +9,7 @@ import { rangeGone } from '../catalog/region-partitions.ts';
 import type { Forwarder } from '../consistency/forwarding.ts';
 import { headOf, sessionDemand } from '../consistency/request-gate.ts';
 import type { FeedResult } from '../engine.ts';
+import { openLiveCells } from '../feeds/live-cell-source.ts';
 import { groupPartition } from '../feeds/partition-groups.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
@@ -108,10 +109,12 @@ export class SnapshotServer {
     }
     await host.scanBackpressure(partition);
     containers.requireOpen(handle, record, partition);
-    const source = await host.openSource(partition, {
-      withUnindexed,
-      ...(transaction && { overlayNow: () => transactions.get(transaction).overlay(partition) }),
-    });
+    const open = () =>
+      host.openSource(partition, {
+        withUnindexed,
+        ...(transaction && { overlayNow: () => transactions.get(transaction).overlay(partition) }),
+      });
+    const source = await (request.cells ? openLiveCells(handle, partition, request.cells, open) : open());
     const head = headOf(directory.state, handle, record, partition, 0);
     const page = { ...head, rows: [], continuation: undefined, metrics: undefined };
     const id = runtime.uuid();

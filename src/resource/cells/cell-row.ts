@@ -148,3 +148,23 @@ export function retentionOf(
   const isTombstone = isUnindexed || row.deletedAt !== NEVER_DELETED;
   return { ttl: Math.max(remaining, isTombstone ? graceSeconds : 0), isUnindexed };
 }
+
+/**
+ * For how many more seconds the tombstones of single cells and collections must be kept. One that was written
+ * together with an expiring cell does not count: that cell, too, hides older writes only until it expires.
+ */
+export function tombstoneSecondsOf(row: CellRow, nowSeconds: number, graceSeconds: number): number {
+  const cells = setsOf(row).flatMap((set) => [...set.cells.values()]);
+  const times = new Set(cells.filter(({ value }) => value !== null).map(({ time }) => BigInt(time)));
+  let seconds = 0;
+  for (const { value, time, expiry } of cells)
+    if (value === null && !times.has(BigInt(time)))
+      seconds = Math.max(seconds, expiry + graceSeconds - nowSeconds);
+  for (const { deletedAt } of row.groups.values()) {
+    if (deletedAt <= row.deletedAt) continue;
+    // An assignment deletes the old collection one microsecond before it writes the elements.
+    if (!times.has(BigInt(deletedAt)) && !times.has(BigInt(deletedAt) + 1n))
+      seconds = Math.max(seconds, graceSeconds);
+  }
+  return seconds;
+}

@@ -5,12 +5,13 @@
 import { isJsonObject } from '../../../base/index.ts';
 import type { ChangeStart } from '../../../engine/index.ts';
 import type { EpkRange } from '../../../resource/index.ts';
+import { rangeDeletionOf } from '../../../resource/index.ts';
 import { CqlError } from '../errors.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
 import { readContextOf } from './consistency.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
-import { liveItem, parsedRow, parseItem, type Row, rangeDeletionOf } from './row.ts';
+import { liveItem, parsedRow, parseItem, type Row } from './row.ts';
 
 /** A range of partition key hashes. After its first read, `etag` is its position in the engine's feed. */
 interface Stretch extends EpkRange {

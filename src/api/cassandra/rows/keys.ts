@@ -3,17 +3,15 @@
  * its `id` is `r` plus the clustering key in hex, encoded so that ids sort in clustering order.
  */
 import type { Json, JsonObject } from '../../../base/index.ts';
-import { MODEL_ID_BYTES_MAX } from '../../../resource/index.ts';
+import { MODEL_ID_BYTES_MAX, STATIC_ID } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import { type Column, namesOf, type Table } from '../schema/table.ts';
 import { invertKey } from '../types/scalar.ts';
 import { sortKey } from '../types/values.ts';
 import { storedPosition, TOKEN_PROPERTY } from './ring.ts';
 
-/**
- * The id of the *static item*, with a partition's static columns and range tombstones. It sorts before rows.
- */
-export const STATIC_ID = 'partition';
+export { STATIC_ID };
+
 const ROW_PREFIX = 'r';
 const PARTITION_KEY_BYTES_MAX = 2048;
 

@@ -11,14 +11,17 @@ import {
   jsonInteger,
   purgeCells,
   type RangeTombstone,
+  rangeDeletionOf,
+  removeDroppedColumns,
   retentionOf,
   setsOf,
+  tombstoneSecondsOf,
 } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import { nowMsOf, type Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
-import { liveItem, parsedRow, parseItem, type Row, rangeDeletionOf, removeDroppedColumns } from './row.ts';
+import { liveItem, parsedRow, parseItem, type Row } from './row.ts';
 
 /** Reads and edits the rows of one partition inside an engine transaction. Reads do not see the edits. */
 export class PartitionWriter {
@@ -91,7 +94,7 @@ export class PartitionWriter {
     const row = item === undefined ? emptyRow(key) : decodeRow(item);
     deleteCells(row, this.#rangeDeletion(key.id));
     purgeCells(row, this.#retentionSeconds - this.#table.graceSeconds);
-    removeDroppedColumns(this.#table, row);
+    removeDroppedColumns(this.#table.stored, row);
     this.#edited.set(key.id, row);
     return row;
   }
@@ -115,7 +118,12 @@ export class PartitionWriter {
   /** Writes the edited rows to the transaction. */
   flush(): void {
     for (const [id, row] of this.#edited) {
-      const { ttl, isUnindexed } = retentionOf(row, this.#retentionSeconds, this.#table.graceSeconds);
+      const { graceSeconds } = this.#table;
+      const { ttl: cellsTtl, isUnindexed } = retentionOf(row, this.#retentionSeconds, graceSeconds);
+      const ttl =
+        cellsTtl < 0
+          ? cellsTtl
+          : Math.max(cellsTtl, tombstoneSecondsOf(row, this.#retentionSeconds, graceSeconds));
       this.#transaction.write(id, { kind: 'put', body: this.#encode(row), ttl, isUnindexed });
     }
   }

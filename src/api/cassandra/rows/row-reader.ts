@@ -11,7 +11,14 @@
 
 import { assert, type FieldExtractor } from '../../../base/index.ts';
 import type { RequestContext, ScanRequest, ScanResult } from '../../../engine/index.ts';
-import { type CellTime, type Filter, metadataOf, NEVER_DELETED } from '../../../resource/index.ts';
+import {
+  type CellTime,
+  type Filter,
+  hasDeadCells,
+  metadataOf,
+  NEVER_DELETED,
+  rangeDeletionOf,
+} from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
@@ -20,15 +27,7 @@ import { readContextOf } from './consistency.ts';
 import { afterPrefix, type ItemKey, type Slice, STATIC_ID } from './keys.ts';
 import type { Access, ReadOptions, RowAddress, Verdict } from './read-options.ts';
 import { type Placed, positionAfter, positionOf, type RingRange } from './ring.ts';
-import {
-  columnExtractor,
-  hasDeadCells,
-  type LoadedItem,
-  liveItem,
-  parsedRow,
-  parseItem,
-  rangeDeletionOf,
-} from './row.ts';
+import { columnExtractor, type LoadedItem, liveItem, parsedRow, parseItem } from './row.ts';
 import { readSlices, SNAPSHOT_ROWS_MAX } from './slice-reader.ts';
 import { systemItems } from './system-rows.ts';
 import { BATCH_MAX, firstPartitions, lookUp, scanPage, scanTable } from './table-scan.ts';
@@ -206,7 +205,7 @@ class RowReader {
   #live(loaded: LoadedItem, deletedAt: CellTime): LoadedItem | undefined {
     const { nowSeconds } = this.#request;
     if (loaded.kind === 'skimmed' && deletedAt === NEVER_DELETED) return loaded;
-    if (loaded.kind === 'partial' && !hasDeadCells(this.#table, loaded.item, nowSeconds, deletedAt))
+    if (loaded.kind === 'partial' && !hasDeadCells(this.#table.stored, loaded.item, nowSeconds, deletedAt))
       return metadataOf(loaded.item).empty ? undefined : loaded;
     const whole = loaded.kind === 'parsed' ? loaded.item : parseItem(loaded.body);
     const item = liveItem(this.#table, whole, nowSeconds, deletedAt);

@@ -1,15 +1,11 @@
 /** Stored items as CQL sees them: without expired cells, dropped columns and deleted ranges. */
 import { FieldExtractor, type Json } from '../../../base/index.ts';
 import {
-  type CellRow,
   type CellTime,
-  cellTimeOf,
-  decodeRow,
-  deleteCells,
-  encodeRow,
+  hasDeadCells,
   metadataOf,
   NEVER_DELETED,
-  purgeCells,
+  withoutDeadCells,
 } from '../../../resource/index.ts';
 import type { Column, Table } from '../schema/table.ts';
 import type { ItemKey } from './keys.ts';
@@ -71,32 +67,6 @@ export function columnValue(row: Row | undefined, column: Column): Json {
   return itemOf(row, column)?.[column.property] ?? null;
 }
 
-/** The timestamp of the latest range tombstone that covers the row `id`, or `NEVER_DELETED`. */
-export function rangeDeletionOf(staticItem: ItemKey | undefined, id: string): CellTime {
-  let latest: CellTime = NEVER_DELETED;
-  for (const [from, to, time] of (staticItem && metadataOf(staticItem).ranges) ?? [])
-    if (from <= id && id < to && cellTimeOf(time) > latest) latest = cellTimeOf(time);
-  return latest;
-}
-
-export function removeDroppedColumns({ stored }: Table, row: CellRow): void {
-  for (const property of stored.droppedProperties) {
-    row.cells.delete(property);
-    row.groups.delete(property);
-  }
-}
-
-/**
- * Whether an item that is not empty may have cells that are expired, range-deleted or in a dropped column.
- */
-export function hasDeadCells(table: Table, item: ItemKey, nowSeconds: number, deletedAt: CellTime): boolean {
-  const { empty, firstExpiry = Number.POSITIVE_INFINITY, deleted = NEVER_DELETED, marker } = metadataOf(item);
-  if (empty) return false;
-  // A row without a row marker exists only while it has cells, and cells of dropped columns do not count.
-  const hasDropped = !marker && table.stored.droppedProperties.some((property) => property in item);
-  return firstExpiry <= table.expiryTime(nowSeconds) || deletedAt > cellTimeOf(deleted) || hasDropped;
-}
-
 /** The item with only its live cells; undefined if it has none. */
 export function liveItem(
   table: Table,
@@ -105,10 +75,6 @@ export function liveItem(
   deletedAt: CellTime = NEVER_DELETED,
 ): ItemKey | undefined {
   if (item === undefined || metadataOf(item).empty) return undefined;
-  if (!hasDeadCells(table, item, nowSeconds, deletedAt)) return item;
-  const row = decodeRow(item);
-  deleteCells(row, deletedAt);
-  purgeCells(row, table.expiryTime(nowSeconds));
-  removeDroppedColumns(table, row);
-  return liveItem(table, encodeRow(row) as ItemKey, nowSeconds);
+  if (!hasDeadCells(table.stored, item, nowSeconds, deletedAt)) return item;
+  return withoutDeadCells(table.stored, item, nowSeconds, deletedAt) as ItemKey | undefined;
 }

@@ -1,10 +1,10 @@
 /** Pages of the token index, which lists partitions in token order, and the items of each unsorted. */
 import type { ScanRequest } from '../../../engine/index.ts';
-import { cellTimeOf, metadataOf, NEVER_DELETED } from '../../../resource/index.ts';
+import { cellTimeOf, metadataOf, NEVER_DELETED, rangeDeletionOf } from '../../../resource/index.ts';
 import type { Table } from '../schema/table.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
 import { type Placed, type RingRange, TOKEN_PROPERTY } from './ring.ts';
-import { type LoadedItem, parseItem, rangeDeletionOf } from './row.ts';
+import { type LoadedItem, parseItem } from './row.ts';
 
 /** A partition with more items is read by key, which needs no sorting and no further index entries. */
 export const SORTED_ROWS_MAX = 32;

@@ -155,10 +155,8 @@ function containerOf(keyspace: Keyspace, name: string, stored: StoredTable) {
     indexed.filter(({ type }) => type.kind !== 'vector').map(({ property }) => property),
   );
   const includedPaths = [...properties].map((property) => ({ path: `/${property}/*` }));
-  // An aggregate that reads only indexes must find the rows with expired cells. Only rows with a TTL get an
-  // entry.
-  if (properties.size > 0 && table.clustering.length === 0)
-    includedPaths.push({ path: '/_cql/firstExpiry/*' });
+  // A query that trusts the indexes must find the rows with expired cells. Only rows with a TTL get an entry.
+  if (properties.size > 0) includedPaths.push({ path: '/_cql/firstExpiry/*' });
   if (stored.hasTokenIndex) includedPaths.push({ path: `/${TOKEN_PROPERTY}/?` });
   return {
     model: { ...modelOf(stored), mergeRule: 'cells' } as const,

@@ -105,3 +105,51 @@ test('TRUNCATE removes the items of all partitions and ranges in one commit', as
   await regions.run(2000);
   for (const region of ['A', 'B']) expect(await storedItems('emptied', region)).toEqual([]);
 });
+
+async function sql(container, query, region = 'A') {
+  const request = { path: { database: 'ks', container }, spec: { query, parameters: [] } };
+  return (await regions.until(endpoint(region).engine.items.query(request))).rows.map((row) =>
+    JSON.parse(row),
+  );
+}
+
+test('SQL shows no expired cell and no dropped column, also where an index holds the value', async () => {
+  await run('CREATE TABLE shown (k int, c int, v int, gone int, s set<int>, PRIMARY KEY (k, c))');
+  await run('CREATE INDEX ON shown (v)');
+  await run('INSERT INTO shown (k, c, gone, s) VALUES (1, 1, 1, {1})');
+  await run('UPDATE shown USING TTL 5 SET v = 7, s = s + {2} WHERE k = 1 AND c = 1');
+  await run('UPDATE shown SET gone = 1 WHERE k = 1 AND c = 2');
+  await run('ALTER TABLE shown DROP gone');
+  const columns = 'SELECT c.c, c.v, c.gone, c.s, IS_DEFINED(c._etag) AS hasEtag FROM c';
+  expect(await sql('shown', columns)).toEqual([{ c: 1, v: 7, s: [1, 2], hasEtag: true }]);
+  expect(await sql('shown', 'SELECT VALUE c.c FROM c WHERE c.v = 7')).toEqual([1]);
+  await regions.run(6000);
+  for (const order of ['', 'ORDER BY c.v'])
+    expect(await sql('shown', `${columns} ${order}`)).toEqual([{ c: 1, s: [1], hasEtag: true }]);
+  expect(await sql('shown', 'SELECT VALUE c.c FROM c WHERE c.v = 7')).toEqual([]);
+});
+
+test('SQL shows no row that arrived after a range delete that covers it', async () => {
+  await run('CREATE TABLE late (k int, c int, PRIMARY KEY (k, c))');
+  await regions.run(1000);
+  regions.isolate('A');
+  for (const c of [1, 9]) await run(`INSERT INTO late (k, c) VALUES (1, ${c}) USING TIMESTAMP 1`, 'B');
+  await run('DELETE FROM late WHERE k = 1 AND c < 5');
+  regions.heal();
+  await regions.run(15_000);
+  for (const region of ['A', 'B']) expect(await sql('late', 'SELECT VALUE c.c FROM c', region)).toEqual([9]);
+});
+
+test("a cell's tombstone outlives a cell that expires, unless one statement wrote both", async () => {
+  await run('CREATE TABLE mixed (k int PRIMARY KEY, v int, w int, s set<int>) WITH gc_grace_seconds = 100');
+  await run('UPDATE mixed USING TTL 5 AND TIMESTAMP 10 SET v = 1 WHERE k IN (1, 2)');
+  await run('DELETE w FROM mixed USING TIMESTAMP 20 WHERE k = 1');
+  await run('DELETE s FROM mixed USING TIMESTAMP 20 WHERE k = 2');
+  await run('INSERT INTO mixed (k, v, w, s) VALUES (3, 1, null, {1}) USING TTL 5');
+  await regions.run(10_000);
+  expect((await storedItems('mixed')).map(({ k }) => k).sort()).toEqual([1, 2]);
+  await run('UPDATE mixed USING TIMESTAMP 15 SET w = 1 WHERE k = 1');
+  await run('UPDATE mixed USING TIMESTAMP 15 SET s = s + {1} WHERE k = 2');
+  expect(await run('SELECT * FROM mixed')).toEqual([]);
+  expect(await sql('mixed', 'SELECT * FROM c')).toEqual([]);
+});

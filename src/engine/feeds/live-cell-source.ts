@@ -1,0 +1,118 @@
+/**
+ * Shows a Cassandra table to SQL queries as CQL sees it. A stored row keeps its expired cells, its dropped
+ * columns and what a range tombstone covers until it is written again, so `load` removes them.
+ */
+import { asBuffer, type JsonObject } from '../../base/index.ts';
+import { compileIndexingPolicy, pathId } from '../../index/index.ts';
+import { itemKey, type PartitionReader } from '../../partition/index.ts';
+import {
+  type CellSchema,
+  hasDeadCells,
+  metadataOf,
+  rangeDeletionOf,
+  STATIC_ID,
+  withoutDeadCells,
+} from '../../resource/index.ts';
+import { type QuerySource, type SourceItem, valueRangeOf } from '../../scan/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+
+/** How a query reads a table. */
+export interface CellView {
+  readonly nowSeconds: number;
+  /** Whether the query sorts. It then keeps the indexes, without which a large table would not fit. */
+  readonly isSorted: boolean;
+}
+
+const FIRST_EXPIRY = ['_cql', 'firstExpiry'];
+const FIRST_EXPIRY_TEXT = Buffer.from('"firstExpiry":');
+/** Enough for the digits of any expiry. */
+const EXPIRY_BYTES = 20;
+const NO_INDEXES = compileIndexingPolicy({
+  indexingMode: 'consistent',
+  automatic: true,
+  includedPaths: [],
+  excludedPaths: [{ path: '/*' }],
+});
+
+/** `open` takes the partition's snapshot. */
+export async function openLiveCells(
+  { record }: ContainerHandle,
+  partition: PartitionReader,
+  view: CellView,
+  open: () => Promise<QuerySource>,
+): Promise<QuerySource> {
+  const schema = record.definition.model?.schema as unknown as CellSchema;
+  const live = liveCellsOf(schema, partition, view.nowSeconds);
+  const source = await open();
+  let isIndexStale: boolean;
+  try {
+    isIndexStale = !view.isSorted && (await hasExpiredCells(source, schema.ttlDisabledAt ?? view.nowSeconds));
+  } catch (error) {
+    await source.close();
+    throw error;
+  }
+  return {
+    indexer: isIndexStale ? NO_INDEXES : source.indexer,
+    state: source.state,
+    scanIndex: (scan) => source.scanIndex(scan),
+    scanIndexNumbers: (scan) => source.scanIndexNumbers(scan),
+    scanValues: (scan) => source.scanValues(scan),
+    scanNumbers: (scan) => source.scanNumbers(scan),
+    count: (scope) => source.count(scope),
+    estimate: (scope) => source.estimate(scope),
+    load: async (numbers) => (await source.load(numbers)).map((item) => item && live(item)),
+    close: () => source.close(),
+  };
+}
+
+/** Whether indexes may hold expired values. A table with an indexed column also indexes the expiries. */
+async function hasExpiredCells(source: QuerySource, seconds: number): Promise<boolean> {
+  const range = valueRangeOf({
+    kind: 'range',
+    path: FIRST_EXPIRY,
+    to: { value: seconds, isInclusive: true },
+  });
+  if (range === undefined || !source.indexer.coverage(FIRST_EXPIRY).indexed) return false;
+  const cursor = source.scanIndexNumbers({ pathId: pathId(FIRST_EXPIRY), range });
+  try {
+    return (await cursor.next(1)).length > 0;
+  } finally {
+    await cursor.close();
+  }
+}
+
+/** Call it before the snapshot is taken. The result converts an item of that snapshot. */
+function liveCellsOf(schema: CellSchema, partition: PartitionReader, nowSeconds: number) {
+  const { lsn } = partition.applied;
+  const droppedTexts = schema.droppedProperties.map((name) => Buffer.from(`${JSON.stringify(name)}:`));
+  let last: { readonly epk: string; readonly ranged: JsonObject | undefined } | undefined;
+  /** The static item, if it has range tombstones. A later one than the snapshot would show half a batch. */
+  const rangedItemOf = (epk: string): JsonObject | undefined => {
+    const held = partition.isEnded ? undefined : partition.lookup(itemKey(epk, STATIC_ID));
+    if (held?.visible === undefined || (held.lsn || partition.flushed.lsn) > lsn) return undefined;
+    const text = asBuffer(held.visible.body);
+    const item = text.includes('"ranges":') ? (JSON.parse(text.toString()) as JsonObject) : undefined;
+    return item && metadataOf(item).ranges && item;
+  };
+  return (stored: SourceItem): SourceItem | undefined => {
+    const { number, text, epk } = stored;
+    if (last?.epk !== epk) last = { epk, ranged: rangedItemOf(epk) };
+    const hasDropped = droppedTexts.some((name) => text.includes(name));
+    const mayHaveExpired = firstExpiryIn(text) <= (schema.ttlDisabledAt ?? nowSeconds);
+    if (!hasDropped && !mayHaveExpired && last.ranged === undefined) return stored;
+    const item = JSON.parse(text.toString()) as JsonObject;
+    const deletedAt = rangeDeletionOf(last.ranged, item.id as string);
+    if (!hasDropped && !hasDeadCells(schema, item, nowSeconds, deletedAt)) return stored;
+    const live = withoutDeadCells(schema, item, nowSeconds, deletedAt);
+    if (live === undefined) return undefined;
+    for (const [name, value] of Object.entries(item)) if (name[0] === '_') live[name] ??= value;
+    return { number, epk, text: Buffer.from(JSON.stringify(live)) };
+  };
+}
+
+/** NaN if the row has none. `_cql` follows the columns, one of which may have this name too. */
+function firstExpiryIn(text: Buffer): number {
+  const at = text.lastIndexOf(FIRST_EXPIRY_TEXT);
+  const from = at + FIRST_EXPIRY_TEXT.length;
+  return at < 0 ? Number.NaN : Number.parseInt(text.toString('latin1', from, from + EXPIRY_BYTES), 10);
+}
