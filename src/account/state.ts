@@ -330,6 +330,11 @@ export interface AccountState {
   readonly purged?: { readonly names: readonly PurgedName[]; readonly forgottenMs: number };
   /** Origins no longer in use. Their writes remain in the logs of other regions. */
   readonly retiredOrigins: readonly Origin[];
+  /**
+   * In a restored account: the origins that served at the restored time. The first region finishes the
+   * transactions that they had prepared (decision 196).
+   */
+  readonly restoredOrigins?: readonly Origin[];
   /** The next unused database, partition, offer, origin and script numbers. */
   readonly next: {
     readonly database: number;

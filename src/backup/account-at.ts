@@ -68,7 +68,8 @@ export async function accountAt(
     later.flatMap((change) => change.containers?.put ?? []).map((one) => [one.rid, one]),
   );
   const created = [...records.values()].filter(({ rid }) => !(rid in containers));
-  return { state: withNewOrigins({ ...then, containers, epoch, next, fencing }), deleted, created };
+  const restored = { ...then, containers, epoch, next, fencing, ...restoredOriginsOf(sharded) };
+  return { state: withNewOrigins(restored), deleted, created };
 }
 
 /** The chain's latest geo-fences and access rules: a restore must not lift a fence or undo a revocation. */
@@ -78,6 +79,15 @@ export async function latestPolicies(
 ): Promise<Pick<AccountState, 'geoFences' | 'security'>> {
   const { geoFences, security } = (await accountAt(blobs, chain, Number.POSITIVE_INFINITY)).state;
   return { ...(geoFences && { geoFences }), ...(security && { security }) };
+}
+
+/** An origin that was offline in a shard may have prepared writes that later ones have overtaken. */
+function restoredOriginsOf(state: AccountState): Pick<AccountState, 'restoredOrigins'> {
+  const { shards } = state;
+  const origins = servingRegions(state).map(({ origin }) => origin);
+  const serves = (origin: number): boolean =>
+    shards?.every(({ phases }) => phases[origin] === undefined) === true;
+  return shards === undefined ? {} : { restoredOrigins: origins.filter(serves) };
 }
 
 /** Keeps the serving regions, and retires every origin that may have writes in the backup. */

@@ -1,11 +1,12 @@
 /**
  * Selects the log entries that a restore includes. A transaction across partitions has one *part* in each,
- * and a restore includes all of its parts or none.
+ * and a restore includes all of its parts or none. For a commit across shards, it is enough to include each
+ * part's prepare entry: the restored account finishes the rest.
  */
-import type { PartitionRecord } from '../account/index.ts';
+import type { AccountState, PartitionRecord } from '../account/index.ts';
 import { type HybridTime, VersionVector } from '../causality/index.ts';
 import { type BlobStore, readBlocks } from '../log/index.ts';
-import { type Checkpoint, peekEntry, peekParts } from '../partition/index.ts';
+import { type Checkpoint, peekEntry, peekLinks } from '../partition/index.ts';
 import { holdsPart } from '../region/index.ts';
 import { type EntriesFile, entriesIn } from './backup-catalog.ts';
 
@@ -19,6 +20,7 @@ export interface PartitionPlan {
 
 export interface EntrySource {
   readonly blobs: BlobStore;
+  readonly state: Pick<AccountState, 'restoredOrigins'>;
   /** Writes from this time on are left out. */
   readonly before: HybridTime;
   /** The partitions that may have parts of transactions, except those restored to an earlier time. */
@@ -80,9 +82,16 @@ function startOf({ checkpoint }: PartitionPlan): VersionVector {
 }
 
 /** The partitions that must have a part of the entry's transaction, and its dot there. */
-function partsOf({ joint }: EntrySource, entry: Uint8Array) {
-  return peekParts(entry).flatMap((part) => {
-    const dot = { origin: peekEntry(entry).dot.origin, n: part.n };
-    return joint.filter(({ record }) => holdsPart(record, part)).map((plan) => [plan, dot] as const);
+function partsOf(source: EntrySource, entry: Uint8Array) {
+  const { joint: record, twoPhase } = peekLinks(entry);
+  const own = (record?.parts ?? []).map((part) => ({ ...part, origin: peekEntry(entry).dot.origin }));
+  // The part of a lost region may never arrive, and must not keep all later writes out.
+  const prepared =
+    twoPhase?.phase === 'commit'
+      ? twoPhase.parts.filter(({ origin }) => source.state.restoredOrigins?.includes(origin))
+      : [];
+  return [...own, ...prepared].flatMap((part) => {
+    const dot = { origin: part.origin, n: part.n };
+    return source.joint.filter(({ record }) => holdsPart(record, part)).map((plan) => [plan, dot] as const);
   });
 }

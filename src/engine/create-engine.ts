@@ -31,7 +31,9 @@ import { OperationRunner } from './requests/operation-runner.ts';
 import { TokenSeal } from './requests/token-seal.ts';
 import { Governor } from './throughput/governor.ts';
 import type { RegionUsage } from './throughput/usage.ts';
+import { CommitRecovery } from './transactions/commit-recovery.ts';
 import { OpenTransactions } from './transactions/open-transactions.ts';
+import { PreparedTransactions } from './transactions/prepared-transactions.ts';
 import { awaitWholeParts } from './transactions/whole-parts.ts';
 
 export interface EngineParts {
@@ -50,6 +52,8 @@ export interface EngineParts {
   decideConflicts(): void;
   /** Whether this region is resolving conflicts, or is about to. */
   isDeciding(): boolean;
+  /** Finds the outcomes of prepared transactions, for this shard and for others. */
+  readonly recovery: Pick<CommitRecovery, 'answer' | 'recoverOverdue'>;
   /** Stops the timers and background jobs. Operations in progress may never be answered. */
   stop(): void;
   /**
@@ -115,6 +119,7 @@ export function createEngine(options: EngineOptions): EngineParts {
     probe: () => prober.tick(),
     decideConflicts: () => hub.lookAgain(),
     isDeciding: () => !hub.isIdle,
+    recovery: shared.recovery,
     stop() {
       stopSharing?.();
       hub.stop();
@@ -124,6 +129,8 @@ export function createEngine(options: EngineOptions): EngineParts {
       shared.suspended.stop();
       keyProposals.stop();
       shared.transactions.stop();
+      shared.prepared.stop();
+      shared.recovery.stop();
     },
     open: async (record) => {
       if (now(record) === undefined) return;
@@ -152,8 +159,14 @@ function createSharedParts(options: EngineOptions, partitions: RegionPartitions)
     awaitWholeParts(options, number),
   );
   const attempts = new AttemptFences(runtime);
-  const transactions = new OpenTransactions(options, attempts.reservations);
+  const { reservations } = attempts;
+  const transactions = new OpenTransactions(options, reservations);
+  const onPrepared = (): void => recovery.watch();
+  const prepared = new PreparedTransactions({ ...options, containers, reservations, onPrepared });
+  const recovery: CommitRecovery = new CommitRecovery({ ...options, prepared, transactions });
   return {
+    prepared,
+    recovery,
     containers,
     attempts,
     holds: new PartitionHolds(runtime),

@@ -29,7 +29,9 @@ import type { TokenSeal } from './requests/token-seal.ts';
 import { ScriptOperations } from './scripts/script-operations.ts';
 import type { ScriptTransactionOptions } from './scripts/script-transaction.ts';
 import type { TransactionOperations } from './transaction-operations.ts';
+import type { CommitRecovery } from './transactions/commit-recovery.ts';
 import type { OpenTransactions } from './transactions/open-transactions.ts';
+import type { PreparedTransactions } from './transactions/prepared-transactions.ts';
 import { transactionOperations } from './transactions/transaction-steps.ts';
 
 /** The parts that clients' requests share with those that other regions forward. */
@@ -38,6 +40,8 @@ export interface SharedParts {
   readonly seal: TokenSeal;
   readonly attempts: AttemptFences;
   readonly transactions: OpenTransactions;
+  readonly prepared: PreparedTransactions;
+  readonly recovery: CommitRecovery;
   readonly holds: PartitionHolds;
   readonly news: RangeBarrier;
   readonly snapshots: SnapshotServer;
@@ -54,7 +58,7 @@ interface ItemParts {
 /** Without `forwarder`, the operations never ask another region. */
 export function createItems(options: EngineOptions, shared: SharedParts, forwarder?: Forwarder): ItemParts {
   const { runtime, region, directory, host, gate, runner, rolledBack, operationTimeoutMs } = options;
-  const { containers, seal, attempts, transactions, openSource } = shared;
+  const { containers, seal, attempts, transactions, prepared, recovery, openSource } = shared;
   const items = new ItemOperations({
     runtime,
     region,
@@ -82,7 +86,15 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
   const core = {
     ...coreReads(options, shared, context, forwarder),
     ...coreWrites(context, scripts),
-    ...transactionOperations({ ...context, transactions, rolledBack, lacksParts: options.lacksParts }),
+    ...transactionOperations({
+      ...context,
+      gate,
+      transactions,
+      prepared,
+      recovery,
+      rolledBack,
+      lacksParts: options.lacksParts,
+    }),
   };
   const consistent = withConsistency(core, guard, (request, read) => pollChanges(context, request, read));
   const held = options.otherShards === undefined ? consistent : transactions.replies.around(consistent);
@@ -102,14 +114,14 @@ interface ItemContext
 
 function coreReads(
   { settings, origin, gate, runner, otherShards, onFailed }: EngineOptions,
-  { seal, news, snapshots, suspended, transactions, openSource }: SharedParts,
+  { seal, news, snapshots, suspended, transactions, prepared, openSource }: SharedParts,
   context: ItemContext,
   forwarder: Forwarder | undefined,
 ): Pick<Items, Exclude<ReadName, keyof TransactionOperations>> {
   const { items } = context;
   const feeds = new Feeds({ ...context, settings, otherShards, runner, seal, openSource, suspended });
   const changes = new ChangeFeed({ ...context, origin, otherShards, gate, seal, news, onFailed });
-  const reads = new ModelReads({ ...context, otherShards, forwarder, seal, transactions });
+  const reads = new ModelReads({ ...context, otherShards, forwarder, seal, transactions, prepared });
   return {
     read: (target) => items.read(target),
     list: (scope) => feeds.list(scope),

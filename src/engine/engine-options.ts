@@ -9,8 +9,11 @@ import type { Forwarder } from './consistency/forwarding.ts';
 import type { LevelGate } from './consistency/level-gate.ts';
 import type { OtherShards } from './engine.ts';
 import type { SharedBudgets } from './throughput/shared-budgets.ts';
+import type { VoteLinks } from './transactions/votes.ts';
 
 export interface EngineOptions {
+  /** Reports a problem that the operator should know of. */
+  readonly warn?: ((line: string) => void) | undefined;
   /** Absent: every setting is off. */
   readonly settings?: Settings | undefined;
   readonly runtime: Runtime;
@@ -20,7 +23,8 @@ export interface EngineOptions {
   readonly directory: Directory;
   readonly host: PartitionHost;
   readonly forwarder: Forwarder;
-  /** Both are absent where the account can have only one shard. */
+  /** All three are absent where the account can have only one shard. */
+  readonly shardLinks?: VoteLinks | undefined;
   readonly otherShards?: OtherShards | undefined;
   readonly sharedBudgets?: SharedBudgets | undefined;
   readonly gate: LevelGate;

@@ -20,7 +20,7 @@
 
 export { uniqueViolationOf } from '../errors/index.ts';
 export type { RetryKey } from '../partition/index.ts';
-export { DISCARD_CAUSES } from '../partition/index.ts';
+export { DISCARD_CAUSES, rangeNameOf } from '../partition/index.ts';
 export type { MissingIndexes } from '../sql/index.ts';
 export type { AccessPath } from './catalog/access-resources.ts';
 export { guardDefinitions } from './catalog/definition-guard.ts';
@@ -100,4 +100,17 @@ export { ShardServer } from './routing/shard-server.ts';
 export type { ShareReading, ShareRequest } from './throughput/share-protocol.ts';
 export { SharedBudgets } from './throughput/shared-budgets.ts';
 export type { ContainerConsumption, RegionUsage } from './throughput/usage.ts';
-export type { JointResult, JointScope, ReadSet } from './transaction-operations.ts';
+export type { BeginResult, JointResult, JointScope, ReadSet } from './transaction-operations.ts';
+export {
+  commitAcrossShards,
+  commitsAcrossShards,
+  haveOneWriteRegion,
+} from './transactions/cross-shard-commit.ts';
+export {
+  holdsPart,
+  isLostPart,
+  lackersOf,
+  partitionsOfPart,
+  shardsOfPart,
+} from './transactions/part-places.ts';
+export type { VoteAnswer, VoteQuestion } from './transactions/votes.ts';

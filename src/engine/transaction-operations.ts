@@ -1,5 +1,5 @@
-/** Transactions over several containers and logical partitions of one shard (decision 133). */
-import type { RetryKey } from '../partition/index.ts';
+/** Transactions over several logical partitions: of one shard (decision 133), or of several (decision 196). */
+import type { CommitDecision, Participant, RequiredPart, RetryKey, Vote } from '../partition/index.ts';
 import type { EpkRange, PartitionKey } from '../resource/index.ts';
 import type { ContainerPath, FeedResult, RequestContext, ResultHead } from './engine.ts';
 import type { Change, ItemTransaction, ModifyTarget, PartitionScope, Retried } from './model-operations.ts';
@@ -52,6 +52,26 @@ export interface BeginRequest extends OpenTransactionRequest {
    * of a write that one lacks, and then made a write that another has.
    */
   readonly holdMs?: number;
+  /** Addresses the shard of this key. */
+  readonly partitionKey?: PartitionKey;
+  /**
+   * Items of this shard to lock before the snapshot is taken. Without a partition key, `id` is a name that only
+   * excludes other transactions. If one is locked, the call waits briefly and then fails with an overload.
+   */
+  readonly locks?: readonly (Pick<ModifyTarget, 'path' | 'id'> &
+    Partial<Pick<ModifyTarget, 'partitionKey'>>)[];
+}
+
+/** Has no rows. A node of cluster version 1 returns neither list. */
+export interface BeginResult extends FeedResult {
+  /** The parts of commits across shards that a snapshot needs, because this shard's shows another part. */
+  readonly required?: readonly RequiredPart[];
+  /** The indexes of those that lie in this shard, and that its snapshot has. */
+  readonly included?: readonly number[];
+}
+
+export interface AlignRequest extends OpenTransactionRequest {
+  readonly required: readonly RequiredPart[];
 }
 
 /** What a transaction has read of one container. */
@@ -65,10 +85,40 @@ export interface ReadSet {
 
 export interface ValidateRequest extends OpenTransactionRequest {
   readonly reads: readonly ReadSet[];
+  /** The shard finishes its share of these parts first, so that their writes count as changes. */
+  readonly required?: readonly RequiredPart[];
 }
 
 export interface CommitRequest extends ValidateRequest, Pick<PartitionScope, 'afterTime'> {
   readonly retry?: RetryKey | undefined;
+  /** How many writes the shard must have staged. After a move, some may be in another shard. */
+  readonly writeCount?: number;
+}
+
+export interface UnstagedWrite extends LogicalPartition {
+  readonly id: string;
+  readonly change: Change;
+}
+
+export interface PrepareRequest extends Omit<CommitRequest, 'reads'>, LogicalPartition {
+  readonly participants: readonly Participant[];
+  /** Writes to stage first. */
+  readonly unstaged: readonly UnstagedWrite[];
+}
+
+export interface PrepareResult extends ResultHead {
+  readonly vote: Vote;
+  /** False at Strong, where a failover can fence the vote until other regions have it. */
+  readonly isFinal: boolean;
+}
+
+export interface FinishRequest extends OpenTransactionRequest, LogicalPartition {
+  /** A logical partition of each partition that has prepared in this shard. */
+  readonly places: readonly LogicalPartition[];
+  /** Undefined if the coordinator does not know it. The shard then asks the others. */
+  readonly outcome?: CommitDecision | 'abort' | undefined;
+  /** The shard only takes the order, and answers once its vote is final. */
+  readonly isTentative?: boolean;
 }
 
 /**
@@ -81,11 +131,18 @@ export interface TransactionOperations {
    * Like `transact`, with one `ItemTransaction` for the scope's logical partition and then one for each of
    * the `others`. All writes have one time, and are applied together in every region. Seeds and restores
    * keep them together in the containers of `hasJointCommits`.
-   * @throws DatabaseError `BadRequest` if they lie in several shards (see `shardFor`).
+   * In several shards (see `shardFor`) they commit in two phases, each shard with a time of its own. Only
+   * `path`, `partitionKey` and `others` of the scope count then, and the callback's writes never throw.
+   * @throws DatabaseError `BadRequest` for several shards, unless the account `commitsAcrossShards`.
    */
   transactMany(scope: JointScope, body: (parts: readonly ItemTransaction[]) => void): Promise<JointResult>;
-  /** Idempotent. The result has no rows. */
-  beginTransaction(request: BeginRequest): Promise<FeedResult>;
+  /** Idempotent. */
+  beginTransaction(request: BeginRequest): Promise<BeginResult>;
+  /**
+   * During the hold of `BeginRequest.holdMs`: moves the snapshot forward until it has the shard's share of the
+   * parts. Returns the parts that it then requires in addition.
+   */
+  alignTransaction(request: AlignRequest): Promise<Pick<AlignRequest, 'required'>>;
   /** Ends the hold of `BeginRequest.holdMs`. */
   releaseReplies(request: OpenTransactionRequest): Promise<unknown>;
   /**
@@ -109,6 +166,13 @@ export interface TransactionOperations {
    * @throws DatabaseError `PreconditionFailed` if an item of `reads`, or one that was written, has changed.
    */
   commitTransaction(request: CommitRequest): Promise<JointResult>;
+  /**
+   * The first phase of `commitAcrossShards`. It checks the writes as `commitTransaction` does, logs them without
+   * applying them, and keeps their locks until the transaction is finished, also through a restart.
+   */
+  prepareTransaction(request: PrepareRequest): Promise<PrepareResult>;
+  /** The second phase. After a commit, it resolves once the writes are applied and durable. */
+  finishTransaction(request: FinishRequest): Promise<JointResult>;
   /** Keeps the transaction's locks for a few more seconds. Needs cluster version 2. */
   renewTransaction(request: OpenTransactionRequest): Promise<unknown>;
   /** Frees a transaction that has not committed, if the shard still has it. */

@@ -12,6 +12,7 @@
  * - `cache` holds the dirty and the cached items, and `flush` writes the dirty ones to the store.
  * - `read` and `indexing` give queries a snapshot, and `changes` reads the change feed from the log.
  * - `gc` drops merge state that no region needs. `ttl` expires items, and `unique` maintains unique keys.
+ * - `two-phase` tracks the parts of transactions that commit across shards.
  * - `checkpoint` copies a partition's store records, so that its log can be trimmed.
  * - `codec` has the stored formats, and `host` opens, splits and drops the partitions of a shard.
  *
@@ -50,13 +51,23 @@ export {
   encodeEntry,
   peekDot,
   peekEntry,
-  peekParts,
+  peekLinks,
   withoutOthers,
 } from './codec/entry.ts';
 export { epkOf, type ItemKey, idIn, itemKey } from './codec/item-key.ts';
 export type { JointPart, OtherPart, WriteStep } from './codec/joint-record.ts';
 export type { RetryKey } from './codec/retry-record.ts';
 export { STORE_FORMAT } from './codec/store-key.ts';
+export type {
+  CommitDecision,
+  CommitRecord,
+  Participant,
+  PartKeys,
+  PrepareRecord,
+  TwoPhaseState,
+  Vote,
+} from './codec/two-phase-record.ts';
+export { NO_TWO_PHASE_STATE } from './codec/two-phase-record.ts';
 export { ViewsForgetfulError } from './gc/horizon.ts';
 export { SpaceReclaimer } from './gc/space-reclaimer.ts';
 export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/host-options.ts';
@@ -67,7 +78,7 @@ export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/
 export { ALL_ITEMS_PATH_ID } from './indexing/index-runs.ts';
 export { Partition } from './partition.ts';
 export type { FlushablePartition, PartitionReader, PartitionWriter } from './partition-interfaces.ts';
-export type { ShardSnapshot } from './read/earlier-versions.ts';
+export type { EarlierVersions, ShardSnapshot } from './read/earlier-versions.ts';
 export type { KeyedText } from './read/listed-scan.ts';
 export {
   conflictsIn,
@@ -80,6 +91,15 @@ export {
 } from './read/open-conflicts.ts';
 export type { SourceView } from './read/partition-source.ts';
 export type { PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
+export {
+  hasFinished,
+  latestParts,
+  preparerOf,
+  type RequiredPart,
+  rangeNameOf,
+  requiredPartsOf,
+  withRecord,
+} from './two-phase/two-phase-state.ts';
 export type { Intent, PutIntent, Stamp } from './write/intent.ts';
 export { JointCommit } from './write/joint-commit.ts';
 export { LocalWrites } from './write/local-writes.ts';

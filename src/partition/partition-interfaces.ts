@@ -22,6 +22,7 @@ import type { PartitionIndexes } from './indexing/partition-indexes.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
 import type { DueItems } from './ttl/due-items.ts';
 import type { ExpiryRule } from './ttl/expiry.ts';
+import type { PreparedParts } from './two-phase/prepared-parts.ts';
 import type { UniqueKeyChanges } from './unique/key-changes.ts';
 import type { AppliedPosition } from './write/applied-position.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
@@ -66,6 +67,7 @@ export interface PartitionReader
   /** The expired items that are still in the store. */
   readonly due: DueItems;
   readonly retries: RetryTable;
+  readonly prepared: PreparedParts;
   readonly isEnded: boolean;
   /** @throws DatabaseError the reason why the partition has ended, if it has. */
   demandOpen(): void;
@@ -96,7 +98,14 @@ export interface PartitionWriter extends PartitionReader {
   readonly keepsHistory: boolean;
   readonly writes: Pick<
     LocalWrites,
-    'follow' | 'commitPoint' | 'changesOf' | 'expire' | 'reportVisibility' | 'deleteKey' | 'deleteHidden'
+    | 'follow'
+    | 'commitPoint'
+    | 'changesOf'
+    | 'promisedChangesOf'
+    | 'expire'
+    | 'reportVisibility'
+    | 'deleteKey'
+    | 'deleteHidden'
   >;
   readonly sequencer: Pick<Sequencer, 'commit'>;
 }

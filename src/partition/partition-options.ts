@@ -7,6 +7,7 @@ import type { Store } from '../store/index.ts';
 import type { PartitionCache } from './cache/item-cache.ts';
 import type { PartitionHistory } from './checkpoint/partition-history.ts';
 import type { Change } from './codec/entry.ts';
+import type { TwoPhaseRecord } from './codec/two-phase-record.ts';
 import type { SplitLineage } from './host/split-lineage.ts';
 import type { VectorViewsOptions } from './indexing/vector-views.ts';
 import type { FlushablePartition } from './partition-interfaces.ts';
@@ -44,6 +45,8 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly onDirty: (partition: FlushablePartition, bytes: number, kind: DirtyKind) => void;
   /** Is notified of each change of an item. Undefined if shard snapshots are not used. */
   readonly versions?: Pick<EarlierVersions, 'note'> | undefined;
+  /** Called when the two-phase state has changed by a record, or else by a rollback. */
+  readonly onTwoPhase?: (partition: FlushablePartition, record: TwoPhaseRecord | undefined) => void;
   /** Requests a flush although no item has changed. */
   readonly onBehind: (partition: FlushablePartition) => void;
   /** Resolves when the store has caught up enough for these entries; undefined when it has. */
@@ -57,6 +60,8 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly admitWrite: ((partition: PartitionNumber, head: number) => void) | undefined;
   /** Called with the changes of each local write; throws to refuse it. */
   readonly admitEntry?: ((partition: PartitionNumber, changes: readonly Change[]) => void) | undefined;
+  /** In the shard's first region, the account's `restoredOrigins`. Undefined in other regions. */
+  readonly inheritedOrigins?: (() => readonly Origin[] | undefined) | undefined;
   /** Undefined: no write is ever fenced. */
   readonly fencing?: (() => AccountFences) | undefined;
   /** Called when an append to the log fails. The partition's in-memory state is then invalid. */

@@ -37,6 +37,7 @@ import type { PartitionOptions } from './partition-options.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
 import { DueItems } from './ttl/due-items.ts';
 import { ExpiryRule } from './ttl/expiry.ts';
+import { PreparedParts } from './two-phase/prepared-parts.ts';
 import { UniqueKeyChanges } from './unique/key-changes.ts';
 import { AppliedPosition } from './write/applied-position.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
@@ -71,6 +72,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   readonly modelKeys: UniqueKeyChanges;
   readonly due: DueItems;
   readonly retries: RetryTable;
+  readonly prepared: PreparedParts;
   readonly replay: ReplayRules;
   /** Whether entries record the versions that they replace. */
   keepsHistory = false;
@@ -100,12 +102,20 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     const isStable: ReplayRules['isStable'] = (dot) => this.horizon.heard?.vector.covers(dot) === true;
     this.retries = new RetryTable({ ...options, fences: () => this.rollback.fences, isStable });
     this.replay = { interpreters: options.interpreters, isOn: options.replaysUpdates, isStable };
+    this.prepared = new PreparedParts({
+      origin: options.origin,
+      applied: this.applied,
+      fences: () => this.rollback.fences,
+      inheritedOrigins: options.inheritedOrigins,
+      onChange: (record) => options.onTwoPhase?.(this, record),
+    });
     this.sequencer = new Sequencer(this, this.#items, this.applied, options);
     this.writes = new LocalWrites(this, this.#items, this.sequencer, options);
     this.vector = this.sequencer.durable.vector;
     this.positions = this.sequencer.durable.positions;
-    this.rollback = new Rollback(this, options, (states, generation) => {
+    this.rollback = new Rollback(this, options, (states, twoPhase, generation) => {
       this.applied.fenceGeneration = generation;
+      this.prepared.replace(twoPhase);
       if (states.size > 0) this.indexes.rebuildAfter(() => this.#items.restore(states));
     });
     options.clock.resumeAfter(this.#flushed.time);
@@ -184,6 +194,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
    */
   seal(reason: DatabaseError): Promise<void> | undefined {
     this.sequencer.close(reason);
+    this.prepared.wake();
     return this.settled(this.applied.lsn);
   }
 
@@ -191,6 +202,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   end(reason: DatabaseError): void {
     this.sequencer.close(reason);
     this.sequencer.durable.fail(reason);
+    this.prepared.wake();
     this.#items.close();
     this.indexes.vectors?.close();
   }

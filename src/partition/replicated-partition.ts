@@ -1,11 +1,13 @@
 import type { Origin, VersionVector } from '../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
+import type { PreparedParts } from './two-phase/prepared-parts.ts';
 
 /** Replication's interface to a physical partition: a durable sequence of entries with a version vector. */
 export interface ReplicatedPartition {
   readonly number: PartitionNumber;
   /** The writes that are durable and applied in this region. Mutated in place; clone it to retain it. */
   readonly vector: VersionVector;
+  readonly prepared: Pick<PreparedParts, 'hasFinished' | 'isFenced' | 'isReplaced'>;
   /** LSN of the last durable entry. */
   tail(): Lsn;
   /**

@@ -21,14 +21,15 @@
  * Read `region-interface.ts` first, then `region.ts`.
  */
 
+export { holdsPart } from '../engine/index.ts';
 export { AccountAccess } from './access/account-access.ts';
 export { type AdmissionOptions, awaitAdmission, marksOn } from './admission.ts';
 export { hasAllOf, lacksRangesOf, needsCatchingUp } from './catching-up.ts';
-export { holdsPart } from './joint-parts.ts';
 export { LocalRegion } from './local-region.ts';
 export type { LocalRegionOptions } from './local-region-options.ts';
 export type { CopyRequest, CopyResponse } from './moves/partition-copy.ts';
 export type { MoveLinks } from './moves/shard-moves.ts';
+export type { PartsQuestion, ShardLinks } from './part-arrivals.ts';
 export { API_LOADERS, INTERPRETERS } from './protocols.ts';
 export { openRegion } from './region.ts';
 export { type ApiAddressOf, RegionApis, UNAVAILABLE } from './region-apis.ts';

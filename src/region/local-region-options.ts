@@ -14,7 +14,7 @@ import type { MemoryShares } from './region-memory.ts';
 export interface LocalRegionOptions
   extends MemoryShares,
     Pick<RegionDisk['storage'], 'logHealth' | 'offloader'>,
-    Pick<RegionOptions, 'settings' | 'leases' | 'otherShards' | 'sharedBudgets' | 'moves'> {
+    Pick<RegionOptions, 'settings' | 'leases' | 'otherShards' | 'shardLinks' | 'sharedBudgets' | 'moves'> {
   readonly media?: RegionMedia;
   /** The counter that the shards and listeners of a process share; by default the region has its own. */
   readonly unserved?: UnservedRequests | undefined;

@@ -21,8 +21,9 @@ export function owesDecisions(state: AccountState, region: string, host: Partiti
   );
 }
 
-/** Whether one of this region's own writes is applied but not yet durable. */
+/** Whether one of this region's own writes is prepared, or applied but not yet durable. */
 export function isWriting(host: PartitionHost, origin: Origin): boolean {
+  if (host.parts.partitions.some(({ prepared }) => prepared.own.length > 0)) return true;
   return [...host.numbers()].some((number) => {
     const partition = host.get(number);
     return partition !== undefined && partition.applied.vector.get(origin) > partition.vector.get(origin);

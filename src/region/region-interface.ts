@@ -11,11 +11,13 @@ import type { Network, Runtime, SpareTime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import type { Store } from '../store/index.ts';
 import type { MoveLinks } from './moves/shard-moves.ts';
+import type { PartsQuestion, ShardLinks } from './part-arrivals.ts';
 import type { RegionStorage } from './storage/region-storage.ts';
 import type { StorageOptions } from './storage/storage-options.ts';
 
 export interface RegionOptions {
-  /** Both are absent in an account with one shard. */
+  /** All three are absent in an account with one shard. */
+  readonly shardLinks?: ShardLinks;
   readonly otherShards?: OtherShards;
   readonly sharedBudgets?: SharedBudgets;
   /** Absent: every setting is off. */
@@ -84,6 +86,8 @@ export interface Region {
   metrics(): NodeMetrics;
   /** Garbage-collects the merge state that, by current knowledge, no region can still need. */
   collect(): Promise<void>;
+  /** Answers another shard of the account; see `ShardLinks`. */
+  answerParts(question: PartsQuestion): Promise<unknown> | undefined;
   /** Marks the region as caught up with its peers. */
   admit(): void;
   /** Suspends replication until `resume`. */

@@ -4,12 +4,18 @@
 import type { AccountState } from '../account/index.ts';
 import { assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
-import { createForwarder, type EngineParts, type Forwarder, serveForwarding } from '../engine/index.ts';
+import {
+  createForwarder,
+  type EngineParts,
+  type Forwarder,
+  partitionsOfPart,
+  serveForwarding,
+} from '../engine/index.ts';
 import type { PartitionHost } from '../partition/index.ts';
 import { type Levels, type Replication, startReplication } from '../replication/index.ts';
 import type { NetworkListener } from '../runtime/index.ts';
 import { membersOf, neighboursOf } from './account-facts.ts';
-import { partitionsOfPart } from './joint-parts.ts';
+import { PartArrivals } from './part-arrivals.ts';
 import { PeerExposure } from './peer-exposure.ts';
 import type { RegionClock } from './region-clock.ts';
 import type { RegionAddresses, RegionOptions } from './region-interface.ts';
@@ -29,6 +35,8 @@ interface RegionParts {
 export class RegionPeers {
   readonly forwarder: Forwarder;
   readonly stability: StabilityTable;
+  /** Undefined where the account can have only one shard. */
+  readonly arrivals: PartArrivals | undefined;
   /** Undefined until `open` has started it. */
   replication: Replication | undefined;
   readonly #options: RegionOptions;
@@ -44,6 +52,11 @@ export class RegionPeers {
     this.#exposure = new PeerExposure(runtime);
     this.#neighbours = neighboursOf(options.directory.state, options.region);
     this.stability = new StabilityTable(region.origin, options.directory.state);
+    const { shardLinks } = options;
+    const heldParts = () => this.replication?.heldParts;
+    const onLacking = region.storage?.requirePart;
+    this.arrivals =
+      shardLinks && new PartArrivals({ ...options, ...region, runtime, shardLinks, heldParts, onLacking });
     this.forwarder = createForwarder({
       runtime,
       network: options.network,
@@ -55,6 +68,7 @@ export class RegionPeers {
   async open({ localItems, serveForwarded }: EngineParts): Promise<void> {
     const { network, listenAddresses } = this.#options;
     this.replication = await this.#startReplication();
+    this.arrivals?.start();
     // Listen last: forwarded reads need the leases and commit points that replication maintains.
     this.#forwardListener = await serveForwarding(
       network,
@@ -76,6 +90,7 @@ export class RegionPeers {
       listenAddress: listenAddresses.replication,
       members: () => membersOf(directory.state, addressesOf),
       partitionsOf: (part) => partitionsOfPart(directory.state, host, part),
+      otherShards: this.arrivals,
       neighbours: () => this.#neighbours,
       retired: () => directory.state.retiredOrigins,
       table: host,
@@ -115,6 +130,7 @@ export class RegionPeers {
   }
 
   async stopForwarding(): Promise<void> {
+    this.arrivals?.stop();
     this.forwarder.close();
     await this.#forwardListener?.close();
   }

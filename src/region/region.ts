@@ -21,6 +21,7 @@ import type { Runtime } from '../runtime/index.ts';
 import { boundReached, endsItemsOf, levelDemand, originOf, peersOf } from './account-facts.ts';
 import { dropForgotten } from './forgotten-partitions.ts';
 import { RegionJobs } from './jobs/region-jobs.ts';
+import type { PartsQuestion } from './part-arrivals.ts';
 import { partitionStatuses } from './partition-status.ts';
 import { isWriting, owesDecisions } from './pending-work.ts';
 import { INTERPRETERS } from './protocols.ts';
@@ -139,6 +140,10 @@ class RegionNode implements Region {
       ...memory,
       ...this.storage?.hostOptions,
       fencing: () => directory.state.fencing,
+      inheritedOrigins: () =>
+        directory.state.regions[0]?.origin === this.origin
+          ? (directory.state.restoredOrigins ?? [])
+          : undefined,
       admitWrite: (partition, head) => this.#admitWrite(partition, head),
       onFailed,
     });
@@ -197,6 +202,7 @@ class RegionNode implements Region {
       throw error;
     }
     this.#jobs.start();
+    this.#parts.recovery.recoverOverdue();
     void this.#takeover.advance();
   }
 
@@ -294,6 +300,13 @@ class RegionNode implements Region {
     };
   }
 
+  answerParts(question: PartsQuestion): Promise<unknown> | undefined {
+    if (this.#isStopped) return undefined;
+    return question.kind === 'vote'
+      ? this.#parts.recovery.answer(question)
+      : this.#peers.arrivals?.answer(question);
+  }
+
   admit(): void {
     this.#isAdmitted = true;
     this.#levels.begin();
@@ -316,7 +329,9 @@ class RegionNode implements Region {
 
   async close(): Promise<void> {
     await this.#stop();
-    await this.#peers.replication?.close();
+    const closing = this.#peers.replication?.close();
+    for (const { prepared } of this.#host.parts.partitions) prepared.interrupt();
+    await closing;
     await this.#host.close();
     await this.storage?.close();
   }

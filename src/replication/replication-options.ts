@@ -8,6 +8,8 @@ import type { JointDeliveryOptions } from './pull/joint-delivery.ts';
 import type { Member, PullLinkOptions } from './pull/pull-link.ts';
 
 export interface ReplicationOptions extends Pick<JointDeliveryOptions, 'partitionsOf'> {
+  /** Absent where the account has one shard. */
+  readonly otherShards?: Pick<JointDeliveryOptions, 'isHeldElsewhere' | 'onAdvance'> | undefined;
   readonly runtime: Runtime;
   readonly network: Network;
   /** The account's id. Regions of different accounts refuse each other's sessions. */

@@ -64,6 +64,8 @@ export class Replication {
       onWaiting: (partition, dot) => this.#options.levels.reports.hear(partition, dot, this.#nowMs()),
       onFailure: (error) => this.#receiveFailed(error),
       partitionsOf: options.partitionsOf,
+      isHeldElsewhere: (...commit) => options.otherShards?.isHeldElsewhere(...commit) ?? true,
+      onAdvance: () => options.otherShards?.onAdvance(),
       skipsPart: (number) =>
         [...this.#sources.links.values()].some((link) => link.unavailable.has(number)) &&
         options.seeding?.skipsParts() === true,
@@ -108,6 +110,11 @@ export class Replication {
   /** Where pullers reach this region; with the real port when `listenAddress` named port 0. */
   get address(): string {
     return this.#listener?.address ?? this.#options.listenAddress;
+  }
+
+  /** For the transactions whose other parts arrive in other shards. */
+  get heldParts(): Pick<Intake, 'arrivalOf' | 'recheck'> {
+    return this.#intake;
   }
 
   // --- partitions --------------------------------------------------------------------------------------

@@ -17,6 +17,8 @@ import {
   LocalRegion,
   type LocalRegionOptions,
   type MoveLinks,
+  type PartsQuestion,
+  type ShardLinks,
 } from '../../region/index.ts';
 
 export interface ShardRegionOptions extends LocalRegionOptions, Pick<MoveLinks, 'isServed'> {
@@ -47,7 +49,9 @@ export class ShardRegion {
       const copy = (_path: unknown, partition: number, request: CopyRequest) =>
         region.storage?.serveCopy(partition, request);
       const shares = (_path: unknown, request: ShareRequest) => sharedBudgets.serve(request);
-      this.#server = new ShardServer({ copy, shares, runtime, directory, engine, isServing, onFault });
+      const parts = (_path: unknown, question: PartsQuestion) =>
+        this.local.region === region && options.holdsLease() ? region.answerParts(question) : undefined;
+      this.#server = new ShardServer({ copy, shares, parts, runtime, directory, engine, isServing, onFault });
       const routed = createRoutedEngine({ ...options, runtime });
       return directory.state.shard === undefined ? growingEngine(engine, routed) : routed;
     };
@@ -61,6 +65,7 @@ export class ShardRegion {
             route,
             moves: moveLinks(options),
             sharedBudgets,
+            shardLinks: shardLinks(options),
             // The engine counts the failure of an operation that reads from other shards.
             otherShards: createRoutedEngine({ ...options, unserved: undefined }).items,
           },
@@ -100,6 +105,15 @@ function sharedBudgetsOf({
         | ShareReading[]
         | undefined,
   });
+}
+
+function shardLinks({ directory: account, transport }: ShardRegionOptions): ShardLinks {
+  const request = { path: { database: '', container: '' } };
+  const ask = async (region: string, shard: number, question: PartsQuestion): Promise<unknown> => {
+    const call = { shard, name: 'parts', request, rest: [question], elapsedMs: 0, revision: 0 } as const;
+    return resultOf(await transport.send(region, call));
+  };
+  return { account, ask: ask as ShardLinks['ask'] };
 }
 
 function resultOf(outcome: ShardOutcome): unknown {

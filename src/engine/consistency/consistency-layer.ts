@@ -38,6 +38,9 @@ export function withConsistency(inner: Items, guard: ConsistencyGuard, poll: Pol
     logHeads: inner.logHeads,
     transact: (scope, body) => guard.withLease(() => inner.transact(scope, body), scope),
     transactMany: (scope, body) => guard.withLease(() => inner.transactMany(scope, body), scope),
+    // The second phase waits for other regions. Waiting here would keep earlier commits from reaching them.
+    prepareTransaction: inner.prepareTransaction,
+    alignTransaction: inner.alignTransaction,
     releaseReplies: inner.releaseReplies,
     validateTransaction: inner.validateTransaction,
     renewTransaction: inner.renewTransaction,

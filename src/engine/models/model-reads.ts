@@ -35,6 +35,7 @@ import { scanCharge } from '../requests/charge.ts';
 import { beginPace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
+import type { PreparedTransactions } from '../transactions/prepared-transactions.ts';
 import type { AttemptFences } from './attempt-fences.ts';
 import { versionOf } from './container-versions.ts';
 import { scanDistinct } from './distinct-scan.ts';
@@ -65,6 +66,7 @@ export interface ModelReadsOptions {
   /** Undefined when serving a forwarded request. */
   readonly forwarder: Forwarder | undefined;
   readonly otherShards?: OtherShards | undefined;
+  readonly prepared: Pick<PreparedTransactions, 'awaitRetry'>;
   readonly seal: TokenSeal;
   readonly operationTimeoutMs: number;
 }
@@ -165,6 +167,7 @@ export class ModelReads {
     const { retry, fence, claim } = request;
     const highestClaim = claim === undefined ? undefined : this.#options.attempts.claims.make(retry, claim);
     if (fence !== undefined) this.#options.attempts[fence](retry);
+    await this.#options.prepared.awaitRetry(retry);
     const rows: Buffer[] = [];
     for (const { partition } of parts) {
       partition.demandOpen();

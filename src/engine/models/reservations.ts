@@ -108,6 +108,11 @@ export class Reservations {
     return true;
   }
 
+  /** Locks for a prepared transaction, until `end`. It takes the keys from any other owner. */
+  pin(claimant: Claimant, id: string): void {
+    this.#take({ id, isTransaction: true }, placeOf(claimant), claimant.transaction.taken(), Infinity);
+  }
+
   renew(transaction: string): void {
     const owner = this.#owners.get(transaction);
     if (owner !== undefined) owner.untilMs = this.#runtime.monotonicMs() + LOCK_LEASE_MS;

@@ -27,9 +27,11 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
     readRetry: inner.readRetry,
     // The commit is admitted and counted for the whole transaction.
     beginTransaction: inner.beginTransaction,
+    alignTransaction: inner.alignTransaction,
     stage: inner.stage,
     releaseReplies: inner.releaseReplies,
     validateTransaction: inner.validateTransaction,
+    finishTransaction: inner.finishTransaction,
     renewTransaction: inner.renewTransaction,
     endTransaction: inner.endTransaction,
     scan(request) {

@@ -9,6 +9,7 @@ import type { Engine, Items, ResultHead } from '../engine.ts';
 import { modifyBy } from '../models/model-writes.ts';
 import { defineItems } from '../operations.ts';
 import { TokenSeal } from '../requests/token-seal.ts';
+import type { CrossShardOptions } from './cross-shard-writes.ts';
 import { routeJoint } from './joint-calls.ts';
 import { demandFit, demandShallow } from './message-size.ts';
 import { listConflicts, readMany, readRetry, usage, whereFound } from './scatter-gather.ts';
@@ -40,13 +41,13 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
       router.call('replaceContainer', { path }, body, ifMatch, model),
     );
   };
-  return {
+  const engine: Engine = {
     get account() {
       return directory.state;
     },
     region,
     resources,
-    items: routedItems(router),
+    items: routedItems(router, () => ({ ...options, engine })),
     access: new AccessResources({ ...options, seal: new TokenSeal(directory.state.tokenSecret) }),
     scripts: {
       ...createScriptResources({ ...options, containers }),
@@ -63,9 +64,10 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
         throughSplits(() => whereFound(router, path, (one) => router.call('deleteConflict', one, id, key))),
     },
   };
+  return engine;
 }
 
-function routedItems(router: ShardRouter): Items {
+function routedItems(router: ShardRouter, acrossShards: () => CrossShardOptions): Items {
   const call = router.call.bind(router) as (name: keyof Items, ...all: unknown[]) => Promise<ResultHead>;
   return {
     ...defineItems((name) => call.bind(undefined, name)),
@@ -80,7 +82,7 @@ function routedItems(router: ShardRouter): Items {
     readMany: (request) => throughSplits(() => readMany(router, request)),
     readRetry: (request) => readRetry(router, request),
     transact: (scope, body) => router.transact(scope, body),
-    transactMany: async (scope, body) => routeJoint(router, scope, body),
+    transactMany: async (scope, body) => routeJoint(router, acrossShards(), scope, body),
     async stage(target, change) {
       demandFit([change.kind === 'put' ? change.body : undefined]);
       return router.call('stage', target, change);

@@ -83,10 +83,10 @@ export type OperationName = keyof ShardOperations;
 export interface ShardCall {
   readonly shard: number;
   /**
-   * Only shards call `copy`, by which a move's target reads from its source, and `shares`, which divides
-   * budgets.
+   * Only shards call `copy`, by which a move's target reads from its source, `shares`, which divides
+   * budgets, and `parts`, which asks about the parts of a commit across shards.
    */
-  readonly name: OperationName | 'copy' | 'shares';
+  readonly name: OperationName | 'copy' | 'shares' | 'parts';
   readonly request: Addressed;
   readonly rest: readonly unknown[];
   /** How much of its timeout the request has used: monotonic clocks differ between processes. */

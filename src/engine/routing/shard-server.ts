@@ -14,6 +14,8 @@ export interface ShardServerOptions {
   /** These answer the calls of the same names. */
   readonly copy: (request: ShardCall['request'], ...rest: never[]) => unknown;
   readonly shares: ShardServerOptions['copy'];
+  /** Is called also while the shard serves no clients, because replication and recovery depend on it. */
+  readonly parts: ShardServerOptions['copy'];
   /** Whether the engine is open and admitted, and no other process can be leading the shard. */
   readonly isServing: () => boolean;
   readonly onFault: (error: unknown) => void;
@@ -34,7 +36,7 @@ export async function awaitRevision(runtime: Runtime, directory: Directory, revi
 /** Answers the calls that are routed to one shard. */
 export class ShardServer {
   readonly #options: ShardServerOptions;
-  readonly #operations: ShardOperations & Pick<ShardServerOptions, 'copy' | 'shares'>;
+  readonly #operations: ShardOperations & Pick<ShardServerOptions, 'copy' | 'shares' | 'parts'>;
   /** A shard that cannot reach the directory waits only once for each revision. */
   #awaitedRevision = 0;
   #running = 0;
@@ -42,7 +44,8 @@ export class ShardServer {
 
   constructor(options: ShardServerOptions) {
     this.#options = options;
-    this.#operations = { ...shardOperations(options.engine), copy: options.copy, shares: options.shares };
+    const { engine, copy, shares, parts } = options;
+    this.#operations = { ...shardOperations(engine), copy, shares, parts };
   }
 
   /** Never rejects. */
@@ -98,8 +101,9 @@ export class ShardServer {
     while (this.#running > 0 && runtime.monotonicMs() < endMs) await sleep(runtime, POLL_MS);
   }
 
-  #accepts({ request: { path }, revision }: ShardCall): boolean {
+  #accepts({ name, request: { path }, revision }: ShardCall): boolean {
     const { directory, engine, isServing } = this.#options;
+    if (name === 'parts') return !this.#isDraining;
     if (this.#isDraining || !isServing() || isGone(directory.state, engine.region)) return false;
     return (
       directory.state.revision >= revision ||

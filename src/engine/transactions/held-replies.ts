@@ -2,7 +2,7 @@
 import type { Directory } from '../../account/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { ContainerPath, Items } from '../engine.ts';
-import { defineItems, type Operation, operationOf } from '../operations.ts';
+import { defineItems, OPERATIONS, type Operation, operationOf } from '../operations.ts';
 
 interface HeldRepliesOptions {
   readonly runtime: Pick<Runtime, 'after'>;
@@ -10,6 +10,8 @@ interface HeldRepliesOptions {
 }
 
 interface Hold {
+  /** Rises with each hold. */
+  readonly number: number;
   readonly api: string | undefined;
   readonly ended: Promise<void>;
   readonly end: () => void;
@@ -25,18 +27,22 @@ const REVEALING: ReadonlySet<keyof Items> = new Set([
   'transact',
   'transactMany',
   'commitTransaction',
+  'finishTransaction',
 ] as const);
 
 export class HeldReplies {
   readonly #options: HeldRepliesOptions;
   /** By the id of the transaction. */
   readonly #holds = new Map<string, Hold>();
+  /** For each snapshot that was taken during holds, the number of the newest. It may show what they lack. */
+  readonly #seen = new Map<string, number>();
+  #newest = 0;
 
   constructor(options: HeldRepliesOptions) {
     this.#options = options;
   }
 
-  hold(id: string, path: ContainerPath, holdMs: number): void {
+  hold(id: string, path: ContainerPath, holdMs: number, onEnd: () => void): void {
     const cancel = this.#options.runtime.after(holdMs, () => this.release(id));
     let resolve: () => void;
     const ended = new Promise<void>((given) => {
@@ -44,9 +50,21 @@ export class HeldReplies {
     });
     const end = (): void => {
       cancel();
+      onEnd();
       resolve();
     };
-    this.#holds.set(id, { api: this.#apiOf(path), ended, end });
+    this.#holds.set(id, { number: ++this.#newest, api: this.#apiOf(path), ended, end });
+  }
+
+  /** Call it when the transaction takes its snapshot, or moves it forward. */
+  noteSnapshot(id: string): void {
+    if (this.#holds.size > 0) this.#seen.set(id, this.#newest);
+  }
+
+  /** Call it when the transaction ends. */
+  forget(id: string): void {
+    this.release(id);
+    this.#seen.delete(id);
   }
 
   release(id: string): void {
@@ -61,23 +79,28 @@ export class HeldReplies {
       if (!REVEALING.has(name)) return operation;
       return (request, argument) => {
         const reply = operation(request, argument);
-        const readsSnapshot = name !== 'commitTransaction' && 'transaction' in request && request.transaction;
-        return readsSnapshot ? reply : this.#held(reply, request.path);
+        const id = OPERATIONS[name].isRead && 'transaction' in request ? request.transaction : undefined;
+        return this.#held(reply, request.path, id as string | undefined);
       };
     });
   }
 
-  async #held<R>(reply: Promise<R>, path: ContainerPath): Promise<R> {
+  /** A read of the snapshot `id` waits only for the other holds that are older than that snapshot. */
+  async #held<R>(reply: Promise<R>, path: ContainerPath, id: string | undefined): Promise<R> {
     try {
       return await reply;
     } finally {
-      if (this.#holds.size > 0) await this.#holdsEnded(path);
+      if (this.#holds.size > 0) await this.#holdsEnded(path, id);
     }
   }
 
-  #holdsEnded(path: ContainerPath): Promise<unknown> {
+  #holdsEnded(path: ContainerPath, id: string | undefined): Promise<unknown> {
     const api = this.#apiOf(path);
-    return Promise.all([...this.#holds.values()].filter((one) => one.api === api).map(({ ended }) => ended));
+    const newest = id === undefined ? this.#newest : (this.#seen.get(id) ?? 0);
+    const holds = [...this.#holds].filter(
+      ([owner, hold]) => owner !== id && hold.api === api && hold.number <= newest,
+    );
+    return Promise.all(holds.map(([, { ended }]) => ended));
   }
 
   #apiOf({ database, container }: ContainerPath): string | undefined {

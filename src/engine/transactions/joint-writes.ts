@@ -1,4 +1,5 @@
 import type { HybridTime } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import { JointCommit, type PartitionWriter } from '../../partition/index.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -7,18 +8,32 @@ import type { ItemOperations } from '../items/item-operations.ts';
 import type { ItemTransaction } from '../model-operations.ts';
 import { ModelTransaction } from '../models/model-transaction.ts';
 import { type ModelWritesOptions, requireUnfenced } from '../models/model-writes.ts';
+import type { Claimant } from '../models/reservations.ts';
 import { LOOKUP_CHARGE, roundCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { JointResult, JointScope, LogicalPartition } from '../transaction-operations.ts';
+import type { PreparedTransactions } from './prepared-transactions.ts';
 
 type Opened = Awaited<ReturnType<ItemOperations['openForTransaction']>>;
 type Place = Opened & { readonly scope: LogicalPartition; readonly epk: string };
 
-/** See `TransactionOperations.transactMany`. */
+export interface JointOptions extends ModelWritesOptions {
+  readonly prepared: Pick<PreparedTransactions, 'demandInOrder'>;
+}
+
+/** A transaction whose body has run. `places` and `claimants` have one element for each logical partition. */
+export interface JointStep {
+  readonly joint: JointCommit;
+  readonly places: readonly Place[];
+  readonly claimants: readonly Claimant[];
+}
+
+/** See `TransactionOperations.transactMany`. `end` logs the transaction; by default it commits. */
 export function transactMany(
-  options: ModelWritesOptions,
+  options: JointOptions,
   scope: JointScope,
   body: (parts: readonly ItemTransaction[]) => void,
+  end = ({ joint }: JointStep): Promise<unknown> => joint.commit(),
 ): Promise<JointResult> {
   const { runtime, attempts, directory, containers } = options;
   const { retry, reserver, reservation } = scope;
@@ -62,12 +77,15 @@ export function transactMany(
         return resultOf(0);
       }
       if (reservations.blocks(claimants, reserver)) await reservations.refuse(claimants, reserver);
-      const committing = joint.commit();
+      if (physical.length > 1) options.prepared.demandInOrder(physical.map(({ partition }) => partition));
+      const committing = end({ joint, places, claimants });
       const lastTimes = timesNow();
       await committing;
       if (reserver !== undefined) reservations.end(claimants, reserver);
       return resultOf(roundCharge(parts.reduce((sum, { charge }) => sum + charge, 0)), lastTimes, joint.time);
     } catch (error) {
+      // The wait below could replace this error by one that promises that nothing was written.
+      if (error instanceof DatabaseError && error.code === 'RequestTimeout') throw error;
       // An error may reveal stored data, so it waits until that data is durable.
       await joint.settled();
       throw ResultError.withHead(error, resultOf(LOOKUP_CHARGE));

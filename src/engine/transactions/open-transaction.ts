@@ -19,6 +19,7 @@ import type { Change, ItemTransaction, ModifyTarget } from '../model-operations.
 import { ModelTransaction } from '../models/model-transaction.ts';
 import type { Claimant } from '../models/reservations.ts';
 import type { LogicalPartition } from '../transaction-operations.ts';
+import type { PreparedWrite } from './prepared-writes.ts';
 
 /** A logical partition, with the physical partition that now serves it. */
 export interface Place {
@@ -56,14 +57,14 @@ export function writeConflict(): DatabaseError {
 }
 
 export class OpenTransaction {
-  readonly #snapshot: ShardSnapshot;
+  #snapshot: ShardSnapshot;
   readonly #lock: (claimant: Claimant) => boolean;
   /** By container rid and effective partition key. */
   readonly #drafts = new Map<string, Draft>();
   /** By `Partition.family`, which a split does not change. */
   readonly #staged = new Map<number, Map<ItemKey, StagedItem>>();
   /** In the order of staging, which matters when one item frees a unique value that another takes. */
-  readonly #writes: { readonly draft: Draft; readonly id: string; readonly change: Change }[] = [];
+  readonly #writes: (Omit<PreparedWrite, 'scope'> & { readonly draft: Draft })[] = [];
 
   /** `lock` returns false if another writer holds one of the keys or unique values. */
   constructor(snapshot: ShardSnapshot, lock: (claimant: Claimant) => boolean) {
@@ -74,6 +75,21 @@ export class OpenTransaction {
   /** The logical partitions that have staged writes. */
   get scopes(): LogicalPartition[] {
     return [...this.#drafts.values()].map(({ scope }) => scope);
+  }
+
+  /** The staged writes in their order. `scope` is an index into `scopes`. */
+  get writes(): PreparedWrite[] {
+    return this.#writes.map(({ draft, ...write }) => ({ ...write, scope: draft.index }));
+  }
+
+  get writeCount(): number {
+    return this.#writes.length;
+  }
+
+  /** Replaces the snapshot by a later one, before the transaction's first read. */
+  moveTo(snapshot: ShardSnapshot): void {
+    this.#snapshot.close();
+    this.#snapshot = snapshot;
   }
 
   /** An item as the transaction sees it, given the present one. */
@@ -120,6 +136,7 @@ export class OpenTransaction {
     const { inner, model } = this.#scratchOf(draft, place);
     const staged = this.#staged.get(partition.family) ?? new Map<ItemKey, StagedItem>();
     const replaces = staged.has(key) ? staged.get(key)?.replaces : inner.get(key)?.incarnation;
+    const hasItem = inner.get(key) !== undefined;
     try {
       model.write(id, change);
     } catch (error) {
@@ -134,7 +151,7 @@ export class OpenTransaction {
     draft.keys.add(key);
     this.#drafts.set(name, draft);
     this.#staged.set(partition.family, staged.set(key, { replaces, put: inner.get(key) }));
-    this.#writes.push({ draft, id, change });
+    this.#writes.push({ draft, id, hasItem, change });
     return true;
   }
 

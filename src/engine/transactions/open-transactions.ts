@@ -1,15 +1,16 @@
 import type { Directory } from '../../account/index.ts';
-import type { ItemKey, PartitionHost, PartitionReader } from '../../partition/index.ts';
+import type { ItemKey, PartitionHost, PartitionReader, RequiredPart } from '../../partition/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
-import type { Reservations } from '../models/reservations.ts';
+import type { Claimant, Reservations } from '../models/reservations.ts';
 import type { BeginRequest } from '../transaction-operations.ts';
 import { HeldReplies } from './held-replies.ts';
 import { OpenTransaction, transactionLost, writeConflict } from './open-transaction.ts';
+import { OpeningSnapshot } from './opening-snapshot.ts';
 
 interface OpenTransactionsOptions {
   readonly runtime: Pick<Runtime, 'after'>;
   readonly directory: Pick<Directory, 'state' | 'findContainer'>;
-  readonly host: Pick<PartitionHost, 'versions'>;
+  readonly host: Pick<PartitionHost, 'versions' | 'parts'>;
 }
 
 interface Entry {
@@ -25,6 +26,8 @@ export class OpenTransactions {
   readonly #options: OpenTransactionsOptions;
   readonly #reservations: Reservations;
   readonly #open = new Map<string, Entry>();
+  /** The transactions that hold replies. */
+  readonly #opening = new Map<string, OpeningSnapshot>();
   /** Those that are validating their reads in other shards, and commit next. */
   readonly #committing = new Set<OpenTransaction>();
 
@@ -32,16 +35,27 @@ export class OpenTransactions {
     this.#options = options;
     this.#reservations = reservations;
     this.replies = new HeldReplies(options);
+    options.host.parts.onChange((commits) => {
+      if (commits.length > 0) for (const snapshot of this.#opening.values()) snapshot.note(commits);
+    });
   }
 
   begin({ transaction: id, path, lifetimeMs, holdMs }: BeginRequest): void {
     if (this.#open.has(id)) return;
     const { runtime, directory, host } = this.#options;
-    if (holdMs !== undefined) this.replies.hold(id, path, holdMs);
+    const lock = (claimant: Claimant): boolean => this.#reservations.lock(claimant, id);
+    const transaction = new OpenTransaction(host.versions.open(), lock);
+    this.replies.noteSnapshot(id);
+    if (holdMs !== undefined) {
+      const opening = new OpeningSnapshot(transaction, host.versions);
+      this.#opening.set(id, opening);
+      this.replies.hold(id, path, holdMs, () => {
+        opening.close();
+        this.#opening.delete(id);
+      });
+    }
     this.#open.set(id, {
-      transaction: new OpenTransaction(host.versions.open(), (claimant) =>
-        this.#reservations.lock(claimant, id),
-      ),
+      transaction,
       generation: directory.state.fencing.generation,
       cancelExpiry: runtime.after(lifetimeMs, () => this.end(id)),
     });
@@ -52,6 +66,14 @@ export class OpenTransactions {
     const entry = this.#open.get(id);
     if (entry?.generation !== this.#options.directory.state.fencing.generation) throw transactionLost();
     return entry.transaction;
+  }
+
+  /** See `OpeningSnapshot.include`. @throws DatabaseError `PreconditionFailed` once the opening has ended. */
+  include(id: string, parts: readonly RequiredPart[]): RequiredPart[] {
+    const opening = this.#opening.get(id);
+    if (opening === undefined) throw transactionLost();
+    this.replies.noteSnapshot(id);
+    return opening.include(parts);
   }
 
   markCommitting(transaction: OpenTransaction): void {
@@ -73,7 +95,7 @@ export class OpenTransactions {
     if (entry === undefined) return;
     this.#open.delete(id);
     this.#committing.delete(entry.transaction);
-    this.replies.release(id);
+    this.replies.forget(id);
     this.#reservations.end(undefined, id);
     entry.cancelExpiry();
     entry.transaction.close();

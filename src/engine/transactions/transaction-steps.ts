@@ -1,6 +1,7 @@
 /** The operations that begin, fill and end an open transaction; see `TransactionOperations`. */
 import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
 import { epkOf, itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
+import type { PartitionKey } from '../../resource/index.ts';
 import {
   type ContainerHandle,
   effectiveKeyOf,
@@ -9,79 +10,145 @@ import {
 } from '../catalog/container-handle.ts';
 import { isGone, servingPartition, throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
+import type { ResultHead } from '../engine.ts';
 import type { EngineOptions } from '../engine-options.ts';
 import { EVERYTHING } from '../feeds/feed-token.ts';
-import type { ModelWritesOptions } from '../models/model-writes.ts';
+import type { ItemTransaction } from '../model-operations.ts';
+import type { Claimant } from '../models/reservations.ts';
 import { ResultError } from '../requests/result-error.ts';
-import type { ReadSet, TransactionOperations } from '../transaction-operations.ts';
-import { transactMany } from './joint-writes.ts';
-import { type OpenTransaction, transactionLost, writeConflict } from './open-transaction.ts';
-import type { OpenTransactions } from './open-transactions.ts';
-import { awaitWholeParts, type WholePartsOptions } from './whole-parts.ts';
+import type {
+  BeginRequest,
+  BeginResult,
+  CommitRequest,
+  JointResult,
+  ReadSet,
+  TransactionOperations,
+} from '../transaction-operations.ts';
+import { type JointStep, transactMany } from './joint-writes.ts';
+import { type OpenTransaction, type Place, transactionLost, writeConflict } from './open-transaction.ts';
+import { partitionsOfPart } from './part-places.ts';
+import { finishTransaction, prepareTransaction, type TwoPhaseOptions } from './two-phase-steps.ts';
+import { awaitRequiredParts, awaitWholeParts, type WholePartsOptions } from './whole-parts.ts';
 
-interface StepOptions extends ModelWritesOptions, WholePartsOptions, Pick<EngineOptions, 'rolledBack'> {
-  readonly host: Pick<PartitionHost, 'get'>;
-  readonly transactions: OpenTransactions;
+interface StepOptions extends TwoPhaseOptions, WholePartsOptions, Pick<EngineOptions, 'rolledBack'> {
+  readonly host: Pick<PartitionHost, 'get' | 'parts'>;
 }
 
 export function transactionOperations(options: StepOptions): TransactionOperations {
-  const { directory, region, containers, items, attempts, transactions, rolledBack } = options;
-  const open = async (handle: ContainerHandle, epk: string) => {
-    const record = partitionFor(handle, epk);
-    const partition = await containers.partition(handle, record);
-    return { handle, partition, epk, head: () => headOf(directory.state, handle, record, partition, 0) };
-  };
+  const { attempts, transactions } = options;
+  const steps = { stage: stage.bind(undefined, options), commitBy: commit.bind(undefined, options) };
   return {
     transactMany: (scope, body) => transactMany(options, scope, body),
-    beginTransaction: (request) =>
-      throughSplits(async () => {
-        const { head } = await open(items.owner(request.path, request), request.epkRange?.min ?? '');
-        do {
-          await awaitWholeParts(options);
-          await rolledBack?.();
-        } while (options.lacksParts?.());
-        transactions.begin(request);
-        return { ...head(), rows: [], continuation: undefined, metrics: undefined };
-      }),
+    beginTransaction: (request) => throughSplits(() => begin(options, request)),
+    async alignTransaction({ transaction, required }) {
+      await awaitRequiredParts(options, required);
+      return { required: transactions.include(transaction, required) };
+    },
     releaseReplies: async ({ transaction }) => transactions.replies.release(transaction),
-    stage: (target, change) =>
-      throughSplits(async () => {
-        demandWriteRole(directory.state, region);
-        const handle = items.owner(target.path, target);
-        const place = await open(handle, effectiveKeyOf(handle, target.partitionKey));
-        try {
-          const isStaged = transactions.get(target.transaction).stage(place, target, change);
-          // A staged write reveals nothing of stored items, so it waits for no commit.
-          return { ...place.head(), basedOn: 0, isSkipped: !isStaged };
-        } catch (error) {
-          if (isGone(error)) throw error;
-          await place.partition.settled(place.partition.applied.lsn);
-          throw ResultError.withHead(error, place.head());
-        }
-      }),
-    async validateTransaction({ transaction: id, reads }) {
+    stage: steps.stage,
+    async validateTransaction({ transaction: id, reads, required = [] }) {
+      await awaitRequiredParts(options, required);
       const transaction = transactions.get(id);
       for (const read of reads) validate(options, transaction, read);
       transactions.markCommitting(transaction);
     },
-    async commitTransaction({ transaction: id, reads, retry, afterTime }) {
-      const [first, ...others] = transactions.get(id).scopes;
-      // The partition has moved here, where the transaction has only a snapshot.
-      if (first === undefined) throw transactionLost();
-      if (retry !== undefined && attempts.stops(retry)) throw transactionLost();
-      return transactMany(options, { ...first, others, retry, afterTime }, (parts) => {
-        const transaction = transactions.get(id);
-        for (const read of reads) validate(options, transaction, read);
-        transaction.replay(parts, (rid, key) =>
-          serving(options, partitionFor(handleOf(options, rid), epkOf(key))),
-        );
-        // End the snapshot before the writes are applied, so that no old versions are kept for it.
-        transactions.end(id);
-      });
-    },
+    commitTransaction: (request) => commit(options, request),
+    prepareTransaction: (request) => prepareTransaction(options, steps, request),
+    finishTransaction: (request) => finishTransaction(options, request),
     renewTransaction: async ({ transaction }) => attempts.reservations.renew(transaction),
     endTransaction: async ({ transaction }) => transactions.end(transaction),
   };
+}
+
+async function open(
+  { directory, containers }: StepOptions,
+  handle: ContainerHandle,
+  epk: string,
+): Promise<Place & { head(): ResultHead }> {
+  const record = partitionFor(handle, epk);
+  const partition = await containers.partition(handle, record);
+  return { handle, partition, epk, head: () => headOf(directory.state, handle, record, partition, 0) };
+}
+
+async function begin(options: StepOptions, request: BeginRequest): Promise<BeginResult> {
+  const { directory, host, items, attempts, transactions, rolledBack } = options;
+  const { transaction, partitionKey, locks = [] } = request;
+  const epkOfKey = (handle: ContainerHandle, key: PartitionKey | undefined): string | undefined =>
+    key && effectiveKeyOf(handle, key);
+  const owner = items.owner(request.path, request);
+  const { head } = await open(options, owner, epkOfKey(owner, partitionKey) ?? request.epkRange?.min ?? '');
+  do {
+    await awaitWholeParts(options);
+    await rolledBack?.();
+  } while (options.lacksParts?.());
+  const claimants = locks.map((lock): Claimant => {
+    const handle = items.owner(lock.path, {});
+    const epk = epkOfKey(handle, lock.partitionKey) ?? '';
+    return { containerRid: handle.record.rid, transaction: { epk, taken: () => [itemKey(epk, lock.id)] } };
+  });
+  if (attempts.reservations.blocks(claimants, transaction))
+    await attempts.reservations.refuse(claimants, transaction);
+  transactions.begin(request);
+  for (const claimant of claimants) attempts.reservations.lock(claimant, transaction);
+  const { required } = host.parts;
+  const included = required.flatMap((part, at) => {
+    const numbers = partitionsOfPart(directory.state, host, part) ?? [];
+    const isIncluded =
+      numbers.length > 0 && numbers.every((one) => host.get(one)?.prepared.hasFinished(part));
+    return isIncluded ? at : [];
+  });
+  return { ...head(), rows: [], continuation: undefined, metrics: undefined, required, included };
+}
+
+function stage(
+  options: StepOptions,
+  ...[target, change]: Parameters<TransactionOperations['stage']>
+): ReturnType<TransactionOperations['stage']> {
+  const { directory, region, items, transactions } = options;
+  return throughSplits(async () => {
+    demandWriteRole(directory.state, region);
+    const handle = items.owner(target.path, target);
+    const place = await open(options, handle, effectiveKeyOf(handle, target.partitionKey));
+    try {
+      const isStaged = transactions.get(target.transaction).stage(place, target, change);
+      // A staged write reveals nothing of stored items, so it waits for no commit.
+      return { ...place.head(), basedOn: 0, isSkipped: !isStaged };
+    } catch (error) {
+      if (isGone(error)) throw error;
+      await place.partition.settled(place.partition.applied.lsn);
+      throw ResultError.withHead(error, place.head());
+    }
+  });
+}
+
+/** Repeats the staged writes in one step, which commits them or runs `end`. */
+async function commit(
+  options: StepOptions,
+  {
+    transaction: id,
+    reads = [],
+    retry,
+    afterTime,
+    writeCount,
+  }: Omit<CommitRequest, 'reads'> & Partial<CommitRequest>,
+  end?: (step: JointStep) => Promise<unknown>,
+): Promise<JointResult> {
+  const { attempts, transactions } = options;
+  const staged = transactions.get(id);
+  const [first, ...others] = staged.scopes;
+  // A partition has moved here, and its writes were staged in another shard.
+  if (first === undefined || (writeCount ?? staged.writeCount) !== staged.writeCount) throw transactionLost();
+  if (retry !== undefined && attempts.stops(retry)) throw transactionLost();
+  const body = (parts: readonly ItemTransaction[]): void => {
+    const transaction = transactions.get(id);
+    for (const read of reads) validate(options, transaction, read);
+    transaction.replay(parts, (rid, key) =>
+      serving(options, partitionFor(handleOf(options, rid), epkOf(key))),
+    );
+    // End the snapshot before the writes are applied, so that no old versions are kept for it.
+    transactions.end(id);
+  };
+  return transactMany(options, { ...first, others, retry, afterTime }, body, end);
 }
 
 function validate(options: StepOptions, transaction: OpenTransaction, reads: ReadSet): void {

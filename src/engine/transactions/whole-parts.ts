@@ -1,8 +1,13 @@
 import { DatabaseError } from '../../errors/index.ts';
+import type { PartitionHost, RequiredPart } from '../../partition/index.ts';
 import { sleep } from '../../runtime/index.ts';
 import type { EngineOptions } from '../engine-options.ts';
+import { transactionLost } from './open-transaction.ts';
+import { lackersOf } from './part-places.ts';
 
 const POLL_MS = 50;
+/** Another shard has just applied its part, so this shard's comes within milliseconds, or not for long. */
+const REQUIRED_WAIT_MS = 1_000;
 /** The share of an operation's timeout that it may spend waiting. */
 const WAIT_SHARE = 0.5;
 
@@ -30,4 +35,30 @@ export function awaitWholeParts(options: WholePartsOptions, partition?: number):
       await sleep(runtime, POLL_MS);
     }
   })();
+}
+
+/**
+ * Waits until the shard has finished those of the parts that it holds, and has told its listeners.
+ * @throws DatabaseError `PreconditionFailed` after a second.
+ */
+export async function awaitRequiredParts(
+  {
+    runtime,
+    directory,
+    host,
+  }: Pick<EngineOptions, 'runtime' | 'directory'> & { readonly host: Pick<PartitionHost, 'get' | 'parts'> },
+  parts: readonly RequiredPart[],
+): Promise<void> {
+  const isLacking = (): boolean => parts.some((part) => lackersOf(directory.state, host, part)?.length !== 0);
+  const endMs = runtime.monotonicMs() + REQUIRED_WAIT_MS;
+  while (isLacking()) {
+    if (runtime.monotonicMs() >= endMs) throw transactionLost();
+    await new Promise<void>((resolve) => {
+      const wake = (): void => {
+        for (const remove of removals) remove();
+        resolve();
+      };
+      const removals = [host.parts.onChange(wake), runtime.after(POLL_MS, wake)];
+    });
+  }
 }

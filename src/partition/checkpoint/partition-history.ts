@@ -94,14 +94,14 @@ export class PartitionHistory {
     keys: readonly ItemKey[],
     fences: readonly Fence[],
     last: Lsn,
-  ): Promise<{ readonly lsn: Lsn; readonly items: ReadonlyMap<ItemKey, HeldItem> }> {
+  ): Promise<{ readonly position: Position; readonly items: ReadonlyMap<ItemKey, HeldItem> }> {
     for (const checkpoint of this.checkpoints().reverse()) {
       const { position } = checkpoint;
       if (position.lsn > last || crossedFences(position, fences).length > 0) continue;
       const items = await this.#itemsIn(checkpoint, keys);
-      if (items !== undefined) return { lsn: position.lsn, items };
+      if (items !== undefined) return { position, items };
     }
-    if (this.log.head() === 1) return { lsn: 0, items: new Map() };
+    if (this.log.head() === 1) return { position: START, items: new Map() };
     throw new LogDamagedError(
       'no checkpoint is old enough to roll back the writes that a failover cancelled',
     );

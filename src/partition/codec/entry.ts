@@ -10,9 +10,10 @@ import {
   type Put,
 } from '../../merge/index.ts';
 import { decodePathEdits, encodePathEdits } from '../../resource/index.ts';
-import { decodeJointRecord, encodeJointRecord, type JointPart, type JointRecord } from './joint-record.ts';
+import { decodeJointRecord, encodeJointRecord, type JointRecord } from './joint-record.ts';
 import { decodeExtension, encodeExtension, hasExtension } from './put-extension.ts';
 import { decodeRetryRecord, encodeRetryRecord, type RetryRecord } from './retry-record.ts';
+import { decodeTwoPhaseRecord, encodeTwoPhaseRecord, type TwoPhaseRecord } from './two-phase-record.ts';
 
 /**
  * One log entry: a single write, or all writes of one transaction. Every region appends the bytes that the
@@ -36,8 +37,8 @@ import { decodeRetryRecord, encodeRetryRecord, type RetryRecord } from './retry-
  * Format 1 had no patches, time to live, transactions or expiries; it is read like format 2.
  * Format 3 is used only by containers that keep a history of their items. After the time, it has for each
  * change the origin and n of the replaced version, or 0.
- * Format 4 has flags after the time (1 = replaced versions, 2 = retry record, 4 = joint record), and then
- * those parts.
+ * Format 4 has flags after the time (1 = replaced versions, 2 = retry record, 4 = joint record, and since
+ * cluster version 2, 8 = two-phase record), and then those parts.
  */
 export interface Entry {
   /** At least one. All have the same dot, context and time; an item may be deleted and then put. */
@@ -50,7 +51,11 @@ export interface Entry {
   readonly retry?: RetryRecord | undefined;
   /** Set in the entries of a transaction that may span partitions. */
   readonly joint?: JointRecord | undefined;
+  /** Set in the entries of a transaction that commits across shards. */
+  readonly twoPhase?: TwoPhaseRecord | undefined;
 }
+
+type EntryLinks = Pick<Entry, 'joint' | 'twoPhase'>;
 
 export interface Change {
   readonly itemKey: string;
@@ -71,7 +76,8 @@ const FORMAT_OLDEST = 1;
 const PART_REPLACED = 1;
 const PART_RETRY = 2;
 const PART_JOINT = 4;
-const NO_PARTS: readonly JointPart[] = [];
+const PART_TWO_PHASE = 8;
+const NO_LINKS: EntryLinks = {};
 const KIND_PUT = 1;
 const KIND_DELETE = 2;
 const KIND_TRANSACTION = 3;
@@ -102,7 +108,7 @@ const KINDS = {
 /** Buffer's own pool holds only six entries of a kilobyte, and a new pool costs more than they do. */
 const entries = new ByteSlabs();
 
-export function encodeEntry({ changes, replaced, retry, joint }: Entry): Buffer {
+export function encodeEntry({ changes, replaced, retry, joint, twoPhase }: Entry): Buffer {
   const [first] = changes;
   assert(first !== undefined, 'an entry changes something');
   const { operation, itemKey } = first;
@@ -111,7 +117,10 @@ export function encodeEntry({ changes, replaced, retry, joint }: Entry): Buffer 
   const writer = new ByteWriter(
     isSingle ? entries.take(headBytes + itemKey.length + sizeOf(operation)) : 4096,
   );
-  const parts = (retry === undefined ? 0 : PART_RETRY) | (joint === undefined ? 0 : PART_JOINT);
+  const parts =
+    (retry === undefined ? 0 : PART_RETRY) |
+    (joint === undefined ? 0 : PART_JOINT) |
+    (twoPhase === undefined ? 0 : PART_TWO_PHASE);
   if (parts !== 0) writer.u8(FORMAT_WITH_PARTS);
   else writer.u8(replaced === undefined ? FORMAT : FORMAT_WITH_HISTORY);
   writer.u8(isSingle ? kindOf(operation) : KIND_TRANSACTION);
@@ -122,6 +131,7 @@ export function encodeEntry({ changes, replaced, retry, joint }: Entry): Buffer 
   if (replaced !== undefined) encodeReplaced(writer, replaced);
   if (retry !== undefined) encodeRetryRecord(writer, retry);
   if (joint !== undefined) encodeJointRecord(writer, joint);
+  if (twoPhase !== undefined) encodeTwoPhaseRecord(writer, twoPhase);
   if (isSingle) {
     writer.string(itemKey);
     encodeFields(writer, operation);
@@ -229,11 +239,11 @@ export function peekDot(bytes: Uint8Array): Dot {
   }
 }
 
-/** The entries that must be applied with this one; none for most. @throws LogDamagedError as `peekEntry`. */
-export function peekParts(bytes: Uint8Array): readonly JointPart[] {
-  if (bytes[0] !== FORMAT_WITH_PARTS) return NO_PARTS;
+/** The records that link an entry to others; most have none. @throws LogDamagedError as `peekEntry`. */
+export function peekLinks(bytes: Uint8Array): EntryLinks {
+  if (bytes[0] !== FORMAT_WITH_PARTS) return NO_LINKS;
   try {
-    return readHead(new ByteReader(bytes)).joint?.parts ?? NO_PARTS;
+    return readHead(new ByteReader(bytes));
   } catch (error) {
     throw damaged(error);
   }
@@ -262,7 +272,7 @@ export function itemKeysIn(bytes: Uint8Array): Iterable<string> {
 
 /**
  * Returns the entry unchanged if it changes an item that `holds` accepts. Otherwise returns a no-op entry
- * with the same dot, context and time.
+ * with the same dot, context, time and two-phase record.
  * @throws LogDamagedError as `peekEntry`.
  */
 export function withoutOthers(bytes: Uint8Array, holds: (itemKey: string) => boolean): Uint8Array {
@@ -270,6 +280,7 @@ export function withoutOthers(bytes: Uint8Array, holds: (itemKey: string) => boo
   for (itemKey of itemKeysIn(bytes)) if (holds(itemKey)) return bytes;
   return encodeEntry({
     changes: [{ itemKey, operation: { kind: 'settle', ...peekEntry(bytes), conflicts: [] } }],
+    twoPhase: peekLinks(bytes).twoPhase,
   });
 }
 
@@ -302,7 +313,11 @@ function readEntry(bytes: Uint8Array): Entry {
   return entryOf(changes, parts);
 }
 
-function entryOf(changes: readonly Change[], { replaced, retry, joint }: Omit<Entry, 'changes'>): Entry {
+function entryOf(
+  changes: readonly Change[],
+  { replaced, retry, joint, twoPhase }: Omit<Entry, 'changes'>,
+): Entry {
+  if (twoPhase !== undefined) return { changes, replaced, retry, joint, twoPhase };
   if (joint !== undefined) return { changes, replaced, retry, joint };
   if (retry !== undefined) return { changes, replaced, retry };
   return replaced === undefined ? { changes } : { changes, replaced };
@@ -370,16 +385,19 @@ function readHead(reader: ByteReader): {
   readonly replaced: Entry['replaced'];
   readonly retry: Entry['retry'];
   readonly joint: Entry['joint'];
+  readonly twoPhase: Entry['twoPhase'];
 } {
   const { format, kind } = readKind(reader);
   const head = readStamp(reader);
   let parts = format === FORMAT_WITH_HISTORY ? PART_REPLACED : 0;
   if (format === FORMAT_WITH_PARTS) parts = reader.u8();
-  if (parts > (PART_REPLACED | PART_RETRY | PART_JOINT))
+  if (parts > (PART_REPLACED | PART_RETRY | PART_JOINT | PART_TWO_PHASE))
     throw new LogDamagedError(`log entry has unknown parts ${parts}`);
   const replaced = parts & PART_REPLACED ? decodeReplaced(reader) : undefined;
   const retry = parts & PART_RETRY ? decodeRetryRecord(reader) : undefined;
-  return { kind, head, replaced, retry, joint: parts & PART_JOINT ? decodeJointRecord(reader) : undefined };
+  const joint = parts & PART_JOINT ? decodeJointRecord(reader) : undefined;
+  const twoPhase = parts & PART_TWO_PHASE ? decodeTwoPhaseRecord(reader) : undefined;
+  return { kind, head, replaced, retry, joint, twoPhase };
 }
 
 function readStamp(reader: ByteReader): EntryHead {

@@ -17,6 +17,12 @@ import type { ItemKey } from './item-key.ts';
 import { decodeOtherParts, encodeOtherParts, type OtherPart } from './joint-record.ts';
 import { decodeKeyDeletions, encodeKeyDeletions, type KeyDeletionRecord } from './key-deletion-record.ts';
 import { readPut } from './put-record.ts';
+import {
+  decodeTwoPhaseState,
+  encodeTwoPhaseState,
+  NO_TWO_PHASE_STATE,
+  type TwoPhaseState,
+} from './two-phase-record.ts';
 
 /**
  * The point in the log up to which a partition's views are built. It is stored in the same batch as the
@@ -40,6 +46,8 @@ export interface Position {
   readonly otherParts: readonly OtherPart[];
   /** The deletions of logical partitions that have not finished; see key-deletions.ts. */
   readonly keyDeletions: readonly KeyDeletionRecord[];
+  /** The partition's parts of commits across shards. */
+  readonly twoPhase: TwoPhaseState;
 }
 
 export const START: Position = {
@@ -53,6 +61,7 @@ export const START: Position = {
   fenceGeneration: 0,
   otherParts: [],
   keyDeletions: [],
+  twoPhase: NO_TWO_PHASE_STATE,
 };
 
 const FORMAT = 1;
@@ -62,11 +71,15 @@ export function encodePosition(position: Position): Buffer {
   position.vector.encode(writer);
   writer.f64(position.time).uint(position.sequence);
   writer.uint(position.itemCount).uint(position.itemBytes).uint(position.unsettled);
-  const { fenceGeneration, otherParts, keyDeletions } = position;
-  const hasLists = otherParts.length > 0 || keyDeletions.length > 0;
-  if (fenceGeneration > 0 || hasLists) writer.uint(fenceGeneration);
-  if (hasLists) encodeOtherParts(writer, otherParts);
-  if (keyDeletions.length > 0) encodeKeyDeletions(writer, keyDeletions);
+  const { fenceGeneration, otherParts, keyDeletions, twoPhase } = position;
+  // Each of these fields is written only if it, or a later one, is not empty.
+  const hasTwoPhase = twoPhase.prepared.length + twoPhase.committed.length > 0;
+  const hasDeletions = keyDeletions.length > 0 || hasTwoPhase;
+  const hasParts = otherParts.length > 0 || hasDeletions;
+  if (fenceGeneration > 0 || hasParts) writer.uint(fenceGeneration);
+  if (hasParts) encodeOtherParts(writer, otherParts);
+  if (hasDeletions) encodeKeyDeletions(writer, keyDeletions);
+  if (hasTwoPhase) encodeTwoPhaseState(writer, twoPhase);
   return writer.finish();
 }
 
@@ -84,6 +97,7 @@ export function decodePosition(bytes: Uint8Array): Position {
     fenceGeneration: reader.remaining === 0 ? 0 : reader.uint(),
     otherParts: reader.remaining === 0 ? [] : decodeOtherParts(reader),
     keyDeletions: reader.remaining === 0 ? [] : decodeKeyDeletions(reader),
+    twoPhase: reader.remaining === 0 ? NO_TWO_PHASE_STATE : decodeTwoPhaseState(reader),
   };
 }
 

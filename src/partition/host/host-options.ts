@@ -54,6 +54,8 @@ export interface PartitionHostOptions
   readonly vectorBytesMax?: number;
   /** See PartitionOptions. */
   readonly fencing?: () => AccountFences;
+  /** See PartitionOptions. */
+  readonly inheritedOrigins?: () => readonly Origin[] | undefined;
   /** Called when the store or an append fails. The node must then be reopened. */
   readonly onFailed: (reason: unknown) => void;
 }

@@ -15,6 +15,7 @@ import { type KeyScan, scanKeys } from '../read/key-scan.ts';
 import type { KeyedText } from '../read/listed-scan.ts';
 import { keyListing, openSource, type SourceView } from '../read/partition-source.ts';
 import type { OpenedListener, PartitionTable, ReplicatedPartition } from '../replicated-partition.ts';
+import type { ShardParts } from '../two-phase/shard-parts.ts';
 import { receiveTogether } from '../write/receive.ts';
 import { rollBackAll } from '../write/rollback.ts';
 import type { PartitionHostOptions, PartitionRules } from './host-options.ts';
@@ -25,6 +26,7 @@ import { backpressureOf, createSharedResources, type SharedResources } from './s
 /** All physical partitions of one region's node: they share its log, store, cache and flusher. */
 export class PartitionHost implements PartitionTable {
   readonly versions: EarlierVersions;
+  readonly parts: ShardParts;
   readonly lifecycle: PartitionLifecycle;
   readonly #shared: SharedResources;
   readonly #open = new OpenPartitions();
@@ -33,6 +35,7 @@ export class PartitionHost implements PartitionTable {
   constructor(options: PartitionHostOptions) {
     this.#shared = createSharedResources(options);
     this.versions = this.#shared.versions;
+    this.parts = this.#shared.parts;
     this.lifecycle = new PartitionLifecycle(this.#shared, this.#open);
     this.#removeLogListener = options.log.onDurable((numbers) => this.#open.logAdvanced(numbers));
   }

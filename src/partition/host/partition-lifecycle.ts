@@ -70,6 +70,7 @@ export class PartitionLifecycle {
    */
   #enter(partition: Partition, parent?: PartitionNumber): void {
     this.#shared.versions.enter(partition, this.#open.get(parent ?? 0));
+    this.#shared.parts.enter(partition);
     this.#open.add(partition, parent);
     if (needsConversion(partition)) this.#shared.flusher.markConverting(partition);
     // Even an empty child must store its position, or it would replay its whole log at each start.
@@ -223,6 +224,7 @@ export class PartitionLifecycle {
     this.#open.remove(number, () => {
       partition.end(reason);
       this.#shared.flusher.forget(partition);
+      this.#shared.parts.note(partition);
     });
   }
 

@@ -12,6 +12,7 @@ import { Partition } from '../partition.ts';
 import { EarlierVersions } from '../read/earlier-versions.ts';
 import type { SourceDependencies } from '../read/partition-source.ts';
 import { hasExpiryIndex, storedExpiryBasis } from '../ttl/expiry-index.ts';
+import { ShardParts } from '../two-phase/shard-parts.ts';
 import { PartitionLog } from '../write/partition-log.ts';
 import { type Growing, once } from './growing.ts';
 import type { PartitionHostOptions, PartitionRules, SplitChild } from './host-options.ts';
@@ -30,6 +31,7 @@ export interface SharedResources {
   readonly cache: ItemCache;
   readonly dependencies: SourceDependencies;
   readonly versions: EarlierVersions;
+  readonly parts: ShardParts;
   readonly vectorMemory: VectorMemory;
   readonly collector: GarbageCollector;
   readonly compactor: IndexCompactor;
@@ -52,6 +54,7 @@ export function createSharedResources(options: PartitionHostOptions): SharedReso
     cache: new ItemCache(cacheBytesMax * (1 - BLOCK_CACHE_SHARE)),
     dependencies: { blocks: new WeightedCache(cacheBytesMax * BLOCK_CACHE_SHARE), turn },
     versions: new EarlierVersions(),
+    parts: new ShardParts(),
     vectorMemory: new VectorMemory(options.vectorBytesMax ?? VECTOR_BYTES_MAX),
     collector,
     compactor,
@@ -91,6 +94,10 @@ export async function loadPartition(
     replaysUpdates,
     vectorViews: { runtime, memory: shared.vectorMemory },
     versions: shared.versions,
+    onTwoPhase: (changed, record) => {
+      if (record !== undefined) shared.flusher.markBehind(changed);
+      shared.parts.note(changed, record);
+    },
     onBehind: (behind) => shared.flusher.markBehind(behind),
     onDirty: (...change) => shared.flusher.markDirty(...change),
     backpressure: (entries) => options.awaitSpace?.(number, entries) ?? backpressureOf(shared),
@@ -98,6 +105,7 @@ export async function loadPartition(
     admitWrite: options.admitWrite,
     admitEntry: options.admitEntry,
     fencing: options.fencing,
+    inheritedOrigins: options.inheritedOrigins,
     expiryMs: options.expiryMs ?? (() => runtime.nowMs()),
     endsByEntry: options.endsByEntry,
     onBroken: options.onFailed,

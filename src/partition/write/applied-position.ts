@@ -3,6 +3,7 @@ import type { Lsn } from '../../log/index.ts';
 import type { Incarnation, ItemOperation } from '../../merge/index.ts';
 import type { JointPart, OtherPart } from '../codec/joint-record.ts';
 import type { Position } from '../codec/record.ts';
+import type { TwoPhaseState } from '../codec/two-phase-record.ts';
 import type { SplitLineage } from '../host/split-lineage.ts';
 import { OtherParts } from './other-parts.ts';
 
@@ -23,6 +24,7 @@ export class AppliedPosition implements Position {
   unsettled: number;
   fenceGeneration: number;
   keyDeletions: Position['keyDeletions'];
+  twoPhase: TwoPhaseState;
   readonly #otherParts: OtherParts;
   readonly #origin: Origin;
   /**
@@ -47,6 +49,7 @@ export class AppliedPosition implements Position {
     this.unsettled = start.unsettled;
     this.fenceGeneration = start.fenceGeneration;
     this.keyDeletions = start.keyDeletions;
+    this.twoPhase = start.twoPhase;
     this.#otherParts = new OtherParts(start.otherParts);
     this.#origin = origin;
     this.#stride = 2 ** (descent?.moved?.splits ?? descent?.ancestors.length ?? 0);

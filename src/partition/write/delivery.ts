@@ -3,7 +3,7 @@ import type { VersionVector } from '../../causality/index.ts';
 import { decodeEntry, type Entry, peekDot } from '../codec/entry.ts';
 
 /** An entry, decoded and as it is logged. */
-export interface Delivery extends Pick<Entry, 'changes' | 'retry' | 'joint'> {
+export interface Delivery extends Pick<Entry, 'changes' | 'retry' | 'joint' | 'twoPhase'> {
   readonly bytes: Uint8Array;
 }
 
@@ -18,11 +18,11 @@ export function deliverable(applied: VersionVector, entries: readonly Uint8Array
     const dot = peekDot(bytes);
     if (seen.covers(dot)) continue;
     assert(dot.n === seen.get(dot.origin) + 1, "I5: an origin's dots have no gaps");
-    const { changes, retry, joint } = decodeEntry(bytes);
+    const { changes, retry, joint, twoPhase } = decodeEntry(bytes);
     const context = changes[0]?.operation.context;
     assert(context !== undefined, 'an entry changes something');
     assert(seen.coversAll(context), 'I6: an entry is applied after the writes that it depends on');
-    fresh.push({ changes, retry, joint, bytes });
+    fresh.push({ changes, retry, joint, twoPhase, bytes });
     seen.advance(dot.origin, dot.n);
   }
   return fresh;

@@ -1,19 +1,26 @@
 /**
  * A transaction over logical partitions of one shard (decision 133). It is begun, filled and committed in one
  * synchronous step. Each physical partition gets one entry. All entries share a timestamp and a group commit.
+ * For a transaction across shards (decision 196), one instance prepares the writes, and another applies them.
  */
 import { assert } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
 import type { EffectivePartitionKey, EpkRange } from '../../resource/index.ts';
 import { recorded } from '../changes/history.ts';
-import { encodeEntry } from '../codec/entry.ts';
+import { type Change, type Entry, encodeEntry } from '../codec/entry.ts';
+import { itemKey } from '../codec/item-key.ts';
 import type { JointPart, WriteStep } from '../codec/joint-record.ts';
+import type { PreparedPart, PrepareRecord, TwoPhaseRecord, Vote } from '../codec/two-phase-record.ts';
 import type { PartitionWriter } from '../partition-interfaces.ts';
+import { preparerOf } from '../two-phase/two-phase-state.ts';
 import type { Delivery } from './delivery.ts';
+import { noticeChanges } from './put-operation.ts';
 import { type CommitPoint, type ItemDraft, type Transaction, tooLarge } from './transaction.ts';
 
 /** Beyond this size, an entry leaves out the versions that its own transaction has overwritten. */
 const STEP_BYTES_MAX = 16 << 20;
+/** A prepared entry may grow a little before it is logged, and must then still fit. */
+const PREPARED_SHARE = 15 / 16;
 const NO_BODY = new Uint8Array();
 
 interface Share {
@@ -28,6 +35,11 @@ interface Written {
   readonly share: Share;
   /** The logical partitions that change. */
   readonly drafted: readonly { readonly transaction: Transaction; readonly drafts: readonly ItemDraft[] }[];
+}
+
+/** What a shard knows of a transaction that it is to prepare. */
+export interface Preparation extends Pick<PrepareRecord, 'id' | 'participants'>, Pick<Vote, 'proposal'> {
+  readonly writesOf: (partition: PartitionWriter) => Uint8Array;
 }
 
 export class JointCommit {
@@ -61,22 +73,50 @@ export class JointCommit {
 
   /** Resolves when all that was read or written is durable. After a refusal, no partition has changed. */
   async commit(): Promise<void> {
-    const written = [...this.#shares].flatMap(([partition, share]): Written[] => {
-      assert(partition.applied.lsn === share.at.lsn, 'a joint commit takes one step');
-      const drafted = [...share.transactions.values()]
-        .map((transaction) => ({ transaction, drafts: transaction.finish() }))
-        .filter(({ drafts }) => drafts.length > 0);
-      return drafted.length === 0 ? [] : [{ partition, share, drafted }];
-    });
+    const written = this.#finishShares().filter(({ drafted }) => drafted.length > 0);
     const parts = written.flatMap(({ drafted }) => drafted).length > 1 ? written.map(partOf) : [];
-    const entries = written.map((one) => [one.partition, this.#entryOf(one, parts)] as const);
-    const bytesMax = written.reduce((max, one) => Math.max(max, bytesMaxOf(one)), 0);
-    if (entries.reduce((sum, [, { bytes }]) => sum + bytes.length, 0) > bytesMax) throw tooLarge();
-    const durable = written[0]?.partition.history.log.atomically(() =>
-      entries.map(([partition, entry]) => partition.sequencer.commit([entry])),
-    );
+    const entries = written.map((one) => entryOf(one, admittedChangesOf(one), { parts }));
+    demandFit(written, entries);
     // The log is one sequence, so what was read is durable before these entries are.
-    await (durable === undefined ? this.settled() : Promise.all(durable));
+    await (written.length === 0 ? this.settled() : logTogether(written, entries));
+  }
+
+  /**
+   * Checks the writes as `commit` would, but logs only a prepare entry in each joined partition.
+   * @throws DatabaseError if the shard refuses. No partition has changed then.
+   */
+  prepare({ proposal, writesOf, ...transaction }: Preparation): { vote: Vote; durable: Promise<unknown> } {
+    const all = this.#finishShares();
+    for (const { partition } of all) partition.prepared.demandNoWaiters();
+    const trials = all.map((one) => entryOf(one, orNotice(one, admittedChangesOf(one)), { parts: [] }));
+    demandFit(all, trials, PREPARED_SHARE);
+    const vote = { proposal, parts: all.map(preparedPartOf) };
+    // Other regions apply these entries together, so any one of them proves the shard's vote.
+    const joint = { parts: all.length > 1 ? all.map(partOf) : [], steps: [] };
+    const entries = all.map((one, at): Delivery => {
+      const keys = [...new Set(trials[at]?.changes.map((change) => change.itemKey))];
+      const twoPhase = {
+        phase: 'prepare',
+        ...transaction,
+        vote,
+        keys,
+        writes: writesOf(one.partition),
+      } as const;
+      const entry = { changes: orNotice(one, []), joint, twoPhase };
+      return { ...entry, bytes: encodeEntry(entry) };
+    });
+    demandFit(all, entries);
+    return { vote, durable: logTogether(all, entries) };
+  }
+
+  /** Logs the outcome of a prepared transaction in each joined partition, with the writes. Never refuses. */
+  finish(twoPhase: TwoPhaseRecord): Promise<unknown> {
+    const all = this.#finishShares();
+    const entries = all.map((one) => {
+      const changes = one.partition.writes.promisedChangesOf(draftsOf(one), one.share.at.stamp);
+      return entryOf(one, orNotice(one, changes), { parts: [], twoPhase });
+    });
+    return logTogether(all, entries);
   }
 
   /** Resolves when all that was read is durable, so that an error response may depend on it. */
@@ -84,25 +124,70 @@ export class JointCommit {
     await Promise.all([...this.#shares].map(([partition, { at }]) => partition.settled(at.lsn)));
   }
 
-  #entryOf(written: Written, parts: readonly JointPart[]): Delivery {
-    const { partition, share, drafted } = written;
-    const changes = partition.writes.changesOf(
-      drafted.map(({ drafts }) => drafts),
-      share.at.stamp,
-    );
-    const { replaced } = recorded(changes, partition);
-    // A split gives the record to the child that holds the first change.
-    const retry = drafted[0]?.transaction.retry;
-    const encode = (steps: readonly WriteStep[]) =>
-      encodeEntry({ changes, replaced, retry, joint: { parts, steps } });
-    const bytes = encode(stepsToLog(share.steps));
-    const joint = { parts, steps: [] };
-    return { changes, retry, joint, bytes: bytes.length > bytesMaxOf(written) / 2 ? encode([]) : bytes };
+  #finishShares(): Written[] {
+    return [...this.#shares].map(([partition, share]) => {
+      assert(partition.applied.lsn === share.at.lsn, 'a joint commit takes one step');
+      const drafted = [...share.transactions.values()]
+        .map((transaction) => ({ transaction, drafts: transaction.finish() }))
+        .filter(({ drafts }) => drafts.length > 0);
+      return { partition, share, drafted };
+    });
   }
 }
 
-function bytesMaxOf({ drafted }: Written): number {
-  return drafted[0]?.transaction.entryBytesMax ?? 0;
+function draftsOf({ drafted }: Written): (readonly ItemDraft[])[] {
+  return drafted.map(({ drafts }) => drafts);
+}
+
+/** @throws DatabaseError if the partition refuses the writes. */
+function admittedChangesOf(written: Written): Change[] {
+  return written.partition.writes.changesOf(draftsOf(written), written.share.at.stamp);
+}
+
+/** An entry needs a change. One without writes gets a notice about an id that no item can have. */
+function orNotice({ partition, share }: Written, changes: readonly Change[]): readonly Change[] {
+  if (changes.length > 0) return changes;
+  const { origin, n, time } = share.at.stamp;
+  const head = { dot: { origin, n }, context: partition.applied.vector.clone(), time };
+  return noticeChanges(head, [itemKey(share.range.min, '')]);
+}
+
+function entryOf(
+  written: Written,
+  changes: readonly Change[],
+  { parts, twoPhase }: Pick<Entry, 'twoPhase'> & { readonly parts: readonly JointPart[] },
+): Delivery {
+  const { partition, share, drafted } = written;
+  const { replaced } = recorded(changes, partition);
+  // A split gives the record to the child that holds the first change.
+  const retry = drafted[0]?.transaction.retry;
+  const encode = (steps: readonly WriteStep[]) =>
+    encodeEntry({ changes, replaced, retry, joint: { parts, steps }, twoPhase });
+  const bytes = encode(stepsToLog(share.steps));
+  const joint = { parts, steps: [] };
+  return {
+    changes,
+    retry,
+    joint,
+    twoPhase,
+    bytes: bytes.length > bytesMaxOf(written) / 2 ? encode([]) : bytes,
+  };
+}
+
+function demandFit(written: readonly Written[], entries: readonly Delivery[], share = 1): void {
+  const bytesMax = written.reduce((max, one) => Math.max(max, bytesMaxOf(one)), 0);
+  if (entries.reduce((sum, { bytes }) => sum + bytes.length, 0) > bytesMax * share) throw tooLarge();
+}
+
+/** Applies one entry in each partition, and logs them in one group. */
+function logTogether(written: readonly Written[], entries: readonly Delivery[]): Promise<unknown> {
+  const append = () =>
+    written.map(({ partition }, at) => partition.sequencer.commit([entries[at] as Delivery]));
+  return Promise.all(written[0]?.partition.history.log.atomically(append) ?? []);
+}
+
+function bytesMaxOf({ share }: Written): number {
+  return share.transactions.values().next().value?.entryBytesMax ?? 0;
 }
 
 /** Names the whole range, so that a later part with the same bounds supersedes this one; see OtherParts. */
@@ -110,6 +195,17 @@ function partOf({ partition, share: { range, at } }: Written): JointPart {
   // Sorts below `max` and above every key in the range, because keys have only hexadecimal digits.
   const last = range.max.replace(/.$/, (digit) => `${String.fromCharCode(digit.charCodeAt(0) - 1)}~`);
   return { family: partition.family, first: range.min, last, n: at.stamp.n };
+}
+
+function preparedPartOf(written: Written): PreparedPart {
+  const { origin, n } = written.share.at.stamp;
+  const part = partOf(written);
+  // The parts are in the order of their dots. A shard's vote may also name other partitions of the family.
+  const oldest = written.partition.applied.twoPhase.prepared.find((record) => preparerOf(record) === origin);
+  const own = oldest?.vote.parts.filter(
+    ({ family, first, last }) => family === part.family && first <= part.first && part.first <= last,
+  );
+  return { ...part, origin, floor: own?.[0]?.n ?? n };
 }
 
 function stepsToLog(steps: readonly WriteStep[]): readonly WriteStep[] {

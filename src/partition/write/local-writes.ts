@@ -34,7 +34,16 @@ import type { UniqueIndex } from './unique-index.ts';
 
 type Host = Pick<
   FlushablePartition,
-  'number' | 'family' | 'lookup' | 'shown' | 'settled' | 'expiry' | 'unique' | 'retries' | 'replay'
+  | 'number'
+  | 'family'
+  | 'lookup'
+  | 'shown'
+  | 'settled'
+  | 'expiry'
+  | 'unique'
+  | 'retries'
+  | 'replay'
+  | 'prepared'
 > &
   Pick<PartitionWriter, 'keepsHistory' | 'deletions'>;
 type Options = Pick<PartitionOptions, 'origin' | 'clock' | 'admitWrite' | 'admitEntry'>;
@@ -93,7 +102,7 @@ export class LocalWrites implements TransactionHost {
     const operation = this.#stamp(before, intent);
     const changes = [{ itemKey: key, operation }];
     try {
-      this.#options.admitEntry?.(this.#host.number, changes);
+      this.#admitEntry(changes);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -164,14 +173,22 @@ export class LocalWrites implements TransactionHost {
    */
   changesOf(logicalPartitions: readonly (readonly ItemDraft[])[], stamp: CommitPoint['stamp']): Change[] {
     this.#admit();
+    const changes = this.promisedChangesOf(logicalPartitions, stamp);
+    this.#admitEntry(changes);
+    return changes;
+  }
+
+  /** As `changesOf`, for writes that were admitted when they were prepared, and so cannot be refused. */
+  promisedChangesOf(
+    logicalPartitions: readonly (readonly ItemDraft[])[],
+    stamp: CommitPoint['stamp'],
+  ): Change[] {
     const [head, host] = [this.#head(stamp), this.#host];
-    const changes = logicalPartitions.flatMap((written) => {
+    return logicalPartitions.flatMap((written) => {
       const drafts = withHiddenDeleted(written, host);
       const casualties = this.unique === undefined ? [] : cascadedDeletesOf(drafts, this.unique, host);
       return [...expiryChanges(head, casualties, host), ...draftedChanges(head, drafts, host)];
     });
-    this.#options.admitEntry?.(host.number, changes);
-    return changes;
   }
 
   /**
@@ -234,6 +251,11 @@ export class LocalWrites implements TransactionHost {
     const { applied } = this.#sequencer;
     this.#sequencer.demandOpen();
     this.#options.admitWrite?.(this.#host.number, applied.vector.get(this.#options.origin));
+  }
+
+  #admitEntry(changes: readonly Change[]): void {
+    this.#host.prepared.demandFree(changes);
+    this.#options.admitEntry?.(this.#host.number, changes);
   }
 
   async #refuse(error: unknown, basedOn: Lsn): Promise<never> {

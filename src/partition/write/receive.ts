@@ -27,8 +27,9 @@ export async function receive(
   let basedOn: Lsn = 0;
   for (let from = 0; from < entries.length; from += RECEIVED_AT_ONCE) {
     if (from > 0) await turn();
-    while (partition.rollback.isDue) await partition.rollback.run();
     const some = entries.slice(from, from + RECEIVED_AT_ONCE);
+    for (let wait = obstacleOf(partition, some); wait !== undefined; wait = obstacleOf(partition, some))
+      await wait;
     const fresh = admit(partition, some);
     // A duplicate of an entry may arrive while the entry itself is not durable yet.
     if (fresh.length < some.length) basedOn = partition.applied.lsn;
@@ -42,8 +43,12 @@ export async function receive(
 export async function receiveTogether(batches: ReadonlyMap<Receiver, readonly Uint8Array[]>): Promise<void> {
   for (const [partition, entries] of batches) await partition.awaitRoom(entries);
   const partitions = [...batches.keys()];
-  const due = () => partitions.find(({ rollback }) => rollback.isDue);
-  for (let partition = due(); partition !== undefined; partition = due()) await partition.rollback.run();
+  const obstacle = (): Promise<void> | undefined =>
+    [...batches].reduce<Promise<void> | undefined>(
+      (found, batch) => found ?? obstacleOf(...batch),
+      undefined,
+    );
+  for (let wait = obstacle(); wait !== undefined; wait = obstacle()) await wait;
   const admitted = [...batches].map(
     ([partition, entries]) => [partition, admit(partition, entries)] as const,
   );
@@ -51,6 +56,12 @@ export async function receiveTogether(batches: ReadonlyMap<Receiver, readonly Ui
     admitted.map(([partition, fresh]) => apply(partition, fresh) ?? partition.settled(partition.applied.lsn)),
   );
   await Promise.all(durable ?? []);
+}
+
+/** What the entries must wait for; undefined if the partition can apply or refuse them in this step. */
+function obstacleOf(partition: Receiver, entries: readonly Uint8Array[]): Promise<void> | undefined {
+  if (partition.isEnded) return undefined;
+  return partition.rollback.isDue ? partition.rollback.run() : partition.prepared.blocking(entries);
 }
 
 /** The entries that are new. Every refusal happens here, before anything is applied. */

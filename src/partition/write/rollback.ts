@@ -12,13 +12,23 @@ import {
   recordOperation,
 } from '../../merge/index.ts';
 import { crossedFences, fencesOver } from '../checkpoint/partition-history.ts';
-import { type Change, decodeEntry, itemKeysIn, peekDot } from '../codec/entry.ts';
+import { type Change, decodeEntry, itemKeysIn, peekDot, peekLinks } from '../codec/entry.ts';
 import { type ItemKey, idIn } from '../codec/item-key.ts';
 import { isWholeKey } from '../codec/key-deletion-record.ts';
+import type { TwoPhaseState } from '../codec/two-phase-record.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
+import { withRecord } from '../two-phase/two-phase-state.ts';
 
 const NO_FENCES: readonly Fence[] = [];
+
+/** What the cancelled writes have changed: items of this partition, and perhaps its two-phase state. */
+interface Fenced {
+  readonly keys: readonly ItemKey[];
+  readonly hasTwoPhase: boolean;
+}
+
+const NOTHING_FENCED: Fenced = { keys: [], hasTwoPhase: false };
 
 /**
  * The state of an item after one more change, which may be fenced. It may be stale: see `recordOperation`.
@@ -29,8 +39,8 @@ export function applyChange(state: ItemState, change: Change, fences: readonly F
   return recordOperation(state, operation);
 }
 
-/** Replaces the items' current states, and records that they now respect the fences of `generation`. */
-type Restore = (states: ReadonlyMap<ItemKey, ItemState>, generation: number) => void;
+/** Replaces the items' states and the two-phase state, and records that they now respect the fences of `generation`. */
+type Restore = (states: ReadonlyMap<ItemKey, ItemState>, twoPhase: TwoPhaseState, generation: number) => void;
 
 export class Rollback {
   readonly #partition: PartitionReader;
@@ -80,31 +90,38 @@ export class Rollback {
     const [fences, generation] = [this.fences, this.#generation];
     const { applied } = this.#partition;
     const crossed = crossedFences(applied, fences);
-    const keys = crossed.length === 0 ? [] : await this.#fencedKeys(crossed);
+    const { keys, hasTwoPhase } = crossed.length === 0 ? NOTHING_FENCED : await this.#findFenced(crossed);
     const states = new Map(keys.map((key) => [key, EMPTY_ITEM]));
-    if (states.size > 0) await this.#replay(states, fences);
-    if (!this.#partition.isEnded) this.#restore(states, generation);
+    const twoPhase = states.size > 0 || hasTwoPhase ? await this.#replay(states, fences) : applied.twoPhase;
+    if (!this.#partition.isEnded) this.#restore(states, twoPhase, generation);
   }
 
-  /** The keys of this partition's items that a write cancelled by one of the fences has changed. */
-  async #fencedKeys(fences: readonly Fence[]): Promise<ItemKey[]> {
-    const { applied, positions } = this.#partition;
+  async #findFenced(fences: readonly Fence[]): Promise<Fenced> {
+    const { applied, positions, prepared } = this.#partition;
     await this.#partition.settled(applied.lsn);
     const starts = fences.map(({ origin, after }) => positions.stretchOf({ origin, n: after + 1 }, applied));
     const keys = new Set<ItemKey>();
+    let hasTwoPhase = false;
     await this.#scan(Math.min(...starts.map(({ first }) => first)), (entry) => {
       const dot = peekDot(entry);
       for (const key of itemKeysIn(entry)) if (isFenced(fences, key, dot)) keys.add(key);
+      hasTwoPhase ||= prepared.isFenced(dot) && peekLinks(entry).twoPhase !== undefined;
     });
-    return [...keys].filter((key) => this.#partition.holds(key) && !isWholeKey(key));
+    return { keys: [...keys].filter((key) => this.#partition.holds(key) && !isWholeKey(key)), hasTwoPhase };
   }
 
-  /** Computes the items in `states` from a checkpoint without fenced writes, and the log after it. */
-  async #replay(states: Map<ItemKey, ItemState>, fences: readonly Fence[]): Promise<void> {
-    const { history, applied } = this.#partition;
+  /**
+   * Computes the items in `states`, and the two-phase state, from a checkpoint without fenced writes and the
+   * log after it. A part whose commit is fenced is then prepared again.
+   */
+  async #replay(states: Map<ItemKey, ItemState>, fences: readonly Fence[]): Promise<TwoPhaseState> {
+    const { history, applied, prepared } = this.#partition;
     const start = await history.unfencedItems([...states.keys()], fences, applied.lsn);
     for (const [key, { state }] of start.items) states.set(key, state);
-    await this.#scan(start.lsn + 1, (entry) => {
+    let { twoPhase } = start.position;
+    await this.#scan(start.position.lsn + 1, (entry) => {
+      const record = peekLinks(entry).twoPhase;
+      if (record !== undefined && !prepared.isFenced(peekDot(entry))) twoPhase = withRecord(twoPhase, record);
       if (![...itemKeysIn(entry)].some((key) => states.has(key))) return;
       // Copied, or each body would keep a whole chunk of the log in memory.
       for (const change of decodeEntry(Buffer.from(entry)).changes) {
@@ -112,6 +129,7 @@ export class Rollback {
         if (state !== undefined) states.set(change.itemKey, applyChange(state, change, fences));
       }
     });
+    return twoPhase;
   }
 
   /** Visits the applied entries from `first` on. */

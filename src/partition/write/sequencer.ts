@@ -21,7 +21,7 @@ import { DurableLog, interruptedAppend } from './durable-log.ts';
 import { KeyWatches } from './key-watches.ts';
 
 type Options = Pick<PartitionOptions, 'origin' | 'clock' | 'history' | 'onBroken'>;
-type Host = Pick<PartitionReader, 'holds' | 'retries' | 'deletions'>;
+type Host = Pick<PartitionReader, 'holds' | 'retries' | 'deletions' | 'prepared'>;
 
 export class Sequencer {
   readonly applied: AppliedPosition;
@@ -57,7 +57,7 @@ export class Sequencer {
   }
 
   /** Advances the position and applies all changes of an entry. */
-  applyEntry({ changes, retry, joint }: Entry): void {
+  applyEntry({ changes, retry, joint, twoPhase }: Entry): void {
     const [first] = changes;
     assert(first !== undefined, 'an entry changes something');
     const { dot } = first.operation;
@@ -73,6 +73,7 @@ export class Sequencer {
     }
     this.#items.judge();
     if (retry !== undefined && this.#host.holds(first.itemKey)) this.#host.retries.add(retry, first);
+    if (twoPhase !== undefined) this.#host.prepared.apply(twoPhase, dot);
   }
 
   /**

@@ -127,6 +127,8 @@ export class Transaction {
   retry: RetryRecord | undefined;
   /** Raised by a writer of large items. */
   entryBytesMax = ENTRY_BYTES_MAX;
+  /** Set for prepared writes, which cannot fail. The merge rules then choose a unique value's holder. */
+  allowsDuplicates = false;
   readonly #host: TransactionHost;
   readonly #touched = new Map<ItemKey, Touched>();
   /** The unique values of the items that this transaction has written. */
@@ -287,7 +289,7 @@ export class Transaction {
     const values = unique.valuesOf(key, put.body);
     for (const value of values) {
       const holder = this.#holderOf(value, unique) ?? key;
-      if (holder !== key)
+      if (holder !== key && !this.allowsDuplicates)
         throw unique.violation(
           value,
           holder,

@@ -1,23 +1,26 @@
 /**
  * A seed, or a part that was applied ahead of a seed, can give a region half of a transaction (decision 133).
  * Each partition knows the other parts of its transactions, so the region can tell which it lacks. It does
- * not serve their partitions until they come, from whichever region.
+ * not serve their partitions until they come, from whichever region. The region's other shards tell it the
+ * parts that their transactions have in this shard (decision 196).
  */
 import type { AccountState } from '../../account/index.ts';
+import { holdsPart, lackersOf, partitionsOfPart } from '../../engine/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type { OtherPart, PartitionHost } from '../../partition/index.ts';
-import { holdsPart, partitionsOfPart } from '../joint-parts.ts';
+import { type OtherPart, type PartitionHost, type RequiredPart, rangeNameOf } from '../../partition/index.ts';
 
 export class LackingParts {
   readonly #directory: { readonly state: AccountState };
   readonly #host: Pick<PartitionHost, 'get' | 'numbers'>;
   /**
-   * False once no part is missing. Only a skipped part sets it again, because installing a seed restarts the
-   * region.
+   * False once no part is missing. Only a skipped or a required part sets it again, because installing a seed
+   * restarts the region.
    */
   #mayLack = true;
   /** The batches that are about to be applied without some parts. */
   #skipping = 0;
+  /** The latest lacking part of each range and origin. */
+  readonly #required = new Map<string, RequiredPart>();
 
   constructor(directory: { readonly state: AccountState }, host: Pick<PartitionHost, 'get' | 'numbers'>) {
     this.#directory = directory;
@@ -30,6 +33,12 @@ export class LackingParts {
     this.#skipping++;
     const end = () => void this.#skipping--;
     receiving.then(end, end);
+  }
+
+  /** Notes a part of a commit that the region already shows in another partition. */
+  require(part: RequiredPart): void {
+    this.#required.set(rangeNameOf(part), part);
+    this.#mayLack = true;
   }
 
   /**
@@ -56,15 +65,19 @@ export class LackingParts {
   }
 
   #lacking(): OtherPart[] {
+    for (const [name, part] of this.#required)
+      if (this.#lackers(part)?.length === 0) this.#required.delete(name);
     const lacking = [...this.#host.numbers()]
       .flatMap((number) => this.#host.get(number)?.applied.otherParts ?? [])
-      .filter((part) => this.#lackers(part)?.length !== 0);
+      .filter((part) => this.#lackers(part)?.length !== 0)
+      .concat([...this.#required.values()]);
     this.#mayLack = lacking.length > 0 || this.#skipping > 0;
     return lacking;
   }
 
   /** The partitions here that lack the part; undefined while that is not known. */
-  #lackers(part: OtherPart): PartitionNumber[] | undefined {
+  #lackers(part: OtherPart | RequiredPart): PartitionNumber[] | undefined {
+    if ('id' in part) return lackersOf(this.#directory.state, this.#host, part);
     return partitionsOfPart(this.#directory.state, this.#host, part)?.filter(
       (number) => this.#host.get(number)?.applied.vector.covers(part) !== true,
     );

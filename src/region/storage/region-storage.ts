@@ -3,6 +3,7 @@ import { AssertionError, assert } from '../../base/index.ts';
 import type { EngineParts } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
+import type { RequiredPart } from '../../partition/index.ts';
 import {
   CheckpointCatalog,
   type PartitionHostOptions,
@@ -309,6 +310,8 @@ export class RegionStorage {
     const records = Object.values(directory.state.containers).flatMap(({ partitions }) => partitions);
     return records.some(({ trims }) => trims?.some((trim) => trim.region === region));
   };
+
+  readonly requirePart = (part: RequiredPart): void => this.#jobs.parts.require(part);
 
   readonly onSkipping = (receiving: Promise<void>): void => this.#jobs.parts.expectSkip(receiving);
 

@@ -1,10 +1,15 @@
 import { assert } from '../../base/index.ts';
 import type { Dot, Origin, VersionVector } from '../../causality/index.ts';
-import type { EntryHead, JointPart } from '../../partition/index.ts';
+import type { CommitRecord, EntryHead, JointPart } from '../../partition/index.ts';
+
+/** See `CausalBuffer.stateOf`. */
+export type PartState = 'received' | 'held' | 'behind' | 'absent';
 
 export interface ArrivingHead extends EntryHead {
   /** Set for a part of a transaction over several partitions. It waits until `releasePart`. */
   readonly parts?: readonly JointPart[] | undefined;
+  /** Set, with no `parts`, for a part of a commit across shards. It waits too. */
+  readonly commit?: CommitRecord | undefined;
 }
 
 interface Waiting<Owner> {
@@ -67,7 +72,7 @@ export class CausalBuffer<Owner> {
    */
   offer(bytes: Uint8Array, head: ArrivingHead, owner: Owner, nowMs: number): boolean {
     if (this.#frontier.covers(head.dot)) return false;
-    if (head.parts === undefined && this.#isDeliverable(head)) {
+    if (!isPart(head) && this.#isDeliverable(head)) {
       this.#deliver(bytes, head);
       this.#charge(owner, bytes.length);
       if (this.#waitingCount > 0) this.#drain();
@@ -89,7 +94,7 @@ export class CausalBuffer<Owner> {
   heldParts(): ArrivingHead[] {
     return [...this.#waiting.keys()].flatMap((origin) => {
       const head = this.#next(origin)?.head;
-      return head?.parts !== undefined && this.#isDeliverable(head) ? [head] : [];
+      return head !== undefined && isPart(head) && this.#isDeliverable(head) ? [head] : [];
     });
   }
 
@@ -97,7 +102,7 @@ export class CausalBuffer<Owner> {
    * `received`: the partition has the write or is receiving it. `held`: it waits only for the other parts of
    * its transaction. `absent`: the next entry of its origin has not arrived. `behind`: any other case.
    */
-  stateOf(dot: Dot): 'received' | 'held' | 'behind' | 'absent' {
+  stateOf(dot: Dot): PartState {
     if (this.#frontier.covers(dot)) return 'received';
     const head = this.#next(dot.origin)?.head;
     if (head === undefined) return 'absent';
@@ -220,8 +225,7 @@ export class CausalBuffer<Owner> {
     let moved = false;
     for (;;) {
       const next = queue.get(this.#frontier.get(origin) + 1);
-      if (next === undefined || next.head.parts !== undefined || !this.#isDeliverable(next.head))
-        return moved;
+      if (next === undefined || isPart(next.head) || !this.#isDeliverable(next.head)) return moved;
       this.#handOut(next);
       moved = true;
     }
@@ -252,6 +256,10 @@ export class CausalBuffer<Owner> {
     this.#waitingCount--;
     this.#waitingBytes -= entry.bytes.length;
   }
+}
+
+export function isPart({ parts, commit }: ArrivingHead): boolean {
+  return parts !== undefined || commit !== undefined;
 }
 
 function lowest<T>(queue: ReadonlyMap<number, T>): T | undefined {

@@ -1,9 +1,9 @@
 import { ORIGIN_MAX, type Origin } from '../../causality/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
-import { peekEntry, peekParts } from '../../partition/index.ts';
+import { peekEntry, peekLinks, type RequiredPart } from '../../partition/index.ts';
 import type { Section } from '../transport/wire.ts';
-import type { ArrivingHead } from './causal-buffer.ts';
-import { JointDelivery, type JointDeliveryOptions } from './joint-delivery.ts';
+import { type ArrivingHead, isPart } from './causal-buffer.ts';
+import { type Arrival, JointDelivery, type JointDeliveryOptions } from './joint-delivery.ts';
 import { type EntryOwner, type LaneOptions, PartitionLane } from './partition-lane.ts';
 
 export type { EntryOwner } from './partition-lane.ts';
@@ -58,7 +58,7 @@ export class Intake {
       const head = lane === undefined ? undefined : readHead(bytes);
       if (lane === undefined || head === undefined || !lane.offer(bytes, head, owner))
         unneededBytes += bytes.length;
-      else if (head.parts !== undefined) this.#joint.watch(lane);
+      else if (isPart(head)) this.#joint.watch(lane);
     }
     if (unneededBytes > 0) owner.release(unneededBytes);
     if (lane !== undefined) lane.isAskedFor = false;
@@ -71,6 +71,16 @@ export class Intake {
    */
   tick(): void {
     for (const lane of this.#lanes.values()) lane.isAskedFor = false;
+    this.#joint.advance();
+  }
+
+  /** See `JointDelivery.arrivalOf`. */
+  arrivalOf(parts: readonly RequiredPart[]): Arrival {
+    return this.#joint.arrivalOf(parts);
+  }
+
+  /** Call it when another shard has got its parts of a transaction. */
+  recheck(): void {
     this.#joint.advance();
   }
 
@@ -148,6 +158,7 @@ function readHead(bytes: Uint8Array): ArrivingHead {
   const { origin, n } = head.dot;
   if (origin < 1 || origin > ORIGIN_MAX || n < 1)
     throw new LogDamagedError(`${origin}.${n} is not a valid dot`);
-  const parts = peekParts(bytes);
-  return parts.length === 0 ? head : { ...head, parts };
+  const { joint, twoPhase } = peekLinks(bytes);
+  if (twoPhase?.phase === 'commit') return { ...head, commit: twoPhase };
+  return joint === undefined || joint.parts.length === 0 ? head : { ...head, parts: joint.parts };
 }

@@ -1,12 +1,20 @@
 /**
  * Replication is by partition, so the entries (*parts*) of one transaction arrive separately (decision 133).
  * Each is held until all are deliverable; then their partitions receive them in one step and one group
- * commit.
+ * commit. A transaction across shards (decision 196) also waits until the region's other shards hold their
+ * parts. Each shard logged such transactions in one global order, so the waits form no cycle.
  */
 import { assert } from '../../base/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type { JointPart, PartitionTable } from '../../partition/index.ts';
-import type { ArrivingHead } from './causal-buffer.ts';
+import {
+  type CommitRecord,
+  type JointPart,
+  type PartitionTable,
+  type PartKeys,
+  type RequiredPart,
+  requiredPartsOf,
+} from '../../partition/index.ts';
+import type { ArrivingHead, PartState } from './causal-buffer.ts';
 import { type PartitionLane, wasSplit } from './partition-lane.ts';
 
 /** The most transactions applied in one synchronous step. */
@@ -18,7 +26,11 @@ export interface JointDeliveryOptions {
    * The open partitions that the part belongs to: none if it was dropped or is in another shard, several
    * after a split. Undefined while that is not known, or one of them is not open yet.
    */
-  readonly partitionsOf: (part: JointPart) => readonly PartitionNumber[] | undefined;
+  readonly partitionsOf: (part: PartKeys) => readonly PartitionNumber[] | undefined;
+  /** Whether the other shards hold their parts. If not, it asks them, and a later call may find that they do. */
+  readonly isHeldElsewhere: (commit: CommitRecord, partition: PartitionNumber) => boolean;
+  /** Called whenever the result of `arrivalOf` may have changed. */
+  readonly onAdvance: () => void;
   /** Whether to apply the other parts without this partition's part, which only a seed can bring. */
   readonly skipsPart: (partition: PartitionNumber) => boolean;
   /** Called when `receiving` applies a transaction without such a part. */
@@ -27,6 +39,18 @@ export interface JointDeliveryOptions {
   readonly onStarved: (partition: PartitionNumber) => void;
   /** A partition ended before it received its part. All lanes and sessions must begin anew. */
   readonly onInterrupted: () => void;
+}
+
+/** Whether a shard can apply its parts of a transaction as soon as the other shards can. */
+export type Arrival = 'ready' | 'waiting';
+
+/** The held entries of one transaction in this shard. */
+type Group = Map<PartitionLane, ArrivingHead>;
+
+interface Gathered {
+  readonly held: readonly PartitionLane[];
+  /** Whether a part is left out, because only a seed can bring it. */
+  readonly isSkipping: boolean;
 }
 
 export class JointDelivery {
@@ -64,11 +88,23 @@ export class JointDelivery {
 
   /** Call it whenever a held part may have become complete, or a lane has ended a batch. */
   advance(): void {
-    if (this.#watched.size === 0 && this.#joined.size === 0) return;
+    if (this.#watched.size > 0 || this.#joined.size > 0) this.#deliver();
+    this.#options.onAdvance();
+  }
+
+  #deliver(): void {
     const awaited = new Set<PartitionLane>();
     while (this.#releaseSome(awaited)) awaited.clear();
     this.#receive();
     if (this.#watched.size > 0) this.#askFor(awaited);
+  }
+
+  /** Answers another shard, which holds its part. Asks the sources for the parts that are absent here. */
+  arrivalOf(parts: readonly RequiredPart[]): Arrival {
+    const awaited = new Set<PartitionLane>();
+    const isReady = this.#gather(parts, (lane, part) => lane.stateOf(part), awaited) !== undefined;
+    if (awaited.size > 0) this.#askFor(awaited);
+    return isReady ? 'ready' : 'waiting';
   }
 
   #releaseSome(awaited: Set<PartitionLane>): boolean {
@@ -78,8 +114,8 @@ export class JointDelivery {
       for (const head of lane.buffer.heldParts()) {
         const group = this.#groupOf(lane, head, awaited);
         if (group === undefined) continue;
-        for (const member of group) {
-          member.buffer.releasePart(head.dot.origin);
+        for (const [member, held] of group) {
+          member.release(held);
           member.isJoined = true;
           this.#joined.add(member);
         }
@@ -90,30 +126,58 @@ export class JointDelivery {
     return false;
   }
 
-  /** The lanes that hold the transaction's parts; undefined if a part is lacking. */
-  #groupOf(
+  /** Undefined if a part is lacking. */
+  #groupOf(own: PartitionLane, head: ArrivingHead, awaited: Set<PartitionLane>): Group | undefined {
+    const { dot, parts = [], commit } = head;
+    if (commit === undefined) {
+      const { origin } = dot;
+      const stateIn = (lane: PartitionLane, { n }: JointPart): PartState =>
+        lane === own ? 'received' : lane.buffer.stateOf({ origin, n });
+      const found = this.#gather(parts, stateIn, awaited);
+      const headIn = ({ buffer }: PartitionLane) =>
+        buffer.heldParts().find((one) => one.dot.origin === origin);
+      return found && this.#join(own, head, found, headIn);
+    }
+    // The other parts of a fenced commit may never have been written.
+    if (own.partition.prepared.isFenced(dot)) return new Map([[own, head]]);
+    const isHeldElsewhere = this.#options.isHeldElsewhere(commit, own.partition.number);
+    const found = this.#gather(requiredPartsOf(commit), (lane, part) => lane.stateOf(part), awaited);
+    if (found === undefined || !isHeldElsewhere) return undefined;
+    return this.#join(own, head, found, (lane) => lane.heldCommit(commit.id));
+  }
+
+  #join(
     own: PartitionLane,
-    { dot: { origin }, parts = [] }: ArrivingHead,
+    head: ArrivingHead,
+    { held, isSkipping }: Gathered,
+    headIn: (lane: PartitionLane) => ArrivingHead | undefined,
+  ): Group {
+    this.#isSkipping ||= isSkipping;
+    return new Map([[own, head], ...held.map((lane) => [lane, headIn(lane) as ArrivingHead] as const)]);
+  }
+
+  /** Finds this shard's lanes of the parts. Undefined if one lacks its part. */
+  #gather<Part extends PartKeys>(
+    parts: readonly Part[],
+    stateIn: (lane: PartitionLane, part: Part) => PartState,
     awaited: Set<PartitionLane>,
-  ): Set<PartitionLane> | undefined {
-    const group = new Set([own]);
-    let isComplete = true;
+  ): Gathered | undefined {
+    const held: PartitionLane[] = [];
+    let [isComplete, isSkipping] = [true, false];
     for (const part of parts) {
       const numbers = this.#options.partitionsOf(part);
       if (numbers === undefined) return undefined;
       for (const lane of numbers.map(this.#laneOf)) {
         if (lane === undefined) return undefined;
-        if (lane === own) continue;
-        const dot = { origin, n: part.n };
-        const state = lane.buffer.stateOf(dot);
-        if (state === 'held') group.add(lane);
+        const state = stateIn(lane, part);
+        if (state === 'held') held.push(lane);
         else if (state === 'received') continue;
-        else if (this.#options.skipsPart(lane.partition.number)) this.#isSkipping = true;
+        else if (this.#options.skipsPart(lane.partition.number)) isSkipping = true;
         else isComplete = false;
         if (state === 'absent') awaited.add(lane);
       }
     }
-    return isComplete ? group : undefined;
+    return isComplete ? { held, isSkipping } : undefined;
   }
 
   #receive(): void {

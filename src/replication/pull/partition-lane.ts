@@ -1,8 +1,8 @@
 import type { Dot } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type { ReplicatedPartition } from '../../partition/index.ts';
-import { type ArrivingHead, type Batch, CausalBuffer } from './causal-buffer.ts';
+import type { ReplicatedPartition, RequiredPart } from '../../partition/index.ts';
+import { type ArrivingHead, type Batch, CausalBuffer, type PartState } from './causal-buffer.ts';
 
 /** A session as the intake sees it: the owner of the window to which entries are charged. */
 export interface EntryOwner {
@@ -24,6 +24,8 @@ export class PartitionLane {
   readonly partition: ReplicatedPartition;
   readonly #options: LaneOptions;
   readonly #onReceived: () => void;
+  /** The commits across shards that the buffer has released, and the partition has yet to apply. */
+  readonly #released = new Set<string>();
   isClosed = false;
   isReceiving = false;
   /** The next batch has a part of a transaction, and is applied together with those of other lanes. */
@@ -47,6 +49,25 @@ export class PartitionLane {
     return isNeeded;
   }
 
+  /** The held entry that commits the transaction. A fenced entry commits nothing. */
+  heldCommit(id: string): ArrivingHead | undefined {
+    const { prepared } = this.partition;
+    return this.buffer.heldParts().find(({ commit, dot }) => commit?.id === id && !prepared.isFenced(dot));
+  }
+
+  /** As `CausalBuffer.stateOf`, for the entry that finishes a prepared part. */
+  stateOf(part: RequiredPart): PartState {
+    if (this.#released.has(part.id) || this.partition.prepared.hasFinished(part)) return 'received';
+    if (this.heldCommit(part.id) !== undefined) return 'held';
+    return this.buffer.heldParts().length > 0 ? 'behind' : 'absent';
+  }
+
+  /** Makes a held part ready for the next batch. */
+  release({ commit, dot }: ArrivingHead): void {
+    if (commit !== undefined && !this.partition.prepared.isFenced(dot)) this.#released.add(commit.id);
+    this.buffer.releasePart(dot.origin);
+  }
+
   catchUp(): void {
     this.buffer.advance(this.partition.vector);
   }
@@ -60,9 +81,10 @@ export class PartitionLane {
   /** Marks the lane as busy with the batch until `receiving` settles. */
   follow(batch: Batch<EntryOwner>, receiving: Promise<void>): void {
     this.isReceiving = true;
+    const included = [...this.#released];
     for (const bytes of batch.shares.values()) this.receivingBytes += bytes;
     this.settled = receiving.then(
-      () => this.#received(batch),
+      () => this.#received(batch, included),
       (error: unknown) => this.#fail(error, batch),
     );
   }
@@ -72,7 +94,8 @@ export class PartitionLane {
     release(this.buffer.giveUp());
   }
 
-  #received({ shares }: Batch<EntryOwner>): void {
+  #received({ shares }: Batch<EntryOwner>, commits: readonly string[]): void {
+    for (const id of commits) this.#released.delete(id);
     this.isReceiving = false;
     this.receivingBytes = 0;
     release(shares);

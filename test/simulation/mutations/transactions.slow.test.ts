@@ -21,7 +21,7 @@ const withOneWriter = (swarm: Swarm): Swarm => ({
 
 describe('of transactions across containers', () => {
   test('a region applies each part of a transaction as it comes', async () => {
-    plant('partition/codec/entry.ts', async (original) => ({ ...(await original()), peekParts: () => [] }));
+    plant('partition/codec/entry.ts', async (original) => ({ ...(await original()), peekLinks: () => ({}) }));
     await expectFound(WHOLE, {}, withBank);
   });
 

@@ -1,6 +1,6 @@
-/** Commits writes: one engine transaction for each partition or, in a logged batch, for each shard. */
+/** Commits writes: one engine transaction for each partition or for a whole logged batch. */
 import { assert } from '../../../base/index.ts';
-import { type ItemTransaction, shardFor } from '../../../engine/index.ts';
+import { commitsAcrossShards, type ItemTransaction, shardFor } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { CellTime } from '../../../resource/index.ts';
 import type { BatchType } from '../cql/syntax.ts';
@@ -26,7 +26,7 @@ export interface Mutation extends Guarded {
   apply(writer: PartitionWriter, time: CellTime): void;
 }
 
-/** What a logged batch writes in one shard. */
+/** What a logged batch writes in one transaction. */
 interface BatchPart extends SharedWrite {
   readonly request: Request;
   readonly groups: readonly Group<Mutation>[];
@@ -93,7 +93,7 @@ export async function commitMutations(
   };
   if (groups.length > 1) await rehearse(request, groups, request.options.timestamp ?? now);
   const isJoint = batch === 'logged' && groups.length > 1;
-  const separate = isJoint ? await commitByShard(request, groups, request.options.timestamp ?? now) : groups;
+  const separate = isJoint ? await commitLogged(request, groups, request.options.timestamp ?? now) : groups;
   await forEachPartition(separate, commit);
   return result;
 }
@@ -121,15 +121,16 @@ async function forEachPartition<T>(groups: readonly T[], run: (group: T) => Prom
 }
 
 /**
- * Commits the partitions of each shard in one transaction. Returns those that the caller must commit one by
- * one: a shard's only partition, and partitions that together are too large for one log entry.
+ * Commits the partitions in one transaction or, until all nodes are upgraded, in one for each shard. Returns
+ * those that the caller must commit one by one: a shard's only partition, and partitions that together are too
+ * large for one log entry.
  */
-async function commitByShard(
+async function commitLogged(
   request: Request,
   groups: Group<Mutation>[],
   time: CellTime,
 ): Promise<Group<Mutation>[]> {
-  const { resources } = request.node.context.engine;
+  const { account, resources } = request.node.context.engine;
   const shardOf = (group: Group<Mutation>) => {
     const scope = scopeOf(group);
     return String(shardFor(resources.containerOf(scope.path), scope));
@@ -138,25 +139,27 @@ async function commitByShard(
   const commits = SHARED_COMMITS.get(node) ?? new SharedCommits(commitParts);
   SHARED_COMMITS.set(node, commits);
   const left = await Promise.all(
-    groupBy(groups, shardOf).map(async (ofShard) => {
-      if (ofShard.length === 1) return ofShard;
-      const [first] = ofShard;
-      const { keyspace, name } = first[0].table;
-      // Batches share a commit only if they agree on the schema, the table that is charged, the shard and
-      // `now_in_seconds`.
-      const lane = [
-        node.catalog.version,
-        keyspace.name,
-        name,
-        shardOf(first),
-        request.options.nowSeconds,
-      ].join();
-      const partitions = ofShard.map(([mutation]) => partitionOf(mutation));
-      const submit = () => commits.submit(lane, { request, groups: ofShard, time, partitions });
-      if (!(await request.steps.write(submit, (isCommitted) => isCommitted))) return ofShard;
-      for (const group of ofShard) await sweepAll(request, group);
-      return [];
-    }),
+    (commitsAcrossShards(account) ? [groups as Group<Group<Mutation>>] : groupBy(groups, shardOf)).map(
+      async (together) => {
+        if (together.length === 1) return together;
+        const [first] = together;
+        const { keyspace, name } = first[0].table;
+        // Batches share a commit only if they agree on the schema, the table that is charged, the shards and
+        // `now_in_seconds`.
+        const lane = [
+          node.catalog.version,
+          keyspace.name,
+          name,
+          ...[...new Set(together.map(shardOf))].sort(),
+          request.options.nowSeconds,
+        ].join();
+        const partitions = together.map(([mutation]) => partitionOf(mutation));
+        const submit = () => commits.submit(lane, { request, groups: together, time, partitions });
+        if (!(await request.steps.write(submit, (isCommitted) => isCommitted))) return together;
+        for (const group of together) await sweepAll(request, group);
+        return [];
+      },
+    ),
   );
   return left.flat();
 }

@@ -29,6 +29,7 @@ import { type Assignment, type Edit, Editor, storedValue } from './edits.ts';
 import type { Graph } from './graph.ts';
 import { BIRTH, type ItemKey } from './layout.ts';
 import type { Locks } from './locks.ts';
+import { holdMergeLock, type MergeTask } from './merge-lock.ts';
 import { changedAfterRead, WriteConflict } from './read-set.ts';
 import { tagField } from './type-tags.ts';
 
@@ -99,6 +100,14 @@ export class GraphWriter {
       }
     }
     return results;
+  }
+
+  holdMergeLock<T>(name: string | undefined, task: MergeTask<T>): Promise<T> {
+    return holdMergeLock(
+      { context: this.#context, budget: this.#budget, path: this.#graph.path },
+      name,
+      task,
+    );
   }
 
   /** Creates a vertex, or an edge between `ends`. The assignments may include `id` and `label`. */

@@ -303,10 +303,12 @@ const merge = modulated('(Map | Child | Null)?', ['option'], (step, compiler) =>
     // Equal merges run one at a time: without an id, both would create an element and neither would conflict.
     // A merge with nested writes takes no lock, because they could wait for the same one.
     const keys = hasNestedWrites ? [] : [keyOf([search, source ?? null, sink ?? null])];
-    const found = await run.locks.hold({ purpose: 'merge', path: run.graph.path, keys }, async () => {
-      const matches = await findMatches(frame, isEdge, search, [source, sink]);
-      return matches.length > 0 ? matches : create();
-    });
+    const found = await run.locks.hold({ purpose: 'merge', path: run.graph.path, keys }, () =>
+      run.writer.holdMergeLock(keys[0], async (confirm) => {
+        const matches = await findMatches(frame, isEdge, search, [source, sink]);
+        return matches.length > 0 ? matches : confirm().then(create);
+      }),
+    );
     if (found instanceof Element) return [found];
     const stages = [
       async ([match]: Batch) => [

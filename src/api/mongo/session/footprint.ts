@@ -64,6 +64,14 @@ export class Footprint {
     return [...byShard.values()];
   }
 
+  /** Whether the written documents are in several shards at present. */
+  spansShards({ containers }: AccountState): boolean {
+    const shardOfWrite = ({ collection: { record }, key }: Write): number =>
+      shardOfKey(containers[record.rid] ?? record, key.partitionKey);
+    const first = this.writes[0] && shardOfWrite(this.writes[0]);
+    return this.writes.some((write) => shardOfWrite(write) !== first);
+  }
+
   /**
    * Whether written documents have left the shard that has the snapshot, and are now all in one shard again.
    */

@@ -3,12 +3,15 @@
  * different moments. To open them together, each shard holds back its replies until all have opened, or for
  * at most HOLD_MS. No client can then learn of a write that one shard's snapshot lacks and make a write that
  * another's has, so these shards show one moment. A shard that opens later may not.
+ *
+ * Before the release, the shards also agree on the commits across shards that they show; see required-parts.ts.
  */
 import { type AccountState, clusterVersionOf } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Namespace } from '../catalog/collection.ts';
 import type { Services } from '../operation.ts';
 import { type Anchor, anchorsOf } from './placement.ts';
+import { RequiredParts } from './required-parts.ts';
 
 /**
  * With more shards than this, each opens its snapshot only when it is first read. Exceptions: the client
@@ -77,6 +80,7 @@ export class SnapshotShards {
   readonly #opened = new Map<number, Opened>();
   readonly #together = new Set<number>();
   readonly #entered = new Set<number>();
+  readonly #parts = new RequiredParts();
   #opening: Promise<void> | undefined;
 
   constructor(services: Services, options: ShardsOptions) {
@@ -92,6 +96,11 @@ export class SnapshotShards {
   /** Whether the shards that have been read may show different moments. */
   get isSkewed(): boolean {
     return [...this.#entered].some((shard) => !this.agreesWithFirst(shard));
+  }
+
+  /** The parts of commits across shards that belong to this snapshot, because it shows another part. */
+  get required(): RequiredParts['all'] {
+    return this.#parts.all;
   }
 
   /** Whether the shard shows the same moment as the first shard that was read. */
@@ -160,13 +169,44 @@ export class SnapshotShards {
     for (const shard of awaited) sessions.shards.noteSilent(shard);
     // Ignore late replies: such a shard may have opened its snapshot after another shard's hold was released.
     awaited.clear();
+    await this.#align(endMs);
     for (const shard of shards.keys()) this.#tell(shard, 'releaseReplies');
+  }
+
+  /** Moves snapshots forward until none lacks a part. A shard that fails to is no longer together with the rest. */
+  async #align(endMs: number): Promise<void> {
+    const { engine, runtime } = this.#services;
+    const alignOne = async ([shard, required]: [number, RequiredParts['all']]): Promise<void> => {
+      const { path } = this.#opened.get(shard) ?? {};
+      const aligning =
+        path && engine.items.alignTransaction({ path, shard, transaction: this.#options.id, required });
+      const result = await new Promise<Awaited<typeof aligning>>((resolve) => {
+        const cancel = runtime.after(Math.max(0, endMs - runtime.monotonicMs()), () => resolve(undefined));
+        aligning?.then(resolve, () => resolve(undefined)).finally(cancel);
+      });
+      if (result === undefined || runtime.monotonicMs() >= endMs) this.#together.delete(shard);
+      else this.#parts.note(shard, result.required, required);
+    };
+    for (;;) {
+      const lacking = this.#parts.lackingIn(engine.account, this.#together);
+      if (lacking.size === 0) return;
+      await Promise.all([...lacking].map(alignOne));
+    }
   }
 
   #open(shard: number, { path, epkRange }: Anchor, holdMs?: number): Opened {
     const { id: transaction, lifetimeMs } = this.#options;
     const request = { path, epkRange, transaction, lifetimeMs, ...(holdMs !== undefined && { holdMs }) };
-    const opened = { path, begun: this.#services.engine.items.beginTransaction(request) };
+    const begun = this.#services.engine.items
+      .beginTransaction(request)
+      .then(({ required = [], included = [] }) =>
+        this.#parts.note(
+          shard,
+          required,
+          included.flatMap((at) => required[at] ?? []),
+        ),
+      );
+    const opened = { path, begun };
     this.#opened.set(shard, opened);
     opened.begun.catch(() => this.#opened.delete(shard));
     return opened;

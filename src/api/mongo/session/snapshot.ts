@@ -42,6 +42,11 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
     return this.#shards.isSkewed;
   }
 
+  /** See `SnapshotShards.required`. */
+  get required(): SnapshotShards['required'] {
+    return this.#shards.required;
+  }
+
   /**
    * Makes the command read from this snapshot. The first command fixes the snapshot's moment, even if its
    * collection does not exist.

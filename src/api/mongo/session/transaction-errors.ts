@@ -1,5 +1,6 @@
-/** The errors of transactions, and the check that a transaction writes to only one shard. */
+/** The errors of transactions, and the check that two writes can commit together. */
 import { isGathering, rangeIdOf } from '../../../account/index.ts';
+import { commitsAcrossShards, type Engine, haveOneWriteRegion } from '../../../engine/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
 import { MongoError } from '../bson/index.ts';
 import { type Collection, type DocumentKey, nameOf } from '../catalog/collection.ts';
@@ -38,7 +39,12 @@ export function requireOneCommit({ services }: Operation, first: DocumentPlace, 
       'Under --strict, a transaction can write to one collection only, and to one value of its shard key.',
     );
   const [a, b] = [first.collection, next.collection];
-  if (shardOfPlace(first) === shardOfPlace(next)) return;
+  if (mayCommitTogether(services.engine, first, next)) return;
+  if (commitsAcrossShards(services.engine.account))
+    throw new MongoError(
+      'WriteConflict',
+      'The shards of the transaction have different write regions after a failover. Retry once that has ended.',
+    );
   const isOneDatabase = a.record.databaseRid === b.record.databaseRid && !a.shardKey && !b.shardKey;
   if (isOneDatabase && isGathering(services.engine.account, a.record.databaseRid))
     throw new MongoError('WriteConflict', 'The database is moving to another shard: retry the transaction.');
@@ -47,8 +53,15 @@ export function requireOneCommit({ services }: Operation, first: DocumentPlace, 
     const part = range === undefined ? '' : `range ${range} of `;
     return `${part}${nameOf(one.collection.path)} is in shard ${shardOfPlace(one)}`;
   };
-  const problem = `A transaction writes to one shard, but ${describe(first)} and ${describe(next)}.`;
+  const problem = `Until all nodes are upgraded, a transaction writes to one shard, but ${describe(first)} and ${describe(next)}.`;
   throw new MongoError('OperationNotSupportedInTransaction', `${problem} ${remedy(first, next)}`);
+}
+
+export function mayCommitTogether(engine: Engine, a: DocumentPlace, b: DocumentPlace): boolean {
+  const shards = [shardOfPlace(a), shardOfPlace(b)];
+  return (
+    shards[0] === shards[1] || (commitsAcrossShards(engine.account) && haveOneWriteRegion(engine, shards))
+  );
 }
 
 function isSamePartition(a: DocumentPlace, b: DocumentPlace): boolean {
@@ -58,7 +71,7 @@ function isSamePartition(a: DocumentPlace, b: DocumentPlace): boolean {
   );
 }
 
-export function shardOfPlace({ collection, key }: DocumentPlace): number {
+function shardOfPlace({ collection, key }: DocumentPlace): number {
   return shardOfKey(collection.record, key.partitionKey);
 }
 

@@ -3,7 +3,14 @@
  * their locks, so that its indexes serve the transaction's queries.
  */
 
-import { type Change, isOverload, type JointResult, type PartitionScope } from '../../../engine/index.ts';
+import {
+  type Change,
+  commitAcrossShards,
+  commitsAcrossShards,
+  isOverload,
+  type JointResult,
+  type PartitionScope,
+} from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { type Doc, doc, fromItemText, MongoError } from '../bson/index.ts';
 import type { Collection, Creation } from '../catalog/collection.ts';
@@ -18,9 +25,9 @@ import { Footprint, fingerprintOf, nameOf, type ShardReads, type Write } from '.
 import { Snapshot } from './snapshot.ts';
 import {
   type DocumentPlace,
+  mayCommitTogether,
   noSuchTransaction,
   requireOneCommit,
-  shardOfPlace,
   skewedReads,
   snapshotLost,
   writeConflict,
@@ -128,15 +135,15 @@ export class Transaction {
   }
 
   /**
-   * Stages `#idleUpdates`. It drops those outside the transaction's shard: a no-op must not make the
-   * transaction fail.
+   * Stages `#idleUpdates`. It drops those that cannot commit with the first write: a no-op must not make
+   * the transaction fail.
    */
   async #stageIdleUpdates(operation: Operation, names: readonly string[]): Promise<void> {
     const updates = names.flatMap((name) => this.#idleUpdates.get(name) ?? []);
     for (const name of names) this.#idleUpdates.delete(name);
     for (const update of updates) {
       const first = this.#firstWrite ?? this.#footprint.writes[0] ?? update;
-      if (shardOfPlace(first) === shardOfPlace(update)) await this.#stage(operation, update);
+      if (mayCommitTogether(operation.services.engine, first, update)) await this.#stage(operation, update);
     }
   }
 
@@ -217,8 +224,9 @@ export class Transaction {
    */
   async #validate({ services: { engine } }: Operation): Promise<void> {
     if (!this.#tracksReads) throw skewedReads();
+    const { required } = this.#snapshot;
     const ask = (request: ShardReads): Promise<unknown> =>
-      engine.items.validateTransaction({ ...request, transaction: this.#snapshot.id });
+      engine.items.validateTransaction({ ...request, transaction: this.#snapshot.id, required });
     try {
       await Promise.all(this.#footprint.readsByShard().map(ask));
     } catch (error) {
@@ -234,13 +242,11 @@ export class Transaction {
       first.collection,
       first.collection.target(first.key, RetryableStatement.of(operation, 0)?.key),
     );
-    const request = { ...target, transaction: this.#snapshot.id, reads: [] };
+    const spansShards = this.#tracksReads && this.#footprint.spansShards(engine.account);
     try {
-      const { charge, parts } = await engine.items.commitTransaction(request).catch((error: unknown) => {
-        const isLost = isEngineError(error, 'PreconditionFailed');
-        if (!isLost || !this.#footprint.hasMoved(engine.account)) throw error;
-        return this.#commitAfterMove(operation, target);
-      });
+      const { charge, parts } = await (spansShards
+        ? this.#commitAcrossShards(operation, target)
+        : this.#commitInShard(operation, target));
       operation.charge += charge;
       for (const { scope, head } of parts) operation.recordWrite(scope, head);
     } catch (error) {
@@ -248,6 +254,35 @@ export class Transaction {
       const isConflict =
         isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch') || isOverload(error);
       throw isConflict ? writeConflict() : error;
+    }
+  }
+
+  #commitInShard(operation: Operation, first: PartitionScope): Promise<JointResult> {
+    const { engine } = operation.services;
+    const writeCount = this.#footprint.writes.length;
+    const request = { ...first, transaction: this.#snapshot.id, reads: [], writeCount };
+    return engine.items.commitTransaction(request).catch((error: unknown) => {
+      const isLost = isEngineError(error, 'PreconditionFailed');
+      if (!isLost || !this.#footprint.hasMoved(engine.account)) throw error;
+      return this.#commitAfterMove(operation, first);
+    });
+  }
+
+  async #commitAcrossShards(
+    { services: { engine } }: Operation,
+    first: PartitionScope,
+  ): Promise<JointResult> {
+    // A move has separated the documents.
+    if (!commitsAcrossShards(engine.account)) throw writeConflict();
+    const writes = this.#footprint.writes.map(({ collection, key }) => collection.target(key));
+    try {
+      return await commitAcrossShards(engine, { ...first, transaction: this.#snapshot.id, writes });
+    } catch (error) {
+      // The shards find the outcome by themselves, and the driver asks for it by repeating the commit.
+      if (isEngineError(error, 'RequestTimeout'))
+        throw new MongoError('HostUnreachable', (error as Error).message);
+      const isTransient = isEngineError(error, 'ServiceUnavailable', 'PartitionKeyRangeGone', 'RetryWith');
+      throw isTransient ? writeConflict() : error;
     }
   }
 

@@ -1,0 +1,154 @@
+/**
+ * A `transactMany` whose logical partitions lie in several shards. It is an open transaction: it locks the
+ * items that the callback uses, reads them, runs the callback here, and commits its writes in two phases.
+ */
+import { DatabaseError } from '../../errors/index.ts';
+import { etagWithin, timeOfEtag } from '../../resource/index.ts';
+import { type Runtime, sleep } from '../../runtime/index.ts';
+import type { Item, ItemTransaction } from '../model-operations.ts';
+import { isOverload, overloaded } from '../requests/overload.ts';
+import type { JointResult, JointScope, LogicalPartition, UnstagedWrite } from '../transaction-operations.ts';
+import {
+  type Coordinated,
+  commitAcrossShards,
+  demandOneWriteRegion,
+} from '../transactions/cross-shard-commit.ts';
+import { demandFit } from './message-size.ts';
+import { shardFor } from './shard-router.ts';
+
+/** The share of the operation timeout during which it begins new attempts. */
+const RETRY_SHARE = 0.8;
+const BACKOFF_MS_MAX = 20;
+
+type Body = (parts: readonly ItemTransaction[]) => void;
+
+export interface CrossShardOptions {
+  readonly runtime: Runtime;
+  readonly engine: Coordinated;
+  readonly operationTimeoutMs: number;
+}
+
+/** One run of the callback. Items that were not read yet count as absent, and are listed in `missing`. */
+interface Run {
+  readonly missing: { readonly part: number; readonly id: string }[];
+  readonly writes: UnstagedWrite[];
+  thrown?: { readonly error: unknown };
+}
+
+/** The items that were read, for each logical partition by id. */
+type Known = readonly Map<string, Item | undefined>[];
+
+/** The written items that the callback gets have no etag or time. */
+export async function transactAcrossShards(
+  options: CrossShardOptions,
+  scope: JointScope,
+  body: Body,
+): Promise<JointResult> {
+  const { runtime, operationTimeoutMs } = options;
+  const endMs = (scope.requestedAtMs ?? runtime.monotonicMs()) + operationTimeoutMs * RETRY_SHARE;
+  const places = [scope, ...scope.others].map(({ path, partitionKey }) => ({ path, partitionKey }));
+  for (;;) {
+    try {
+      return await attempt(options, places, body);
+    } catch (error) {
+      if (!isContention(error)) throw error;
+    }
+    if (runtime.monotonicMs() >= endMs) throw overloaded('contention', BACKOFF_MS_MAX);
+    await sleep(runtime, runtime.random() * BACKOFF_MS_MAX);
+  }
+}
+
+function isContention(error: unknown): boolean {
+  const codes = ['PreconditionFailed', 'RetryWith', 'PartitionKeyRangeGone'];
+  return isOverload(error) || (error instanceof DatabaseError && codes.includes(error.code));
+}
+
+async function attempt(
+  options: CrossShardOptions,
+  places: readonly LogicalPartition[],
+  body: Body,
+): Promise<JointResult> {
+  const { runtime, engine, operationTimeoutMs: lifetimeMs } = options;
+  const { items, resources } = engine;
+  const transaction = runtime.uuid();
+  const shards = places.map((place) => shardFor(resources.containerOf(place.path), place));
+  demandOneWriteRegion(engine, shards);
+  const known: Known = places.map(() => new Map());
+  const entered: { readonly path: LogicalPartition['path']; readonly shard: number }[] = [];
+  try {
+    let run = runOnce(places, known, body);
+    let result: JointResult | undefined;
+    // Every caller locks the shards in the same order, so waiting for a lock cannot deadlock.
+    for (const shard of [...new Set(shards)].sort((a, b) => a - b)) {
+      const place = places[shards.indexOf(shard)] as LogicalPartition;
+      const locks = run.missing.flatMap(({ part, id }) =>
+        shards[part] === shard ? { ...(places[part] as LogicalPartition), id } : [],
+      );
+      entered.push({ path: place.path, shard });
+      result = { ...(await items.beginTransaction({ ...place, transaction, lifetimeMs, locks })), parts: [] };
+    }
+    for (; run.missing.length > 0; run = runOnce(places, known, body))
+      await readMissing(engine, transaction, { places, known, missing: run.missing });
+    if (run.thrown !== undefined) throw run.thrown.error;
+    if (run.writes.length === 0) return result as JointResult;
+    demandFit(run.writes.map(({ change }) => (change.kind === 'put' ? change.body : undefined)));
+    return await commitAcrossShards(engine, { transaction, writes: run.writes });
+  } finally {
+    // A shard that misses this call frees the transaction when its lifetime ends.
+    for (const shard of entered) items.endTransaction({ ...shard, transaction }).catch(() => undefined);
+  }
+}
+
+function runOnce(places: readonly LogicalPartition[], known: Known, body: Body): Run {
+  const run: Run = { missing: [], writes: [] };
+  const parts = places.map((place, part): ItemTransaction => {
+    const visible = new Map(known[part]);
+    const get = (id: string): Item | undefined => {
+      if (!visible.has(id)) run.missing.push({ part, id });
+      visible.set(id, visible.get(id));
+      return visible.get(id);
+    };
+    return {
+      get,
+      write(id, change) {
+        const current = get(id);
+        if (change.kind === 'keep') return current;
+        run.writes.push({ ...place, id, change });
+        visible.set(id, change.kind === 'put' ? { body: change.body, etag: '', time: 0 } : undefined);
+        return visible.get(id);
+      },
+    };
+  });
+  try {
+    body(parts);
+  } catch (error) {
+    run.thrown = { error };
+  }
+  return run;
+}
+
+async function readMissing(
+  { items }: Coordinated,
+  transaction: string,
+  { places, known, missing }: Pick<Run, 'missing'> & { places: readonly LogicalPartition[]; known: Known },
+): Promise<void> {
+  const byContainer = new Map<string, Run['missing']>();
+  for (const one of missing) {
+    const name = JSON.stringify(places[one.part]?.path);
+    const group = byContainer.get(name) ?? [];
+    byContainer.set(name, group);
+    group.push(one);
+    known[one.part]?.set(one.id, undefined);
+  }
+  const read = async (group: Run['missing']): Promise<void> => {
+    const keys = group.map(({ part, id }) => ({ ...(places[part] as LogicalPartition), id }));
+    const { path } = keys[0] as LogicalPartition;
+    const { rows, keyIndexes } = await items.readMany({ path, transaction, keys });
+    for (const [at, body] of rows.entries()) {
+      const { part, id } = group[keyIndexes[at] as number] as Run['missing'][number];
+      const etag = etagWithin(body) ?? '';
+      known[part]?.set(id, { body, etag, time: timeOfEtag(etag) });
+    }
+  };
+  await Promise.all([...byContainer.values()].map(read));
+}

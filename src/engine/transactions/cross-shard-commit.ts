@@ -1,0 +1,149 @@
+/**
+ * The coordinator of a commit across shards (decision 196). It has no log of its own: the transaction is
+ * committed once every shard has logged its prepare entries, and the shards finish it if the coordinator fails.
+ */
+import {
+  type AccountState,
+  clusterVersionOf,
+  familyOf,
+  type PartitionRecord,
+  regionServing,
+  shardOf,
+} from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { CommitDecision, Participant, Vote } from '../../partition/index.ts';
+import { partitionKeyRange } from '../../resource/index.ts';
+import type { Engine } from '../engine.ts';
+import type {
+  FinishRequest,
+  JointResult,
+  LogicalPartition,
+  PrepareRequest,
+  UnstagedWrite,
+} from '../transaction-operations.ts';
+
+/** From this cluster version on, every node can read the entries of a commit across shards. */
+const TWO_PHASE_VERSION = 2;
+
+export type Coordinated = Pick<Engine, 'account' | 'region' | 'items'> & {
+  readonly resources: Pick<Engine['resources'], 'containerOf'>;
+};
+
+export interface CrossShardCommit extends Pick<PrepareRequest, 'transaction' | 'retry' | 'afterTime'> {
+  /** One for each staged write, or else the writes that the shards have yet to stage. */
+  readonly writes: readonly LogicalPartition[] | readonly UnstagedWrite[];
+}
+
+/** The writes in one shard. */
+interface Share {
+  readonly writes: (LogicalPartition | UnstagedWrite)[];
+  /** One logical partition of each physical one. */
+  readonly places: Map<PartitionRecord, LogicalPartition>;
+}
+
+export function commitsAcrossShards(account: AccountState): boolean {
+  return clusterVersionOf(account) >= TWO_PHASE_VERSION;
+}
+
+/** False after a failover of only some shards. One region must decide the whole transaction. */
+export function haveOneWriteRegion(
+  { account, region }: Pick<Engine, 'account' | 'region'>,
+  shards: Iterable<number>,
+): boolean {
+  return new Set([...shards].map((shard) => regionServing(account, shard, region))).size <= 1;
+}
+
+/** @throws DatabaseError `ServiceUnavailable` unless `haveOneWriteRegion`. */
+export function demandOneWriteRegion(engine: Coordinated, shards: Iterable<number>): void {
+  if (!haveOneWriteRegion(engine, shards))
+    throw new DatabaseError(
+      'ServiceUnavailable',
+      'The shards of the transaction have different write regions.',
+    );
+}
+
+export function decisionOf(votes: readonly Vote[]): CommitDecision {
+  return {
+    order: Math.max(0, ...votes.map(({ proposal }) => proposal)),
+    parts: votes.flatMap(({ parts }) => parts),
+  };
+}
+
+/**
+ * Commits an open transaction in all shards that it writes to, or in none.
+ * @throws DatabaseError `RequestTimeout` if the outcome is unknown. After any other, nothing was written.
+ */
+export async function commitAcrossShards(
+  engine: Coordinated,
+  commit: CrossShardCommit,
+): Promise<JointResult> {
+  const { items } = engine;
+  const { transaction, retry, afterTime } = commit;
+  const { shares, participants } = divide(engine, commit.writes);
+  demandOneWriteRegion(engine, shares.keys());
+  const finish = (outcome: Pick<FinishRequest, 'outcome' | 'isTentative'>) =>
+    [...shares.values()].map(({ places }) => {
+      const all = [...places.values()];
+      return items.finishTransaction({
+        ...(all[0] as LogicalPartition),
+        transaction,
+        places: all,
+        ...outcome,
+      });
+    });
+  const answers = await Promise.allSettled(
+    [...shares.values()].map(({ writes, places }) => {
+      const unstaged = writes.filter((write) => 'change' in write);
+      const [first] = places.values();
+      const request = { transaction, retry, afterTime, participants, writeCount: writes.length, unstaged };
+      return items.prepareTransaction({ ...(first as LogicalPartition), ...request });
+    }),
+  );
+  const errors = answers.flatMap((answer): unknown[] =>
+    answer.status === 'rejected' ? [answer.reason] : [],
+  );
+  if (errors.length > 0) {
+    const refusal = errors.find((error) => error instanceof DatabaseError && error.code !== 'RequestTimeout');
+    // The shards need not hear this: each asks the others after a second.
+    await Promise.allSettled(finish({ outcome: refusal === undefined ? undefined : 'abort' }));
+    throw refusal ?? errors[0];
+  }
+  const prepared = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []));
+  const outcome = decisionOf(prepared.map(({ vote }) => vote));
+  try {
+    if (prepared.some(({ isFinal }) => !isFinal)) await Promise.all(finish({ outcome, isTentative: true }));
+    const results = await Promise.all(finish({ outcome }));
+    const charge = prepared.reduce((sum, one) => sum + one.charge, 0);
+    const parts = results.flatMap((result) => result.parts);
+    // A client waits for an event at or after the commit's time, so that is the time of the earliest part.
+    const time = Math.min(...parts.map(({ head }) => head.time ?? 0)) || undefined;
+    const timed = parts.map(({ scope, head }) => ({ scope, head: { ...head, time } }));
+    return { ...(results[0] as JointResult), charge, parts: timed };
+  } catch (error) {
+    if (!(error instanceof DatabaseError)) throw error;
+    const message = `Not every shard has confirmed the transaction, which may still commit: ${error.message}`;
+    throw new DatabaseError('RequestTimeout', message, { cause: error });
+  }
+}
+
+function divide(
+  { resources }: Coordinated,
+  writes: CrossShardCommit['writes'],
+): { readonly shares: Map<number, Share>; readonly participants: Participant[] } {
+  const shares = new Map<number, Share>();
+  const participants: Participant[] = [];
+  for (const write of writes) {
+    const { path, partitionKey, intendedContainerRid } = write;
+    const container = resources.containerOf(path);
+    const epk = partitionKeyRange(container.definition.partitionKey, partitionKey).min;
+    const record = container.partitions.find(({ range }) => epk < range.max) as PartitionRecord;
+    const shard = shardOf(container, record);
+    const share: Share = shares.get(shard) ?? { writes: [], places: new Map() };
+    shares.set(shard, share);
+    share.writes.push(write);
+    if (share.places.has(record)) continue;
+    share.places.set(record, { path, partitionKey, ...(intendedContainerRid && { intendedContainerRid }) });
+    participants.push({ family: familyOf(record), first: epk, last: epk, shard });
+  }
+  return { shares, participants };
+}

@@ -1,0 +1,58 @@
+/** The step that commits or aborts a shard's prepared parts of one transaction. */
+import type { HybridTime } from '../../causality/index.ts';
+import { type CommitDecision, itemKey, JointCommit, type PartitionWriter } from '../../partition/index.ts';
+import { pointRange } from '../../resource/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+import type { Change } from '../model-operations.ts';
+import { ModelTransaction } from '../models/model-transaction.ts';
+import type { PreparedScope, PreparedWrite, PreparedWrites } from './prepared-writes.ts';
+
+export interface OpenPart {
+  readonly handle: ContainerHandle;
+  readonly partition: PartitionWriter;
+  readonly prepared: PreparedWrites;
+}
+
+export interface Finished {
+  /** The time of the entries. */
+  readonly time: HybridTime | undefined;
+  readonly durable: Promise<unknown>;
+}
+
+/** Aborts if there is no decision. The writes were checked when they were prepared, so this cannot fail. */
+export function finishParts(
+  id: string,
+  parts: readonly OpenPart[],
+  decision: CommitDecision | undefined,
+): Finished {
+  const joint = new JointCommit();
+  for (const part of parts) {
+    const { partition, prepared } = part;
+    // A child of a split has its parent's whole part, and logs the outcome even if no write is its own.
+    const { epk } = prepared.scopes[0] as PreparedScope;
+    joint.join(partition, epk, pointRange(epk));
+    if (decision !== undefined) repeatWrites(joint, part);
+  }
+  const durable = joint.finish(decision ? { phase: 'commit', id, ...decision } : { phase: 'abort', id });
+  return { time: joint.time, durable };
+}
+
+function repeatWrites(joint: JointCommit, { handle, partition, prepared }: OpenPart): void {
+  const targets = prepared.scopes.map(({ partitionKey, epk }) => {
+    if (!partition.holds(itemKey(epk, ''))) return undefined;
+    const inner = joint.join(partition, epk, pointRange(epk));
+    inner.allowsDuplicates = true;
+    const scope = { partitionKey, retry: prepared.retry };
+    return new ModelTransaction(handle, scope, inner, (step) => joint.noteStep(partition, step));
+  });
+  for (const write of prepared.writes) {
+    const target = targets[write.scope];
+    target?.write(write.id, changeOf(write, target.get(write.id) !== undefined));
+  }
+}
+
+/** An item may have expired since the prepare. Its update then has no base, and becomes a full write. */
+function changeOf({ change, hasItem }: PreparedWrite, hasItemNow: boolean): Change {
+  if (hasItem === hasItemNow || change.kind === 'delete') return change;
+  return change.kind === 'keep' ? { kind: 'keep' } : { ...change, edits: undefined, program: undefined };
+}

@@ -1,0 +1,123 @@
+/** The operations by which a coordinator prepares and finishes a transaction in one shard. */
+import { assert } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { PartitionWriter, Vote } from '../../partition/index.ts';
+import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
+import { throughSplits } from '../catalog/region-partitions.ts';
+import { headOf } from '../consistency/request-gate.ts';
+import type { ResultHead } from '../engine.ts';
+import type { EngineOptions } from '../engine-options.ts';
+import type { ModelWritesOptions } from '../models/model-writes.ts';
+import type {
+  FinishRequest,
+  JointResult,
+  PrepareRequest,
+  PrepareResult,
+  TransactionOperations,
+} from '../transaction-operations.ts';
+import type { CommitRecovery } from './commit-recovery.ts';
+import type { Finished } from './finish-parts.ts';
+import type { JointStep } from './joint-writes.ts';
+import type { OpenTransactions } from './open-transactions.ts';
+import type { PreparedTransactions } from './prepared-transactions.ts';
+import { encodePreparedWrites, type PreparedWrites } from './prepared-writes.ts';
+
+export interface TwoPhaseOptions
+  extends ModelWritesOptions,
+    Pick<EngineOptions, 'gate' | 'operationTimeoutMs'> {
+  readonly transactions: OpenTransactions;
+  readonly prepared: PreparedTransactions;
+  readonly recovery: CommitRecovery;
+}
+
+/** The steps of a transaction within one shard. `commitBy` ends with the given step in place of a commit. */
+interface ShardSteps extends Pick<TransactionOperations, 'stage'> {
+  commitBy(request: PrepareRequest, end: (step: JointStep) => Promise<unknown>): Promise<JointResult>;
+}
+
+/** See `TransactionOperations.prepareTransaction`. */
+export async function prepareTransaction(
+  { gate, transactions, prepared }: TwoPhaseOptions,
+  steps: ShardSteps,
+  request: PrepareRequest,
+): Promise<PrepareResult> {
+  const { transaction: id, participants, unstaged, retry } = request;
+  for (const { change, ...target } of unstaged) await steps.stage({ ...target, transaction: id }, change);
+  const { writes } = transactions.get(id);
+  let vote: Vote | undefined;
+  const { parts: _parts, ...head } = await steps.commitBy(request, ({ joint, places, claimants }) => {
+    const writesOf = (partition: PartitionWriter): Buffer => {
+      const own = [...places.entries()].filter(([, place]) => place.partition === partition);
+      const indexes = new Map(own.map(([index], at) => [index, at]));
+      const stored: PreparedWrites = {
+        containerRid: own[0]?.[1].handle.record.rid ?? '',
+        retry,
+        scopes: own.map(([index, { scope, epk }]) => ({
+          partitionKey: scope.partitionKey,
+          epk,
+          taken: claimants[index]?.transaction.taken() ?? [],
+        })),
+        writes: writes.flatMap((write) => {
+          const scope = indexes.get(write.scope);
+          return scope === undefined ? [] : { ...write, scope };
+        }),
+      };
+      return encodePreparedWrites(stored);
+    };
+    const logged = joint.prepare({ id, participants, proposal: prepared.propose(), writesOf });
+    vote = logged.vote;
+    prepared.follow(id);
+    return logged.durable;
+  });
+  if (vote === undefined) throw new DatabaseError('RequestTimeout', 'The transaction has committed before.');
+  return { ...head, vote, isFinal: gate.kind !== 'strong' };
+}
+
+/** See `TransactionOperations.finishTransaction`. */
+export async function finishTransaction(
+  options: TwoPhaseOptions,
+  request: FinishRequest,
+): Promise<JointResult> {
+  const { prepared, recovery, operationTimeoutMs } = options;
+  const { transaction: id, outcome, isTentative } = request;
+  const transaction = prepared.get(id);
+  let finished: Finished | undefined;
+  if (transaction !== undefined) {
+    if (outcome === undefined) recovery.recover(transaction);
+    else if (outcome === 'abort') prepared.decide(transaction, outcome);
+    else if (isTentative) prepared.raise(transaction, outcome.order);
+    else {
+      const ending = prepared.awaitEnd(transaction, operationTimeoutMs);
+      prepared.decide(transaction, outcome);
+      finished = await ending;
+      if (transaction.outcome === 'abort') finished = undefined;
+    }
+  }
+  const isProven = typeof outcome !== 'object' || finished !== undefined || (isTentative && transaction);
+  const parts = await Promise.all(
+    request.places.map((scope) =>
+      throughSplits(async () => {
+        const { partition, head } = await settledPlace(options, scope);
+        // The shard has finished the transaction by itself, or a failover has given it to another region.
+        if (!isProven && !partition.applied.twoPhase.committed.some((one) => one.id === id))
+          throw new DatabaseError('RequestTimeout', 'The shard no longer has the prepared transaction.');
+        return { scope, head: { ...head, time: finished?.time } };
+      }),
+    ),
+  );
+  assert(parts[0] !== undefined, 'a shard of a transaction has a write');
+  // An abort reveals nothing, so it waits for no other region.
+  return { ...parts[0].head, parts: typeof outcome === 'object' ? parts : [] };
+}
+
+async function settledPlace(
+  { directory, containers, items }: TwoPhaseOptions,
+  scope: FinishRequest['places'][number],
+): Promise<{ readonly partition: PartitionWriter; readonly head: ResultHead }> {
+  const handle = items.owner(scope.path, scope);
+  const record = partitionFor(handle, effectiveKeyOf(handle, scope.partitionKey));
+  const partition = await containers.partition(handle, record);
+  const { lsn, time: lastTime } = partition.applied;
+  await partition.settled(lsn);
+  return { partition, head: { ...headOf(directory.state, handle, record, partition, 0, lsn), lastTime } };
+}
