@@ -332,7 +332,7 @@ export interface AccountState {
   readonly retiredOrigins: readonly Origin[];
   /**
    * In a restored account: the origins that served at the restored time. The first region finishes the
-   * transactions that they had prepared (decision 196).
+   * transactions that they had prepared (decision 197).
    */
   readonly restoredOrigins?: readonly Origin[];
   /** The next unused database, partition, offer, origin and script numbers. */

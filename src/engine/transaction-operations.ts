@@ -1,4 +1,4 @@
-/** Transactions over several logical partitions: of one shard (decision 133), or of several (decision 196). */
+/** Transactions over several logical partitions: of one shard (decision 133), or of several (decision 197). */
 import type { CommitDecision, Participant, RequiredPart, RetryKey, Vote } from '../partition/index.ts';
 import type { EpkRange, PartitionKey } from '../resource/index.ts';
 import type { ContainerPath, FeedResult, RequestContext, ResultHead } from './engine.ts';

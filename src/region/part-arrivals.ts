@@ -1,5 +1,5 @@
 /**
- * Keeps a commit across shards whole in the regions that receive it (decision 196). Each shard replicates by
+ * Keeps a commit across shards whole in the regions that receive it (decision 197). Each shard replicates by
  * itself, so it holds its part until the region's other shards say that they hold theirs. A seed or a crash can
  * still leave one behind. So a shard also tells the others which parts its commits require, until they have them.
  */

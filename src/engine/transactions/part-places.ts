@@ -1,4 +1,4 @@
-/** Finds the partitions that hold the parts of a cross-partition transaction (decisions 133 and 196). */
+/** Finds the partitions that hold the parts of a cross-partition transaction (decisions 133 and 197). */
 
 import {
   type AccountState,

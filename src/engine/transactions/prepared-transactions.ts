@@ -1,5 +1,5 @@
 /**
- * A shard's side of commits across shards (decision 196): the transactions that it has prepared and must
+ * A shard's side of commits across shards (decision 197): the transactions that it has prepared and must
  * finish. The partitions' logs hold all of that state, and this class is rebuilt from them whenever it changes.
  *
  * Commits are applied in one global order, by Skeen's algorithm. Each shard proposes a number above all that

@@ -1,4 +1,4 @@
-/** What a partition logs and stores for the transactions that commit across shards (decision 196). */
+/** What a partition logs and stores for the transactions that commit across shards (decision 197). */
 import type { ByteReader, ByteWriter } from '../../base/index.ts';
 import type { ItemKey } from './item-key.ts';
 import type { JointPart, OtherPart } from './joint-record.ts';

@@ -1,7 +1,7 @@
 /**
  * A transaction over logical partitions of one shard (decision 133). It is begun, filled and committed in one
  * synchronous step. Each physical partition gets one entry. All entries share a timestamp and a group commit.
- * For a transaction across shards (decision 196), one instance prepares the writes, and another applies them.
+ * For a transaction across shards (decision 197), one instance prepares the writes, and another applies them.
  */
 import { assert } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';

@@ -2,7 +2,7 @@
  * A seed, or a part that was applied ahead of a seed, can give a region half of a transaction (decision 133).
  * Each partition knows the other parts of its transactions, so the region can tell which it lacks. It does
  * not serve their partitions until they come, from whichever region. The region's other shards tell it the
- * parts that their transactions have in this shard (decision 196).
+ * parts that their transactions have in this shard (decision 197).
  */
 import type { AccountState } from '../../account/index.ts';
 import { holdsPart, lackersOf, partitionsOfPart } from '../../engine/index.ts';

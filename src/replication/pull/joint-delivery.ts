@@ -1,7 +1,7 @@
 /**
  * Replication is by partition, so the entries (*parts*) of one transaction arrive separately (decision 133).
  * Each is held until all are deliverable; then their partitions receive them in one step and one group
- * commit. A transaction across shards (decision 196) also waits until the region's other shards hold their
+ * commit. A transaction across shards (decision 197) also waits until the region's other shards hold their
  * parts. Each shard logged such transactions in one global order, so the waits form no cycle.
  */
 import { assert } from '../../base/index.ts';

@@ -346,21 +346,14 @@ describe.each([3, 9])('transactions over %i shards', (shards) => {
       expect(await find('s', { filter: { n: 1 } })).toHaveLength(16);
     }));
 
-  test('a write to a second shard is refused, with the move that makes it possible', () =>
-    play(plan, async ({ run, find, shardOfKey, manage }) => {
+  test('a transaction writes to all shards', () =>
+    play(plan, async ({ run, find }) => {
       await spread(run).then(() => fill(run));
-      const keys = apart(shardOfKey);
-      const transfer = async () => {
-        const statement = transactionOf(run);
-        for (const k of keys) await statement(add({ _id: k, k }));
-        await statement({ commitTransaction: 1 });
-      };
-      const { code, errmsg } = await outcomeOf(transfer());
-      expect([code, await find('s', { filter: { n: 1 } })]).toEqual([263, []]);
-      const [, range, shard] = /orrery move mongo\/s --range (\d+) --shard (\d+)$/.exec(errmsg);
-      await manage('/move', { range, shard: Number(shard) });
-      await transfer();
-      expect(await find('s', { filter: { n: 1 } })).toHaveLength(2);
+      const statement = transactionOf(run);
+      await statement({ update: 's', updates: [{ q: {}, u: { $inc: { n: 1 } }, multi: true }] });
+      expect(await find('s', { filter: { n: 1 } })).toEqual([]);
+      await statement({ commitTransaction: 1 });
+      expect(await find('s', { filter: { n: 1 } })).toHaveLength(KEYS.length);
     }));
 
   test('two transactions that read what the other writes, in another shard, both commit', () =>

@@ -12,9 +12,13 @@ vi.spyOn(API_LOADERS, 'mongo').mockImplementation(async () => create);
 
 let sessions = 0;
 
-export function connectTo(cluster: SimulatedCluster, node: string, key = KEY) {
+export function endpointOf(cluster: SimulatedCluster, node: string, api: string) {
   const apis = cluster.running.get(node).node.router.apis();
-  return connectMongo({ connect: () => new MemoryConnection((one) => apis.accept('mongo', one)) }, key);
+  return { connect: () => new MemoryConnection((one) => apis.accept(api, one)) };
+}
+
+export function connectTo(cluster: SimulatedCluster, node: string, key = KEY) {
+  return connectMongo(endpointOf(cluster, node, 'mongo'), key);
 }
 
 /** Each call of the result is one statement of a new transaction. */

@@ -70,30 +70,18 @@ test.each([
   }),
 );
 
-test('a write to a second shard is refused with the command that brings the collections together', () =>
+test('a transaction writes to databases in different shards, and creates a collection', () =>
   play(3, 'Session', async (cluster) => {
     await cluster.manage('B1', 'PATCH', '/account', { balancing: false });
     const { run, find, begin } = await connect(cluster);
-    for (const [insert, $db] of [
-      ['x', 'mongo'],
-      ['y', 'other'],
-    ])
-      await run({ insert, documents: [{ _id: 1, n: 0 }], $db });
+    await run({ insert: 'x', documents: [{ _id: 1, n: 0 }] });
     await cluster.sleep(1_000);
-    const transfer = async () => {
-      const statement = begin();
-      await statement(add('x', 1));
-      await statement({ ...add('y', 1), $db: 'other' });
-      await statement({ commitTransaction: 1 });
-    };
-    const shard = shardOf(cluster, 'x');
-    const errmsg = expect.stringContaining(`orrery move other/y --shard ${shard}`);
-    await expect(transfer()).rejects.toMatchObject({ code: 263, errmsg });
-    expect(await find('x')).toEqual([{ _id: 1, n: 0 }]);
-    await move(cluster, 'other/y', shard);
-    await cluster.sleep(1_000);
-    await transfer();
-    expect(await find('x')).toEqual([{ _id: 1, n: 1 }]);
+    const statement = begin();
+    await statement(add('x', 1));
+    await statement({ insert: 'y', documents: [{ _id: 1 }], $db: 'other' });
+    await statement({ commitTransaction: 1 });
+    expect(shardOf(cluster, 'y')).not.toBe(shardOf(cluster, 'x'));
+    expect([await find('x'), await find('y', { $db: 'other' })]).toEqual([[{ _id: 1, n: 1 }], [{ _id: 1 }]]);
   }));
 
 test('a commit after a move validates what was written, and applies all writes', () =>

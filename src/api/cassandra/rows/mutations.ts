@@ -122,8 +122,8 @@ async function forEachPartition<T>(groups: readonly T[], run: (group: T) => Prom
 
 /**
  * Commits the partitions in one transaction or, until all nodes are upgraded, in one for each shard. Returns
- * those that the caller must commit one by one: a shard's only partition, and partitions that together are too
- * large for one log entry.
+ * those that the caller must commit one by one: a shard's only partition, and partitions that together are
+ * too large for one log entry.
  */
 async function commitLogged(
   request: Request,

@@ -1,6 +1,6 @@
 /**
- * Makes equal merges take turns across the nodes of a region. The lock is that of an open transaction (decision
- * 196) in the graph's first shard, so it ends within seconds if its node fails.
+ * Makes equal merges take turns across the nodes of a region. The lock is that of an open transaction
+ * (decision 197) in the graph's first shard, so it ends within seconds if its node fails.
  */
 import { createHash } from 'node:crypto';
 import { type ContainerPath, commitsAcrossShards, isOverload } from '../../../engine/index.ts';

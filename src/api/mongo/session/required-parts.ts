@@ -1,6 +1,6 @@
 /**
- * Shards apply their parts of a commit at different moments (decision 196). So each shard's snapshot names the
- * parts that it requires of the others, and a snapshot of several shards is whole once none is lacking.
+ * Shards apply their parts of a commit at different moments (decision 197). So each shard's snapshot names
+ * the parts that it requires of the others, and a snapshot of several shards is whole once none is lacking.
  */
 import type { AccountState } from '../../../account/index.ts';
 import { type BeginResult, rangeNameOf, shardsOfPart } from '../../../engine/index.ts';

@@ -4,7 +4,8 @@
  * at most HOLD_MS. No client can then learn of a write that one shard's snapshot lacks and make a write that
  * another's has, so these shards show one moment. A shard that opens later may not.
  *
- * Before the release, the shards also agree on the commits across shards that they show; see required-parts.ts.
+ * Before the release, the shards also agree on the commits across shards that they show; see required-
+ * parts.ts.
  */
 import { type AccountState, clusterVersionOf } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -173,7 +174,10 @@ export class SnapshotShards {
     for (const shard of shards.keys()) this.#tell(shard, 'releaseReplies');
   }
 
-  /** Moves snapshots forward until none lacks a part. A shard that fails to is no longer together with the rest. */
+  /**
+   * Moves snapshots forward until none lacks a part. A shard that fails to is no longer together with the
+   * rest.
+   */
   async #align(endMs: number): Promise<void> {
     const { engine, runtime } = this.#services;
     const alignOne = async ([shard, required]: [number, RequiredParts['all']]): Promise<void> => {

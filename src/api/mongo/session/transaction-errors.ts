@@ -43,7 +43,7 @@ export function requireOneCommit({ services }: Operation, first: DocumentPlace, 
   if (commitsAcrossShards(services.engine.account))
     throw new MongoError(
       'WriteConflict',
-      'The shards of the transaction have different write regions after a failover. Retry once that has ended.',
+      'The shards of the transaction have different write regions. Retry after they have failed back.',
     );
   const isOneDatabase = a.record.databaseRid === b.record.databaseRid && !a.shardKey && !b.shardKey;
   if (isOneDatabase && isGathering(services.engine.account, a.record.databaseRid))
@@ -53,7 +53,8 @@ export function requireOneCommit({ services }: Operation, first: DocumentPlace, 
     const part = range === undefined ? '' : `range ${range} of `;
     return `${part}${nameOf(one.collection.path)} is in shard ${shardOfPlace(one)}`;
   };
-  const problem = `Until all nodes are upgraded, a transaction writes to one shard, but ${describe(first)} and ${describe(next)}.`;
+  const places = `${describe(first)} and ${describe(next)}`;
+  const problem = `Until all nodes are upgraded, a transaction writes to one shard, but ${places}.`;
   throw new MongoError('OperationNotSupportedInTransaction', `${problem} ${remedy(first, next)}`);
 }
 
