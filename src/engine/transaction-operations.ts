@@ -1,4 +1,6 @@
-/** Transactions over several logical partitions: of one shard (decision 133), or of several (decision 197). */
+/**
+ * Transactions over several logical partitions: of one shard (decision 133), or of several (decision 197).
+ */
 import type { CommitDecision, Participant, RequiredPart, RetryKey, Vote } from '../partition/index.ts';
 import type { EpkRange, PartitionKey } from '../resource/index.ts';
 import type { ContainerPath, FeedResult, RequestContext, ResultHead } from './engine.ts';
@@ -55,8 +57,9 @@ export interface BeginRequest extends OpenTransactionRequest {
   /** Addresses the shard of this key. */
   readonly partitionKey?: PartitionKey;
   /**
-   * Items of this shard to lock before the snapshot is taken. Without a partition key, `id` is a name that only
-   * excludes other transactions. If one is locked, the call waits briefly and then fails with an overload.
+   * Items of this shard to lock before the snapshot is taken. Without a partition key, `id` is a name that
+   * only excludes other transactions. If one is locked, the call waits briefly and then fails with an
+   * overload.
    */
   readonly locks?: readonly (Pick<ModifyTarget, 'path' | 'id'> &
     Partial<Pick<ModifyTarget, 'partitionKey'>>)[];
@@ -139,8 +142,8 @@ export interface TransactionOperations {
   /** Idempotent. */
   beginTransaction(request: BeginRequest): Promise<BeginResult>;
   /**
-   * During the hold of `BeginRequest.holdMs`: moves the snapshot forward until it has the shard's share of the
-   * parts. Returns the parts that it then requires in addition.
+   * During the hold of `BeginRequest.holdMs`: moves the snapshot forward until it has the shard's share of
+   * the parts. Returns the parts that it then requires in addition.
    */
   alignTransaction(request: AlignRequest): Promise<Pick<AlignRequest, 'required'>>;
   /** Ends the hold of `BeginRequest.holdMs`. */
@@ -167,8 +170,8 @@ export interface TransactionOperations {
    */
   commitTransaction(request: CommitRequest): Promise<JointResult>;
   /**
-   * The first phase of `commitAcrossShards`. It checks the writes as `commitTransaction` does, logs them without
-   * applying them, and keeps their locks until the transaction is finished, also through a restart.
+   * The first phase of `commitAcrossShards`. It checks the writes as `commitTransaction` does, logs them
+   * without applying them, and keeps their locks until the transaction is finished, also through a restart.
    */
   prepareTransaction(request: PrepareRequest): Promise<PrepareResult>;
   /** The second phase. After a commit, it resolves once the writes are applied and durable. */

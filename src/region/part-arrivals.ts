@@ -1,7 +1,8 @@
 /**
  * Keeps a commit across shards whole in the regions that receive it (decision 197). Each shard replicates by
- * itself, so it holds its part until the region's other shards say that they hold theirs. A seed or a crash can
- * still leave one behind. So a shard also tells the others which parts its commits require, until they have them.
+ * itself, so it holds its part until the region's other shards say that they hold theirs. A seed or a crash
+ * can still leave one behind. So a shard also tells the others which parts its commits require, until they
+ * have them.
  */
 import type { Directory } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
@@ -31,7 +32,9 @@ const TICK_MS = 1_000;
 const LOST_WAITS = 5;
 const ANSWERS_KEPT = 1024;
 
-/** `held` asks whether the shard can apply the parts. `durable` tells it that the region shows their commits. */
+/**
+ * `held` asks whether the shard can apply the parts. `durable` tells it that the region shows their commits.
+ */
 interface ArrivalQuestion {
   readonly kind: 'held' | 'durable';
   readonly parts: readonly RequiredPart[];
@@ -140,7 +143,9 @@ export class PartArrivals {
     return this.#options.heldParts()?.arrivalOf(parts) === 'ready';
   }
 
-  /** False if the part has moved to another shard, or this shard has yet to learn of its move or container. */
+  /**
+   * False if the part has moved to another shard, or this shard has yet to learn of its move or container.
+   */
   #isHere(part: RequiredPart): boolean {
     const shards = shardsOfPart(this.#options.shardLinks.account.state, part);
     return shards?.length === 0 || shards?.includes(this.#shard) === true;

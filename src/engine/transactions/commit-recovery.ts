@@ -1,7 +1,7 @@
 /**
- * Finishes the transactions whose coordinator has failed. A transaction is committed exactly if every shard has
- * durably prepared it, so a shard finds the outcome by asking the others. A shard that has not prepared it
- * promises, by its answer, that it never will.
+ * Finishes the transactions whose coordinator has failed. A transaction is committed exactly if every shard
+ * has durably prepared it, so a shard finds the outcome by asking the others. A shard that has not prepared
+ * it promises, by its answer, that it never will.
  */
 import { type AccountState, isSealed, mustTakeOver, shardState, takesWrites } from '../../account/index.ts';
 import type { Origin } from '../../causality/index.ts';
@@ -18,7 +18,9 @@ import type { VoteAnswer, VoteQuestion } from './votes.ts';
 const COORDINATOR_MS = 1_000;
 const TICK_MS = 200;
 
-/** `dropped`: the container is gone. `lost`: a forced failover has replaced the shard's copy in this region. */
+/**
+ * `dropped`: the container is gone. `lost`: a forced failover has replaced the shard's copy in this region.
+ */
 type Finding = VoteAnswer | 'dropped' | 'lost' | undefined;
 
 type Options = Pick<
@@ -154,8 +156,8 @@ export class CommitRecovery {
   #reportLoss({ record, parts }: PreparedTransaction): void {
     for (const { partition } of parts) partition.unsettled.discards.failover++;
     this.#options.warn?.(
-      `region ${this.#options.region}: aborted the unacknowledged transaction ${record.id}, because a forced ` +
-        'failover replaced one of its shards; that shard may bring its part back when it returns',
+      `region ${this.#options.region}: aborted the unacknowledged transaction ${record.id}, because a ` +
+        'forced failover replaced one of its shards; that shard may bring its part back when it returns',
     );
   }
 }

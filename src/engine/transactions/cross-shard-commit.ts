@@ -1,6 +1,7 @@
 /**
  * The coordinator of a commit across shards (decision 197). It has no log of its own: the transaction is
- * committed once every shard has logged its prepare entries, and the shards finish it if the coordinator fails.
+ * committed once every shard has logged its prepare entries, and the shards finish it if the coordinator
+ * fails.
  */
 import {
   type AccountState,

@@ -1,7 +1,8 @@
 /**
- * A snapshot that is opening in several shards. Shards apply their parts of a transaction at different moments,
- * so one snapshot may have a part that another lacks. The one that lacks it then moves forward to the earliest
- * state that has the part. For that, it keeps the state after each such commit until the opening ends.
+ * A snapshot that is opening in several shards. Shards apply their parts of a transaction at different
+ * moments, so one snapshot may have a part that another lacks. The one that lacks it then moves forward to
+ * the earliest state that has the part. For that, it keeps the state after each such commit until the opening
+ * ends.
  */
 import {
   type CommitRecord,

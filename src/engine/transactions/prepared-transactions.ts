@@ -1,6 +1,7 @@
 /**
  * A shard's side of commits across shards (decision 197): the transactions that it has prepared and must
- * finish. The partitions' logs hold all of that state, and this class is rebuilt from them whenever it changes.
+ * finish. The partitions' logs hold all of that state, and this class is rebuilt from them whenever it
+ * changes.
  *
  * Commits are applied in one global order, by Skeen's algorithm. Each shard proposes a number above all that
  * it knows, and the highest proposal is the transaction's order. A shard applies a commit once no other

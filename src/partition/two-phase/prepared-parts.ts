@@ -35,8 +35,9 @@ export class PreparedParts {
   }
 
   /**
-   * Whether this region finishes the parts that `preparer` has prepared. That is the preparer itself, unless a
-   * failover at Strong has fenced its further writes, or a restore has retired it. Then it is the first region.
+   * Whether this region finishes the parts that `preparer` has prepared. That is the preparer itself, unless
+   * a failover at Strong has fenced its further writes, or a restore has retired it. Then it is the first
+   * region.
    */
   speaksFor(preparer: Origin): boolean {
     const { origin, inheritedOrigins } = this.#options;
@@ -51,7 +52,9 @@ export class PreparedParts {
     return this.isFenced({ origin, n: this.#options.applied.vector.get(origin) + 1 });
   }
 
-  /** Whether a failover has cancelled the entry. A record belongs to no item, so a fence's range is ignored. */
+  /**
+   * Whether a failover has cancelled the entry. A record belongs to no item, so a fence's range is ignored.
+   */
   isFenced(dot: Dot): boolean {
     return this.#options.fences().some((fence) => isFenced([fence], fence.range.min, dot));
   }

@@ -21,7 +21,9 @@ export class ShardParts {
     return [...this.#partitions.values()];
   }
 
-  /** The parts that the region must have for this shard's transactions to be whole. Kept until they change. */
+  /**
+   * The parts that the region must have for this shard's transactions to be whole. Kept until they change.
+   */
   get required(): readonly RequiredPart[] {
     this.#required ??= latestParts(
       this.partitions.flatMap(({ applied }) => applied.twoPhase.committed.flatMap(requiredPartsOf)),

@@ -13,7 +13,9 @@ import type {
   TwoPhaseState,
 } from '../codec/two-phase-record.ts';
 
-/** Commits with ranges that were split or dropped are never known to be finished. This bounds their number. */
+/**
+ * Commits with ranges that were split or dropped are never known to be finished. This bounds their number.
+ */
 const COMMITS_MAX = 1024;
 
 /** A part that a partition must have finished, because another partition shows its transaction. */

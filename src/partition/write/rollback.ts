@@ -39,7 +39,10 @@ export function applyChange(state: ItemState, change: Change, fences: readonly F
   return recordOperation(state, operation);
 }
 
-/** Replaces the items' states and the two-phase state, and records that they now respect the fences of `generation`. */
+/**
+ * Replaces the items' states and the two-phase state, and records that they now respect the fences of
+ * `generation`.
+ */
 type Restore = (states: ReadonlyMap<ItemKey, ItemState>, twoPhase: TwoPhaseState, generation: number) => void;
 
 export class Rollback {

@@ -27,7 +27,9 @@ export interface JointDeliveryOptions {
    * after a split. Undefined while that is not known, or one of them is not open yet.
    */
   readonly partitionsOf: (part: PartKeys) => readonly PartitionNumber[] | undefined;
-  /** Whether the other shards hold their parts. If not, it asks them, and a later call may find that they do. */
+  /**
+   * Whether the other shards hold their parts. If not, it asks them, and a later call may find that they do.
+   */
   readonly isHeldElsewhere: (commit: CommitRecord, partition: PartitionNumber) => boolean;
   /** Called whenever the result of `arrivalOf` may have changed. */
   readonly onAdvance: () => void;

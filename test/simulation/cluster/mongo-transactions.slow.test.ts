@@ -120,13 +120,15 @@ test.each([
     await writer.run({ dropDatabase: 1 });
     const getMore = { getMore: { $numberLong: `${id.$numberLong ?? id}` }, collection: '$cmd.aggregate' };
     const events = [];
-    while (events.at(-1)?.operationType !== 'drop')
+    while (events.at(-1)?.operationType !== 'invalidate')
       events.push(...(await reader.run({ ...getMore, maxTimeMS: 500 })).cursor.nextBatch);
-    expect(events.map((one) => [one.operationType, one.ns.coll, one.documentKey?._id])).toEqual([
+    expect(events.map((one) => [one.operationType, one.ns?.coll, one.documentKey?._id])).toEqual([
       ['insert', 'x', 1],
       ['rename', 'x', undefined],
       ['insert', 'y', 2],
       ['drop', 'y', undefined],
+      ['dropDatabase', undefined, undefined],
+      ['invalidate', undefined, undefined],
     ]);
   }),
 );
