@@ -1,37 +1,15 @@
 /** The MongoDB driver uses a collection in three shards, through a balancer that takes the nodes in turn. */
-import { once } from 'node:events';
-import { connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MongoClient } from 'mongodb';
+import type { MongoClient } from 'mongodb';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { isSettled } from '../../src/cluster/index.ts';
-import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
+import { balancedClient } from './mongo-balancer.ts';
 import { RealCluster, until } from './real-cluster.ts';
 
 const COUNTERS = 24;
 const WRITES_AROUND_A_CHANGE = 60;
 const PAUSE_MS = 100;
 const eventually = (work) => vi.waitFor(work, { timeout: 120_000, interval: 500 });
-
-/** Returns its port. It passes over a node that refuses the connection. */
-async function openBalancer(nodes): Promise<number> {
-  let turn = 0;
-  const server = createServer({ noDelay: true, pauseOnConnect: true }, async (client) => {
-    client.on('error', () => undefined);
-    for (const _attempt of nodes) {
-      const { host, ports } = nodes[turn++ % nodes.length];
-      const node = connect({ host, port: ports.mongo, noDelay: true });
-      if (!(await once(node, 'connect').catch(() => undefined))) continue;
-      node.on('error', () => undefined).on('close', () => client.destroy());
-      client.on('close', () => node.destroy());
-      return void client.pipe(node).pipe(client);
-    }
-    client.destroy();
-  });
-  onTestFinished(() => void server.close());
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  return server.address().port;
-}
 
 /** Each write adds 1 to a field of its own, so the sum over all documents is how often it took effect. */
 function writesOf(client: MongoClient, collection) {
@@ -66,10 +44,7 @@ test('a range moves and a node dies, and no write is lost or applied twice', {
   const { local } = cluster;
   const manage = async (method, route, body?) => (await local.manage(method, route, body)).json();
   await eventually(async () => expect(isSettled((await manage('GET', '/cluster')).nodes)).toBe(true));
-  const port = await openBalancer(local.nodes.all);
-  const credentials = `orrery:${encodeURIComponent(WELL_KNOWN_KEY)}`;
-  const client = new MongoClient(`mongodb://${credentials}@127.0.0.1:${port}/?directConnection=true`);
-  onTestFinished(() => client.close());
+  const client = await balancedClient(local.nodes.all);
   const collection = client.db('m').collection('c');
   await client.db('m').command({
     ...{ customAction: 'CreateCollection', collection: 'c', shardKey: 'k', offerThroughput: 36_000 },

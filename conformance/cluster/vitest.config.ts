@@ -7,6 +7,7 @@ const DOCUMENTED = 'cluster/documented.test.ts';
 const LONG = [
   'cluster/growth.test.ts',
   'cluster/membership.test.ts',
+  'cluster/mongo-bank.test.ts',
   'cluster/mongo-spanning.test.ts',
   'cluster/moves.test.ts',
   'cluster/objects.test.ts',
