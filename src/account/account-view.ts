@@ -101,7 +101,10 @@ export class AccountView implements AccountLookups {
       const script = own(before.scripts, rid);
       if (script !== undefined) this.#scripts.get(script.containerRid)?.delete(nameOf(script));
     }
-    for (const rid of change.containers?.removed ?? []) this.#scripts.delete(rid);
+    for (const rid of change.containers?.removed ?? []) {
+      this.#scripts.delete(rid);
+      this.#offers.delete(rid);
+    }
     for (const rid of change.offers?.removed ?? []) {
       const offer = own(before.offers, rid);
       if (offer !== undefined) this.#offers.delete(offer.resourceRid);

@@ -186,6 +186,8 @@ export interface ContainerRecord {
   readonly shards?: readonly number[];
   /** Where partitions have moved to, by their ids. Undefined until the first move begins. */
   readonly placements?: Readonly<Record<string, { readonly shard: number; readonly isPinned: boolean }>>;
+  /** Set once the container has been truncated, which changes its rid: the rid that it was created with. */
+  readonly firstRid?: string;
   /** For a MongoDB collection: the names that it had before recent renames or its drop, oldest first. */
   readonly formerNames?: readonly FormerName[];
   /** Set while the container is dropped, and kept for its change streams. See dropped-containers.ts. */

@@ -354,6 +354,8 @@ export interface Resources {
   ): Promise<JsonObject>;
   /** Gives a container another id, and deletes the containers `deletedRids` in the same step. */
   renameContainer(rid: string, id: string, deletedRids: readonly string[]): Promise<void>;
+  /** Replaces a container by an empty one with a new rid. Needs cluster version 2. */
+  truncateContainer(path: ContainerPath): Promise<void>;
   /** A MongoDB collection is kept a while for its change streams, unless it `isUnwatched`. */
   deleteContainer(path: ContainerPath, ifMatch?: string, isUnwatched?: boolean): Promise<void>;
   /** Defers the final deletion of a dropped MongoDB collection. A read region may call this too. */

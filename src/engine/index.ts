@@ -87,7 +87,7 @@ export type { FenceCopy } from './models/attempt-fences.ts';
 export { mapScanPage } from './models/column-page.ts';
 export { RESERVATION_MS } from './models/reservations.ts';
 export type { IndexTraits, SortedBranch, SortedRequest } from './models/sorted-request.ts';
-export { isReadOperation } from './operations.ts';
+export { defineItems, isReadOperation, operationOf } from './operations.ts';
 export { ITEM_QUOTA, itemUsage } from './requests/item-quota.ts';
 export type { OperationCounts } from './requests/meter.ts';
 export { isOverload } from './requests/overload.ts';

@@ -48,6 +48,7 @@ import { renameContainer } from './rename-container.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
 import { checkThroughputLimit } from './throughput-limit.ts';
 import { decideTrim } from './trims.ts';
+import { truncateContainer } from './truncate-container.ts';
 
 /**
  * The rules of the account: which command is allowed in which state, and what it changes. They use no clock,
@@ -111,7 +112,6 @@ function decideAny(view: AccountView, command: Command): Decision {
     case 'beginWriteModeChange':
     case 'changeWriteMode':
       return decidePolicy(view.state, command);
-
     case 'reportFailover':
       return reportFailover(view.state, command.report);
     case 'markWiped':
@@ -145,7 +145,7 @@ function decideAny(view: AccountView, command: Command): Decision {
 function decideUpkeep(
   view: AccountView,
   command:
-    | Of<'addShards' | 'inShard' | 'changeBalancing' | 'completeSerialHandover'>
+    | Of<'addShards' | 'inShard' | 'changeBalancing' | 'completeSerialHandover' | 'truncateContainer'>
     | FormerNameCommand
     | MoveCommand
     | RegionCommand,
@@ -159,6 +159,8 @@ function decideUpkeep(
       return { change: { ...step(view.state), fields: { balancing: command.isOn } }, result: undefined };
     case 'completeSerialHandover':
       return completeSerialHandover(view.state, command.revision);
+    case 'truncateContainer':
+      return truncateContainer(view, command);
     case 'reportFormerName':
     case 'reportFormerNames':
     case 'keepDropped':

@@ -107,6 +107,7 @@ export type Command =
       readonly deletedRids: readonly string[];
       readonly timeMs: number;
     }
+  | { readonly kind: 'truncateContainer'; readonly rid: string; readonly timeMs: number }
   | {
       readonly kind: 'deleteContainer';
       readonly rid: string;
@@ -303,6 +304,7 @@ export interface CommandResults {
   readonly createContainer: ContainerRecord;
   readonly replaceContainer: ContainerRecord;
   readonly renameContainer: ContainerRecord;
+  readonly truncateContainer: ContainerRecord;
   readonly deleteContainer: undefined;
   readonly replaceOffer: OfferRecord;
   readonly createScript: ScriptRecord;

@@ -95,12 +95,12 @@ function readFrame(frame: Buffer): { kind: number; sequence: number; body: unkno
 
 /**
  * Serves `directory` to the process at the other end. Returns a function that stops serving, and leaves the
- * directory open. `beforeReply` gets the state before a successful command, and may delay the reply.
+ * directory open. `beforeReply` gets a successful command and the state before it, and may delay the reply.
  */
 export function serveDirectory(
   directory: Directory,
   channel: Channel,
-  beforeReply?: (before: AccountState) => Promise<void>,
+  beforeReply?: (before: AccountState, command: Command) => Promise<void>,
 ): () => void {
   const frames = new NumberedFrames(channel);
 
@@ -108,7 +108,7 @@ export function serveDirectory(
     try {
       const before = directory.state;
       const result = await directory.execute(command);
-      if (beforeReply !== undefined) await beforeReply(before);
+      if (beforeReply !== undefined) await beforeReply(before, command);
       frames.send(KIND_ANSWER, { id, result } satisfies Reply);
     } catch (error) {
       frames.send(KIND_ANSWER, { id, error: describe(error) } satisfies Reply);

@@ -1,11 +1,12 @@
 import type { ApiContext, ConnectionApi } from '../protocol/index.ts';
 import { CqlNode } from './cql-node.ts';
+import { truncationProofEngine } from './rows/truncation.ts';
 import { runStatement } from './run-statement.ts';
 import { CqlConnection } from './wire/cql-connection.ts';
 
 /** The Cassandra API of one region. */
 export function createCassandraApi(context: ApiContext): ConnectionApi {
-  const node = new CqlNode(context);
+  const node = new CqlNode({ ...context, engine: truncationProofEngine(context) });
   return {
     accept: (connection) => new CqlConnection(node, connection),
     runStatement: (statement) => runStatement(node, statement),

@@ -27,6 +27,7 @@ import { demandVersion } from '../release-gate.ts';
 import { ClusterFaults } from './cluster-faults.ts';
 import { regionAccess } from './region-access.ts';
 import { keepersOf, ShardGrowth } from './shard-growth.ts';
+import { admitTruncation, confirmTruncation } from './truncation-gate.ts';
 import { unservedShards } from './unserved-shards.ts';
 
 /** The flags of the management listener. Only the coordinator's apply. */
@@ -86,11 +87,12 @@ export class AccountTerm {
       log,
       initial,
       amend,
+      admit: (command) => admitTruncation(directory.state, seat.members, command),
     });
     await raiseClusterVersion(directory, CLUSTER_VERSION_MIN);
     const term = new AccountTerm(seat, log, directory);
     term.#listener = await seat.network.listen(`${seat.address}/${DIRECTORY_SERVICE}`, (channel) => {
-      serveDirectory(directory, channel, (before) => term.#awaitDefinitions(before));
+      serveDirectory(directory, channel, (before, command) => term.#awaitDefinitions(before, command));
     });
     term.#deployment.resume();
     void directory.closed.then(() => term.close());
@@ -192,8 +194,11 @@ export class AccountTerm {
    * Waits until a changed definition has reached every node, so that its client finds it there. Other
    * changes, such as failovers, do not wait.
    */
-  async #awaitDefinitions(before: AccountState): Promise<void> {
-    if (DEFINITIONS.every((part) => before[part] === this.directory.state[part])) return;
+  async #awaitDefinitions(before: AccountState, command: Command): Promise<void> {
+    const { state } = this.directory;
+    if (DEFINITIONS.every((part) => before[part] === state[part])) return;
+    if (command.kind === 'truncateContainer')
+      await confirmTruncation(this.#seat, state, before.containers[command.rid]);
     await awaitPropagation({ ...this.#seat, deployment: this.#deployment }, DEFINITION_TIMEOUT_MS);
   }
 }

@@ -31,6 +31,7 @@ export function guardDefinitions(engine: Engine): Engine {
       renameContainer: guard((...all) => resources.renameContainer(...all)),
       deleteContainer: guard((...all) => resources.deleteContainer(...all)),
       replaceOffer: guard((...all) => resources.replaceOffer(...all)),
+      truncateContainer: (path) => resources.truncateContainer(path),
       keepDropped: (rid) => resources.keepDropped(rid),
       listDatabases: () => resources.listDatabases(),
       readDatabase: (database) => resources.readDatabase(database),

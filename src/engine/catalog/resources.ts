@@ -227,6 +227,11 @@ class AccountResources implements Resources {
     await this.#execute({ kind: 'renameContainer', rid, id, deletedRids, timeMs });
   }
 
+  async truncateContainer(path: ContainerPath): Promise<void> {
+    const { rid } = this.#containers.container(path);
+    await this.#execute({ kind: 'truncateContainer', rid, timeMs: this.#runtime.nowMs() });
+  }
+
   async deleteContainer(path: ContainerPath, ifMatch?: string, isUnwatched = false): Promise<void> {
     const { rid, definition } = this.#containers.container(path);
     const timeMs = isUnwatched ? undefined : this.#runtime.nowMs();

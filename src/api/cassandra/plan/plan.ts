@@ -4,7 +4,7 @@ import type { Batch, BatchType, CqlStatement } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { type ColumnSpec, type Request, type Result, VOID } from '../request.ts';
 import { commitMutations, type Mutation } from '../rows/mutations.ts';
-import { truncate } from '../rows/truncation.ts';
+import { acrossTruncations, truncate } from '../rows/truncation.ts';
 import { type Catalog, checkModifiable, qualifyingKeyspace } from '../schema/catalog.ts';
 import { define } from '../schema/define.ts';
 import type { Table } from '../schema/table.ts';
@@ -41,12 +41,17 @@ export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace:
     case 'select': {
       const table = catalog.table(statement.table, keyspace);
       const readsTopology = table.keyspace.name === 'system';
+      const read = (isChangeFeed(statement) ? compileChangeFeed : compileSelect)(statement, {
+        table,
+        variables,
+      });
       return {
         variables,
         table,
         isRead: true,
         readsTopology,
-        ...(isChangeFeed(statement) ? compileChangeFeed : compileSelect)(statement, { table, variables }),
+        ...read,
+        run: (request) => acrossTruncations(request.node.context, table.path, () => read.run(request)),
       };
     }
     case 'insert':

@@ -1,4 +1,4 @@
-/** TRUNCATE deletes a table's items, tombstones included, in few and large transactions. */
+/** TRUNCATE at cluster version 1: deletes a table's items, tombstones included, in large transactions. */
 import { assert, FieldExtractor } from '../../../base/index.ts';
 import { type ItemTransaction, shardFor } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
@@ -14,7 +14,7 @@ import { groupBy } from './transactions.ts';
 const COMMITTED_ITEMS_MAX = 5_000;
 
 /** Scans in descending order, so that rows are deleted before the range tombstones that hide them. */
-export async function truncate(request: Request, table: Table): Promise<Result> {
+export async function deleteAllRows(request: Request, table: Table): Promise<Result> {
   const { path } = table;
   const fields = new FieldExtractor([['id'], ['_pk']]);
   const found: ItemKey[] = [];

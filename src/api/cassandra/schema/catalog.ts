@@ -43,13 +43,14 @@ export class Catalog {
     for (const {
       databaseRid,
       rid,
+      firstRid = rid,
       definition: { id, model },
     } of Object.values(account.containers)) {
       const keyspace = byRid.get(databaseRid);
       if (keyspace === undefined || model?.api !== 'cassandra') continue;
       try {
         keyspace.tables.set(id, new Table(keyspace, id, model.schema as unknown as StoredTable));
-        this.#define(['TABLE', keyspace.name, id], [rid, model.schema]);
+        this.#define(['TABLE', keyspace.name, id], [firstRid, model.schema]);
       } catch (error) {
         // DROP TYPE raced with CREATE TABLE. The table is hidden until its type is created again.
         if (!(error instanceof CqlError)) throw error;

@@ -1,0 +1,122 @@
+/**
+ * TRUNCATE replaces the table's container by an empty one in one directory command (decision 134).
+ * The statements and change feed readers that it interrupts continue on the new container.
+ */
+import type { AccountState, ContainerRecord } from '../../../account/index.ts';
+import {
+  type ChangeRequest,
+  type ChangeResult,
+  type ContainerPath,
+  defineItems,
+  type Engine,
+  type Items,
+  operationOf,
+} from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import { sleep } from '../../../runtime/index.ts';
+import type { ApiContext } from '../../protocol/index.ts';
+import { type Request, type Result, VOID } from '../request.ts';
+import type { Table } from '../schema/table.ts';
+import { deleteAllRows } from './row-truncation.ts';
+
+/** A shard may learn of a truncation before this node does. The node waits this long for the news. */
+const NEWS_WAIT_MS = 1_000;
+const NEWS_POLL_MS = 20;
+
+export async function truncate(request: Request, table: Table): Promise<Result> {
+  const { context } = request.node;
+  const { resources } = context.engine;
+  if (resources.clusterVersion() < 2) return deleteAllRows(request, table);
+  const run = () => resources.truncateContainer(table.path);
+  await request.steps.write(() => acrossTruncations(context, table.path, run));
+  return VOID;
+}
+
+function containerIn(account: AccountState, path: ContainerPath): ContainerRecord | undefined {
+  return Object.values(account.containers).find(
+    ({ databaseRid, definition }) =>
+      definition.id === path.container && account.databases[databaseRid]?.id === path.database,
+  );
+}
+
+/** Whether the error may come from a truncation of the table since the account was `before`. */
+async function isDueToTruncation(
+  { engine, runtime }: ApiContext,
+  { path, before }: { readonly path: ContainerPath; readonly before: AccountState },
+  error: unknown,
+): Promise<boolean> {
+  if (!(error instanceof DatabaseError)) return false;
+  // `BadRequest`, because a scan's continuation is valid only for the container that issued it.
+  if (!['OwnerNotFound', 'NotFound', 'BadRequest'].includes(error.code)) return false;
+  const old = containerIn(before, path);
+  if (old === undefined) return false;
+  const isUnchanged = () => engine.account.containers[old.rid] !== undefined;
+  for (let leftMs = before.shards ? NEWS_WAIT_MS : 0; leftMs > 0 && isUnchanged(); leftMs -= NEWS_POLL_MS)
+    await sleep(runtime, NEWS_POLL_MS);
+  return !isUnchanged() && containerIn(engine.account, path)?.firstRid === (old.firstRid ?? old.rid);
+}
+
+/** Repeats `run` if a truncation of the table interrupts it. Its writes are gone with the old container. */
+export function acrossTruncations<T>(
+  context: ApiContext,
+  path: ContainerPath,
+  run: () => Promise<T>,
+): Promise<T> {
+  const before = context.engine.account;
+  return run().catch(async (error: unknown) => {
+    if (!(await isDueToTruncation(context, { path, before }, error))) throw error;
+    return acrossTruncations(context, path, run);
+  });
+}
+
+/** The engine for CQL statements: its writes and its change feed outlast a truncation. */
+export function truncationProofEngine(context: ApiContext): Engine {
+  const { engine } = context;
+  const { items } = engine;
+  const transactMany: Items['transactMany'] = (scope, body) => {
+    const { database, container } = scope.path;
+    const paths = [scope, ...scope.others].map(({ path }) => path);
+    const run = () => items.transactMany(scope, body);
+    if (paths.every((path) => path.database === database && path.container === container))
+      return acrossTruncations(context, scope.path, run);
+    return run().catch((error: unknown) => {
+      if (!(error instanceof DatabaseError && error.code === 'OwnerNotFound')) throw error;
+      // The parts in the other tables may be committed, so the batch must not run again.
+      throw new DatabaseError(
+        'RequestTimeout',
+        'A table of the batch was truncated or dropped while it ran.',
+      );
+    });
+  };
+  return {
+    ...engine,
+    get account() {
+      return engine.account;
+    },
+    items: {
+      ...defineItems(
+        (name) => (request, argument) => operationOf(items, name).call(items, request, argument),
+      ),
+      transact: (scope, body) => acrossTruncations(context, scope.path, () => items.transact(scope, body)),
+      transactMany,
+      changes: (request) => readChanges(engine, request),
+    },
+  };
+}
+
+/**
+ * The etags of a table that has been truncated begin with their container's rid. A reader with the etag of an
+ * earlier container reads the present one from its beginning.
+ */
+async function readChanges({ items, resources }: Engine, request: ChangeRequest): Promise<ChangeResult> {
+  const { rid, firstRid } = resources.containerOf(request.path);
+  if (firstRid === undefined) return items.changes(request);
+  const prefix = `${rid}:`;
+  let { start } = request;
+  if (start.kind === 'etag')
+    start = start.etag.startsWith(prefix)
+      ? { ...start, etag: start.etag.slice(prefix.length) }
+      : { kind: 'beginning' };
+  const result = await items.changes({ ...request, start });
+  return { ...result, etag: `${result.containerRid}:${result.etag}` };
+}

@@ -1,0 +1,72 @@
+/**
+ * A leader that has not heard of a truncation would serve the old rows, and accept writes that are dropped
+ * later. So, as in Cassandra, a truncation succeeds only if all replicas take part (decision 134).
+ */
+import {
+  type AccountState,
+  type Command,
+  type ContainerRecord,
+  servingRegions,
+  shardState,
+  shardsOf,
+} from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { type Runtime, sleep } from '../../runtime/index.ts';
+import type { LiveMembers, Member } from '../members.ts';
+import type { Peers } from '../peers.ts';
+
+/** Shorter than the time for which a node waits for the directory's reply. */
+const CONFIRMATION_MS = 3_000;
+const POLL_MS = 10;
+
+interface Replica {
+  readonly region: string;
+  readonly leader: Member | undefined;
+}
+
+function replicasOf(state: AccountState, members: LiveMembers, container?: ContainerRecord): Replica[] {
+  return (container === undefined ? [] : shardsOf(container)).flatMap((shard) =>
+    servingRegions(shardState(state, shard)).map(({ name, origin }) => ({
+      region: name,
+      leader: members.leaderOf(origin, shard),
+    })),
+  );
+}
+
+/** @throws DatabaseError `ServiceUnavailable` for a truncation if a replica lacks a leader. */
+export function admitTruncation(state: AccountState, members: LiveMembers, command: Command): void {
+  if (command.kind !== 'truncateContainer') return;
+  const missing = replicasOf(state, members, state.containers[command.rid]).find(
+    ({ leader }) => leader === undefined,
+  );
+  if (missing === undefined) return;
+  throw new DatabaseError(
+    'ServiceUnavailable',
+    `A truncation needs every region, and '${missing.region}' cannot be reached. Retry, or take it offline.`,
+  );
+}
+
+/**
+ * Resolves when every leader of the truncated container has applied `state`.
+ * @throws DatabaseError `RequestTimeout` if one does not confirm that in time.
+ */
+export async function confirmTruncation(
+  {
+    runtime,
+    members,
+    peers,
+  }: { readonly runtime: Runtime; readonly members: LiveMembers; readonly peers: Peers },
+  state: AccountState,
+  container: ContainerRecord | undefined,
+): Promise<void> {
+  const endMs = runtime.monotonicMs() + CONFIRMATION_MS;
+  const hasApplied = async ({ leader }: Replica) =>
+    leader !== undefined &&
+    peers.call(leader.address, 'hasRevision', state.revision, CONFIRMATION_MS).catch(() => false);
+  for (; runtime.monotonicMs() < endMs; await sleep(runtime, POLL_MS))
+    if ((await Promise.all(replicasOf(state, members, container).map(hasApplied))).every(Boolean)) return;
+  throw new DatabaseError(
+    'RequestTimeout',
+    'The truncation is decided, but not every region has confirmed it.',
+  );
+}
