@@ -167,6 +167,31 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
     expect(await running).toMatchObject({ code: 408 });
   });
 
+  test('a rejection without a handler undoes its writes', async () => {
+    const dropping = await procedure('dropping', () => {
+      (async () => {
+        await new Promise((done) => __.createDocument(__.getSelfLink(), { id: 'dropped', pk: 'p' }, done));
+        throw new Error('too late');
+      })();
+    });
+    await expect(dropping.execute('p')).rejects.toMatchObject({
+      code: 400,
+      message: expect.stringContaining('too late'),
+    });
+    expect((await container.item('dropped', 'p').read()).statusCode).toBe(404);
+  });
+
+  test('an exception as large as its memory harms nobody else', async () => {
+    const throwing = await procedure('throwing', () => {
+      const text = 'x'.repeat(55 << 20);
+      Object.prototype.toJSON = () => {
+        throw { name: text, message: text, stack: text };
+      };
+    });
+    await expect(throwing.execute('p')).rejects.toHaveProperty('code');
+    expect((await container.items.upsert({ id: 'afterwards', pk: 'p' })).statusCode).toBe(201);
+  });
+
   test('triggers change what is written and write along', async () => {
     await container.scripts.triggers.create({
       id: 'stamp',

@@ -73,7 +73,6 @@ export {
 } from './process/thread.ts';
 export {
   compileWasm,
-  createWasmMemory,
   type WasmModule,
 } from './process/wasm.ts';
 export { type Cancel, type Runtime, sleep } from './runtime.ts';

@@ -348,7 +348,12 @@ return {
       guarded(function () { deliver(entries[place], answers[place]); });
     }
   },
-  report: function () {
+  // The host passes a reason if a rejected promise has no handler. Until the end, the script may yet attach
+  // one.
+  report: function (reason) {
+    if (arguments.length > 0 && waiting.length === 0 && input.kind !== 'function') {
+      fail(reason === undefined ? Error('A promise was rejected, and has no handler.') : reason);
+    }
     // Nothing but an answer can wake it. To stop at a call that was not accepted is how long work is bounded.
     if (unsettled > 0 && waiting.length === 0 && !hasRefused) {
       fail(Error('The script waits for a promise that is never settled.'));

@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest';
 import type { Json } from '../base/index.ts';
 import { createNodeRuntime } from '../runtime/index.ts';
 import { createInProcessRunner } from './in-process-runner.ts';
-import { loadInstance } from './sandbox.ts';
 import {
   type HostRequest,
   type HostResult,
@@ -316,7 +315,7 @@ describe('limits', () => {
   test('endless recursion is an exception of the script', async () => {
     const { outcome } = await check('function () { function f() { return f() + 1; } f(); }');
     expect(failureOf(outcome)).toMatchObject({ reason: 'exception' });
-    expect(failureOf(outcome).message).toContain('stack overflow');
+    expect(failureOf(outcome).message).toContain('Maximum call stack size exceeded');
   });
 });
 
@@ -361,17 +360,8 @@ describe('isolation', () => {
   });
 });
 
-test('runs can share an instance, each in a realm of its own', async () => {
-  const shared = createInProcessRunner(runtime, { instance: await loadInstance(SCRIPT_LIMITS.memoryBytes) });
-  const source = `function () { globalThis.n = (globalThis.n || 0) + 1; ${SET}(n);
-    if (n > 1) throw new Error('leaked'); }`;
-  const run: ScriptRun = { kind: 'procedure', source, arguments: [], limits: SCRIPT_LIMITS };
-  for (let n = 0; n < 20; n++) expect(await shared.run(run, async () => [])).toMatchObject({ body: 1 });
-});
-
 test('a reused realm gets fresh limits and a fresh log, and a failed realm is not reused', async () => {
-  const instance = await loadInstance(SCRIPT_LIMITS.memoryBytes);
-  const reusing = createInProcessRunner(runtime, { instance, reusesRealms: true });
+  const reusing = createInProcessRunner(runtime, { reusesRealms: true });
   const source = `function (fails) { globalThis.n = (globalThis.n || 0) + 1; ${SET}(n); console.log(n);
     __.readDocument('x'); if (fails) throw Error('no'); }`;
   const limits = { ...SCRIPT_LIMITS, requests: 1 };
@@ -386,10 +376,44 @@ test('a reused realm gets fresh limits and a fresh log, and a failed realm is no
   reusing.close();
 });
 
+test('a rejection may get its handler in a later step', async () => {
+  const source = `async function () {
+    const failed = Array.from({ length: 1500 }, () => Promise.reject(Error('no')));
+    await new Promise((done) => __.readDocument('x', done));
+    ${SET}((await Promise.allSettled(failed)).length);
+  }`;
+  expect(await bodyOf(source)).toBe(1500);
+});
+
 describe('a run fails', () => {
+  test.each(['procedure', 'trigger'] as const)(
+    'if a %s leaves the last of many rejections unhandled',
+    async (kind) => {
+      const source = `function () {
+      Array.from({ length: 1500 }, () => Promise.reject(1))
+        .slice(0, -1).forEach((one) => one.catch(() => {}));
+    }`;
+      expect(failureOf((await check(source, { kind })).outcome).message).toContain('has no handler');
+    },
+  );
+
   test.each([
     ['whose abort is caught', `try { getContext().abort(Error('no')); } catch (error) {}`],
     ['that aborts in a promise', `Promise.reject(Error('no')).catch((error) => getContext().abort(error));`],
+    ['that drops a rejected promise', `Promise.reject(Error('no'));`],
+    ['that drops the call of an async function which throws', `(async () => { throw Error('no'); })();`],
+    [
+      'whose chain of promises throws',
+      `Promise.resolve().then(() => { throw Error('no'); }).finally(() => {});`,
+    ],
+    [
+      'whose dropped async function throws after a write',
+      `(async () => { await new Promise((done) => __.createDocument('l', {}, done)); throw Error('no'); })();`,
+    ],
+    [
+      'that handles one of two rejections',
+      `const p = Promise.reject(1); Promise.reject(Error('no')); p.catch(() => {});`,
+    ],
     ['whose async callback throws', `__.deleteDocument('x', async () => { throw Error('no'); });`],
   ])('%s', async (_, body) => {
     const { outcome } = await check(`function () { ${body} }`);

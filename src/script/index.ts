@@ -3,7 +3,7 @@
  *
  * A script is untrusted. It may loop forever, exhaust memory or tamper with its globals, and none of that may
  * harm the server or another script. So each run gets a fresh instance of QuickJS, compiled to WebAssembly,
- * on a worker thread. The WebAssembly memory bounds its size, interrupts bound its time, and a thread that
+ * on a worker thread. QuickJS's allocator bounds its size, interrupts bound its time, and a thread that
  * stops answering is terminated (decision 060).
  *
  * The script (the *guest*) and the database (the *host*) exchange only JSON text, in steps. The guest runs
@@ -18,7 +18,7 @@
  * Read `script-run.ts` first for the contract, then `script-session.ts`.
  */
 export { createInProcessRunner } from './in-process-runner.ts';
-export { loadInstance } from './sandbox.ts';
+export { loadEngine } from './sandbox.ts';
 export { createScriptPool } from './script-pool.ts';
 export {
   type HostRequest,

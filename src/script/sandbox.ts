@@ -1,38 +1,25 @@
 /**
  * Runs one script in its own realm: an instance of QuickJS in WebAssembly, with its own memory.
  *
- * The WebAssembly memory's maximum enforces the memory limit, because QuickJS's own limit counts allocations,
- * not bytes. Disposing of an instance that has reached the limit may abort, so an instance serves one run and
- * is then left to the garbage collector. Interrupts stop endless loops and regular expressions.
+ * QuickJS enforces the memory limit on the bytes that it allocates, and a script cannot catch that error.
+ * Interrupts stop endless loops and regular expressions.
  */
-import releaseSync from '@jitl/quickjs-wasmfile-release-sync';
-import {
-  newQuickJSWASMModuleFromVariant,
-  newVariant,
-  type QuickJSContext,
-  type QuickJSHandle,
-  type QuickJSRuntime,
-  type QuickJSSyncVariant,
-  type QuickJSWASMModule,
-  Scope,
-} from 'quickjs-emscripten-core';
+import { JSException, type JSValueHandle, QuickJS, type QuickJSOptions } from 'quickjs-wasi';
 import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
-import { compileWasm, createWasmMemory, type Runtime, type WasmModule } from '../runtime/index.ts';
+import { compileWasm, type Runtime, type WasmModule } from '../runtime/index.ts';
 import { GUEST_PRELUDE } from './guest-prelude.ts';
 import { SPATIAL_CHARACTERS_MAX, spatialSteps } from './guest-spatial.ts';
+import { UnhandledRejections } from './unhandled-rejections.ts';
 
-/** The package's types describe its CommonJS form, where the default export is nested one level deeper. */
-const VARIANT = releaseSync as unknown as QuickJSSyncVariant;
-const WASM = '@jitl/quickjs-wasmfile-release-sync/wasm';
-const PAGE_BYTES = 64 << 10;
-/** The memory that the WebAssembly module requires at instantiation. */
-const INITIAL_PAGES = 256;
+const WASM = 'quickjs-wasi/quickjs.wasm';
+/** Freed gaps do not count as allocated, so the instance's whole memory may be this many times the limit. */
+const FRAGMENTATION_MAX = 2;
 /** With a larger stack, deep recursion would overflow the host's own stack first. */
 const STACK_BYTES = 256 << 10;
 /** Far deeper than any item or value, and far shallower than the host's stack allows. */
 const REPORT_DEPTH_MAX = 1024;
 /**
- * How much of a thread's 64 MB heap a parsed report may take. It must be estimated before parsing: when one
+ * How much of a thread's heap a parsed report may take. It must be estimated before parsing: when one
  * large allocation does not fit, V8 aborts the whole process, not just the thread.
  */
 const REPORT_BYTES_MAX = 48 << 20;
@@ -54,62 +41,83 @@ export interface StepLimits {
   readonly interrupts: number;
 }
 
-/** An instance of QuickJS with its own memory. */
-export interface ScriptInstance {
-  readonly engine: QuickJSWASMModule;
-  readonly isFull: () => boolean;
-}
-
 let compiled: Promise<WasmModule> | undefined;
 
-/** `memoryBytes` is the maximum size of the instance's memory. */
-export async function loadInstance(memoryBytes: number): Promise<ScriptInstance> {
+/** Compiles QuickJS, once. From then on, creating a sandbox waits for no disk and no other thread. */
+export function loadEngine(): Promise<WasmModule> {
   compiled ??= compileWasm(WASM);
-  const memory = createWasmMemory(INITIAL_PAGES, Math.floor(memoryBytes / PAGE_BYTES));
-  const parts = { wasmModule: (await compiled) as never, wasmMemory: memory as never };
-  const engine = await newQuickJSWASMModuleFromVariant(newVariant(VARIANT, parts));
-  // Memory grows in steps, and a step that does not fit is refused, so it is full somewhat below the maximum.
-  return { engine, isFull: () => memory.buffer.byteLength > memoryBytes * 0.85 };
+  return compiled;
 }
 
 export class Sandbox {
   readonly #runtime: SandboxRuntime;
-  readonly #engine: QuickJSRuntime;
-  readonly #context: QuickJSContext;
-  readonly #ends: QuickJSHandle;
-  readonly #isFull: () => boolean;
+  readonly #vm: QuickJS;
+  readonly #memoryBytes: number;
+  readonly #rejections: UnhandledRejections;
+  readonly #ends: JSValueHandle;
   #deadlineMs = Number.POSITIVE_INFINITY;
   #interruptsLeft = 0;
-  #isInterrupted = false;
+  #exceeded: SandboxReport | undefined;
 
-  private constructor({ engine: quickJs, isFull }: ScriptInstance, runtime: SandboxRuntime) {
+  private constructor(
+    vm: QuickJS,
+    runtime: SandboxRuntime,
+    memoryBytes: number,
+    rejections: UnhandledRejections,
+  ) {
     this.#runtime = runtime;
-    this.#isFull = isFull;
-    this.#engine = quickJs.newRuntime();
-    this.#engine.setMaxStackSize(STACK_BYTES);
-    const context = this.#engine.newContext();
-    this.#context = context;
-    const prelude = context.unwrapResult(context.evalCode(GUEST_PRELUDE, 'prelude'));
+    this.#vm = vm;
+    this.#memoryBytes = memoryBytes;
+    this.#rejections = rejections;
+    const prelude = vm.evalCode(GUEST_PRELUDE, 'prelude');
     const functions = [
-      context.newFunction('now', () => context.newNumber(runtime.nowMs())),
-      context.newFunction('random', () => context.newNumber(runtime.random())),
-      context.newFunction('spatial', (call) => context.newString(this.#spatial(call))),
+      vm.newFunction('now', () => vm.newNumber(runtime.nowMs())),
+      vm.newFunction('random', () => vm.newNumber(runtime.random())),
+      vm.newFunction('spatial', (call) => vm.newString(this.#spatial(call))),
     ];
-    this.#ends = context.unwrapResult(context.callFunction(prelude, context.undefined, ...functions));
+    this.#ends = vm.callFunction(prelude, vm.undefined, ...functions);
     for (const handle of [prelude, ...functions]) handle.dispose();
-    this.#engine.setInterruptHandler(() => this.#interrupt());
   }
 
-  /** Counts one interrupt. True once the step has used up its time or its work. */
+  /** A fresh realm in a new instance, ready for a script. The garbage collector frees it. */
+  static async create(runtime: SandboxRuntime, memoryBytes: number): Promise<Sandbox> {
+    const rejections = new UnhandledRejections();
+    let interrupt = (): boolean => false;
+    const options: QuickJSOptions = {
+      wasm: await loadEngine(),
+      memoryLimit: memoryBytes,
+      maxStackSize: STACK_BYTES,
+      timezoneOffset: 0,
+      interruptHandler: () => interrupt(),
+      onUnhandledRejection: (promise, reason, isHandled) => rejections.note(promise, reason, isHandled),
+      // `performance.now()` reads this clock, which must be the host's like that of `Date`.
+      wasi: (memory: { readonly buffer: ArrayBuffer }) => ({
+        clock_time_get(_clock: number, _precision: bigint, result: number) {
+          new DataView(memory.buffer).setBigUint64(
+            result,
+            BigInt(Math.floor(runtime.nowMs())) * 1_000_000n,
+            true,
+          );
+          return 0;
+        },
+      }),
+    };
+    const sandbox = new Sandbox(await QuickJS.create(options), runtime, memoryBytes, rejections);
+    interrupt = () => sandbox.#interrupt();
+    return sandbox;
+  }
+
+  /** Counts one interrupt. True once the step has used up its time, its work or its memory. */
   #interrupt(): boolean {
     this.#interruptsLeft -= 1;
-    this.#isInterrupted ||= this.#interruptsLeft < 0 || this.#runtime.monotonicMs() > this.#deadlineMs;
-    return this.#isInterrupted;
+    if (this.#interruptsLeft < 0 || this.#runtime.monotonicMs() > this.#deadlineMs) this.#exceeded ??= TIME;
+    if (this.#vm.getLinearMemorySize() > FRAGMENTATION_MAX * this.#memoryBytes) this.#exceeded ??= MEMORY;
+    return this.#exceeded !== undefined;
   }
 
   /** The result of a call of `__.spatial` as the text of an array, which is empty for undefined. */
-  #spatial(call: QuickJSHandle): string {
-    const text = this.#textOf(call);
+  #spatial(call: JSValueHandle | undefined): string {
+    const text = call && textOf(call);
     if (text === undefined || text.length > SPATIAL_CHARACTERS_MAX || !isBearable(text)) return '[]';
     const steps = spatialSteps(JSON.parse(text) as Json);
     while (!this.#interrupt()) {
@@ -119,23 +127,6 @@ export class Sandbox {
     return '[]';
   }
 
-  /** A fresh realm in a new instance, ready for a script. */
-  static async create(runtime: SandboxRuntime, memoryBytes: number): Promise<Sandbox> {
-    return Sandbox.in(await loadInstance(memoryBytes), runtime);
-  }
-
-  /** A fresh realm in an instance that other runs share. Call `dispose` afterwards. */
-  static in(instance: ScriptInstance, runtime: SandboxRuntime): Sandbox {
-    return new Sandbox(instance, runtime);
-  }
-
-  /** Frees the realm's memory in its instance. Do not call it after a limit was exceeded: it could abort. */
-  dispose(): void {
-    this.#ends.dispose();
-    this.#context.dispose();
-    this.#engine.dispose();
-  }
-
   /**
    * Passes JSON text to an entry point of the guest, and runs the guest until it waits for the host or is
    * done.
@@ -143,19 +134,21 @@ export class Sandbox {
   step(end: 'begin' | 'resume', text: string, limits: StepLimits): SandboxReport {
     this.#deadlineMs = this.#runtime.monotonicMs() + limits.timeMs;
     this.#interruptsLeft = limits.interrupts;
+    const vm = this.#vm;
     try {
-      const failure = this.#invoke(end, text).failure ?? this.#runJobs();
-      if (failure !== undefined) return failure;
-      const { text: reported, failure: silence } = this.#invoke('report');
-      if (silence !== undefined) return silence;
+      if (end === 'begin') this.#rejections.clear();
+      vm.newString(text).consume((given) => this.#invoke(end, given).dispose());
+      vm.executePendingJobs();
+      const reported = this.#invoke('report', ...this.#rejections.reasons(vm)).consume(textOf);
       const report = reported !== undefined && isBearable(reported) ? (JSON.parse(reported) as Json) : null;
       if (!isJsonObject(report)) {
         return this.#broken('What the script hands out is malformed, too large, or nested too deeply.');
       }
-      return this.#isInterrupted ? TIME : { kind: 'report', report };
+      return this.#exceeded ?? { kind: 'report', report };
     } catch (error) {
-      // QuickJS aborted, or the host's stack overflowed. The instance's state is unknown.
-      return this.#broken(String(error));
+      // The script was stopped, QuickJS aborted, or the host's stack overflowed.
+      const isFull = error instanceof JSException && error.message === 'out of memory';
+      return isFull ? MEMORY : this.#broken(error instanceof Error ? error.message : String(error));
     }
   }
 
@@ -164,50 +157,21 @@ export class Sandbox {
     return Math.max(0, this.#interruptsLeft);
   }
 
-  /** Calls an entry point of the guest. Only `report` returns a `text`. */
-  #invoke(
-    end: 'begin' | 'resume' | 'report',
-    argument?: string,
-  ): { text?: string | undefined; failure?: SandboxReport } {
-    return Scope.withScope((scope) => {
-      const context = this.#context;
-      const called = scope.manage(context.getProp(this.#ends, end));
-      const given = argument === undefined ? [] : [scope.manage(context.newString(argument))];
-      const result = context.callFunction(called, this.#ends, ...given);
-      if (result.error) return { failure: this.#failure(scope.manage(result.error)) };
-      const value = scope.manage(result.value);
-      return end === 'report' ? { text: this.#textOf(value) } : {};
-    });
-  }
-
-  /** Runs the script's pending promise jobs. */
-  #runJobs(): SandboxReport | undefined {
-    while (this.#engine.hasPendingJob()) {
-      const result = this.#engine.executePendingJobs(100);
-      if (result.error) return this.#failure(result.error);
-      result.dispose();
-    }
-    return undefined;
-  }
-
-  #failure(error: QuickJSHandle): SandboxReport {
-    const message = this.#context.getProp(error, 'message').consume((text) => this.#textOf(text));
-    return this.#broken(message ?? 'It failed without a message.');
-  }
-
-  /** Undefined if the value is not a string, or is too long to copy out. */
-  #textOf(value: QuickJSHandle): string | undefined {
-    const context = this.#context;
-    if (context.typeof(value) !== 'string') return undefined;
-    const length = context.getProp(value, 'length').consume((count) => context.getNumber(count));
-    return length * CHARACTER_BYTES <= REPORT_BYTES_MAX ? context.getString(value) : undefined;
+  /** Calls an entry point of the guest. */
+  #invoke(end: 'begin' | 'resume' | 'report', ...given: JSValueHandle[]): JSValueHandle {
+    return this.#ends.getProp(end).consume((called) => this.#vm.callFunction(called, this.#ends, ...given));
   }
 
   /** Classifies a failure. When its memory is full, QuickJS cannot always report that itself. */
   #broken(message: string): SandboxReport {
-    if (this.#isInterrupted) return TIME;
-    return this.#isFull() ? MEMORY : { kind: 'crash', message: message.slice(0, 200) };
+    const isFull = this.#vm.getLinearMemorySize() > this.#memoryBytes;
+    return this.#exceeded ?? (isFull ? MEMORY : { kind: 'crash', message: message.slice(0, 200) });
   }
+}
+
+/** Undefined if the value is not a string, or is too long to copy out. */
+function textOf(value: JSValueHandle): string | undefined {
+  return value.isString && value.length * CHARACTER_BYTES <= REPORT_BYTES_MAX ? value.toString() : undefined;
 }
 
 /** Whether JSON text is within the limits of depth and size. */

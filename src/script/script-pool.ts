@@ -16,6 +16,13 @@ import {
 import { LATE, runToEnd, type Stepper, type StepResult } from './script-session.ts';
 import type { StepRequest } from './script-thread.ts';
 
+/**
+ * When one large allocation does not fit a thread's heap, V8 aborts the whole process. The binding copies the
+ * name, message and stack of an escaping exception out of the sandbox, and each can be as large as a script's
+ * memory.
+ */
+const HEAP_MB = 320;
+
 export interface ScriptPoolOptions {
   readonly runtime: Runtime;
   /**
@@ -66,7 +73,7 @@ class ScriptPool implements ScriptRunner {
   constructor({ runtime, threadsMax, startThread }: ScriptPoolOptions) {
     this.#runtime = runtime;
     this.#threadsMax = threadsMax ?? THREADS_MAX;
-    this.#startThread = startThread ?? threadStarter(new URL('./script-thread.js', import.meta.url));
+    this.#startThread = startThread ?? threadStarter(new URL('./script-thread.js', import.meta.url), HEAP_MB);
   }
 
   async run(run: ScriptRun, host: ScriptHost): Promise<ScriptOutcome> {

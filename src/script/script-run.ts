@@ -14,7 +14,7 @@ export type ScriptKind =
 export interface ScriptLimits {
   /** The limit on elapsed time from the first instruction, including waits for the database. */
   readonly timeMs: number;
-  /** The limit on total WebAssembly memory. */
+  /** The limit on the memory that the script's realm allocates. */
   readonly memoryBytes: number;
   /**
    * A deterministic work limit, in interrupts of roughly ten thousand instructions each. It stops a run at

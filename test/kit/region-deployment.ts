@@ -22,8 +22,7 @@ import { normalizeContainer } from '../../src/resource/index.ts';
 import { sleep } from '../../src/runtime/index.ts';
 import {
   createInProcessRunner,
-  loadInstance,
-  SCRIPT_LIMITS,
+  loadEngine,
   type ScriptHost,
   type ScriptKind,
   type ScriptRunner,
@@ -36,14 +35,14 @@ import { Trace } from '../simulation/environment/trace.ts';
 import { createMemoryStore, MemoryStoreState } from './memory-store.ts';
 
 /** Loaded before any simulation, whose time stands still while something real is waited for. */
-const INSTANCE = await loadInstance(SCRIPT_LIMITS.memoryBytes);
+await loadEngine();
 
 /** Some ten million instructions: a script that runs for ever costs a blink, not seconds, each time. */
 const INTERRUPTS_MAX = 1_000;
 
 function impatientRunner(machine: SimulatedMachine, options: RegionDeploymentOptions): ScriptRunner {
   const { scriptCallMs: callMs, threadWaitMs } = options;
-  const runner = createInProcessRunner(machine, { instance: INSTANCE });
+  const runner = createInProcessRunner(machine);
   const slowed =
     (host: ScriptHost): ScriptHost =>
     async (requests, endMs) => {

@@ -18,20 +18,18 @@ export interface ThreadListeners {
 /** Starts a new thread of one kind. */
 export type StartThread = (listeners: ThreadListeners) => Thread;
 
-/** Megabytes of JavaScript heap that one thread may use; what WebAssembly holds comes on top. */
-const HEAP_MB = 64;
-
 /**
  * Returns a function that starts threads on the module at `entry`. They do not keep the process running, and
- * inherit no environment variables, arguments or Node.js options.
+ * inherit no environment variables, arguments or Node.js options. `heapMb` limits each thread's JavaScript
+ * heap; what WebAssembly holds comes on top.
  */
-export function threadStarter(entry: URL): StartThread {
+export function threadStarter(entry: URL, heapMb: number): StartThread {
   return ({ onMessage, onGone }) => {
     const worker = new Worker(entry, {
       env: {},
       argv: [],
       execArgv: [],
-      resourceLimits: { maxOldGenerationSizeMb: HEAP_MB },
+      resourceLimits: { maxOldGenerationSizeMb: heapMb },
     });
     worker.unref();
     worker.on('message', onMessage);
