@@ -12,6 +12,8 @@ export interface Settings {
   readonly checkpointBytes?: number | undefined;
   /** The most log that a region keeps for absent regions and backups, if not the default. */
   readonly logKeepBytes?: number | undefined;
+  /** The least time for which the log of a MongoDB collection is kept, whatever its own retention. */
+  readonly changeHistoryMinutes?: number | undefined;
   /** The cache budget that the regions and shards of a server or node share, if not the default. */
   readonly cacheBytes?: number | undefined;
   /** False serves all HTTP through `node:http`. */
@@ -28,6 +30,8 @@ export interface Settings {
   readonly issuer?: { readonly secret: string; readonly hasKey: (fingerprint: string) => boolean };
   /** Gives any bearer token full access to the NoSQL and Table APIs. */
   readonly acceptAnyToken?: boolean;
+  /** MongoDB clients on loopback need not sign in. */
+  readonly mongoNoAuth?: boolean;
   /** A proxy on this machine applies the IP rules to its clients, so the machine's addresses are exempt. */
   readonly isBehindProxy?: boolean;
 }

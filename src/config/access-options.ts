@@ -22,6 +22,11 @@ export const ACCESS_OPTIONS = {
     default: false,
     help: 'For development: any Entra token opens NoSQL and Table. Excludes --key and --oidc-issuer.',
   },
+  mongoNoAuth: {
+    type: 'switch',
+    default: false,
+    help: 'For development: MongoDB clients on loopback need no user or password. Excludes --key.',
+  },
   requireSignIn: {
     type: 'switch',
     default: false,
@@ -60,18 +65,27 @@ export function readPublicUrl(text: string | undefined, problems: string[]): str
 }
 
 export function readTokenSettings(
-  { oidcIssuer: issuer, oidcAudience, acceptAnyToken, requireSignIn }: Values<typeof ACCESS_OPTIONS>,
+  {
+    oidcIssuer: issuer,
+    oidcAudience,
+    acceptAnyToken,
+    mongoNoAuth,
+    requireSignIn,
+  }: Values<typeof ACCESS_OPTIONS>,
   isKeyPublic: boolean,
   problems: string[],
-): Pick<Settings, 'oidc' | 'acceptAnyToken'> {
+): Pick<Settings, 'oidc' | 'acceptAnyToken' | 'mongoNoAuth'> {
   const audiences = readList(oidcAudience);
   if ((issuer === undefined) !== (audiences.length === 0))
     problems.push('--oidc-issuer and --oidc-audience must be given together');
   if (acceptAnyToken && (!isKeyPublic || issuer !== undefined))
     problems.push('--accept-any-token admits every client, so it cannot go with --key or --oidc-issuer');
   if (requireSignIn && isKeyPublic) problems.push('--require-sign-in needs --key: the default key is public');
-  if (issuer === undefined) return acceptAnyToken ? { acceptAnyToken } : {};
+  if (mongoNoAuth && !isKeyPublic)
+    problems.push('--mongo-no-auth admits clients without a key, so it cannot go with --key');
+  const open = { ...(acceptAnyToken && { acceptAnyToken }), ...(mongoNoAuth && { mongoNoAuth }) };
+  if (issuer === undefined) return open;
   if (!URL.canParse(issuer) || !/^(https:|http:\/\/(localhost|127\.0\.0\.1)(:\d+)?(\/|$))/.test(issuer))
     problems.push('--oidc-issuer must be an https URL, or an http URL on loopback');
-  return { oidc: { issuer, audiences } };
+  return { ...open, oidc: { issuer, audiences } };
 }

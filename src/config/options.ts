@@ -209,6 +209,15 @@ export const OPTIONS = {
     max: 3_600_000,
     help: 'List operations that take this many milliseconds or more in GET /slow.',
   },
+  changeHistory: {
+    type: 'integer',
+    placeholder: 'MINUTES',
+    default: 60,
+    min: 60,
+    max: 525_600,
+    see: 'mongo.md#cluster-times-and-resume-tokens',
+    help: 'Least time for which a MongoDB change stream can resume; the log is kept that long.',
+  },
   strict: {
     type: 'switch',
     default: false,

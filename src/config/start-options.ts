@@ -117,6 +117,7 @@ export function readOptions(
     cassandraPeers: values.cassandraPeers,
     probeSeconds: values.probeSeconds,
     slowMs: values.slowMs,
+    changeHistoryMinutes: values.changeHistory,
     ...readTokenSettings(values, values.key === WELL_KNOWN_KEY, problems),
     checkpointBytes: values.checkpointBytes,
     logKeepBytes: readSize('--log-keep', values.logKeep, problems),

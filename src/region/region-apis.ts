@@ -241,6 +241,7 @@ export class RegionApis {
       runtime,
       strict,
       access: this.#options.access,
+      trustsLoopback: settings?.mongoNoAuth === true && this.#options.isKeyPublic,
       origins: settings?.cors,
       listsAllPeers: settings?.cassandraPeers,
       nodes: this.#options.nodes,

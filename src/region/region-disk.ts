@@ -63,6 +63,7 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
     checkpointBytes,
     busyLogBytes: isLogOnDisk && settings?.checkpointBytes === undefined ? BUSY_LOG_BYTES : 0,
     logKeepBytes: settings?.logKeepBytes,
+    changeHistoryMinutes: settings?.changeHistoryMinutes,
     initialLogBytes: log.retention().usedBytes,
     space,
     logHealth: options.logHealth,

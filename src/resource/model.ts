@@ -54,6 +54,12 @@ export type KeyInterval = readonly [from: string, to: string];
 export type KeyCondition =
   | { readonly kind: 'and' | 'or'; readonly terms: readonly KeyCondition[] }
   | { readonly kind: 'defined'; readonly path: readonly string[] }
+  /** The path has a number of this BSON type. Needs cluster version 2. */
+  | {
+      readonly kind: 'number';
+      readonly path: readonly string[];
+      readonly type: 'int' | 'long' | 'double' | 'decimal';
+    }
   | { readonly kind: 'keys'; readonly path: readonly string[]; readonly intervals: readonly KeyInterval[] };
 
 /** A collation's order of characters, as it was when an index was defined. */

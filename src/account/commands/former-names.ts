@@ -17,8 +17,6 @@ import type { AccountState, ContainerRecord, FormerName, Positions } from '../st
 import { type Decision, find, stamp, step } from './decision.ts';
 
 const SCRIPT_KINDS = Object.keys(SCRIPTS_MAX) as ScriptDefinition['kind'][];
-/** As long as a change stream can resume. */
-const NAME_KEEP_MS = 60 * 60_000;
 const FORMER_NAMES_MAX = 128;
 const PURGED_NAMES_MAX = 512;
 
@@ -113,13 +111,12 @@ function withEndedName(state: AccountState, record: ContainerRecord, untilMs: nu
     const others = record.partitions.filter((one) => !byShard.get(shardOf(record, one))?.includes(origin));
     return others.length === 0 ? [] : [[origin, others.map(({ id }) => id)] as const];
   });
-  const recent = (record.formerNames ?? []).filter((name) => name.untilMs > untilMs - NAME_KEEP_MS);
   const ended = {
     ...{ id: record.definition.id, untilMs, writers, awaited: writers, writes: {} },
     ...(clusterVersionOf(state) >= 2 && { lastTime: 0 }),
     ...(unwritten.length > 0 && { unwritten: Object.fromEntries(unwritten) }),
   };
-  return [...recent, ended].slice(-FORMER_NAMES_MAX);
+  return [...(record.formerNames ?? []), ended].slice(-FORMER_NAMES_MAX);
 }
 
 function writersOf({ regions, multipleWriteRegions }: AccountState): Origin[] {
@@ -204,7 +201,7 @@ function purge(
     })),
   );
   const known = [...(state.purged?.names ?? []), ...added].sort((a, b) => a.untilMs - b.untilMs);
-  const names = known.filter(({ untilMs }) => untilMs > timeMs - NAME_KEEP_MS).slice(-PURGED_NAMES_MAX);
+  const names = known.slice(-PURGED_NAMES_MAX);
   const forgottenMs = Math.max(state.purged?.forgottenMs ?? 0, known.at(-1 - names.length)?.untilMs ?? 0);
   return {
     ...step(state),

@@ -43,6 +43,8 @@ export interface ApiContext {
   readonly keys: () => readonly ApiKey[];
   /** Absent: no bearer token is valid. */
   readonly access?: AccessControl | undefined;
+  /** Set by `--mongo-no-auth`, for an account whose key is the public one. */
+  readonly trustsLoopback?: boolean | undefined;
   /** The origins of `--cors`. */
   readonly origins?: readonly string[] | undefined;
   /** Whether to refuse what the hosted service refuses. */

@@ -136,6 +136,7 @@ export class SortedIndex {
       return where.terms[where.kind === 'and' ? 'every' : 'some']((term) => this.#satisfies(item, term));
     const { tuples, traits } = keyTuplesOf(item, [where.path]);
     if (where.kind === 'defined') return tuples.some(([node]) => node?.value !== undefined);
+    if (where.kind === 'number') return tuples.flat().some((node) => numberTypeOf(node) === where.type);
     const encoder = new SortKeyEncoder(this.collation);
     const keys = tuples.flat().map((node) => encoder.keyOf(node));
     if ((traits[0] as number) & TRAITS.array) keys.push(KEY_TAGS.array);
@@ -172,6 +173,13 @@ export class SortedIndex {
     const edge = (bound: string) => (bound.endsWith('\0') ? flipped(bound) : textAfter(flipped(bound)));
     return intervals.map(([from, to]): KeyInterval => [edge(to), edge(from)]).reverse();
   }
+}
+
+/** The BSON type of a number. Without an annotation, it is an int if it fits. */
+function numberTypeOf({ value, annotation }: Annotated): string | undefined {
+  if (typeof value !== 'number') return undefined;
+  if (typeof annotation === 'string') return annotation.split(':')[0];
+  return (value | 0) === value ? 'int' : 'double';
 }
 
 const byText = new Map<string, SortedIndex>();

@@ -28,6 +28,7 @@ import { holds } from '../host/split-lineage.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
 import { isWholeItem } from './contested-items.ts';
+import { findCrossed, type LateUpdate } from './crossed-updates.ts';
 import { glance, isAhead } from './newest-versions.ts';
 import { stepsOf } from './transaction-steps.ts';
 import { lsnOf, readRetained } from './write-search.ts';
@@ -101,10 +102,12 @@ export async function readVersions(
   const scanned = await scanChanges(partition, request, scan);
   const doubts = scan.told.flatMap(({ doubt }) => doubt ?? []);
   const ended = await findEnded(partition, doubts, request.turn);
+  const crossed = new Set((await findCrossed(partition, scan.late, request.turn)).map(writeName));
   const versions: ItemVersion[] = [];
   for (const { replaced, doubt, previous, isEcho: _, ...version } of scan.told) {
+    const { isPatch, assigned, ...whole } = version;
     versions.push({
-      ...version,
+      ...(crossed.size > 0 && crossed.has(writeName(version)) ? whole : version),
       previous: previous ?? (replaced && (await scan.previousOf(version, replaced))),
     });
     if (doubt !== undefined && ended.has(doubt)) versions.push(endOf(version));
@@ -115,6 +118,7 @@ export async function readVersions(
 
 class AllVersions implements ChangeScan {
   readonly told: Told[] = [];
+  readonly late: LateUpdate[] = [];
   bytes = 0;
   basedOn: Lsn = 0;
   readonly #partition: PartitionReader;
@@ -158,6 +162,7 @@ class AllVersions implements ChangeScan {
         const isNew = replaced !== undefined && replaced[place] === undefined;
         const doubt = shown === undefined ? doubtIn(itemKey, operation, this.#request.seen) : undefined;
         const told = toldOf(operation, isNew);
+        this.#noteIfLate(itemKey, operation);
         const edits = this.#request.withPrevious && told.isPatch && editsIn(operation);
         this.#tell({ ...told, ...edits, key: itemKey, lsn, dot, tick, replaced: replaced?.[place], doubt });
       }
@@ -216,6 +221,13 @@ class AllVersions implements ChangeScan {
       });
     }
     for (const one of told) if (one.isEcho) this.told.push(one);
+  }
+
+  #noteIfLate(key: ItemKey, operation: ItemOperation): void {
+    const { seen, withPrevious } = this.#request;
+    const { dot, context } = operation;
+    if (withPrevious && operation.kind === 'put' && operation.isUpdate && context.total() < seen.total() - 1)
+      this.late.push({ key, dot, context, told: seen.clone() });
   }
 
   #tell(told: Told): void {
@@ -339,6 +351,10 @@ function doubtIn(key: ItemKey, operation: ItemOperation, seen: VersionVector): D
 /** Whether this version is exactly what the operation wrote, and not a merge with other writes. */
 function isMadeBy({ dot, patch }: StoredPut, operation: ItemOperation): boolean {
   return patch?.merged === undefined && sameDot(dot, operation.dot);
+}
+
+function writeName({ key, dot }: Pick<ItemVersion, 'key' | 'dot'>): string {
+  return `${nameOf(dot)} ${key}`;
 }
 
 function nameOf({ origin, n }: Dot): string {

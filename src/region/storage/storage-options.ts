@@ -16,6 +16,8 @@ export interface StorageOptions {
   readonly busyLogBytes?: number;
   /** The most log that all shards together keep for absent regions and backups, if not the default. */
   readonly logKeepBytes?: number | undefined;
+  /** See `Settings`. */
+  readonly changeHistoryMinutes?: number | undefined;
   /** The least that the log may grow during one pass of trimming, if not the default. See TrimPacer. */
   readonly passQuotaBytes?: number;
   /** The size of the log that earlier processes left. */

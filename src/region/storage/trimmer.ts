@@ -66,9 +66,10 @@ export class Trimmer {
     partition: PartitionReader,
     checkpoint: Checkpoint,
   ): boolean {
-    const { runtime } = this.#context;
+    const { runtime, changeHistoryMinutes = 0 } = this.#context;
     if (mayRollBack(this.#context, partition, checkpoint)) return false;
-    const retentionMs = historyMinutes(definition) * 60_000;
+    const leastMinutes = definition.model?.api === 'mongo' ? changeHistoryMinutes : 0;
+    const retentionMs = Math.max(historyMinutes(definition), leastMinutes) * 60_000;
     return retentionMs === 0 || runtime.nowMs() - checkpoint.createdMs > retentionMs;
   }
 

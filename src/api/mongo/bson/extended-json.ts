@@ -106,6 +106,7 @@ export function show(value: MaybeValue): string {
   let text: string;
   if (value === undefined) text = 'missing';
   else if (value instanceof ObjectId) text = `ObjectId('${value.hex}')`;
+  else if (typeof value === 'bigint' || value instanceof Decimal128) text = String(value);
   else if (isDoc(value))
     text = `{ ${[...value].map(([name, field]) => `${name}: ${show(field)}`).join(', ')} }`;
   else if (Array.isArray(value)) text = `[ ${value.slice(0, SHOWN_MAX).map(show).join(', ')} ]`;

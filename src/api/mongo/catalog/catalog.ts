@@ -2,7 +2,7 @@ import { clusterVersionOf, type DatabaseRecord, DROPPED_KEEP_MS } from '../../..
 import { unixMs } from '../../../causality/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import type { ErrorCode } from '../../../errors/index.ts';
-import type { ContainerModel, Throughput } from '../../../resource/index.ts';
+import { type ContainerModel, historyMinutes, type Throughput } from '../../../resource/index.ts';
 import type { Runtime } from '../../../runtime/index.ts';
 import { MongoError } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
@@ -244,7 +244,7 @@ export class Catalog {
       const changes = changesBetween(current, changed);
       const schema = { ...changed, history: extended(history, changes, this.#nowMs) };
       const present = current.record.definition.model?.uniqueKeys ?? [];
-      const body = containerBodyOf(current.path.container, schema);
+      const body = containerBodyOf(current.path.container, schema, historyMinutes(current.record.definition));
       const model = await this.#modelOf(schema, { present, collatesIds });
       const replacement = resources.replaceContainer(current.path, body, current.record.etag, model);
       if (await succeeds(replacement, 'PreconditionFailed')) return;

@@ -10,10 +10,10 @@ import { itemPath, show } from '../bson/index.ts';
 import { encodeSchema, type Schema } from './collection.ts';
 import { fieldPaths, languagePaths } from './field-paths.ts';
 import { cannotCreateIndex, ID_INDEX, type Index } from './index-definition.ts';
-import { lowerPartialFilter } from './partial-filter.ts';
+import { checkPartialFilter, lowerPartialFilter } from './partial-filter.ts';
 import { collationOf, isSorted, sortedDefinitionOf } from './sorted-definition.ts';
 
-/** How far back a change stream can resume. */
+/** How far back a change stream can resume, unless `--change-history` or a NoSQL client asks for more. */
 const RETENTION_MINUTES = 60;
 
 function pathText(path: FilterPath): string {
@@ -44,8 +44,8 @@ function keptRules(field: string, isColumn: boolean): string[] {
   return kept.map((path) => `${pathText(path)}/?`);
 }
 
-/** The container as the engine's resource operations take it. */
-export function containerBodyOf(id: string, schema: Schema): JsonObject {
+/** The container as the engine's resource operations take it. `keptMinutes` is its present retention. */
+export function containerBodyOf(id: string, schema: Schema, keptMinutes = 0): JsonObject {
   const { indexes, shardKey } = schema;
   const rulesOf = (index: Index) => {
     if (!isSorted(index)) return index.fields.flatMap(valueRules);
@@ -76,7 +76,7 @@ export function containerBodyOf(id: string, schema: Schema): JsonObject {
       fullTextIndexes: fullTextPaths,
     },
     fullTextPolicy: { defaultLanguage: 'en-US', fullTextPaths },
-    changeFeedPolicy: { retentionDuration: RETENTION_MINUTES },
+    changeFeedPolicy: { retentionDuration: Math.max(keptMinutes, RETENTION_MINUTES) },
   };
   if (shardKey !== undefined)
     body.partitionKey = { paths: [pathText(itemPath(shardKey.split('.')))], kind: 'Hash', version: 2 };
@@ -99,7 +99,7 @@ export function containerModelOf(
   { present, collatesIds }: ModelOptions = {},
 ): ContainerModel {
   const { indexes } = schema;
-  for (const { partialFilter } of indexes) if (partialFilter) lowerPartialFilter(partialFilter);
+  for (const { partialFilter } of indexes) if (partialFilter) checkPartialFilter(partialFilter);
   const uniqueKeys = indexes.filter(({ isUnique }) => isUnique).map((index) => uniqueKeyOf(index, schema));
   const hasIdKey = collatesIds || (present?.some(({ name }) => name === ID_INDEX.name) ?? true);
   if (hasIdKey && collationOf(ID_INDEX, schema))
@@ -126,11 +126,12 @@ function uniqueKeyOf(index: Index, schema: Schema): ModelUniqueKey {
     throw cannotCreateIndex(
       `cannot create unique index over ${show(key)} with shard key pattern { ${shardKey}: "hashed" }`,
     );
+  const where = partialFilter && lowerPartialFilter(partialFilter);
   return {
     name,
     paths: fields.map((field) => itemPath(field.split('.'))),
     isSparse,
-    ...(partialFilter && { where: lowerPartialFilter(partialFilter) }),
+    ...(where && { where }),
     sorted: sortedDefinitionOf(index, schema),
   };
 }

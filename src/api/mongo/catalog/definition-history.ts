@@ -4,8 +4,6 @@ import { Fields } from '../fields.ts';
 import type { Collection, Schema } from './collection.ts';
 import { ID_INDEX, type Index } from './index-definition.ts';
 
-/** How far back a change stream can resume. */
-export const RETENTION_MS = 60 * 60_000;
 const CHANGES_MAX = 128;
 /** The options of an index that `collMod` changes. */
 const INDEX_SETTINGS = ['hidden', 'expireAfterSeconds', 'unique'];
@@ -37,17 +35,16 @@ export function decodeHistory(stored: readonly Doc[]): DefinitionChange[] {
   });
 }
 
-/**
- * Returns `history` with `changes` appended, and without the entries that are too old or too many to keep.
- */
+/** Returns `history` with `changes` appended, and without the oldest entries if there are too many. */
 export function extended(
   history: readonly DefinitionChange[],
   changes: readonly Untimed[],
   nowMs: number,
 ): DefinitionChange[] {
   const firstMs = Math.max(Math.floor(nowMs), (history.at(-1)?.timeMs ?? 0) + 1);
-  const kept = history.filter(({ timeMs }) => timeMs > nowMs - RETENTION_MS);
-  return [...kept, ...changes.map((change, at) => ({ ...change, timeMs: firstMs + at }))].slice(-CHANGES_MAX);
+  return [...history, ...changes.map((change, at) => ({ ...change, timeMs: firstMs + at }))].slice(
+    -CHANGES_MAX,
+  );
 }
 
 /**
@@ -119,6 +116,13 @@ export function changeOfRename(
 ): Untimed {
   const description = doc({ to: { db: path.database, coll: to }, dropTarget: dropped?.uuid });
   return { type: 'rename', description, from: name, to, droppedRid: dropped?.record.rid };
+}
+
+/** Whether `changeStreamPreAndPostImages` was enabled at a time. */
+export function recordsImages({ history, options }: Collection, atMs: number): boolean {
+  const next = history.find(({ timeMs, before }) => before !== undefined && timeMs >= atMs);
+  const then = (next?.before?.get('collectionOptions') as Doc | undefined) ?? options;
+  return new Fields('options', then).nested('changeStreamPreAndPostImages')?.flag('enabled') === true;
 }
 
 /** The description of a `create` event: the options before any `modify`. */

@@ -18,14 +18,25 @@ import { isTextLanguage } from '../match/index.ts';
 
 const INDEXES_MAX = 64;
 const FIELDS_MAX = 32;
+/**
+ * A node of cluster version 1 cannot read a definition that has one of these. Only the bounds change results.
+ */
+export const GEO_OPTIONS = ['min', 'max', 'bits', 'bucketSize', 'coarsestIndexedLevel', 'finestIndexedLevel'];
+/** MongoDB accepts these obsolete options, and does not store them. */
+const OBSOLETE = ['ns', 'dropDups'];
+/** `listIndexes` shows these even if they are false. */
+const SHOWN_FALSE = ['background', 'sparse'];
+const NOT_FOR_ID = ['background', 'unique', 'sparse', 'partialFilterExpression', 'expireAfterSeconds'];
 const OPTIONS = [
-  ...['key', 'name', 'v', 'ns', 'background', 'unique', 'sparse', 'hidden', 'partialFilterExpression'],
+  ...GEO_OPTIONS,
+  ...OBSOLETE,
+  ...['key', 'name', 'v', 'background', 'unique', 'sparse', 'hidden', 'partialFilterExpression'],
   ...['expireAfterSeconds', 'collation', 'weights', 'default_language', 'language_override'],
   ...['textIndexVersion', '2dsphereIndexVersion', 'wildcardProjection'],
 ];
 /** Two specifications that agree in these options describe the same index. */
 const IDENTITY = ['key', 'partialFilterExpression', 'collation', 'unique', 'sparse', 'wildcardProjection'];
-const SETTINGS = ['name', 'expireAfterSeconds', 'weights'];
+const SETTINGS = ['name', 'expireAfterSeconds', 'weights', 'min', 'max', 'bits'];
 
 export interface Index {
   readonly name: string;
@@ -59,7 +70,8 @@ export function parseIndex(given: Doc): Index {
         'InvalidIndexSpecificationOption',
         `The field '${option}' is not valid for an index specification`,
       );
-    if (value !== null && value !== false && option !== 'ns') spec.set(option, value);
+    const isUnset = value === null || (value === false && !SHOWN_FALSE.includes(option));
+    if (!isUnset && !OBSOLETE.includes(option)) spec.set(option, value);
   }
   const pattern = options.document('key') ?? options.missing('key');
   if (pattern.size === 0 || pattern.size > FIELDS_MAX)
@@ -82,9 +94,53 @@ export function parseIndex(given: Doc): Index {
   };
   if ([...pattern.values()].includes('2dsphere')) spec.set('2dsphereIndexVersion', 3);
   parseCollation(options.document('collation'));
+  if ([...pattern.values()].includes('2d')) checkGrid(options);
+  else for (const option of ['min', 'max', 'bits']) spec.delete(option);
   checkCombination(index);
   checkWildcardProjection(options.document('wildcardProjection'), pattern);
   return index;
+}
+
+/** The specification without the options that `parseIndex` does not know. */
+export function withKnownOptions(given: Doc): Doc {
+  return new Map(
+    [...given].filter(([option]) => [...OPTIONS, 'storageEngine', 'clustered'].includes(option)),
+  );
+}
+
+export const isOnId = ({ key }: Index): boolean => keyOf(key) === keyOf(ID_INDEX.key);
+
+/** Every collection has the `_id` index already, so a request for it may not ask for another kind. */
+export function checkIdIndex(given: Doc): void {
+  const option = isTruthy(given.get('hidden')) ? 'hidden' : NOT_FOR_ID.find((one) => given.has(one));
+  if (option !== undefined)
+    throw new MongoError(
+      'InvalidIndexSpecificationOption',
+      `The field '${option}' is not valid for an _id index specification. Specification: ${show(given)}`,
+    );
+}
+
+/** The interval of a `2d` index's coordinates. */
+export function boundsOf(spec: Doc): { readonly min: number; readonly max: number } {
+  const [min, max] = [spec.get('min'), spec.get('max')];
+  return { min: isNumeric(min) ? toNumber(min) : -180, max: isNumeric(max) ? toNumber(max) : 180 };
+}
+
+function checkGrid(options: Fields): void {
+  for (const option of ['min', 'max', 'bits'])
+    if (!isNumeric(options.value(option) ?? 0)) options.wrongType(option, 'double');
+  const bits = toNumber(options.value('bits') ?? 26);
+  if (!(bits >= 1 && bits <= 32))
+    throw new MongoError(
+      'InvalidOptions',
+      `bits for hash must be > 0 and <= 32, but ${bits} bits were specified`,
+    );
+  const { min, max } = boundsOf(options.body);
+  if (!(min < max && Number.isFinite(max - min)))
+    throw new MongoError(
+      'InvalidOptions',
+      `region for hash must be valid and have positive area, but [${min}, ${max}] was specified`,
+    );
 }
 
 function kindOf(field: string, type: Value): string {
@@ -159,14 +215,16 @@ function isProjected(projection: MaybeValue, field: string): boolean {
   return own ? isTruthy(own[1]) : flags.some(([path, flag]) => path !== '_id' && !isTruthy(flag));
 }
 
-const agree = (a: Doc, b: Doc, options: readonly string[]): boolean =>
-  options.every((option) => keyOf(a.get(option) ?? null) === keyOf(b.get(option) ?? null));
+function agree(a: Doc, b: Doc, options: readonly string[]): boolean {
+  const keyIn = (spec: Doc, option: string) => keyOf(spec.get(option) ?? false);
+  return options.every((option) => keyIn(a, option) === keyIn(b, option));
+}
 
 export const isSameIndex = (a: Doc, b: Doc): boolean => agree(a, b, [...IDENTITY, ...SETTINGS]);
 
 /** Returns `indexes` with `added` appended, or the same array if it already has that index. */
 export function withIndex(indexes: readonly Index[], added: Index): readonly Index[] {
-  if (keyOf(added.key) === keyOf(ID_INDEX.key)) return indexes;
+  if (isOnId(added)) return indexes;
   for (const index of indexes) {
     const isSame = agree(index.spec, added.spec, IDENTITY);
     if (isSame && agree(index.spec, added.spec, SETTINGS)) return indexes;

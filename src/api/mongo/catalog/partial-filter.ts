@@ -1,22 +1,45 @@
-/** Translates a `partialFilterExpression` into the filter with which the engine enforces a unique key. */
+/** Checks a `partialFilterExpression`, and describes it as a filter of the engine where JSON can. */
 import type { Filter, FilterPath } from '../../../resource/index.ts';
 import { type Doc, isDoc, isTruthy, show, type Value } from '../bson/index.ts';
-import { allOf, anyOf, operatorsOf, scalarOf } from '../query/lowering.ts';
+import { allOf, anyOf, type Operator, operatorsOf, scalarOf } from '../query/lowering.ts';
 import { type FieldPaths, fieldPaths } from './field-paths.ts';
 import { cannotCreateIndex } from './index-definition.ts';
 
-export function lowerPartialFilter(filter: Doc): Filter {
-  const terms = [...filter].flatMap(([field, condition]) => {
-    if ((field === '$and' || field === '$or') && Array.isArray(condition) && condition.every(isDoc))
-      return (field === '$and' ? allOf : anyOf)(condition.map(lowerPartialFilter));
-    const paths = field.startsWith('$') ? undefined : fieldPaths(field);
-    return operatorsOf(condition).map(([operator, operand]) => {
-      const term = paths && lowerOperator(paths, operator, operand);
-      if (term !== undefined) return term;
+const OPERATORS = ['$eq', '$gt', '$gte', '$lt', '$lte', '$in', '$type', '$exists'];
+
+const isBranching = (field: string, condition: Value): condition is Doc[] =>
+  (field === '$and' || field === '$or') && Array.isArray(condition) && condition.every(isDoc);
+
+/** Refuses the operators that MongoDB refuses in a partial index. */
+export function checkPartialFilter(filter: Doc): void {
+  for (const [field, condition] of filter) {
+    if (isBranching(field, condition)) {
+      for (const branch of condition) checkPartialFilter(branch);
+      continue;
+    }
+    const isAllowed = ([name, operand]: Operator) =>
+      OPERATORS.includes(name) && (name !== '$exists' || isTruthy(operand));
+    if (field.startsWith('$') || !operatorsOf(condition).every(isAllowed))
       throw cannotCreateIndex(`Expression not supported in partial index: ${field}: ${show(condition)}`);
-    });
+  }
+}
+
+/**
+ * The `where` of a unique key, which is part of the key's identity. Undefined if the filter needs more than
+ * JSON's types. The key's sorted index decides which documents it covers.
+ */
+export function lowerPartialFilter(filter: Doc): Filter | undefined {
+  const whole = (join: typeof allOf, terms: (Filter | undefined)[]) =>
+    terms.every((term) => term !== undefined) ? join(terms) : undefined;
+  const terms = [...filter].flatMap(([field, condition]) => {
+    if (isBranching(field, condition))
+      return [whole(field === '$and' ? allOf : anyOf, condition.map(lowerPartialFilter))];
+    const paths = field.startsWith('$') ? undefined : fieldPaths(field);
+    return operatorsOf(condition).map(
+      ([operator, operand]) => paths && lowerOperator(paths, operator, operand),
+    );
   });
-  return allOf(terms);
+  return whole(allOf, terms);
 }
 
 function lowerOperator(paths: FieldPaths, operator: string, operand: Value): Filter | undefined {

@@ -3,7 +3,18 @@
  */
 import { KEY_TAGS, pointOf, type SortedIndex, sortedIndex } from '../../../index/index.ts';
 import type { KeyCondition, SortedIndexDefinition } from '../../../resource/index.ts';
-import { type Collation, type Doc, isDoc, itemPath, parseCollation, toNumber } from '../bson/index.ts';
+import {
+  type Collation,
+  type Doc,
+  isDoc,
+  itemPath,
+  parseCollation,
+  Regex,
+  show,
+  toNumber,
+  typeNamed,
+  type Value,
+} from '../bson/index.ts';
 import { keysOfCondition } from '../query/key-bounds.ts';
 import { operatorsOf } from '../query/lowering.ts';
 import type { Collection, Schema } from './collection.ts';
@@ -48,7 +59,7 @@ export function sortedDefinitionOf(index: Index, schema: Pick<Schema, 'options'>
 }
 
 /**
- * Translates a partial filter into the engine's condition on keys. `lowerPartialFilter` must have accepted
+ * Translates a partial filter into the engine's condition on keys. `checkPartialFilter` must have accepted
  * it.
  */
 function conditionOf(filter: Doc, index: SortedIndex): KeyCondition {
@@ -60,14 +71,35 @@ function conditionOf(filter: Doc, index: SortedIndex): KeyCondition {
     const path = itemPath(field.split('.'));
     return operatorsOf(condition).map(([name, operand]) => {
       if (name === '$exists') return { kind: 'defined', path };
-      if (name === '$type' && operand === 'array')
-        return { kind: 'keys', path, intervals: [pointOf(KEY_TAGS.array)] };
+      if (name === '$type') return typeCondition(path, operand, index);
       const keys = keysOfCondition({ name, operand }, { index, comparesStrings: true, isMultikey: false });
-      if (keys === undefined) throw cannotCreateIndex(`Expression not supported in partial index: ${field}`);
+      // The keys of an array are those of its elements, which cannot tell whether it equals another array.
+      const values = name === '$in' && Array.isArray(operand) ? operand : [operand];
+      const isInexact = (value: Value) => Array.isArray(value) || value instanceof Regex;
+      if (keys === undefined || values.some(isInexact))
+        throw cannotCreateIndex(`Expression not supported in partial index: ${field}`);
       return { kind: 'keys', path, intervals: keys.intervals };
     });
   });
   return { kind: 'and', terms };
+}
+
+function typeCondition(path: readonly string[], operand: Value, index: SortedIndex): KeyCondition {
+  const terms = [operand].flat().map((given): KeyCondition => {
+    const type = typeNamed(given);
+    if (type === 'array') return { kind: 'keys', path, intervals: [pointOf(KEY_TAGS.array)] };
+    // Equal numbers share a key, whatever their types.
+    if (type === 'int' || type === 'long' || type === 'double' || type === 'decimal')
+      return { kind: 'number', path, type };
+    const keys = keysOfCondition(
+      { name: '$type', operand: given },
+      { index, comparesStrings: true, isMultikey: false },
+    );
+    if (keys === undefined)
+      throw cannotCreateIndex(`The type ${show(given)} is not supported in a partial index`);
+    return { kind: 'keys', path, intervals: keys.intervals };
+  });
+  return terms.length === 1 ? (terms[0] as KeyCondition) : { kind: 'or', terms };
 }
 
 const views = new WeakMap<Collection, ReadonlyMap<Index, SortedView>>();

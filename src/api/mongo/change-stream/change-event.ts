@@ -9,10 +9,11 @@ import {
   doc,
   fromItem,
   isIdentical,
+  MongoError,
   type Timestamp,
 } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
-import type { DefinitionChange } from '../catalog/definition-history.ts';
+import { type DefinitionChange, recordsImages } from '../catalog/definition-history.ts';
 import { catalogTimestamp, timeOf, timestampOf } from '../session/cluster-time.ts';
 import { describeUpdate } from '../update/index.ts';
 
@@ -42,9 +43,9 @@ export interface ChangeRow {
 
 /** What an event carries besides the fields that it always has. */
 export interface Shown {
-  /** Whether events include the document after the change, and the document before it. */
-  readonly after: boolean;
-  readonly before: boolean;
+  /** The options `fullDocument` and `fullDocumentBeforeChange`. */
+  readonly after: string;
+  readonly before: string;
   /** The stream has `showExpandedEvents`. */
   readonly isExpanded: boolean;
 }
@@ -90,6 +91,17 @@ export function definitionEvent(
   return new Map([...eventHead(token, type, catalogTimestamp(timeMs), subject), ...details]);
 }
 
+/** The log has every version, but a stream shows one only where MongoDB would have recorded it. */
+function imageOf(option: string, image: Doc | undefined, isRecorded: () => boolean): Doc | null | undefined {
+  if (option === 'off' || option === 'default') return undefined;
+  if (option === 'updateLookup' || isRecorded()) return image ?? null;
+  if (option === 'whenAvailable') return null;
+  throw new MongoError(
+    'NoMatchingDocument',
+    'The stream requires a pre-image or post-image, but changeStreamPreAndPostImages was not enabled',
+  );
+}
+
 /** The event for a write. Undefined for an update that changed nothing, which a region may log for replay. */
 export function changeEvent(
   collection: Collection,
@@ -111,13 +123,14 @@ export function changeEvent(
   const shardKey =
     collection.shardKey === undefined ? {} : { [collection.shardKey]: collection.shardValueOf(subject) };
   const { commit } = metadata;
+  const isRecorded = () => recordsImages(collection, metadata.timeMs);
   const details = doc({
     txnNumber: commit && BigInt(commit.sequence),
     lsid: commit?.result ? decodeDocument(Buffer.from(commit.result, 'base64')).get('lsid') : undefined,
     documentKey: { ...shardKey, _id: subject.get('_id') },
-    fullDocument: type !== 'update' || images.after ? after : undefined,
+    fullDocument: type === 'update' ? imageOf(images.after, after, isRecorded) : after,
     updateDescription: update,
-    fullDocumentBeforeChange: images.before && type !== 'insert' ? (before ?? null) : undefined,
+    fullDocumentBeforeChange: type === 'insert' ? undefined : imageOf(images.before, before, isRecorded),
   });
   return new Map([...eventHead(token, type, clusterTimeOf(row), named), ...details]);
 }

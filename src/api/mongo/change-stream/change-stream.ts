@@ -104,7 +104,7 @@ export async function openChangeStream(
   };
   const start = await startOf(operation, watched, options);
   const isExpanded = options.flag('showExpandedEvents');
-  const shown = { after: after !== 'default', before: before !== 'off', isExpanded };
+  const shown = { after, before, isExpanded };
   const stream = new ChangeStream(operation, { ...watched, shown, transform }, start);
   await stream.shortenTokens();
   return stream;

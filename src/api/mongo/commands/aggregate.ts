@@ -13,7 +13,7 @@ import { type CursorSource, sourceOf } from '../session/cursors.ts';
 import { planOnView, viewOf } from '../views/view-reads.ts';
 import { storageStats } from './diagnostics.ts';
 import { explainCommand } from './explain.ts';
-import { currentOperations } from './operations.ts';
+import { currentOperations, latencyStats } from './operations.ts';
 import { readCommand } from './reads.ts';
 
 async function aggregate(operation: Operation): Promise<Doc> {
@@ -65,16 +65,23 @@ async function reportOf(operation: Operation, stage: Doc): Promise<Doc[] | undef
   if (stage.has('$indexStats')) return indexStats(operation, services.catalog.require(operation.namespace));
   const options = new Fields('aggregate', stage).nested('$collStats');
   if (options === undefined) return undefined;
-  options.refuse(['latencyStats', 'queryExecStats']).allow(['storageStats', 'count']);
+  options.refuse(['queryExecStats']).allow(['latencyStats', 'storageStats', 'count']);
+  const collection = services.catalog.require(operation.namespace);
+  const latency = options.nested('latencyStats');
   const storage = options.nested('storageStats');
-  const stats = await storageStats(
-    operation,
-    services.catalog.require(operation.namespace),
-    storage?.count('scale'),
-  );
+  const stats = await storageStats(operation, collection, storage?.count('scale'));
   const count = options.body.has('count') ? stats.count : undefined;
   const localTime = new DateTime(Math.floor(startedMs));
-  return [doc({ ns: nameOf(operation.namespace), localTime, storageStats: storage && stats, count })];
+  return [
+    doc({
+      ns: nameOf(operation.namespace),
+      host: operation.client.host,
+      localTime,
+      latencyStats: latency && (await latencyStats(operation, collection.record.rid, latency)),
+      storageStats: storage && stats,
+      count,
+    }),
+  ];
 }
 
 export const AGGREGATE_COMMANDS: Commands = {

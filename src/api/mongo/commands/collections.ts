@@ -1,5 +1,5 @@
 /** Creating, changing, listing and dropping collections and databases. */
-import { type Doc, doc, firstName, keyOf, MongoError } from '../bson/index.ts';
+import { type Doc, doc, expandCollation, firstName, keyOf, MongoError, show } from '../bson/index.ts';
 import { type Collection, nameOf, viewDefinitionOf } from '../catalog/collection.ts';
 import {
   COLL_MOD_OPTIONS,
@@ -7,7 +7,7 @@ import {
   changedOptions,
   createdOptions,
 } from '../catalog/collection-options.ts';
-import { ID_INDEX } from '../catalog/index-definition.ts';
+import { checkIdIndex, ID_INDEX, type Index, isOnId, parseIndex } from '../catalog/index-definition.ts';
 import { initialIndexes, listedSpec, withFullCollation } from '../catalog/option-indexes.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Commands, Operation } from '../operation.ts';
@@ -39,9 +39,29 @@ function keyOfOptions(options: Doc): string {
   return keyOf(new Map([...withFullCollation(options)].sort(([a], [b]) => (a < b ? -1 : 1))));
 }
 
+/** `idIndex` can only describe the index that the collection gets anyway. */
+function checkGivenIdIndex(operation: Operation, options: Doc): void {
+  const given = operation.document('idIndex');
+  if (given === undefined) return;
+  const other = ['viewOn', 'timeseries', 'clusteredIndex'].find((option) => options.has(option));
+  if (other !== undefined) throw new MongoError('InvalidOptions', `'idIndex' is not allowed with '${other}'`);
+  const index = parseIndex(given);
+  if (!isOnId(index))
+    throw new MongoError(
+      'BadValue',
+      `The field 'key' for an _id index must be {_id: 1}, but got ${show(index.key)}`,
+    );
+  checkIdIndex(given);
+  const collationOf = (one: Index) =>
+    keyOf(expandCollation(listedSpec(one, options).get('collation')) ?? null);
+  if (collationOf(index) !== collationOf(ID_INDEX))
+    throw new MongoError('BadValue', "'idIndex' must have the same collation as the collection.");
+}
+
 async function create(operation: Operation): Promise<Doc> {
   const { services, namespace } = operation;
   const options = withViewChecked(operation, createdOptions(operation));
+  checkGivenIdIndex(operation, options);
   const schema = { options, indexes: initialIndexes(options), shardKey: undefined };
   const existing = services.catalog.findAny(namespace);
   if (existing !== undefined && operation.transaction !== undefined)
@@ -57,11 +77,14 @@ async function create(operation: Operation): Promise<Doc> {
 
 async function collMod(operation: Operation): Promise<Doc> {
   const index = operation.nested('index');
-  await operation.services.catalog.alter(operation.namespace, (current) => ({
-    options: withViewChecked(operation, changedOptions(operation, current)),
-    indexes: index === undefined ? current.indexes : withChangedIndex(current.indexes, index),
-  }));
-  return doc({});
+  let reply = doc({});
+  await operation.services.catalog.alter(operation.namespace, (current) => {
+    const options = withViewChecked(operation, changedOptions(operation, current));
+    const changed = index && withChangedIndex(current.indexes, index);
+    reply = changed?.reply ?? reply;
+    return { options, indexes: changed?.indexes ?? current.indexes };
+  });
+  return reply;
 }
 
 async function drop({ services: { catalog }, namespace }: Operation): Promise<Doc> {

@@ -1,8 +1,8 @@
 /** The commands with which shells and tools inspect a server. */
-import { type Doc, doc, type Literal, MongoError } from '../bson/index.ts';
+import { bsonSize, type Doc, doc, fromItemText, type Literal, MongoError } from '../bson/index.ts';
 import { type Collection, nameOf } from '../catalog/collection.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
-import { indexSizes } from '../query/index-usage.ts';
+import { indexSizes, sampleOf } from '../query/index-usage.ts';
 import { wholeCollection } from '../query/query.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 import { SCRAM_DIGESTS } from '../wire/scram.ts';
@@ -18,11 +18,23 @@ const PARAMETERS = doc({
 type StorageStats = Record<string, Literal> & {
   count: number;
   size: number;
+  storageSize: number;
   nindexes: number;
   totalIndexSize: number;
 };
 
-/** Sizes are those of the stored items. */
+/** The size of a collection's documents in BSON. It is extrapolated from the first of them. */
+async function documentBytes(
+  operation: Operation,
+  collection: Collection,
+  itemBytes: number,
+): Promise<number> {
+  const sample = await sampleOf(wholeCollection(operation, collection));
+  const bytes = sample.reduce((sum, row) => sum + bsonSize(fromItemText(row.toString())), 0);
+  return Math.round((bytes * itemBytes) / (sample.reduce((sum, row) => sum + row.length, 0) || 1));
+}
+
+/** `storageSize` is that of the stored items, which are JSON. */
 export async function storageStats(
   operation: Operation,
   collection: Collection,
@@ -31,8 +43,9 @@ export async function storageStats(
   const count = await wholeCollection(operation, collection).count();
   const { itemBytes } = await operation.services.engine.resources.usage(collection.path);
   const scaleFactor = scale || 1;
-  const size = Math.floor(itemBytes / scaleFactor);
-  const avgObjSize = Math.floor(itemBytes / (count || 1));
+  const bytes = await documentBytes(operation, collection, itemBytes);
+  const [size, storageSize] = [Math.floor(bytes / scaleFactor), Math.floor(itemBytes / scaleFactor)];
+  const avgObjSize = Math.floor(bytes / (count || 1));
   const sharded = collection.shardKey !== undefined;
   const indexBytes = [...(await indexSizes(wholeCollection(operation, collection), count))];
   const sizes = new Map(indexBytes.map(([name, bytes]) => [name, Math.floor(bytes / scaleFactor)]));
@@ -41,11 +54,11 @@ export async function storageStats(
     count,
     size,
     avgObjSize,
-    storageSize: size,
+    storageSize,
     nindexes: collection.indexes.length,
     indexSizes: sizes,
     totalIndexSize,
-    totalSize: size + totalIndexSize,
+    totalSize: storageSize + totalIndexSize,
     capped: collection.cap !== undefined,
     max: collection.cap && (collection.options.get('max') ?? 0),
     maxSize: collection.cap && Math.floor(collection.cap.bytes / scaleFactor),
@@ -68,8 +81,8 @@ async function dbStats(operation: Operation): Promise<Doc> {
   const all = await Promise.all(
     services.catalog.list(database).map((one) => storageStats(operation, one, scaleFactor)),
   );
-  const [objects, dataSize, indexes, indexSize] = (
-    ['count', 'size', 'nindexes', 'totalIndexSize'] as const
+  const [objects, dataSize, storageSize, indexes, indexSize] = (
+    ['count', 'size', 'storageSize', 'nindexes', 'totalIndexSize'] as const
   ).map((field) => all.reduce((sum, stats) => sum + stats[field], 0));
   return doc({
     db: database,
@@ -77,7 +90,7 @@ async function dbStats(operation: Operation): Promise<Doc> {
     views: services.catalog.listAll(database).filter(({ view }) => view !== undefined).length,
     objects,
     dataSize,
-    storageSize: dataSize,
+    storageSize,
     indexes,
     indexSize,
     scaleFactor,

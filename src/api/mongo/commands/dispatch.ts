@@ -219,6 +219,11 @@ function applyReadConcern(operation: Operation): void {
   const level = concern.allow(['level', 'afterClusterTime', 'atClusterTime']).choice('level', READ_CONCERNS);
   if (concern.body.has('atClusterTime') && !isSnapshotRead(operation))
     throw new MongoError('InvalidOptions', 'atClusterTime needs the level snapshot, outside a transaction');
+  if ((level === 'available' || level === 'linearizable') && operation.body.has('autocommit'))
+    throw new MongoError(
+      'InvalidOptions',
+      "The readConcern level of a transaction must be 'local', 'majority' or 'snapshot'",
+    );
   if (level === 'available') operation.readContext = { consistency: 'Eventual' };
   if (level === 'linearizable' && account.regions.length > 1)
     operation.readContext = { consistency: 'Strong' };

@@ -132,6 +132,7 @@ export async function explainCommand(operation: Operation, verbosity: string): P
     explainVersion: '1',
     ...cursor,
     stages,
+    command: new Map([...operation.body].filter(([name, value]) => name !== 'maxTimeMS' || value !== 0)),
     serverInfo: { host: operation.client.host, version: VERSION },
   });
 }

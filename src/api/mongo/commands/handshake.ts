@@ -1,5 +1,7 @@
 /** Discovery and authentication. The regions appear as the members of one replica set. */
+
 import { foldedRegionName, readRegions, takesWrites, writeRegions } from '../../../account/index.ts';
+import type { ApiKey } from '../../protocol/index.ts';
 import { Binary, DateTime, type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
 import type { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
@@ -141,12 +143,49 @@ function logout({ client }: Operation): Doc {
   return doc({});
 }
 
-function connectionStatus({ client: { key }, services }: Operation): Doc {
+const READ_ACTIONS = [
+  ...['changeStream', 'collStats', 'dbStats', 'find', 'indexStats', 'killCursors', 'listCollections'],
+  'listIndexes',
+];
+const WRITE_ACTIONS = [
+  ...['bypassDocumentValidation', 'collMod', 'createCollection', 'createIndex', 'dropCollection'],
+  ...['dropDatabase', 'dropIndex', 'insert', 'remove', 'renameCollectionSameDB', 'update'],
+];
+
+/** What a key allows, in MongoDB's names of actions. Connectors check these before they start. */
+function privilegesOf({ isReadOnly }: ApiKey): Doc[] {
+  const onCluster = [
+    'inprog',
+    'listDatabases',
+    'replSetGetConfig',
+    'replSetGetStatus',
+    'serverStatus',
+    'top',
+  ];
+  return [
+    doc({
+      resource: { db: '', collection: '' },
+      actions: [...READ_ACTIONS, ...(isReadOnly ? [] : WRITE_ACTIONS)].sort(),
+    }),
+    doc({
+      resource: { cluster: true },
+      actions: [...onCluster, ...(isReadOnly ? [] : ['enableSharding', 'killop'])].sort(),
+    }),
+  ];
+}
+
+function connectionStatus(operation: Operation): Doc {
+  const {
+    client: { key },
+    services,
+  } = operation;
+  const privileges = key ? privilegesOf(key) : [];
+  const authenticatedUserPrivileges = operation.flag('showPrivileges') ? privileges : undefined;
   const authenticatedUsers = key ? [{ user: services.engine.account.id, db: 'admin' }] : [];
   const authenticatedUserRoles = key
     ? [{ role: key.isReadOnly ? 'readAnyDatabase' : 'root', db: 'admin' }]
     : [];
-  return doc({ authInfo: { authenticatedUsers, authenticatedUserRoles } });
+  return doc({ authInfo: { authenticatedUsers, authenticatedUserRoles, authenticatedUserPrivileges } });
 }
 
 function replSetGetStatus(operation: Operation): Doc {

@@ -1,10 +1,21 @@
 /** Creating, changing, listing and dropping indexes. */
-import { servingRegions } from '../../../account/index.ts';
+import { clusterVersionOf, servingRegions } from '../../../account/index.ts';
 import { sleep } from '../../../runtime/index.ts';
-import { type Doc, doc, MongoError, show, type Value } from '../bson/index.ts';
+import { type Doc, doc, keyOf, MongoError, show, unsupported, type Value } from '../bson/index.ts';
 import { DEFAULT_SCHEMA, type Namespace } from '../catalog/collection.ts';
-import { findIndex, ID_INDEX, type Index, parseIndex, withIndex } from '../catalog/index-definition.ts';
+import {
+  checkIdIndex,
+  findIndex,
+  GEO_OPTIONS,
+  ID_INDEX,
+  type Index,
+  isOnId,
+  parseIndex,
+  withIndex,
+  withKnownOptions,
+} from '../catalog/index-definition.ts';
 import { hasIndex, listedIndexes } from '../catalog/option-indexes.ts';
+import { lowerPartialFilter } from '../catalog/partial-filter.ts';
 import type { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { forgetUses } from '../query/index-usage.ts';
@@ -58,13 +69,25 @@ function checkCommitQuorum(operation: Operation): void {
     throw new MongoError('UnsatisfiableCommitQuorum', 'A commitQuorum beyond one region is not supported');
 }
 
+function requestedIndex(operation: Operation, given: Doc): Index {
+  if (keyOf(given.get('key') ?? null) === keyOf(ID_INDEX.key)) checkIdIndex(given);
+  const index = parseIndex(operation.flag('ignoreUnknownIndexOptions') ? withKnownOptions(given) : given);
+  if (clusterVersionOf(operation.services.engine.account) >= 2) return index;
+  const { spec, partialFilter } = index;
+  if (GEO_OPTIONS.some((option) => spec.has(option)) || (partialFilter && !lowerPartialFilter(partialFilter)))
+    throw unsupported('Until every node is upgraded, this index');
+  return index;
+}
+
 async function createIndexes(operation: Operation): Promise<Doc> {
   checkCommitQuorum(operation);
   const {
     namespace,
     services: { catalog },
   } = operation;
-  const added = (operation.documents('indexes') ?? operation.missing('indexes')).map(parseIndex);
+  const added = (operation.documents('indexes') ?? operation.missing('indexes')).map((given) =>
+    requestedIndex(operation, given),
+  );
   if (added.length === 0) throw new MongoError('BadValue', 'Must specify at least one index to create');
   const before = catalog.find(namespace);
   if (before !== undefined) await checkStoredSearchKeys(operation, before, added);
@@ -82,10 +105,13 @@ async function createIndexes(operation: Operation): Promise<Doc> {
       await catalog.alter(namespace, ({ indexes }) => ({ indexes: indexes.filter((one) => !isNew(one)) }));
     throw error;
   }
+  const existing = before && added.filter((one) => isOnId(one) || findIndex(before.indexes, one.name)).length;
+  const isIdle = existing === added.length;
   return doc({
     numIndexesBefore: before?.indexes.length ?? 1,
     numIndexesAfter: catalog.require(namespace).indexes.length,
-    createdCollectionAutomatically: before === undefined,
+    createdCollectionAutomatically: isIdle ? undefined : before === undefined,
+    note: isIdle ? 'all indexes already exist' : existing ? 'index already exists' : undefined,
   });
 }
 
@@ -98,8 +124,11 @@ function secondaryIndex(indexes: readonly Index[], nameOrKey: Value): Index {
   return index;
 }
 
-/** Applies the `index` field of `collMod`. */
-export function withChangedIndex(indexes: readonly Index[], change: Fields): Index[] {
+/** Applies the `index` field of `collMod`. `reply` names the settings before and after. */
+export function withChangedIndex(
+  indexes: readonly Index[],
+  change: Fields,
+): { indexes: Index[]; reply: Doc } {
   change.refuse(['unique', 'prepareUnique']).allow(['name', 'keyPattern', 'expireAfterSeconds', 'hidden']);
   const index = secondaryIndex(
     indexes,
@@ -109,7 +138,17 @@ export function withChangedIndex(indexes: readonly Index[], change: Fields): Ind
     expireAfterSeconds: change.value('expireAfterSeconds'),
     hidden: change.value('hidden'),
   });
-  return indexes.with(indexes.indexOf(index), parseIndex(new Map([...index.spec, ...settings])));
+  const changed = parseIndex(new Map([...index.spec, ...settings]));
+  const secondsOf = ({ expireAfterSeconds }: Index) =>
+    expireAfterSeconds === undefined || !settings.has('expireAfterSeconds')
+      ? undefined
+      : BigInt(expireAfterSeconds);
+  const reply = doc({
+    expireAfterSeconds_old: secondsOf(index),
+    expireAfterSeconds_new: secondsOf(changed),
+    ...(changed.isHidden !== index.isHidden && { hidden_old: index.isHidden, hidden_new: changed.isHidden }),
+  });
+  return { indexes: indexes.with(indexes.indexOf(index), changed), reply };
 }
 
 async function dropIndexes(operation: Operation): Promise<Doc> {

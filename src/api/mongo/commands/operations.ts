@@ -13,6 +13,7 @@ import {
   unsupported,
 } from '../bson/index.ts';
 import { nameOf } from '../catalog/namespace.ts';
+import type { Fields } from '../fields.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Commands, Operation, Services } from '../operation.ts';
 import { commandShape } from './command-shape.ts';
@@ -160,14 +161,16 @@ async function serverStatus({ services, client, startedMs }: Operation): Promise
 }
 
 /** `usages` has one entry for each node. */
-function topOf(usages: readonly CollectionUsage[]): Doc {
-  const sum = (...kinds: (keyof CollectionUsage)[]) => {
-    const parts = usages.flatMap((usage) => kinds.flatMap((kind) => usage[kind] ?? []));
-    return longs({
-      time: parts.reduce((total, { time }) => total + time, 0),
-      count: parts.reduce((total, { count }) => total + count, 0),
-    });
+function totalOf(usages: readonly CollectionUsage[], kinds: readonly (keyof CollectionUsage)[]) {
+  const parts = usages.flatMap((usage) => kinds.flatMap((kind) => usage[kind] ?? []));
+  return {
+    time: parts.reduce((total, { time }) => total + time, 0),
+    count: parts.reduce((total, { count }) => total + count, 0),
   };
+}
+
+function topOf(usages: readonly CollectionUsage[]): Doc {
+  const sum = (...kinds: (keyof CollectionUsage)[]) => longs(totalOf(usages, kinds));
   return doc({
     total: sum('readLock', 'writeLock'),
     readLock: sum('readLock'),
@@ -178,6 +181,28 @@ function topOf(usages: readonly CollectionUsage[]): Doc {
     update: sum('update'),
     remove: sum('delete'),
     commands: sum('command'),
+  });
+}
+
+/**
+ * The `latencyStats` of `$collStats`, in microseconds. Statements of transactions count as reads and writes.
+ */
+export async function latencyStats({ services }: Operation, rid: string, options: Fields): Promise<Doc> {
+  if (options.allow(['histograms']).flag('histograms')) throw unsupported('latencyStats.histograms');
+  const { activity, nodes } = services;
+  const all = [activity.usages, ...(await nodes.ask<typeof activity.usages>({ kind: 'usages' }))];
+  const sum = (...kinds: (keyof CollectionUsage)[]) => {
+    const { time, count } = totalOf(
+      all.flatMap((usages) => usages.get(rid) ?? []),
+      kinds,
+    );
+    return longs({ latency: time, ops: count });
+  };
+  return doc({
+    reads: sum('query', 'getmore'),
+    writes: sum('insert', 'update', 'delete'),
+    commands: sum('command'),
+    transactions: sum(),
   });
 }
 

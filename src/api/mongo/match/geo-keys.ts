@@ -27,7 +27,9 @@ function checkOnSphere(value: Value, id: string): void {
     fail(16755, `Can't extract geo keys: { _id: ${id} } has an invalid geometry: ${reason}`);
 }
 
-function checkOnPlane(value: Value, id: string): void {
+type Bounds = { readonly min: number; readonly max: number };
+
+function checkOnPlane(value: Value, id: string, { min, max }: Bounds): void {
   const members = membersOf(value);
   if (members.length === 0) return;
   for (const point of isNumeric(members[0]) ? [value] : members) {
@@ -36,22 +38,22 @@ function checkOnPlane(value: Value, id: string): void {
     if (membersOf(point).length === 1)
       fail(13068, `geo field only has 1 element :: caused by :: { _id: ${id} }`);
     const pair = pairIn(point) ?? fail(13026, `geo values must be 'legacy coordinate pairs' for 2d indexes`);
-    if (pair.some((coordinate) => Math.abs(coordinate) > 180))
-      fail(13027, `point not in interval of [ -180, 180 ] :: caused by :: { _id: ${id} }`);
+    if (pair.some((coordinate) => coordinate < min || coordinate > max))
+      fail(13027, `point not in interval of [ ${min}, ${max} ] :: caused by :: { _id: ${id} }`);
   }
 }
 
 /**
  * Throws MongoDB's error if an index with this key cannot hold the document. Values that are unchanged from
- * `before` are not checked.
+ * `before` are not checked. `bounds` apply to a `2d` index.
  */
-export function checkGeoKeys(key: Doc, document: Doc, before?: Doc): void {
+export function checkGeoKeys(key: Doc, bounds: Bounds, document: Doc, before?: Doc): void {
   for (const [path, type] of key) {
     if (type !== '2dsphere' && type !== '2d') continue;
     const parts = splitPath(path);
     const values = valuesAlong(document, parts);
     if (before !== undefined && isIdentical(values, valuesAlong(before, parts))) continue;
     const check = type === '2d' ? checkOnPlane : checkOnSphere;
-    for (const value of values) if (!isEmpty(value)) check(value, show(document.get('_id')));
+    for (const value of values) if (!isEmpty(value)) check(value, show(document.get('_id')), bounds);
   }
 }

@@ -18,7 +18,7 @@ import {
   TRAITS,
 } from '../../../index/index.ts';
 import type { KeyCondition, KeyInterval } from '../../../resource/index.ts';
-import { type Doc, isNumeric, isTruthy, itemPath, Regex, toNumber } from '../bson/index.ts';
+import { type Doc, isNumeric, isTruthy, itemPath, Regex, toNumber, typeNamed } from '../bson/index.ts';
 import type { SortedView } from '../catalog/sorted-definition.ts';
 import { portableRegex } from '../expression/index.ts';
 import type { Condition, Conjunction } from './conditions.ts';
@@ -217,6 +217,10 @@ function implies(conditions: readonly Condition[], where: KeyCondition, target: 
   const outside = where.kind === 'keys' ? complementOf(where.intervals) : NULL_KEYS;
   return conditions.some((condition) => {
     if (itemPath(condition.field.split('.')).join('.') !== path) return false;
+    if (where.kind === 'number')
+      return (
+        condition.name === '$type' && [condition.operand].flat().every((one) => typeNamed(one) === where.type)
+      );
     if (where.kind === 'defined' && isPresence(condition, condition.field)) return true;
     const keys = keysOfCondition(condition, target);
     return keys !== undefined && !overlaps(keys.intervals, outside);

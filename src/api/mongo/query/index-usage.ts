@@ -69,10 +69,8 @@ export async function indexStats({ services, client }: Operation, collection: Co
   });
 }
 
-/** The bytes of each index's entries before compression, extrapolated from the first documents. */
-export async function indexSizes(all: Query, count: number): Promise<Map<string, number>> {
-  const { collection } = all;
-  if (collection === undefined) return new Map();
+/** The stored text of the first documents. */
+export async function sampleOf(all: Query): Promise<Buffer[]> {
   const sample: Buffer[] = [];
   // A page ends at the edge of a shard.
   for await (const { rows } of all.pages(SAMPLE_SIZE, {})) {
@@ -80,6 +78,14 @@ export async function indexSizes(all: Query, count: number): Promise<Map<string,
     if (sample.length === SAMPLE_SIZE || sample.reduce((sum, row) => sum + row.length, 0) >= SAMPLE_BYTES)
       break;
   }
+  return sample;
+}
+
+/** The bytes of each index's entries before compression, extrapolated from the first documents. */
+export async function indexSizes(all: Query, count: number): Promise<Map<string, number>> {
+  const { collection } = all;
+  if (collection === undefined) return new Map();
+  const sample = await sampleOf(all);
   const sizes = new Map<string, number>();
   for (const index of collection.indexes) {
     const view = sortedViewsOf(collection).get(index);

@@ -65,6 +65,8 @@ export class Plan {
     this.#implied = withImplied(filter, context);
     const conjuncts = conjunctsOf(this.#implied);
     this.#conjuncts = conjuncts;
+    if (conjuncts.has('$text') && collection.textIndex?.isHidden)
+      throw noPlan('TEXT ', 'need exactly one text index for $text query');
     const { shardKey } = collection;
     const shardValue = shardKey === undefined ? undefined : this.#equalValue(conjuncts.get(shardKey));
     if (shardValue !== undefined) this.partitionKey = collection.partitionKeyFor(shardValue);
@@ -155,7 +157,8 @@ export class Plan {
     const index = indexes.find(({ geoFields }) => geoFields.includes(field));
     const isNear = name === '$near' || name === '$nearSphere';
     if (index === undefined && isNear)
-      throw new MongoError('NoQueryExecutionPlans', 'unable to find index for $geoNear query');
+      // Parse Server reads the field's name from this message, and creates the index.
+      throw noPlan(`GEONEAR field=${field} `, 'unable to find index for $geoNear query');
     const circle = index && circleOf(operator);
     const paths = circle && fieldPaths(field);
     if (!index || !circle || !paths) return undefined;
@@ -167,6 +170,13 @@ export class Plan {
     if (access !== undefined && !this.used.includes(index)) this.used.push(index);
     return access;
   }
+}
+
+function noPlan(tree: string, reason: string): MongoError {
+  return new MongoError(
+    'NoQueryExecutionPlans',
+    `error processing query: ${tree}planner returned error :: caused by :: ${reason}`,
+  );
 }
 
 function isHint(hint: MaybeValue): hint is Value {

@@ -1,4 +1,4 @@
-import { type Connection, type ConnectionHandler, sleep } from '../../../runtime/index.ts';
+import { type Connection, type ConnectionHandler, isLoopback, sleep } from '../../../runtime/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import { dispatch, isSecondary } from '../commands/dispatch.ts';
 import { errorReply } from '../error-reply.ts';
@@ -43,6 +43,8 @@ export class WireConnection implements ConnectionHandler {
     this.#connection = connection;
     const { host, peer } = connection;
     this.#client = { id: ++services.connections.totalCreated, host, peer };
+    if (services.trustsLoopback && isLoopback(peer.replace(/:\d+$/, '')))
+      this.#client.key = services.keys().find(({ isReadOnly }) => !isReadOnly);
     services.connections.current++;
   }
 

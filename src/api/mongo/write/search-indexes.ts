@@ -1,7 +1,7 @@
 /** A geospatial index refuses an invalid geometry, and under `--strict` a text index an unknown language. */
 import { type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
-import type { Index } from '../catalog/index-definition.ts';
+import { boundsOf, type Index } from '../catalog/index-definition.ts';
 import { checkGeoKeys, compileFilter } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import { Query } from '../query/query.ts';
@@ -11,7 +11,7 @@ const checksDocuments = ({ services }: Operation, { geoFields, weights }: Index)
   geoFields.length > 0 || (services.strict && weights !== undefined);
 
 function checkKeys({ services }: Operation, index: Index, document: Doc, before?: Doc): void {
-  if (index.geoFields.length > 0) checkGeoKeys(index.key, document, before);
+  if (index.geoFields.length > 0) checkGeoKeys(index.key, boundsOf(index.spec), document, before);
   if (services.strict) checkTextLanguages(index, document, before);
 }
 

@@ -1,7 +1,9 @@
 /** Cluster times and resume tokens. The expected values are answers of MongoDB 7.0. */
 import { afterEach, expect, test, vi } from 'vitest';
+import { createFileBlobStore } from '../../../../src/log/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
+import { SimulatedDisk } from '../../../simulation/environment/simulated-disk.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 let deployment: Awaited<ReturnType<typeof openApiDeployment>>;
@@ -59,8 +61,8 @@ async function connect(region: string) {
   return { run, insert, watch, replay };
 }
 
-async function open(names = ['a', 'b']) {
-  deployment = await openApiDeployment('mongo');
+async function open(names = ['a', 'b'], options = {}) {
+  deployment = await openApiDeployment('mongo', options);
   const a = await connect('A');
   for (const name of names) await a.run({ create: name });
   await deployment.regions.run(2_000);
@@ -232,4 +234,81 @@ test('a stream that opens while a region is cut off resumes with that region’s
   regions.heal();
   await regions.run(10_000);
   expect(await replay(1, { resumeAfter: _id })).toEqual(['insert c1 1']);
+});
+
+test('after any two concurrent writes, the events of each region lead to the stored document', async () => {
+  const { run, watch, regions } = await open(['a']);
+  const b = await connect('B');
+  const pad = 'x'.repeat(300);
+  const writes = [
+    { $inc: { n: 1 } },
+    { $set: { q: 1 } },
+    { $unset: { n: 1 } },
+    [{ $set: { p: 1 } }],
+    [{ $set: { n: 7 } }],
+    { r: 1, pad },
+  ];
+  const pairs = writes.flatMap((first) => writes.map((second) => [first, second]));
+  const streams = [await watch('a'), await b.watch('a')];
+  await run({ insert: 'a', documents: pairs.map((_, _id) => ({ _id, n: 0, pad })) });
+  await regions.run(2_000);
+  regions.isolate('A');
+  for (const [side, send] of [run, b.run].entries()) {
+    await send({ update: 'a', updates: pairs.map((pair, _id) => ({ q: { _id }, u: pair[side] })) });
+    await regions.run(100);
+  }
+  regions.heal();
+  const copies = streams.map(() => new Map());
+  for (const next of [undefined, { $set: { later: 1 } }]) {
+    if (next) await run({ update: 'a', updates: [{ q: {}, u: next, multi: true }] });
+    await regions.run(10_000);
+    const stored = (await run({ find: 'a', sort: { _id: 1 } })).cursor.firstBatch;
+    for (const [side, copy] of copies.entries()) {
+      for (const { documentKey, fullDocument, updateDescription: update } of await streams[side].read()) {
+        const next = fullDocument ?? { ...copy.get(documentKey._id), ...update.updatedFields };
+        for (const field of update?.removedFields ?? []) delete next[field];
+        copy.set(documentKey._id, next);
+      }
+      expect([...copy.values()]).toEqual(stored);
+    }
+  }
+});
+
+test.each([
+  [60, { code: 286 }],
+  [180, ['insert a 1']],
+])(
+  'with a history of %i minutes, a token of two hours ago gives %j',
+  async (changeHistoryMinutes, expected) => {
+    const disk = new SimulatedDisk({ random: () => 0.5 });
+    const { run, insert, watch, replay, regions } = await open(['a', 'idle'], {
+      regions: ['A'],
+      interpose: (own, _, machine) => {
+        const blobs = createFileBlobStore(disk.mount(machine), 'checkpoints');
+        return { ...own, storage: { blobs, checkpointBytes: 1, changeHistoryMinutes } };
+      },
+    });
+    await insert('idle', 0);
+    const streams = [await watch('a'), await watch('idle')];
+    for (const { close } of streams) await close();
+    await run({ insert: 'a', documents: [{ _id: 1, pad: 'x'.repeat(10_000) }] });
+    await regions.run(2 * 3_600_000);
+    const resumed = replay('a', { resumeAfter: streams[0].token });
+    expect(await resumed.catch(({ code }) => ({ code }))).toEqual(expected);
+    // Nothing that the other stream needs is trimmed, however old its token is.
+    await insert('idle', 2);
+    expect(await replay('idle', { resumeAfter: streams[1].token })).toEqual(['insert idle 2']);
+  },
+);
+
+test('a change of a collection keeps the retention that a NoSQL client gave it', async () => {
+  const { run, regions } = await open(['a']);
+  const { resources } = regions.region('A').engine;
+  const path = { database: 'mongo', container: 'a' };
+  const changeFeedPolicy = { retentionDuration: 600 };
+  await regions.until(
+    resources.replaceContainer(path, { ...resources.readContainer(path), changeFeedPolicy }),
+  );
+  await run({ createIndexes: 'a', indexes: [{ key: { n: 1 }, name: 'n' }] });
+  expect(resources.readContainer(path)).toMatchObject({ changeFeedPolicy });
 });

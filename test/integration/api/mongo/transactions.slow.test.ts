@@ -246,6 +246,7 @@ describe('writes', () => {
   test('a change stream shows each write of a commit, with its session', async () => {
     const { begin, run } = await open();
     await run({ insert: 'a', documents: [{ _id: 0, v: 0 }] });
+    await run({ collMod: 'a', changeStreamPreAndPostImages: { enabled: true } });
     const $changeStream = { fullDocumentBeforeChange: 'whenAvailable' };
     const { cursor } = await run({ aggregate: 'a', pipeline: [{ $changeStream }], cursor: {} });
     const transaction = begin();
