@@ -37,6 +37,8 @@ export async function accountAt(
   atMs: number,
 ): Promise<{
   readonly state: AccountState;
+  /** The origins that were removed or wiped by then. */
+  readonly retired: AccountState['retiredOrigins'];
   readonly deleted: ReadonlySet<string>;
   readonly created: readonly ContainerRecord[];
 }> {
@@ -69,7 +71,7 @@ export async function accountAt(
   );
   const created = [...records.values()].filter(({ rid }) => !(rid in containers));
   const restored = { ...then, containers, epoch, next, fencing, ...restoredOriginsOf(sharded) };
-  return { state: withNewOrigins(restored), deleted, created };
+  return { state: withNewOrigins(restored), retired: then.retiredOrigins, deleted, created };
 }
 
 /** The chain's latest geo-fences and access rules: a restore must not lift a fence or undo a revocation. */

@@ -91,7 +91,17 @@ export async function planRestore(
     );
   if (atMs !== undefined) warnings.push(...skewWarnings(clockSkews, atMs));
   const containerCount = userContainers(state).length;
-  return { blobs, state, containerCount, atMs: momentMs, before, partitions, joint, warnings };
+  return {
+    blobs,
+    state,
+    containerCount,
+    atMs: momentMs,
+    before,
+    partitions,
+    joint,
+    retired: account.retired,
+    warnings,
+  };
 }
 
 /** A fast clock also moves the dates of other regions' writes, because their hybrid clocks follow it. */

@@ -30,7 +30,7 @@ async function restoredCounts(...logs: Buffer[][]): Promise<number[]> {
     const record = { number: at + 1, range: { min: '', max: 'FF' } };
     joint.push({ record, checkpoint: undefined, files: [{ name: `${at}`, sizeBytes: writer.size }] });
   }
-  const source = { blobs, before: 100, joint };
+  const source = { retired: [], blobs, before: 100, joint };
   const limits = await findLimits(source);
   const counts = [];
   for (const plan of joint)

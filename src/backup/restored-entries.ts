@@ -21,6 +21,8 @@ export interface PartitionPlan {
 export interface EntrySource {
   readonly blobs: BlobStore;
   readonly state: Pick<AccountState, 'restoredOrigins'>;
+  /** The origins that were removed or wiped before the restored time. */
+  readonly retired: AccountState['retiredOrigins'];
   /** Writes from this time on are left out. */
   readonly before: HybridTime;
   /** The partitions that may have parts of transactions, except those restored to an earlier time. */
@@ -90,7 +92,7 @@ function partsOf(source: EntrySource, entry: Uint8Array) {
     twoPhase?.phase === 'commit'
       ? twoPhase.parts.filter(({ origin }) => source.state.restoredOrigins?.includes(origin))
       : [];
-  return [...own, ...prepared].flatMap((part) => {
+  return [...own.filter(({ origin }) => !source.retired.includes(origin)), ...prepared].flatMap((part) => {
     const dot = { origin: part.origin, n: part.n };
     return source.joint.filter(({ record }) => holdsPart(record, part)).map((plan) => [plan, dot] as const);
   });

@@ -12,7 +12,7 @@ import {
   shownRole,
   takesWrites,
 } from '../account/index.ts';
-import { HybridClock, type Origin } from '../causality/index.ts';
+import { type Dot, HybridClock, type Origin } from '../causality/index.ts';
 import { createEngine, type Engine, type EngineParts, rangeGone } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { PartitionHost, type PartitionReader, type PartitionTable } from '../partition/index.ts';
@@ -186,7 +186,8 @@ class RegionNode implements Region {
       const replication = () => this.#peers.replication;
       const committedIn = (number: number) => this.#levels.commits.committedVector(number);
       const stableIn = this.#stableIn;
-      this.storage?.open({ runtime, origin, host: this.#host, stableIn, committedIn, replication });
+      const isLost = (number: number, dot: Dot) => this.#levels.isLostWrite(number, dot);
+      this.storage?.open({ runtime, origin, host: this.#host, stableIn, committedIn, isLost, replication });
       // Subscribe first, so as not to miss a container that is created or deleted while the others open.
       this.#removals.push(directory.onChange((...args) => this.#accountChanged(...args)));
       // Not earlier: until a partition is dropped, peers keep reporting their positions in it.

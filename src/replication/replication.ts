@@ -69,6 +69,7 @@ export class Replication {
       skipsPart: (number) =>
         [...this.#sources.links.values()].some((link) => link.unavailable.has(number)) &&
         options.seeding?.skipsParts() === true,
+      isLost: (number, dot) => levels.isLostWrite(number, dot),
       onSkipping: (receiving) => options.seeding?.onSkipping(receiving),
       onStarved: (number) => {
         for (const link of this.#sources.links.values()) link.askBeyondWindow(number);

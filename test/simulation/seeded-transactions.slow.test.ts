@@ -145,13 +145,19 @@ test('it takes that half from a third region, and waits for no other write of it
   for (const region of 'BC') expect(await sides(region, 't')).toEqual(['present', 'present']);
 });
 
-test('if that half is lost for good, deleting its container makes the region whole', async () => {
+test('if that half is lost for good, the region serves without it and counts the loss', async () => {
   await open(['A', 'B']);
   await seedHalf(() => transfer('A', 't'));
   deployment.crash('A');
   await deployment.wipe('A');
-  expect(await sides('B', 't')).toEqual(['present', UNAVAILABLE]);
-  await deployment.until(deployment.region('B').engine.resources.deleteContainer(scopeOf('savings').path));
+  await deployment.start('A');
+  deployment.heal();
+  await run(20_000);
+  for (const region of 'AB') expect(await sides(region, 't')).toEqual(['present', 'NotFound']);
+  const { partitions } = deployment.region('B');
+  expect([...partitions.numbers()].map((one) => partitions.get(one).unsettled.discards.failover)).toContain(
+    1,
+  );
   const snapshot = { ...scopeOf('checking'), transaction: 's', lifetimeMs: 1_000 };
   expect(await deployment.refusal(deployment.items('B').beginTransaction(snapshot))).toBeUndefined();
 });

@@ -5,13 +5,23 @@
  * parts that their transactions have in this shard (decision 197).
  */
 import type { AccountState } from '../../account/index.ts';
+import type { Dot } from '../../causality/index.ts';
 import { holdsPart, lackersOf, partitionsOfPart } from '../../engine/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { type OtherPart, type PartitionHost, type RequiredPart, rangeNameOf } from '../../partition/index.ts';
 
+export interface LackingPartsOptions {
+  readonly directory: { readonly state: AccountState };
+  readonly host: Pick<PartitionHost, 'get' | 'numbers'>;
+  /** Whether no region has the write, and its own was removed or wiped. */
+  readonly isLost: (partition: PartitionNumber, dot: Dot) => boolean;
+  readonly warn: (line: string) => void;
+}
+
 export class LackingParts {
-  readonly #directory: { readonly state: AccountState };
-  readonly #host: Pick<PartitionHost, 'get' | 'numbers'>;
+  readonly #options: LackingPartsOptions;
+  /** The lost parts that were reported, by partition and dot. */
+  readonly #reported = new Set<string>();
   /**
    * False once no part is missing. Only a skipped or a required part sets it again, because installing a seed
    * restarts the region.
@@ -22,9 +32,8 @@ export class LackingParts {
   /** The latest lacking part of each range and origin. */
   readonly #required = new Map<string, RequiredPart>();
 
-  constructor(directory: { readonly state: AccountState }, host: Pick<PartitionHost, 'get' | 'numbers'>) {
-    this.#directory = directory;
-    this.#host = host;
+  constructor(options: LackingPartsOptions) {
+    this.#options = options;
   }
 
   /** Notes a batch, `receiving`, that applies one part of a transaction without another. */
@@ -48,7 +57,7 @@ export class LackingParts {
     if (!this.#mayLack) return false;
     const lacking = this.#lacking();
     if (number === undefined) return lacking.length > 0;
-    const family = this.#host.get(number)?.family;
+    const family = this.#options.host.get(number)?.family;
     return lacking.some((part) => part.family === family && this.#lackers(part)?.includes(number) !== false);
   }
 
@@ -56,7 +65,7 @@ export class LackingParts {
   ranges(): string[] {
     const lacking = this.#mayLack ? this.#lacking() : [];
     if (lacking.length === 0) return [];
-    const { containers, databases } = this.#directory.state;
+    const { containers, databases } = this.#options.directory.state;
     return Object.values(containers).flatMap(({ databaseRid, definition, partitions }) =>
       partitions
         .filter((record) => lacking.some((part) => holdsPart(record, part)) && this.lacks(record.number))
@@ -67,8 +76,8 @@ export class LackingParts {
   #lacking(): OtherPart[] {
     for (const [name, part] of this.#required)
       if (this.#lackers(part)?.length === 0) this.#required.delete(name);
-    const lacking = [...this.#host.numbers()]
-      .flatMap((number) => this.#host.get(number)?.applied.otherParts ?? [])
+    const lacking = [...this.#options.host.numbers()]
+      .flatMap((number) => this.#options.host.get(number)?.applied.otherParts ?? [])
       .filter((part) => this.#lackers(part)?.length !== 0)
       .concat([...this.#required.values()]);
     this.#mayLack = lacking.length > 0 || this.#skipping > 0;
@@ -77,9 +86,23 @@ export class LackingParts {
 
   /** The partitions here that lack the part; undefined while that is not known. */
   #lackers(part: OtherPart | RequiredPart): PartitionNumber[] | undefined {
-    if ('id' in part) return lackersOf(this.#directory.state, this.#host, part);
-    return partitionsOfPart(this.#directory.state, this.#host, part)?.filter(
-      (number) => this.#host.get(number)?.applied.vector.covers(part) !== true,
+    if ('id' in part) return lackersOf(this.#options.directory.state, this.#options.host, part);
+    return partitionsOfPart(this.#options.directory.state, this.#options.host, part)?.filter(
+      (number) =>
+        this.#options.host.get(number)?.applied.vector.covers(part) !== true && !this.#isLost(number, part),
     );
+  }
+
+  /** Waiting would not bring a lost part back, so the range serves without it, and the loss is reported. */
+  #isLost(number: PartitionNumber, part: OtherPart): boolean {
+    const { host, isLost, warn } = this.#options;
+    const partition = host.get(number);
+    if (partition === undefined || !isLost(number, part)) return false;
+    const name = `${number} ${part.origin} ${part.n}`;
+    if (this.#reported.has(name)) return true;
+    this.#reported.add(name);
+    partition.unsettled.discards.failover++;
+    warn(`partition ${number} lacks its part of a transaction, which was lost with the region that wrote it`);
+    return true;
   }
 }

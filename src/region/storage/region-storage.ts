@@ -20,7 +20,7 @@ import { BackupHold } from './backup-hold.ts';
 import { answerBackup } from './backup-source.ts';
 import { Checkpointer } from './checkpointer.ts';
 import { diskAdmission } from './disk-admission.ts';
-import { LackingParts } from './lacking-parts.ts';
+import { LackingParts, type LackingPartsOptions } from './lacking-parts.ts';
 import { type SeedRequest, SeedSource } from './seed-source.ts';
 import { Seeder, SeedsReadyError } from './seeder.ts';
 import { SkewHistory } from './skew-history.ts';
@@ -42,6 +42,7 @@ const DOWNLOAD_TICKS = 3600;
 /** The parts of a region that exist only after its storage does. */
 type RegionParts = Pick<StorageContext, 'runtime' | 'origin' | 'host' | 'stableIn' | 'committedIn'> & {
   readonly replication: () => Replication | undefined;
+  readonly isLost: LackingPartsOptions['isLost'];
 };
 
 interface Jobs {
@@ -166,7 +167,7 @@ export class RegionStorage {
       trimmer,
       source,
       seeder: new Seeder(context, this.#options.network, announcer),
-      parts: new LackingParts(context.directory, context.host),
+      parts: new LackingParts(context),
     };
     this.#schedule(TICK_MS);
   }

@@ -7,7 +7,7 @@
  *   ReadLeases      both: whether this region may read its own data
  */
 
-import type { Origin, VersionVector } from '../../causality/index.ts';
+import { type Dot, type Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { PartitionTable } from '../../partition/index.ts';
 import { leftOf } from '../pull/lost-writes.ts';
@@ -206,6 +206,11 @@ export class Levels {
    */
   isLost(partition: PartitionNumber, demand: VersionVector): boolean {
     return this.leftOf(partition, demand) !== demand;
+  }
+
+  /** As `isLost`, for one write. */
+  isLostWrite(partition: PartitionNumber, { origin, n }: Dot): boolean {
+    return this.#demand.retired.includes(origin) && this.isLost(partition, new VersionVector([[origin, n]]));
   }
 
   /** `writes` without those that are lost (see `isLost`); the same object if none is. */

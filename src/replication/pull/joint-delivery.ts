@@ -5,6 +5,7 @@
  * parts. Each shard logged such transactions in one global order, so the waits form no cycle.
  */
 import { assert } from '../../base/index.ts';
+import type { Dot } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import {
   type CommitRecord,
@@ -35,6 +36,10 @@ export interface JointDeliveryOptions {
   readonly onAdvance: () => void;
   /** Whether to apply the other parts without this partition's part, which only a seed can bring. */
   readonly skipsPart: (partition: PartitionNumber) => boolean;
+  /**
+   * Whether the write was lost with its region. A peer that was seeded with the other parts still sends them.
+   */
+  readonly isLost: (partition: PartitionNumber, dot: Dot) => boolean;
   /** Called when `receiving` applies a transaction without such a part. */
   readonly onSkipping: (receiving: Promise<void>) => void;
   /** Held parts may fill the windows, so the sources must send more of this partition regardless. */
@@ -134,7 +139,9 @@ export class JointDelivery {
     if (commit === undefined) {
       const { origin } = dot;
       const stateIn = (lane: PartitionLane, { n }: JointPart): PartState =>
-        lane === own ? 'received' : lane.buffer.stateOf({ origin, n });
+        lane === own || this.#options.isLost(lane.partition.number, { origin, n })
+          ? 'received'
+          : lane.buffer.stateOf({ origin, n });
       const found = this.#gather(parts, stateIn, awaited);
       const headIn = ({ buffer }: PartitionLane) =>
         buffer.heldParts().find((one) => one.dot.origin === origin);
