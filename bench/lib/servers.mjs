@@ -123,7 +123,10 @@ async function timeStart(startOn, data) {
   });
   const timed = firstAnswer(port).then(() => (performance.now() - startedAt) / 1000);
   const [seconds, event] = await Promise.race([Promise.all([timed, ready]), failed]);
-  return Object.assign(new Server(child, port, seconds, data), { apis: event?.apis });
+  return Object.assign(new Server(child, port, seconds, data), {
+    apis: event?.apis,
+    management: event?.management,
+  });
 }
 
 async function firstAnswer(port) {

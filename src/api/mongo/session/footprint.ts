@@ -64,12 +64,13 @@ export class Footprint {
     return [...byShard.values()];
   }
 
-  /** Whether the written documents are in several shards at present. */
-  spansShards({ containers }: AccountState): boolean {
-    const shardOfWrite = ({ collection: { record }, key }: Write): number =>
-      shardOfKey(containers[record.rid] ?? record, key.partitionKey);
-    const first = this.writes[0] && shardOfWrite(this.writes[0]);
-    return this.writes.some((write) => shardOfWrite(write) !== first);
+  /** The shards that hold the written documents at present. */
+  shardsOfWrites({ containers }: AccountState): Set<number> {
+    return new Set(
+      this.writes.map(({ collection: { record }, key }) =>
+        shardOfKey(containers[record.rid] ?? record, key.partitionKey),
+      ),
+    );
   }
 
   /**

@@ -130,9 +130,12 @@ export class SnapshotShards {
     for (const shard of this.#entered) this.#tell(shard, 'renewTransaction');
   }
 
-  /** Frees the snapshot. A shard that misses this message frees it when its lifetime ends. */
-  end(): void {
-    for (const shard of this.#opened.keys()) this.#tell(shard, 'endTransaction');
+  /**
+   * Frees the snapshot, except in the shards that a commit has `freed`. A shard that misses this message frees
+   * it when its lifetime ends.
+   */
+  end(freed?: ReadonlySet<number>): void {
+    for (const shard of this.#opened.keys()) if (!freed?.has(shard)) this.#tell(shard, 'endTransaction');
     this.#opened.clear();
   }
 

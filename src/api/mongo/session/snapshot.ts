@@ -85,9 +85,10 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
     this.#shards.renew();
   }
 
-  end(): void {
+  /** See `SnapshotShards.end`. */
+  end(freed?: ReadonlySet<number>): void {
     this.#isEnded = true;
-    this.#shards.end();
+    this.#shards.end(this.#hasMoved() ? undefined : freed);
   }
 
   async #read<Request extends { readonly path: Namespace }, Result>(

@@ -242,11 +242,12 @@ export class Transaction {
       first.collection,
       first.collection.target(first.key, RetryableStatement.of(operation, 0)?.key),
     );
-    const spansShards = this.#tracksReads && this.#footprint.spansShards(engine.account);
+    const shards = this.#tracksReads ? this.#footprint.shardsOfWrites(engine.account) : undefined;
     try {
-      const { charge, parts } = await (spansShards
+      const { charge, parts } = await ((shards?.size ?? 1) > 1
         ? this.#commitAcrossShards(operation, target)
         : this.#commitInShard(operation, target));
+      this.#snapshot.end(shards);
       operation.charge += charge;
       for (const { scope, head } of parts) operation.recordWrite(scope, head);
     } catch (error) {
