@@ -153,8 +153,14 @@ export class ModelTransaction implements ItemTransaction {
     const update = program && this.#handle.mayReplay ? { program, uniqueKey } : undefined;
     if ((edits ?? update) === undefined && ttl === undefined && isUnindexed !== true && isUpdate !== true)
       return intent;
+    // Built field by field: a spread of `intent` would take 2 % of a transaction's CPU.
+    const { kind, render, priority, keeps, contestsDeletes } = intent;
     return {
-      ...intent,
+      kind,
+      render,
+      priority,
+      keeps,
+      contestsDeletes,
       edits,
       update,
       ttl: ttl === undefined ? intent.ttl : checkTtl(ttl, 'ttl'),

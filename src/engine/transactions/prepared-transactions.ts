@@ -10,12 +10,13 @@
 import { isInShard, isSealed, SHARDS_MAX } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type {
-  CommitDecision,
-  PartitionReader,
-  PartitionWriter,
-  PrepareRecord,
-  RetryKey,
+import {
+  type CommitDecision,
+  type PartitionReader,
+  type PartitionWriter,
+  type PrepareRecord,
+  preparerOf,
+  type RetryKey,
 } from '../../partition/index.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
@@ -168,15 +169,16 @@ export class PreparedTransactions {
   }
 
   /**
-   * A move can bring a prepared part into a shard that has applied a higher order. A joint commit between the
-   * two would chain them in the wrong order, and other regions could then apply neither.
+   * A move or a failover can bring a prepared part into a shard that has applied a higher order. A joint
+   * commit between the two would chain them in the wrong order, and other regions could then apply neither.
    * @throws DatabaseError, an overload, if one of the partitions has such a part.
    */
   demandInOrder(partitions: readonly PartitionReader[]): void {
     const { origin, host } = this.#options;
-    for (const { bound, parts } of this.all) {
+    for (const { record, bound, parts } of this.all) {
       if (!parts.some(({ partition }) => partitions.includes(partition))) continue;
-      if (host.parts.required.some((part) => part.origin === origin && part.order >= bound))
+      const origins = [origin, preparerOf(record)];
+      if (host.parts.required.some((part) => origins.includes(part.origin) && part.order >= bound))
         throw overloaded('contention', RETRY_AFTER_MS);
     }
   }
