@@ -64,10 +64,8 @@ export type {
   Participant,
   PartKeys,
   PrepareRecord,
-  TwoPhaseState,
   Vote,
 } from './codec/two-phase-record.ts';
-export { NO_TWO_PHASE_STATE } from './codec/two-phase-record.ts';
 export { ViewsForgetfulError } from './gc/horizon.ts';
 export { SpaceReclaimer } from './gc/space-reclaimer.ts';
 export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/host-options.ts';
@@ -92,13 +90,11 @@ export {
 export type { SourceView } from './read/partition-source.ts';
 export type { PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
 export {
-  hasFinished,
   latestParts,
   preparerOf,
   type RequiredPart,
   rangeNameOf,
   requiredPartsOf,
-  withRecord,
 } from './two-phase/two-phase-state.ts';
 export type { Intent, PutIntent, Stamp } from './write/intent.ts';
 export { JointCommit } from './write/joint-commit.ts';

@@ -131,8 +131,8 @@ export class SnapshotShards {
   }
 
   /**
-   * Frees the snapshot, except in the shards that a commit has `freed`. A shard that misses this message frees
-   * it when its lifetime ends.
+   * Frees the snapshot, except in the shards that a commit has `freed`. A shard that misses this message
+   * frees it when its lifetime ends.
    */
   end(freed?: ReadonlySet<number>): void {
     for (const shard of this.#opened.keys()) if (!freed?.has(shard)) this.#tell(shard, 'endTransaction');
