@@ -6,13 +6,12 @@ import { isSettled } from '../../src/cluster/index.ts';
 import { balancedClient } from './mongo-balancer.ts';
 import { RealCluster, until } from './real-cluster.ts';
 
+/** About half of the transfers between these accounts span two shards. */
 const ACCOUNTS = Array.from({ length: 12 }, (_, k) => k);
 const OPENING_BALANCE = 100;
 const TELLERS = 4;
 const TRANSFERS_BETWEEN_KILLS = 30;
 const PAUSE_MS = 20;
-/** Cannot write in two shards. */
-const REFUSED = 263;
 const eventually = (work) => vi.waitFor(work, { timeout: 120_000, interval: 500 });
 
 /**
@@ -93,7 +92,7 @@ test('every snapshot has whole transfers, and no acknowledged one is lost', {
       });
       one.outcome = 'committed';
     } catch (error) {
-      one.outcome = error.code === REFUSED ? 'refused' : `${error.code ?? error.name}`;
+      one.outcome = `${error.code ?? error.name}`;
     }
   }
   async function audit() {
@@ -125,10 +124,8 @@ test('every snapshot has whole transfers, and no acknowledged one is lost', {
   const tellers = Array.from({ length: TELLERS }, () => repeat(transfer));
   await Promise.all([...tellers, repeat(audit).finally(stop), killEachNode().finally(stop)]);
 
-  expect(transfers.filter(({ outcome }) => !['committed', 'refused'].includes(outcome))).toEqual([]);
+  expect(transfers.filter(({ outcome }) => outcome !== 'committed')).toEqual([]);
   const final = checkBooks(await eventually(() => accounts.find().toArray()), transfers);
   expect([...final].sort((a, b) => a - b)).toEqual(committed().map(({ id }) => id));
-  process.stdout.write(
-    `${committed().length} of ${transfers.length} transfers committed; ${audits} audits\n`,
-  );
+  process.stdout.write(`${transfers.length} transfers and ${audits} audits\n`);
 });

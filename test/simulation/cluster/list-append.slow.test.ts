@@ -18,6 +18,7 @@ test.each(SEEDS)(
     const { anomalies, ...counts } = await playLists(seed, level, faults);
     if (process.env.ORRERY_LIST_SEEDS) console.log(seed, level, JSON.stringify(counts));
     expect(anomalies.slice(0, 5)).toEqual([]);
+    expect(counts.spanningCommits).toBeGreaterThan(0);
     expect(counts.remoteReads).toBeGreaterThan(0);
   },
 );

@@ -12,8 +12,8 @@ const SHARDS = 3;
 const KEYS = Array.from({ length: 9 }, (_, at) => `k${at}`);
 const CLIENT_TIMEOUT_MS = 12_000;
 const COMMIT_ATTEMPTS = 4;
-/** Before the faults, and again after them. */
-const CALM_COMMITS = 25;
+/** Commits across shards that a world must reach before its faults, and again after them. */
+const CALM_COMMITS = 12;
 const NEAREST = { $readPreference: { mode: 'nearest' } };
 
 /** Orders a change of a range of the collection. */
@@ -97,6 +97,10 @@ class ListClients {
     return this.history.filter(({ outcome, shards }) => outcome === 'committed' && shards.size > 0);
   }
 
+  get spanningCommits() {
+    return this.commits.filter(({ shards }) => shards.size > 1);
+  }
+
   /** A `remote` client reads in the last region, and the others go to the write region. */
   async run(role: 'writer' | 'reader' | 'remote', id: number): Promise<void> {
     const cluster = this.#cluster;
@@ -152,9 +156,14 @@ async function heal(cluster: SimulatedCluster): Promise<void> {
     const { regions, shards } = account(cluster);
     const offline = regions.filter(({ phase }) => phase === 'offline');
     for (const { name } of offline) await cluster.manage('A1', 'POST', '/regions/online', { region: name });
-    for (const [shard, { writer }] of shards.entries())
+    for (const [shard, { writer, phases }] of shards.entries()) {
+      for (const { name } of regions.filter(({ origin }) => phases[origin] === 'offline'))
+        await cluster.manage('A1', 'POST', '/regions/online', { region: name, shard });
       if (writer) await cluster.manage('A1', 'POST', '/regions/failover', { region: regions[0].name, shard });
-    const isCalm = shards.every(({ handover, writer }) => handover === null && writer === undefined);
+    }
+    const isCalm = shards.every(
+      ({ handover, writer, phases }) => handover === null && !writer && Object.keys(phases).length === 0,
+    );
     return (
       isCalm && offline.length === 0 && cluster.nodes.every((name) => cluster.running.get(name).node.isReady)
     );
@@ -167,8 +176,8 @@ export async function playLists(seed: number, level: string, faults: string[]) {
   const clients = new ListClients(cluster);
   const finals = [];
   const moreCommits = () => {
-    const goal = clients.commits.length + CALM_COMMITS;
-    return cluster.until(() => clients.commits.length >= goal);
+    const goal = clients.spanningCommits.length + CALM_COMMITS;
+    return cluster.until(() => clients.spanningCommits.length >= goal);
   };
   await cluster.play(async () => {
     await cluster.until(() => cluster.isSettled());
@@ -194,7 +203,8 @@ export async function playLists(seed: number, level: string, faults: string[]) {
   return {
     anomalies: findAnomalies(history, finals[0]),
     commits: commits.length,
-    spanningCommits: commits.filter(({ shards }) => shards.size > 1).length,
+    spanningCommits: clients.spanningCommits.length,
+    unknown: history.filter(({ outcome }) => outcome === 'unknown').length,
     remoteReads: history.filter(({ isRemote, operations }) => isRemote && operations.length > 1).length,
     errors,
   };
