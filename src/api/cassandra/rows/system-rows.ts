@@ -2,7 +2,7 @@
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
 import { typeText } from '../cql/term-text.ts';
 import type { Request } from '../request.ts';
-import { tableIdOf } from '../schema/catalog.ts';
+import { type Catalog, tableIdOf } from '../schema/catalog.ts';
 import { indexTarget } from '../schema/describe.ts';
 import { ATTACHED_CLASS } from '../schema/indexes.ts';
 import type { Column, Keyspace, Table } from '../schema/table.ts';
@@ -18,11 +18,28 @@ interface Selected {
   readonly slices: readonly Slice[];
 }
 
-/** Items in no particular order. */
-export async function systemItems(table: Table, request: Request, selected: Selected): Promise<ItemKey[]> {
-  const records = table.name.endsWith('_estimates')
-    ? await estimateRecords(table, request, selected)
-    : recordsOf(table, request);
+/** The tables whose rows follow from the schema alone, whoever asks. */
+const SCHEMA_TABLES = ['tables', 'columns', 'indexes', 'types'];
+/** After each change of the schema, every connected driver reads all of it. */
+const schemaItems = new WeakMap<Catalog, Map<Table, readonly ItemKey[]>>();
+
+/** Items in no particular order. Callers must not change them. */
+export async function systemItems(
+  table: Table,
+  request: Request,
+  selected: Selected,
+): Promise<readonly ItemKey[]> {
+  if (table.name.endsWith('_estimates'))
+    return itemsOf(table, await estimateRecords(table, request, selected));
+  if (!SCHEMA_TABLES.includes(table.name)) return itemsOf(table, recordsOf(table, request));
+  const { catalog } = request.node;
+  const known = schemaItems.get(catalog) ?? new Map<Table, readonly ItemKey[]>();
+  const items = known.get(table) ?? itemsOf(table, recordsOf(table, request));
+  schemaItems.set(catalog, known.set(table, items));
+  return items;
+}
+
+function itemsOf(table: Table, records: readonly JsonObject[]): ItemKey[] {
   return records.map((record) => {
     const valueIn = ({ name, type }: Column): Json => {
       const found = record[name] ?? null;
