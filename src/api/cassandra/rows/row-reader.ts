@@ -232,14 +232,14 @@ class RowReader {
     };
   }
 
-  /** Calls `take` with each item of a scan, until it returns false. */
-  async #scanItems(
+  /** Calls `take` with each item of a scan, until it returns false. See `scanTable` for the result. */
+  #scanItems(
     scope: Partial<ScanRequest>,
     take: (loaded: LoadedItem, bytes: number) => boolean,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const itemCountMax = Math.min(BATCH_MAX, this.#options.expected());
     const scan = { path: this.#table.path, itemCountMax, ...scope, ...this.#context };
-    await scanTable(this.#request, scan, (bodies) => {
+    return scanTable(this.#request, scan, (bodies) => {
       const load = this.#loaderOf(bodies);
       return bodies.every((body) => {
         const loaded = load(body);
@@ -305,12 +305,13 @@ class RowReader {
     if (after !== undefined) await this.#readPartition(after._pk);
     const range = { min: after === undefined ? ring.min : positionAfter(after), max: ring.max };
     if (this.#isStopped || range.min >= range.max) return;
-    if (!this.#table.stored.hasTokenIndex) return this.#readByHash({ epkRange: range });
     // The store's order is cheaper. But the scan of `#readFew` needs token order, for the index to continue
     // it.
-    if (isUnordered && after === undefined && this.#rowsLeft === Number.POSITIVE_INFINITY)
-      return this.#readByHash({});
-    return this.#readByToken(range);
+    const isAnyOrder = isUnordered && after === undefined && this.#rowsLeft === Number.POSITIVE_INFINITY;
+    if (!this.#table.stored.hasTokenIndex) await this.#readSorted({ epkRange: range, order: {} });
+    else if (isAnyOrder) await this.#readSorted({ order: {} });
+    else if (this.#table.clustering.length > 0) await this.#readByToken(range);
+    else if (!(await this.#readSorted(byToken(this.#table, range)))) await this.#readWithoutIndex(range);
   }
 
   /**
@@ -318,10 +319,8 @@ class RowReader {
    * their rows by key. It expects the next partitions to be like the last one.
    */
   async #readByToken(range: { min: string; max: string }): Promise<void> {
-    const expected = this.#options.expected();
-    const hasOneRow = this.#table.clustering.length === 0;
-    let areSmall = hasOneRow || expected >= SORTED_ROWS_MAX;
-    let count = hasOneRow ? Math.min(BATCH_MAX, expected) : areSmall ? SORTED_ROWS_MAX + 1 : 1;
+    let areSmall = this.#options.expected() >= SORTED_ROWS_MAX;
+    let count = areSmall ? SORTED_ROWS_MAX + 1 : 1;
     while (!this.#isStopped) {
       const unread = await (areSmall ? this.#readSmallPartitions(range, count) : this.#list(range, count));
       if (unread === undefined) return this.#readWithoutIndex(range);
@@ -353,11 +352,10 @@ class RowReader {
    * unread. Undefined if the index is not complete.
    */
   async #readSmallPartitions(range: RingRange, itemCountMax: number): Promise<Placed[] | undefined> {
-    const hasOneRow = this.#table.clustering.length === 0;
     const scan = { ...byToken(this.#table, range), itemCountMax, ...this.#context };
     let unread: Placed | undefined;
     const isIndexed = await scanTable(this.#request, scan, async (bodies, isLast) => {
-      const { partitions, rest } = splitPage(bodies, this.#loaderOf(bodies), isLast || hasOneRow);
+      const { partitions, rest } = splitPage(bodies, this.#loaderOf(bodies), isLast);
       const statics = await this.#staticItemsOf(partitions.map(([{ item }]) => item._pk));
       for (const items of partitions) {
         if (this.#isStopped) return false;
@@ -376,8 +374,9 @@ class RowReader {
     return unread === undefined ? [] : [unread];
   }
 
-  #readByHash(scope: Pick<ScanRequest, 'epkRange'>): Promise<void> {
-    return this.#scanItems({ ...scope, order: {} }, (loaded) => {
+  /** Reads a scan that gives the items of each partition together, and in the order of their ids. */
+  #readSorted(scope: Partial<ScanRequest>): Promise<boolean> {
+    return this.#scanItems(scope, (loaded) => {
       const { item } = loaded;
       if (item._pk !== this.#partition?.key)
         this.#openPartition(item._pk, item.id === STATIC_ID ? item : undefined);
@@ -420,7 +419,12 @@ class RowReader {
 
   #offerUnordered(items: readonly LoadedItem[], statics: ReadonlyMap<string, ItemKey>): void {
     const { after, isReversed } = this.#options;
-    const placeOf = (address: RowAddress) => positionOf(address) + address.id;
+    const positions = new Map<string, string>();
+    const placeOf = (address: RowAddress): string => {
+      const position = address._token ?? positions.get(address._pk) ?? positionOf(address);
+      if (address._token === undefined) positions.set(address._pk, position);
+      return position + address.id;
+    };
     const compare = (a: string, b: string) => (isReversed ? compareText(b, a) : compareText(a, b));
     const start = after && placeOf(after);
     const sorted = items

@@ -22,15 +22,15 @@ export function byToken(table: Table, { min, max }: RingRange): ScanRequest {
 
 /**
  * The small partitions at the start of a page, each sorted by id. `rest` is the partition that ends them: a
- * large one or, unless `endsWhole`, the page's last.
+ * large one or, unless `isLast`, the page's last.
  */
 export function splitPage(
   bodies: readonly Buffer[],
   load: (body: Buffer) => LoadedItem,
-  endsWhole: boolean,
+  isLast: boolean,
 ): { partitions: Items[]; rest: Placed | undefined } {
   const partitions: Items[] = [];
-  let isCut = !endsWhole;
+  let isCut = !isLast;
   for (const body of bodies) {
     const loaded = load(body);
     const open = partitions.at(-1);
