@@ -18,6 +18,7 @@ const STATEMENTS = {
   read: 'SELECT pk, n, price, filler FROM ks.rows WHERE pk = ? AND n = ?',
   newest: 'SELECT pk, n, price, filler FROM ks.rows WHERE pk = ? LIMIT 1',
   slice: 'SELECT pk, n, price, filler FROM ks.rows WHERE pk = ? AND n >= ?',
+  average: 'SELECT avg(price) FROM ks.rows WHERE pk = ?',
   insert: 'INSERT INTO ks.rows (pk, n, price, filler) VALUES (?, ?, ?, ?)',
 };
 
@@ -76,6 +77,7 @@ try {
     'point read': (run, n) => run('read', [keyOf(scattered(n)), scattered(n)]),
     'newest row': (run, n) => run('newest', [keyOf(scattered(n))]),
     '100 rows': (run, n) => run('slice', [keyOf(scattered(n)), 0]),
+    'avg() of 100 rows': (run, n) => run('average', [keyOf(scattered(n))]),
   };
   const rewrite = (run, n) => run('insert', rowOf(scattered(n)));
   await warmUp(targets[1].client, [rewrite, ...Object.values(reads)]);
