@@ -118,11 +118,13 @@ export function changeOfRename(
   return { type: 'rename', description, from: name, to, droppedRid: dropped?.record.rid };
 }
 
-/** Whether `changeStreamPreAndPostImages` was enabled at a time. */
+/**
+ * False if `changeStreamPreAndPostImages` was disabled at that time. Unlike in MongoDB, the default is on.
+ */
 export function recordsImages({ history, options }: Collection, atMs: number): boolean {
   const next = history.find(({ timeMs, before }) => before !== undefined && timeMs >= atMs);
   const then = (next?.before?.get('collectionOptions') as Doc | undefined) ?? options;
-  return new Fields('options', then).nested('changeStreamPreAndPostImages')?.flag('enabled') === true;
+  return new Fields('options', then).nested('changeStreamPreAndPostImages')?.flag('enabled') !== false;
 }
 
 /** The description of a `create` event: the options before any `modify`. */

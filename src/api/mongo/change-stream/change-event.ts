@@ -91,14 +91,14 @@ export function definitionEvent(
   return new Map([...eventHead(token, type, catalogTimestamp(timeMs), subject), ...details]);
 }
 
-/** The log has every version, but a stream shows one only where MongoDB would have recorded it. */
+/** The log has every version, but a stream shows none that was written while images were disabled. */
 function imageOf(option: string, image: Doc | undefined, isRecorded: () => boolean): Doc | null | undefined {
   if (option === 'off' || option === 'default') return undefined;
   if (option === 'updateLookup' || isRecorded()) return image ?? null;
   if (option === 'whenAvailable') return null;
   throw new MongoError(
     'NoMatchingDocument',
-    'The stream requires a pre-image or post-image, but changeStreamPreAndPostImages was not enabled',
+    'The stream requires a pre-image or post-image, but changeStreamPreAndPostImages was disabled',
   );
 }
 

@@ -17,6 +17,7 @@ import { pipelineContext } from '../query/pipeline-context.ts';
 import { sourceOf } from '../session/cursors.ts';
 import { checkViewGraph } from '../views/resolve-view.ts';
 import { withChangedIndex } from './indexes.ts';
+import { refuseIfStrict } from './tolerance.ts';
 
 const NOT_IN_VIEWS = ['$out', '$merge', '$changeStream'];
 
@@ -61,7 +62,7 @@ function checkGivenIdIndex(operation: Operation, options: Doc): void {
 async function create(operation: Operation): Promise<Doc> {
   const { services, namespace } = operation;
   const options = withViewChecked(operation, createdOptions(operation));
-  checkGivenIdIndex(operation, options);
+  refuseIfStrict(operation, () => checkGivenIdIndex(operation, options));
   const schema = { options, indexes: initialIndexes(options), shardKey: undefined };
   const existing = services.catalog.findAny(namespace);
   if (existing !== undefined && operation.transaction !== undefined)

@@ -34,6 +34,7 @@ import { noteIfSlow } from './slow-report.ts';
 import { checkStableApi } from './stable-api.ts';
 import { checkStrict } from './strict.ts';
 import { bucketCommandOf } from './time-series-buckets.ts';
+import { refuseIfStrict } from './tolerance.ts';
 import { VALIDATE_COMMANDS } from './validate.ts';
 import { WRITE_COMMANDS } from './writes.ts';
 
@@ -220,10 +221,10 @@ function applyReadConcern(operation: Operation): void {
   if (concern.body.has('atClusterTime') && !isSnapshotRead(operation))
     throw new MongoError('InvalidOptions', 'atClusterTime needs the level snapshot, outside a transaction');
   if ((level === 'available' || level === 'linearizable') && operation.body.has('autocommit'))
-    throw new MongoError(
-      'InvalidOptions',
-      "The readConcern level of a transaction must be 'local', 'majority' or 'snapshot'",
-    );
+    refuseIfStrict(operation, () => {
+      const message = "The readConcern level of a transaction must be 'local', 'majority' or 'snapshot'";
+      throw new MongoError('InvalidOptions', message);
+    });
   if (level === 'available') operation.readContext = { consistency: 'Eventual' };
   if (level === 'linearizable' && account.regions.length > 1)
     operation.readContext = { consistency: 'Strong' };

@@ -22,6 +22,7 @@ import { forgetUses } from '../query/index-usage.ts';
 import { sourceOf } from '../session/cursors.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { checkStoredSearchKeys } from '../write/search-indexes.ts';
+import { refuseIfStrict } from './tolerance.ts';
 
 const BUILD_POLL_MS = 10;
 /** A longer build continues in the background; queries scan until it ends. */
@@ -70,7 +71,8 @@ function checkCommitQuorum(operation: Operation): void {
 }
 
 function requestedIndex(operation: Operation, given: Doc): Index {
-  if (keyOf(given.get('key') ?? null) === keyOf(ID_INDEX.key)) checkIdIndex(given);
+  if (keyOf(given.get('key') ?? null) === keyOf(ID_INDEX.key))
+    refuseIfStrict(operation, () => checkIdIndex(given));
   const index = parseIndex(operation.flag('ignoreUnknownIndexOptions') ? withKnownOptions(given) : given);
   if (clusterVersionOf(operation.services.engine.account) >= 2) return index;
   const { spec, partialFilter } = index;

@@ -48,8 +48,6 @@ test.each([
   [72, { key: { at: '2d' }, min: 5, max: 5 }],
   [14, { key: { at: '2d' }, min: 'a' }],
   [0, { key: { _id: 1 } }],
-  [197, { key: { _id: 1 }, background: true }],
-  [197, { key: { _id: 1 }, unique: true }],
   [197, { key: { a: 1 }, unknown: 1 }],
   [67, { key: { a: 1 }, partialFilterExpression: { a: { $ne: 1 } } }],
 ])('createIndexes gives code %i for %j', async (code, spec) => {
@@ -59,10 +57,6 @@ test.each([
 test.each([
   [0, { idIndex: { ...idIndex, v: 1, ns: 'a.b' } }],
   [0, { idIndex, collation: { locale: 'fr' } }],
-  [2, { idIndex: { ...idIndex, key: { a: 1 } } }],
-  [2, { idIndex: { ...idIndex, collation: { locale: 'fr' } } }],
-  [197, { idIndex: { ...idIndex, unique: true } }],
-  [72, { idIndex, viewOn: 'other' }],
 ])('create gives code %i for %j', async (code, options) => {
   expect(await codeOf(run({ create: 'c', ...options }))).toBe(code);
 });
@@ -136,11 +130,6 @@ test('statistics count BSON and operations, and messages show numbers plainly', 
     latencyStats: { reads: { ops: 1 }, writes: { ops: 2 } },
   });
   expect((await run({ explain: { find: 'c' } })).command).toEqual({ find: 'c', $db: 'mongo' });
-});
-
-test('a transaction refuses the read concern available', async () => {
-  const session = { lsid: { id: 1 }, txnNumber: 1, autocommit: false, startTransaction: true };
-  expect(await codeOf(run({ find: 'c', ...session, readConcern: { level: 'available' } }))).toBe(72);
 });
 
 test('a stream has the images of the writes that were made while they were enabled', async () => {

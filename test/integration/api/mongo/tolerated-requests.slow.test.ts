@@ -1,0 +1,43 @@
+/** Requests that earlier releases accepted. The codes are those of MongoDB 7.0. */
+import { describe, expect, test } from 'vitest';
+import { openMongoRegions } from '../../../kit/mongo-regions.ts';
+
+const idIndex = { key: { _id: 1 }, name: '_id_' };
+const session = { lsid: { id: 1 }, txnNumber: 1, autocommit: false, startTransaction: true };
+const REQUESTS = [
+  [197, { createIndexes: 'c', indexes: [{ ...idIndex, background: true }] }],
+  [197, { createIndexes: 'c', indexes: [{ ...idIndex, unique: true }] }],
+  [2, { create: 'c', idIndex: { ...idIndex, key: { a: 1 } } }],
+  [2, { create: 'c', idIndex: { ...idIndex, collation: { locale: 'fr' } } }],
+  [197, { create: 'c', idIndex: { ...idIndex, unique: true } }],
+  [72, { find: 'c', ...session, readConcern: { level: 'available' } }],
+];
+
+describe('by default', async () => {
+  const warnings = [];
+  const { run } = await openMongoRegions({ context: { warn: (line) => warnings.push(line) } });
+
+  test.each(REQUESTS)(
+    'a request that MongoDB refuses with %i is accepted with a warning: %j',
+    async (_, command) => {
+      expect(await run(command)).toMatchObject({ ok: 1 });
+      expect(warnings.join()).toContain(`refuse a ${Object.keys(command)[0]} that`);
+    },
+  );
+
+  test('a stream has pre-images that nobody has enabled', async () => {
+    const { operationTime } = await run({ insert: 'c', documents: [{ _id: 1 }] });
+    await run({ delete: 'c', deletes: [{ q: {}, limit: 0 }] });
+    const $changeStream = { startAtOperationTime: operationTime, fullDocumentBeforeChange: 'required' };
+    const { cursor } = await run({ aggregate: 'c', pipeline: [{ $changeStream }], cursor: {} });
+    expect(cursor.firstBatch.at(-1).fullDocumentBeforeChange).toEqual({ _id: 1 });
+  });
+});
+
+describe('under --strict', async () => {
+  const { run } = await openMongoRegions({ settings: { strict: true }, context: { strict: true } });
+
+  test.each(REQUESTS)('the code is %i for %j', (code, command) =>
+    expect(run(command)).rejects.toMatchObject({ code }),
+  );
+});
