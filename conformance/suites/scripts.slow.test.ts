@@ -169,7 +169,7 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
 
   test('a rejection without a handler undoes its writes', async () => {
     const dropping = await procedure('dropping', () => {
-      (async () => {
+      void (async () => {
         await new Promise((done) => __.createDocument(__.getSelfLink(), { id: 'dropped', pk: 'p' }, done));
         throw new Error('too late');
       })();

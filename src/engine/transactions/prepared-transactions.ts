@@ -218,7 +218,8 @@ export class PreparedTransactions {
   #finish(transaction: PreparedTransaction): boolean {
     const { record, outcome } = transaction;
     const parts = transaction.parts.map((part) => this.#writable(part, record.id));
-    if (!parts.every((part) => part !== undefined) || this.#options.readyToWrite?.()) return false;
+    const isReady = this.#options.readyToWrite?.() === undefined;
+    if (!isReady || !parts.every((part) => part !== undefined)) return false;
     const finished = finishParts(record.id, parts, outcome === 'abort' ? undefined : outcome);
     // The partition reports a failed append itself.
     finished.durable.catch(() => undefined);

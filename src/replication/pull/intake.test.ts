@@ -58,6 +58,7 @@ function world() {
     nowMs: () => nowMs,
     onWaiting: (_, { origin, n }) => heard.push(`${origin}.${n}`),
     onFailure: (error) => failures.push(error),
+    onAdvance: () => undefined,
   });
   const at = (ms: number): void => {
     nowMs = ms;

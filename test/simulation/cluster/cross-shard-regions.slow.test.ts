@@ -102,6 +102,26 @@ test("another region's update of a prepared document merges with the commit", ()
     for (const node of ['A1', 'B1']) expect(await balances(node)).toEqual([90, 115]);
   }));
 
+test('a prepared part commits although another region has taken its unique value, and the regions agree', () =>
+  playTransfers(TWO_REGIONS, async ({ cluster, run, keys: [, k], stage, balances }) => {
+    await run({ createIndexes: 's', indexes: [{ key: { k: 1, mail: 1 }, name: 'mail', unique: true }] });
+    await cluster.sleep(1_000);
+    const statement = await stage();
+    await statement({ insert: 's', documents: [{ _id: 'of A', k, mail: 'x' }] });
+    const cure = keepInDoubt();
+    void statement(COMMIT).catch(() => undefined);
+    await cluster.sleep(300);
+    await (await connectTo(cluster, 'B1')).run({ insert: 's', documents: [{ _id: 'of B', k, mail: 'x' }] });
+    await cluster.sleep(2_000);
+    cure();
+    await cluster.sleep(3_000);
+    for (const node of ['A1', 'B1']) {
+      expect(await balances(node)).toEqual([90, 110]);
+      const { find } = await connectTo(cluster, node);
+      expect(await find('s', { filter: { mail: 'x' } })).toMatchObject([{ _id: 'of B' }]);
+    }
+  }));
+
 test('shards with different write regions refuse a transaction with a transient error', () =>
   playTransfers(ONE_WRITER, async ({ cluster, stage, balances }) => {
     await order(cluster, 'failover', { region: 'B', shard: 1 });
