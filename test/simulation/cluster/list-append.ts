@@ -149,15 +149,6 @@ class ListClients {
 
 const listsOf = ({ cursor }) => new Map(cursor.firstBatch.map(({ _id, list }) => [_id, list]));
 
-/**
- * Without the read concern `snapshot`, a shard that answers late may show another moment than the others. The
- * commit then validates the reads, so only those of a committed transaction count.
- */
-function withValidatedReads(transaction: ListTransaction): ListTransaction {
-  if (transaction.outcome === 'committed') return transaction;
-  return { ...transaction, operations: transaction.operations.filter(({ kind }) => kind === 'append') };
-}
-
 /** Waits until all regions serve, and all shards have the account's write region. */
 async function heal(cluster: SimulatedCluster): Promise<void> {
   await cluster.sleep(10_000);
@@ -210,7 +201,7 @@ export async function playLists(seed: number, level: string, faults: string[]) {
   for (const final of finals) expect(final, 'the regions converge').toEqual(finals[0]);
   const { history, commits, errors } = clients;
   return {
-    anomalies: findAnomalies(history.map(withValidatedReads), finals[0]),
+    anomalies: findAnomalies(history, finals[0]),
     commits: commits.length,
     spanningCommits: clients.spanningCommits.length,
     unknown: history.filter(({ outcome }) => outcome === 'unknown').length,

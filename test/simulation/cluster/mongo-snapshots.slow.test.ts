@@ -100,14 +100,14 @@ test('no snapshot has a write and lacks one that was acknowledged before it', ()
     expect([calls, [...leads].filter((lead) => lead !== 0 && lead !== 1)]).toEqual([20, []]);
   }));
 
-test('beyond eight shards a read-only commit validates, unless it asked for the read concern snapshot', () =>
+test('beyond eight shards a read in a second shard validates, unless it asked for the read concern snapshot', () =>
   spread(5, 9, async (_, { run, begin }) => {
     const [skewed, exact] = [begin(), begin()];
     await count(skewed, 0);
     await count(exact, 0, { readConcern: { level: 'snapshot' } });
     for (const at of [0, 1]) await run(add(at));
-    expect([await count(skewed, 1), await count(exact, 1)]).toEqual([1, 0]);
-    await expect(skewed(COMMIT)).rejects.toMatchObject({ code: 112 });
+    await expect(count(skewed, 1)).rejects.toMatchObject({ code: 112 });
+    expect(await count(exact, 1)).toBe(0);
     await exact(COMMIT);
   }));
 

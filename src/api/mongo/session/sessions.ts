@@ -197,6 +197,7 @@ async function runInTransaction(
     const reply = await command.run(operation);
     if (reply.has('writeErrors') && creations.isOvertaken) throw writeConflict();
     if (reply.has('writeErrors')) transaction.abort();
+    else if (transaction.isActive && transaction.isSkewed) await transaction.validate(operation);
     return reply;
   } catch (error) {
     const isOvertaken = !isCommit && transaction.isActive && creations.isOvertaken;

@@ -204,7 +204,6 @@ export class Transaction {
     try {
       if (this.#idleUpdates.size > 0)
         await this.#stageIdleUpdates(operation, [...this.#idleUpdates.keys()]).catch(asConflict);
-      if (this.#snapshot.isSkewed) await this.#validate(operation);
       const preparing = this.creations.prepare(this.hasWritten());
       if (preparing !== undefined) await preparing;
       mayHaveCommitted = true;
@@ -218,11 +217,16 @@ export class Transaction {
     }
   }
 
+  /** Whether the shards that it has read opened their snapshots at different moments. */
+  get isSkewed(): boolean {
+    return this.#snapshot.isSkewed;
+  }
+
   /**
-   * Checks reads from shards that opened at different moments. They form one snapshot only if none of the
-   * documents read has changed since.
+   * Call it before each reply while `isSkewed`. The reads form one snapshot only if none of the documents
+   * read has changed since.
    */
-  async #validate({ services: { engine } }: Operation): Promise<void> {
+  async validate({ services: { engine } }: Operation): Promise<void> {
     if (!this.#tracksReads) throw skewedReads();
     const { required } = this.#snapshot;
     const ask = (request: ShardReads): Promise<unknown> =>
