@@ -124,8 +124,9 @@ class AllVersions implements ChangeScan {
   readonly #partition: PartitionReader;
   readonly #store: Pick<Store, 'get'>;
   readonly #request: ChangesRequest;
-  /** The LSNs of the writes that this scan has passed, by dot. */
+  /** The LSNs of the writes that this scan has passed or looked up, by dot. */
   readonly #lsns = new Map<string, Lsn>();
+  readonly #bodies = new Map<Lsn, ReadonlyMap<ItemKey, Uint8Array>>();
 
   constructor(partition: PartitionReader, store: Pick<Store, 'get'>, request: ChangesRequest) {
     this.#partition = partition;
@@ -245,11 +246,21 @@ class AllVersions implements ChangeScan {
     }
     const lsn = this.#lsns.get(nameOf(replaced)) ?? (await lsnOf(this.#partition, replaced, base.lsn + 1));
     if (lsn === undefined) return undefined;
-    if (!needsBody) return { lsn, body: undefined };
+    this.#lsns.set(nameOf(replaced), lsn);
+    return { lsn, body: needsBody ? (await this.#bodiesAt(lsn)).get(key) : undefined };
+  }
+
+  /** The texts that an entry has put. A transaction's entry can have the previous versions of many items. */
+  async #bodiesAt(lsn: Lsn): Promise<ReadonlyMap<ItemKey, Uint8Array>> {
+    const known = this.#bodies.get(lsn);
+    if (known !== undefined) return known;
     const [bytes] = await readRetained(this.#partition, lsn, 1);
-    const changes = bytes === undefined ? [] : decodeEntry(bytes).changes;
-    const put = changes.findLast((one) => one.itemKey === key && one.operation.kind === 'put')?.operation;
-    return { lsn, body: put?.kind === 'put' ? put.body : undefined };
+    const bodies = new Map<ItemKey, Uint8Array>();
+    for (const { itemKey, operation } of bytes === undefined ? [] : decodeEntry(bytes).changes)
+      if (operation.kind === 'put') bodies.set(itemKey, operation.body);
+    // The page's versions are views of these entries, so keeping them takes no further memory for the texts.
+    this.#bodies.set(lsn, bodies);
+    return bodies;
   }
 }
 

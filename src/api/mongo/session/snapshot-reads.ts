@@ -9,6 +9,8 @@ import { Snapshot } from './snapshot.ts';
 const LIFETIME_MS = 300_000;
 const SNAPSHOTS_MAX = 10_000;
 const COMMANDS = ['find', 'aggregate', 'distinct'];
+/** Drivers send the session's read concern with these too. The cursor already has its snapshot. */
+const CURSOR_COMMANDS = ['getMore', 'killCursors'];
 
 export class SnapshotReads {
   /** Oldest first. */
@@ -19,6 +21,7 @@ export class SnapshotReads {
     const { name, services } = operation;
     if (services.strict)
       throw new MongoError('InvalidOptions', 'The read concern snapshot is supported only in transactions');
+    if (CURSOR_COMMANDS.includes(name)) return command.run(operation);
     if (!COMMANDS.includes(name))
       throw new MongoError('InvalidOptions', `Command ${name} does not support the read concern snapshot`);
     const concern = operation.nested('readConcern');
