@@ -58,7 +58,7 @@ export interface BeginRequest extends OpenTransactionRequest {
   readonly partitionKey?: PartitionKey;
   /**
    * Items of this shard to lock before the snapshot is taken. Without a partition key, `id` is a name that
-   * only excludes other transactions. If one is locked, the call waits briefly and then fails with an
+   * only excludes other transactions. If one is locked, the call waits for two seconds and then fails with an
    * overload.
    */
   readonly locks?: readonly (Pick<ModifyTarget, 'path' | 'id'> &

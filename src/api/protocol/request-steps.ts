@@ -5,6 +5,7 @@
  * operation of the engine, but not for a request of several (its *steps*): an earlier one may have written.
  * So after the first write, a throttled step is retried here, and any other such error becomes a 408.
  */
+import { isOverload } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 
@@ -14,6 +15,8 @@ const RETRIED_CODES = ['WriteForbidden', 'RegionGone', 'ReadSessionNotAvailable'
 /** How long a request that has already written may be throttled without completing a step. */
 const WAIT_MS_MAX = 10_000;
 const WAIT_MS_MIN = 10;
+/** How long after its start a request repeats a write that found its items locked. */
+const CONTENTION_MS_MAX = 4_000;
 
 /** A request has failed after a part of it took effect. Its status, 408, means an unknown outcome. */
 export class PartialWriteError extends DatabaseError {
@@ -43,9 +46,11 @@ export class RequestSteps {
   /** Once the request is refused as a whole, it begins no further write. */
   #refusal: DatabaseError | undefined;
   #progressMs = 0;
+  readonly #startedMs: number;
 
   constructor(runtime: Runtime) {
     this.#runtime = runtime;
+    this.#startedMs = runtime.monotonicMs();
   }
 
   /** Whether a write has taken effect, or may have. */
@@ -54,8 +59,8 @@ export class RequestSteps {
   }
 
   /**
-   * Runs a write. Once the request has had an effect, this waits out throttling, and never rejects with an
-   * error that clients retry.
+   * Runs a write, and waits for the locks on its items. Once the request has had an effect, this waits out
+   * throttling, and never rejects with an error that clients retry.
    */
   async write<T>(step: () => Promise<T>, isEffect: (result: T) => boolean = () => true): Promise<T> {
     for (;;) {
@@ -70,7 +75,8 @@ export class RequestSteps {
       } finally {
         this.#writing.delete(writing);
       }
-      await this.#outwait(failure);
+      const isEarly = this.#runtime.monotonicMs() - this.#startedMs < CONTENTION_MS_MAX;
+      await (isEarly && isOverload(failure) ? sleep(this.#runtime, WAIT_MS_MIN) : this.#outwait(failure));
     }
   }
 

@@ -15,7 +15,10 @@ export const RESERVATION_MS = 20_000;
  */
 const LOCK_LEASE_MS = 6_000;
 const WAIT_MS_MAX = 500;
+const QUEUE_MS_MAX = 2_000;
 const RETRY_AFTER_MS = 2;
+/** A plain write from another process needs two round trips. */
+const TURN_MS_MIN = 20;
 
 /** The writes to one logical partition. */
 export interface Claimant {
@@ -26,7 +29,10 @@ export interface Claimant {
 interface Owner {
   readonly id: string;
   readonly isTransaction: boolean;
+  readonly sinceMs: number;
   untilMs: number;
+  /** Whether a write that takes no locks had to wait for it. */
+  hasDelayed: boolean;
   /** By logical partition. Once the owner has expired, others may have taken some of these. */
   readonly taken: Map<string, Set<string>>;
   readonly waiters: Set<() => void>;
@@ -45,6 +51,8 @@ export class Reservations {
   /** By logical partition, then by key or unique value. */
   readonly #holders = new Map<string, Map<string, Owner>>();
   readonly #owners = new Map<string, Owner>();
+  /** By logical partition: resolves when the turn of the delayed plain writes ends. */
+  readonly #turns = new Map<string, Promise<void>>();
   #sweptMs = 0;
 
   constructor(runtime: Pick<Runtime, 'monotonicMs' | 'after'>) {
@@ -65,17 +73,9 @@ export class Reservations {
    * retries.
    */
   async refuse(claimants: readonly Claimant[], owner?: string): Promise<never> {
-    const waiters = this.#blockerOf(claimants, owner)?.waiters;
-    if (waiters !== undefined)
-      await new Promise<void>((resolve) => {
-        const wake = (): void => {
-          cancel();
-          waiters.delete(wake);
-          resolve();
-        };
-        const cancel = this.#runtime.after(WAIT_MS_MAX, wake);
-        waiters.add(wake);
-      });
+    const blocker = this.#blockerOf(claimants, owner);
+    if (blocker !== undefined && owner === undefined) blocker.hasDelayed = true;
+    if (blocker !== undefined) await this.#awaitRelease(blocker);
     throw overloaded('contention', RETRY_AFTER_MS);
   }
 
@@ -108,6 +108,23 @@ export class Reservations {
     return true;
   }
 
+  /**
+   * Queues for a transaction's locks, and takes them. Plain writes take no locks, and would starve behind the
+   * queue, so those that were delayed have a turn first.
+   * @throws DatabaseError, an overload, if the locks stay taken.
+   */
+  async acquire(claimants: readonly Claimant[], transaction: string): Promise<void> {
+    const endMs = this.#runtime.monotonicMs() + QUEUE_MS_MAX;
+    for (;;) {
+      await Promise.all(claimants.map((claimant) => this.#turns.get(placeOf(claimant))));
+      const blocker = this.#blockerOf(claimants, transaction);
+      if (blocker === undefined) break;
+      if (this.#runtime.monotonicMs() >= endMs) throw overloaded('contention', RETRY_AFTER_MS);
+      await this.#awaitRelease(blocker);
+    }
+    for (const claimant of claimants) this.lock(claimant, transaction);
+  }
+
   /** Locks for a prepared transaction, until `end`. It takes the keys from any other owner. */
   pin(claimant: Claimant, id: string): void {
     this.#take({ id, isTransaction: true }, placeOf(claimant), claimant.transaction.taken(), Infinity);
@@ -122,6 +139,7 @@ export class Reservations {
   end(claimants: readonly Claimant[] | undefined, id: string): void {
     const owner = this.#owners.get(id);
     if (owner === undefined) return;
+    if (owner.hasDelayed) this.#giveTurn(owner);
     for (const place of claimants?.map(placeOf) ?? owner.taken.keys()) {
       const holders = this.#holders.get(place);
       for (const name of owner.taken.get(place) ?? []) if (holders?.get(name) === owner) holders.delete(name);
@@ -148,6 +166,31 @@ export class Reservations {
       this.#take({ id: owner, isTransaction: false }, place, taken, untilMs);
   }
 
+  #awaitRelease({ waiters }: Owner): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        cancel();
+        waiters.delete(wake);
+        resolve();
+      };
+      const cancel = this.#runtime.after(WAIT_MS_MAX, wake);
+      waiters.add(wake);
+    });
+  }
+
+  /** The turn lasts about as long as the owner held its locks. */
+  #giveTurn({ sinceMs, taken }: Owner): void {
+    const places = [...taken.keys()];
+    const turnMs = Math.min(WAIT_MS_MAX, TURN_MS_MIN + this.#runtime.monotonicMs() - sinceMs);
+    const turn = new Promise<void>((resolve) =>
+      this.#runtime.after(turnMs, () => {
+        for (const place of places) if (this.#turns.get(place) === turn) this.#turns.delete(place);
+        resolve();
+      }),
+    );
+    for (const place of places) this.#turns.set(place, turn);
+  }
+
   #blockerOf(claimants: readonly Claimant[], id: string | undefined): Owner | undefined {
     if (this.isEmpty) return undefined;
     const nowMs = this.#sweep();
@@ -170,8 +213,11 @@ export class Reservations {
   ): void {
     if (names.length === 0) return;
     const owner = this.#owners.get(given.id) ?? {
-      ...given,
+      id: given.id,
+      isTransaction: given.isTransaction,
+      sinceMs: this.#runtime.monotonicMs(),
       untilMs: 0,
+      hasDelayed: false,
       taken: new Map(),
       waiters: new Set(),
     };

@@ -91,12 +91,13 @@ export class OpenTransactions {
   }
 
   end(id: string): void {
+    // A begin that has failed may have taken locks.
+    this.#reservations.end(undefined, id);
     const entry = this.#open.get(id);
     if (entry === undefined) return;
     this.#open.delete(id);
     this.#committing.delete(entry.transaction);
     this.replies.forget(id);
-    this.#reservations.end(undefined, id);
     entry.cancelExpiry();
     entry.transaction.close();
   }

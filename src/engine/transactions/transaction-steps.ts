@@ -77,19 +77,17 @@ async function begin(options: StepOptions, request: BeginRequest): Promise<Begin
     key && effectiveKeyOf(handle, key);
   const owner = items.owner(request.path, request);
   const { head } = await open(options, owner, epkOfKey(owner, partitionKey) ?? request.epkRange?.min ?? '');
-  do {
-    await awaitWholeParts(options);
-    await rolledBack?.();
-  } while (options.lacksParts?.());
   const claimants = locks.map((lock): Claimant => {
     const handle = items.owner(lock.path, {});
     const epk = epkOfKey(handle, lock.partitionKey) ?? '';
     return { containerRid: handle.record.rid, transaction: { epk, taken: () => [itemKey(epk, lock.id)] } };
   });
-  if (attempts.reservations.blocks(claimants, transaction))
-    await attempts.reservations.refuse(claimants, transaction);
+  if (claimants.length > 0) await attempts.reservations.acquire(claimants, transaction);
+  do {
+    await awaitWholeParts(options);
+    await rolledBack?.();
+  } while (options.lacksParts?.());
   transactions.begin(request);
-  for (const claimant of claimants) attempts.reservations.lock(claimant, transaction);
   const { required } = host.parts;
   const included = required.flatMap((part, at) => {
     const numbers = partitionsOfPart(directory.state, host, part) ?? [];

@@ -14,6 +14,7 @@ for (const api of ['cassandra', 'gremlin']) {
   vi.spyOn(API_LOADERS, api).mockImplementation(async () => create);
 }
 
+const TABLE = 'CREATE TABLE ks.t (k int PRIMARY KEY, l list<int>) WITH cosmosdb_provisioned_throughput=24000';
 const STEPS = {
   'before any prepare': { name: 'prepareTransaction', passes: [], isCommitted: false },
   'after one prepare': { name: 'prepareTransaction', passes: [1], isCommitted: false },
@@ -140,11 +141,9 @@ test.each(Object.entries(STEPS))(
   (_, step) =>
     playTransfers(ONE_REGION, async ({ cluster }) => {
       const cql = await signIn(endpointOf(cluster, 'A1', 'cassandra'), KEY);
-      const table =
-        'CREATE TABLE ks.t (k int PRIMARY KEY, l list<int>) WITH cosmosdb_provisioned_throughput=24000';
       const batch = (n) =>
         `BEGIN BATCH ${[...Array(12).keys()].map((k) => `UPDATE ks.t SET l = l + [${n}] WHERE k = ${k};`).join(' ')} APPLY BATCH`;
-      for (const text of [CREATE_KEYSPACE, table, batch(1)])
+      for (const text of [CREATE_KEYSPACE, TABLE, batch(1)])
         expect(errorCodeOf(await cql.request(queryFrame(text)))).toBeUndefined();
       const cure = stopAt(step);
       void cql.request(queryFrame(batch(2))).catch(() => undefined);
@@ -164,6 +163,28 @@ test.each(Object.entries(STEPS))(
       expect([await countWith(1), await countWith(2)]).toEqual([12, step.isCommitted ? 12 : 0]);
     }),
 );
+
+test('plain writes get their turns beside logged batches that queue for the same rows', () =>
+  playTransfers(ONE_REGION, async ({ cluster }) => {
+    const connect = (node) => signIn(endpointOf(cluster, node, 'cassandra'), KEY);
+    const codeOf = async (cql, text) => errorCodeOf(await cql.request(queryFrame(text)));
+    const first = await connect('A1');
+    for (const text of [CREATE_KEYSPACE, TABLE]) expect(await codeOf(first, text)).toBeUndefined();
+    await cluster.sleep(1_000);
+    const update = (k) => `UPDATE ks.t SET l = [1] WHERE k = ${k};`;
+    const rows = [...Array(8).keys()];
+    const [codes, endMs] = [new Set(), cluster.runtime.elapsedMs + 8_000];
+    const repeat = async (node, textOf) => {
+      const cql = await connect(node);
+      while (cluster.runtime.elapsedMs < endMs) codes.add(await codeOf(cql, textOf()));
+    };
+    const batch = () => `BEGIN BATCH ${rows.map(update).join(' ')} APPLY BATCH`;
+    const plain = () => update(cluster.random.pick(rows));
+    await Promise.all(
+      ['A1', 'A2'].flatMap((node) => [batch, batch, batch, plain].map((one) => repeat(node, one))),
+    );
+    expect([...codes]).toEqual([undefined]);
+  }));
 
 test('equal mergeV() calls on different nodes create one vertex', () =>
   playTransfers(ONE_REGION, async ({ cluster }) => {
