@@ -8,6 +8,10 @@ export interface InProcessOptions {
    * Only for scripts that are known to leave no state behind.
    */
   readonly reusesRealms?: boolean;
+  /**
+   * WebAssembly instantiates in real time. A simulation passes a function that stops its own time meanwhile.
+   */
+  readonly standStill?: <T>(work: Promise<T>) => Promise<T>;
 }
 
 /**
@@ -16,10 +20,11 @@ export interface InProcessOptions {
  */
 export function createInProcessRunner(runtime: SandboxRuntime, options: InProcessOptions = {}): ScriptRunner {
   const idle: Sandbox[] = [];
+  const { standStill = (work) => work } = options;
   let isReusing = options.reusesRealms === true;
   return {
     async run(run, host) {
-      const sandbox = idle.pop() ?? (await Sandbox.create(runtime, run.limits.memoryBytes));
+      const sandbox = idle.pop() ?? (await standStill(Sandbox.create(runtime, run.limits.memoryBytes)));
       const stepper = {
         step: (...step: Parameters<Sandbox['step']>) => ({
           report: sandbox.step(...step),

@@ -18,7 +18,6 @@
  * Read `script-run.ts` first for the contract, then `script-session.ts`.
  */
 export { createInProcessRunner } from './in-process-runner.ts';
-export { loadEngine } from './sandbox.ts';
 export { createScriptPool } from './script-pool.ts';
 export {
   type HostRequest,

@@ -43,8 +43,8 @@ export interface StepLimits {
 
 let compiled: Promise<WasmModule> | undefined;
 
-/** Compiles QuickJS, once. From then on, creating a sandbox waits for no disk and no other thread. */
-export function loadEngine(): Promise<WasmModule> {
+/** Compiles QuickJS, once. */
+function loadEngine(): Promise<WasmModule> {
   compiled ??= compileWasm(WASM);
   return compiled;
 }

@@ -22,7 +22,6 @@ import { normalizeContainer } from '../../src/resource/index.ts';
 import { sleep } from '../../src/runtime/index.ts';
 import {
   createInProcessRunner,
-  loadEngine,
   type ScriptHost,
   type ScriptKind,
   type ScriptRunner,
@@ -34,15 +33,12 @@ import { type SimulatedMachine, SimulatedRuntime } from '../simulation/environme
 import { Trace } from '../simulation/environment/trace.ts';
 import { createMemoryStore, MemoryStoreState } from './memory-store.ts';
 
-/** Loaded before any simulation, whose time stands still while something real is waited for. */
-await loadEngine();
-
 /** Some ten million instructions: a script that runs for ever costs a blink, not seconds, each time. */
 const INTERRUPTS_MAX = 1_000;
 
 function impatientRunner(machine: SimulatedMachine, options: RegionDeploymentOptions): ScriptRunner {
   const { scriptCallMs: callMs, threadWaitMs } = options;
-  const runner = createInProcessRunner(machine);
+  const runner = createInProcessRunner(machine, { standStill: machine.standStill });
   const slowed =
     (host: ScriptHost): ScriptHost =>
     async (requests, endMs) => {

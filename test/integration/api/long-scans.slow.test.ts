@@ -65,7 +65,11 @@ test('CQL counts rows', async () => {
     const inserts = numbers(100).map((c) => `INSERT INTO ks.t (k, c, n) VALUES (${k}, ${c}, ${c})`);
     await regions.until(run(`BEGIN UNLOGGED BATCH ${inserts.join(';')} APPLY BATCH`));
   }
-  const counted = await slowly(10_000, () => run('SELECT count(*) FROM ks.t WHERE n > 9 ALLOW FILTERING'));
+  const counted = await slowly(
+    10_000,
+    () => run('SELECT count(*) FROM ks.t WHERE n > 9 ALLOW FILTERING'),
+    1_800,
+  );
   expect(String(counted)).toBe('1350');
 });
 

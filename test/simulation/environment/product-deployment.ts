@@ -11,7 +11,7 @@ import {
 import { createMemoryLog, type Log } from '../../../src/log/index.ts';
 import { openRegion } from '../../../src/region/index.ts';
 import { normalizeScript } from '../../../src/resource/index.ts';
-import { createInProcessRunner, loadEngine } from '../../../src/script/index.ts';
+import { createInProcessRunner } from '../../../src/script/index.ts';
 import type { Store } from '../../../src/store/index.ts';
 import { cellsOf } from '../checks/cells.ts';
 import { ClientTokens } from '../checks/client-tokens.ts';
@@ -30,9 +30,6 @@ import { SimulatedBackup } from './simulated-backup.ts';
 import { SimulatedStorage } from './simulated-storage.ts';
 import type { DeploymentContext } from './simulation.ts';
 import { UnhurriedRunner } from './unhurried-runner.ts';
-
-/** Loaded before any simulation, whose time stands still while something real is waited for. */
-await loadEngine();
 
 /** Tight: stores lag, caches miss and writers wait. Ample: items stay in memory, and stores lag more. */
 const MEMORY = {
@@ -96,7 +93,7 @@ function restorer(
     if (backup === undefined) return undefined;
     const machine = runtime.forRegion(name);
     const { options, before } = await backup.restore(machine, name, share);
-    const runner = createInProcessRunner(machine, { reusesRealms: true });
+    const runner = createInProcessRunner(machine, { reusesRealms: true, standStill: machine.standStill });
     const onFailed = (reason: unknown) => {
       throw reason;
     };
@@ -135,7 +132,7 @@ export async function makeProductDeployment(
     changes: (power) => roster.changes(power),
     async open(name, opening, onFailed) {
       const { log, store } = await media.of(name).mount(opening);
-      const scripts = createInProcessRunner(opening, { reusesRealms: true });
+      const scripts = createInProcessRunner(opening, { reusesRealms: true, standStill: opening.standStill });
       const runner = new UnhurriedRunner(scripts, opening, (run) => rarePaths.ran(run));
       runners.set(name, runner);
       const region = await openRegion({

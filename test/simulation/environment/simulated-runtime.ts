@@ -22,7 +22,7 @@ const EVENTS_PER_TURN = 64;
 
 /**
  * Time for a whole deployment in one process. Nothing happens between two events except promise jobs, and
- * these run to their end before the next event, and no product code under simulation waits for anything real.
+ * these run to their end before the next event. Product code waits for something real only in `standStill`.
  * So one seed always gives one story.
  */
 export class SimulatedRuntime {
@@ -34,6 +34,8 @@ export class SimulatedRuntime {
   #events = 0;
   /** How many events had happened when time came to where it stands. */
   #eventsBefore = 0;
+  /** The real work that time waits for, oldest first. */
+  readonly #realWork: { isSettled: boolean; deliver(): void }[] = [];
 
   constructor(options: { random: SeededRandom; trace: Trace }) {
     this.random = options.random;
@@ -93,6 +95,18 @@ export class SimulatedRuntime {
     return new Promise((resolve) => this.schedule({ delayMs, label }, resolve));
   }
 
+  /** No event happens until the real `work` has settled. Results are delivered in the order of the calls. */
+  standStill<T>(work: Promise<T>): Promise<T> {
+    return new Promise((resolve) => {
+      const waiting = { isSettled: false, deliver: () => resolve(work) };
+      const settle = () => {
+        waiting.isSettled = true;
+      };
+      this.#realWork.push(waiting);
+      work.then(settle, settle);
+    });
+  }
+
   /**
    * Lets events happen until none is left, until simulated time would pass `untilMs`, or until `isDone`
    * says so after an event. Rejects with what an event throws, and when time does not go on.
@@ -121,6 +135,10 @@ export class SimulatedRuntime {
 
   /** One event; false when there is none up to `untilMs`, and then time stands there. */
   #step(untilMs: number): boolean {
+    if (this.#realWork.length > 0) {
+      if (this.#realWork[0].isSettled) this.#realWork.shift().deliver();
+      return true;
+    }
     for (;;) {
       const next = this.#queue.peek();
       if (next === undefined || next.atMs > untilMs) {
@@ -197,6 +215,8 @@ export class SimulatedMachine implements Runtime {
   }
 
   // What the simulation does to it.
+
+  readonly standStill = <T>(work: Promise<T>): Promise<T> => this.#runtime.standStill(work);
 
   /** Simulated milliseconds since the start, whatever the machine's clocks show. */
   get trueMs(): number {
