@@ -6,7 +6,7 @@ import { encodeEntry } from '../partition/index.ts';
 import { findLimits, restoredEntries } from './restored-entries.ts';
 
 /** `parts`: by partition, the numbers of the entries of its transaction. */
-function entryOf(n: number, time: number, parts: Record<number, number> = {}) {
+function entryOf(n: number, time: number, parts: Record<number, number> = {}, twoPhase = undefined) {
   const context = new VersionVector(n > 1 ? [[1, n - 1]] : []);
   const operation = { kind: 'expire', dot: { origin: 1, n }, context, time };
   const named = Object.entries(parts).map(([family, n]) => ({
@@ -15,7 +15,11 @@ function entryOf(n: number, time: number, parts: Record<number, number> = {}) {
     last: 'A',
     n,
   }));
-  return encodeEntry({ changes: [{ itemKey: 'A/x', operation }], joint: { parts: named, steps: [] } });
+  return encodeEntry({
+    changes: [{ itemKey: 'A/x', operation }],
+    joint: { parts: named, steps: [] },
+    twoPhase,
+  });
 }
 
 /** How many entries of each log a restore to the time 100 takes. */
@@ -30,7 +34,7 @@ async function restoredCounts(...logs: Buffer[][]): Promise<number[]> {
     const record = { number: at + 1, range: { min: '', max: 'FF' } };
     joint.push({ record, checkpoint: undefined, files: [{ name: `${at}`, sizeBytes: writer.size }] });
   }
-  const source = { retired: [], blobs, before: 100, joint };
+  const source = { state: { restoredOrigins: [1] }, retired: [], blobs, before: 100, joint };
   const limits = await findLimits(source);
   const counts = [];
   for (const plan of joint)
@@ -65,6 +69,16 @@ test('a part behind a later write takes its transaction out, and those that foll
     [entryOf(1, 30, second)],
   );
   expect(counts).toEqual([0, 1, 0]);
+});
+
+test.each([
+  ['is restored once the other part is prepared', 1, 10, [2, 1]],
+  ['is left out before that', 1, 200, [1, 0]],
+  ['of a lost origin waits for nothing', 2, 200, [2, 0]],
+])('a commit across shards %s', async (_, origin, prepareTime, expected) => {
+  const parts = [1, 2].map((family) => ({ family, first: 'A', last: 'A', origin, n: 1, floor: 1 }));
+  const commit = entryOf(2, 20, {}, { phase: 'commit', id: 't', order: 1, parts });
+  expect(await restoredCounts([entryOf(1, 10), commit], [entryOf(1, prepareTime)])).toEqual(expected);
 });
 
 test('a part in a container that is not restored holds nothing back', async () => {

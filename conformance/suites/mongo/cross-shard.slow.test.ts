@@ -41,7 +41,8 @@ describe('transactions under --workers 2', { timeout: 180_000 }, () => {
       ).toMatchObject({ code: 0 });
     await backUp();
 
-    const moments = [];
+    const stream = db.watch();
+    await stream.tryNext();
     let begun = 0;
     const transferMany = async (session) => {
       for (let id = begun++; id < TRANSFERS; id = begun++) {
@@ -51,12 +52,22 @@ describe('transactions under --workers 2', { timeout: 180_000 }, () => {
           await db.collection('accounts').updateOne({ _id: to }, { $inc: { n: 1 } }, { session });
           await db.collection('log').insertOne({ _id: id, from, to }, { session });
         });
-        if (id % 50 === 49) moments.push(new Date());
         if (id % 10 === 0) await audit(client);
       }
     };
     await Promise.all(Array.from({ length: 8 }, () => client.withSession(transferMany)));
     expect(await audit(client)).toBe(TRANSFERS);
+
+    // Each of these moments lies between the parts of one commit, so the restored account has to finish it.
+    const times = new Map();
+    for (let left = 3 * TRANSFERS; left > 0; left--) {
+      const { lsid, txnNumber, wallTime } = await stream.next();
+      const name = `${lsid.id} ${txnNumber}`;
+      times.set(name, [...(times.get(name) ?? []), wallTime.getTime()]);
+    }
+    await stream.close();
+    const apart = [...times.values()].filter((parts) => Math.min(...parts) < Math.max(...parts));
+    const moments = [apart[0], apart.at(-1)].map((parts) => new Date(Math.min(...parts)));
 
     await backUp();
     for (const moment of moments) {
