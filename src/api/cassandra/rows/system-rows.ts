@@ -18,7 +18,7 @@ interface Selected {
   readonly slices: readonly Slice[];
 }
 
-/** The tables whose rows follow from the schema alone, whoever asks. */
+/** The tables whose rows follow from the schema alone, so every connection gets the same rows. */
 const SCHEMA_TABLES = ['tables', 'columns', 'indexes', 'types'];
 /** After each change of the schema, every connected driver reads all of it. */
 const schemaItems = new WeakMap<Catalog, Map<Table, readonly ItemKey[]>>();

@@ -12,7 +12,7 @@ import type { Collection } from '../catalog/collection.ts';
 import type { Services } from '../operation.ts';
 import { type Floor, type StreamPosition, seenText } from './resume-token.ts';
 
-/** A token may list this many collections without the stream asking anybody. */
+/** Once a token lists more collections than this, the stream asks the shards which of them are idle. */
 const LISTED_MAX = 4;
 const TIMEOUT_MS = 1_000;
 /** The pause between rounds of questions. It doubles while they leave many collections listed. */
