@@ -83,13 +83,10 @@ class ListClients {
   readonly errors: Record<string, number> = {};
   isOver = false;
   readonly #cluster: SimulatedCluster;
-  /** The longest pause between two statements. Long ones let other commits overtake a snapshot. */
-  readonly #pauseMs: number;
   #values = 0;
 
-  constructor(cluster: SimulatedCluster, pauseMs: number) {
+  constructor(cluster: SimulatedCluster) {
     this.#cluster = cluster;
-    this.#pauseMs = pauseMs;
   }
 
   get writeRegion(): string {
@@ -120,7 +117,7 @@ class ListClients {
         for (let left = random.pick([2, 3, 4]); left > 0; left--) {
           if (role === 'writer' && random.next() < 0.6) await this.#append(statement, transaction);
           else await this.#read(statement, transaction);
-          await cluster.sleep(random.between(0, this.#pauseMs));
+          await cluster.sleep(random.between(0, 60));
         }
         if (random.next() < 0.05) await statement({ abortTransaction: 1 });
         else transaction.outcome = await commit(statement);
@@ -174,9 +171,9 @@ async function heal(cluster: SimulatedCluster): Promise<void> {
 }
 
 /** Plays one world with these kinds of fault. Returns the anomalies, and what the clients achieved. */
-export async function playLists(seed: number, level: string, faults: string[], pauseMs = 60) {
+export async function playLists(seed: number, level: string, faults: string[]) {
   const cluster = new SimulatedCluster(seed, level, { shards: SHARDS, multipleWriteRegions: false });
-  const clients = new ListClients(cluster, pauseMs);
+  const clients = new ListClients(cluster);
   const finals = [];
   const moreCommits = () => {
     const goal = clients.spanningCommits.length + CALM_COMMITS;

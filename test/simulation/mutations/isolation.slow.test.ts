@@ -4,7 +4,6 @@ import { plantMethods, uproot } from './planted-faults.ts';
 /* Faults in MongoDB's transactions across shards, which the list-append checker has to notice. */
 
 const SEEDS = [1, 2, 3, 4, 5];
-const PAUSE_MS = 400;
 
 afterEach(uproot);
 
@@ -13,7 +12,7 @@ async function expectAnomaly(expected: string): Promise<void> {
   const { playLists } = await import('../cluster/list-append.ts');
   const found = new Set();
   for (const seed of SEEDS) {
-    for (const { kind } of (await playLists(seed, 'Session', [], PAUSE_MS)).anomalies) found.add(kind);
+    for (const { kind } of (await playLists(seed, 'Session', [])).anomalies) found.add(kind);
     if (found.has(expected)) break;
   }
   expect([...found]).toContain(expected);
@@ -33,5 +32,5 @@ test('a snapshot that keeps no earlier versions has a fractured read', () => {
 
 test('nothing planted, nothing found', async () => {
   const { playLists } = await import('../cluster/list-append.ts');
-  expect((await playLists(SEEDS[0], 'Session', [], PAUSE_MS)).anomalies).toEqual([]);
+  expect((await playLists(SEEDS[0], 'Session', [])).anomalies).toEqual([]);
 });

@@ -26,6 +26,8 @@ const noticed = new Map<Adjust, { readonly seed: number; readonly scale: Scale }
 export function plant(module: string, factory: Parameters<typeof vi.doMock>[1]): void {
   const path = `../../../src/${module}`;
   mocked.push(path);
+  // Test files share their modules, and one that an earlier file has loaded would keep the original.
+  vi.resetModules();
   vi.doMock(path, factory);
 }
 
