@@ -10,15 +10,12 @@ import type { FormerName, PurgedName } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
 import { NARROW_RANGES_MAX } from '../../../engine/index.ts';
 import { sleep } from '../../../runtime/index.ts';
-import { type Doc, firstName, keyOf, MongoError } from '../bson/index.ts';
+import { type Doc, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
 import { collectionNameOf } from '../catalog/namespace.ts';
 import { Fields } from '../fields.ts';
 import type { Operation } from '../operation.ts';
-import { type Batches, runPipeline } from '../pipeline/index.ts';
-import { batchesOf } from '../query/aggregation.ts';
-import { pipelineContext } from '../query/pipeline-context.ts';
 import { catalogTimestamp } from '../session/cluster-time.ts';
 import type { CursorSource } from '../session/cursors.ts';
 import { changeEvent, definitionEvent, eventHead, type Shown, type Subject } from './change-event.ts';
@@ -34,18 +31,9 @@ import {
 } from './resume-token.ts';
 import { ShardMarks } from './shard-marks.ts';
 import { StreamFloor } from './stream-floor.ts';
+import { StreamStages } from './stream-stages.ts';
 import { collectionsOf, inGroups, knownMsOf, type StreamStart, startOf, tokenHead } from './stream-start.ts';
 
-const STAGES = [
-  '$match',
-  '$project',
-  '$addFields',
-  '$set',
-  '$unset',
-  '$replaceRoot',
-  '$replaceWith',
-  '$redact',
-];
 const STARTS = ['resumeAfter', 'startAfter', 'startAtOperationTime'];
 const OPTIONS = [
   ...STARTS,
@@ -72,14 +60,14 @@ const GATHER_MS_MAX = 100;
 
 interface StreamOptions extends Watched {
   readonly shown: Shown;
-  readonly transform: (events: Doc[]) => Batches;
+  readonly stages: StreamStages;
 }
 
 /** Opens the stream of a pipeline that starts with `$changeStream`. */
 export async function openChangeStream(
   operation: Operation,
   container: string | undefined,
-  [first = new Map(), ...stages]: Doc[],
+  [first = new Map(), ...rest]: Doc[],
 ): Promise<CursorSource> {
   const { database, transaction } = operation;
   if (transaction)
@@ -89,12 +77,7 @@ export async function openChangeStream(
   options.allow(OPTIONS);
   if (STARTS.filter((start) => options.value(start)).length > 1)
     throw new MongoError(40674, 'Only one type of resume option is allowed, but multiple were found.');
-  const context = pipelineContext(operation, operation.contextFor(undefined));
-  const transform = (events: Doc[]) => runPipeline(stages, batchesOf(events), context);
-  transform([]);
-  const refused = stages.map(firstName).find((name) => !STAGES.includes(name ?? ''));
-  if (refused)
-    throw new MongoError('IllegalOperation', `${refused} is not permitted in a $changeStream pipeline`);
+  const stages = new StreamStages(operation, rest, options);
   const after =
     options.choice('fullDocument', ['default', 'updateLookup', 'whenAvailable', 'required']) ?? 'default';
   const before = options.choice('fullDocumentBeforeChange', ['off', 'whenAvailable', 'required']) ?? 'off';
@@ -102,10 +85,10 @@ export async function openChangeStream(
     database: options.flag('allChangesForCluster') ? undefined : database,
     name: container && collectionNameOf(container),
   };
-  const start = await startOf(operation, watched, options);
+  const start = await startOf(operation, watched, stages.options);
   const isExpanded = options.flag('showExpandedEvents');
   const shown = { after, before, isExpanded };
-  const stream = new ChangeStream(operation, { ...watched, shown, transform }, start);
+  const stream = new ChangeStream(operation, { ...watched, shown, stages }, start);
   await stream.shortenTokens();
   return stream;
 }
@@ -181,7 +164,7 @@ class ChangeStream implements CursorSource {
   }
 
   resumeToken(): Doc {
-    return this.#token(this.#key, 'batch');
+    return this.#options.stages.fragmentToken ?? this.#token(this.#key, 'batch');
   }
 
   #token(key: EventKey, mark: TokenHead['mark']): Doc {
@@ -206,19 +189,14 @@ class ChangeStream implements CursorSource {
     const startTime = clock.now;
     while (!this.#isInvalidated) {
       void this.shortenTokens();
+      const { stages } = this.#options;
+      const before = stages.splits ? this.#token(this.#key, 'batch') : undefined;
       const events = this.#owesInvalidate
         ? [this.#invalidate(this.#key)]
         : await this.#read(Math.max(0, endMs - runtime.monotonicMs()));
       // The writes that were in flight before a wait have been read by its end.
       if (events.length === 0 && waitMs > 0 && runtime.monotonicMs() >= endMs) this.#idleUntil(startTime);
-      const tokens = new Set(events.map((event) => keyOf(event.get('_id') ?? null)));
-      const results: Doc[] = [];
-      for await (const batch of this.#options.transform(events)) results.push(...batch);
-      if (results.some((event) => !tokens.has(keyOf(event.get('_id') ?? null))))
-        throw new MongoError(
-          'ChangeStreamFatalError',
-          'The pipeline modified the _id field, which holds the resume token',
-        );
+      const results = await stages.apply(events, before);
       if (results.length > 0 || runtime.monotonicMs() >= endMs) return results;
       await this.#operation.pause();
     }

@@ -40,7 +40,6 @@ const REFUSED = new Set([
   '$listSessions',
   '$listLocalSessions',
   '$listSearchIndexes',
-  '$changeStreamSplitLargeEvent',
 ]);
 const STAGES_MAX = 1000;
 const NESTING_MAX = 20;
@@ -51,6 +50,8 @@ function checkPlace(name: string, at: number, count: number, parent: string | un
     fail(40600, `${name} is not allowed to be used within a $facet stage`);
   if (isWriting && parent) fail(51047, `${name} is not allowed within the pipeline of ${parent}`);
   if (isWriting && at < count - 1) fail(40601, `${name} can only be the final stage in the pipeline`);
+  if (name === '$changeStreamSplitLargeEvent')
+    fail(20, `${name} can only be used in a $changeStream pipeline`);
   if (FIRST_ONLY.has(name) && at > 0) fail(40602, `${name} is only valid as the first stage in a pipeline`);
 }
 

@@ -1,0 +1,98 @@
+/** The stages that follow `$changeStream`. */
+import { clusterVersionOf } from '../../../account/index.ts';
+import {
+  type Doc,
+  firstName,
+  isDoc,
+  keyOf,
+  type MaybeValue,
+  MongoError,
+  unsupported,
+} from '../bson/index.ts';
+import { Fields } from '../fields.ts';
+import type { Operation } from '../operation.ts';
+import { type Batches, runPipeline } from '../pipeline/index.ts';
+import { batchesOf } from '../query/aggregation.ts';
+import { pipelineContext } from '../query/pipeline-context.ts';
+import { decodeFragmentToken, type FragmentPosition, splitEvent } from './large-events.ts';
+
+const PERMITTED = [
+  '$match',
+  '$project',
+  '$addFields',
+  '$set',
+  '$unset',
+  '$replaceRoot',
+  '$replaceWith',
+  '$redact',
+];
+const SPLIT = '$changeStreamSplitLargeEvent';
+
+/** Whether the stages end with the one that splits large events. Throws if it is misused. */
+function endsWithSplit({ services }: Operation, stages: readonly Doc[]): boolean {
+  const at = stages.findIndex((stage) => stage.size === 1 && stage.has(SPLIT));
+  if (at < 0) return false;
+  const spec = stages[at]?.get(SPLIT);
+  if (!isDoc(spec) || spec.size > 0) throw new MongoError(7182800, `${SPLIT} spec should be an empty object`);
+  if (at < stages.length - 1)
+    throw new MongoError(7182802, `${SPLIT} must be the last stage in the pipeline`);
+  // A node of version 1 cannot read the token of a fragment.
+  if (clusterVersionOf(services.engine.account) < 2) throw unsupported(`Before cluster version 2, ${SPLIT}`);
+  return true;
+}
+
+export class StreamStages {
+  readonly splits: boolean;
+  /** The options of `$changeStream`. In place of a fragment's token they have the position before its event. */
+  readonly options: Fields;
+  readonly #run: (events: Doc[]) => Batches;
+  readonly #resumed: FragmentPosition | undefined;
+  #hasEvents = false;
+
+  constructor(operation: Operation, stages: readonly Doc[], options: Fields) {
+    this.splits = endsWithSplit(operation, stages);
+    const others = this.splits ? stages.slice(0, -1) : stages;
+    const context = pipelineContext(operation, operation.contextFor(undefined));
+    this.#run = (events) => runPipeline(others, batchesOf(events), context);
+    this.#run([]);
+    const refused = others.map(firstName).find((name) => !PERMITTED.includes(name ?? ''));
+    if (refused)
+      throw new MongoError('IllegalOperation', `${refused} is not permitted in a $changeStream pipeline`);
+    const start = options.value('resumeAfter') === undefined ? 'startAfter' : 'resumeAfter';
+    const token = options.document(start);
+    const resumed = token && decodeFragmentToken(token);
+    if (resumed !== undefined && !this.splits)
+      throw new MongoError(
+        'ChangeStreamFatalError',
+        `To resume from a split event, the $changeStream pipeline must include a ${SPLIT} stage`,
+      );
+    this.#resumed = resumed;
+    this.options = resumed
+      ? new Fields(options.name, new Map(options.body).set(start, resumed.before))
+      : options;
+  }
+
+  /** The token of the fragment at which the stream resumed, until the stream has read an event. */
+  get fragmentToken(): Doc | undefined {
+    return this.#hasEvents ? undefined : this.#resumed?.token;
+  }
+
+  /** `before` is the token of the position before the events. Only a stream that `splits` needs it. */
+  async apply(events: Doc[], before: MaybeValue): Promise<Doc[]> {
+    this.#hasEvents ||= events.length > 0;
+    const positions = new Map(events.map((event, at) => [keyOf(event.get('_id') ?? null), at]));
+    const results: Doc[] = [];
+    for await (const batch of this.#run(events))
+      for (const event of batch) {
+        const at = positions.get(keyOf(event.get('_id') ?? null));
+        if (at === undefined)
+          throw new MongoError(
+            'ChangeStreamFatalError',
+            'The pipeline modified the _id field, which holds the resume token',
+          );
+        if (!this.splits) results.push(event);
+        else results.push(...splitEvent(event, events[at - 1]?.get('_id') ?? before, this.#resumed));
+      }
+    return results;
+  }
+}
