@@ -1,5 +1,6 @@
 /** Tracks running commands and usage counters in a region, for `currentOp`, `serverStatus` and `top`. */
 import type { Operation, Services } from './operation.ts';
+import { Profiler } from './profiler/profiler.ts';
 
 interface Usage {
   /** Microseconds. */
@@ -42,6 +43,7 @@ export class Activity {
   readonly network = { bytesIn: 0, bytesOut: 0, numRequests: 0 };
   /** By container rid. */
   readonly usages = new Map<string, CollectionUsage>();
+  readonly profiler = new Profiler();
   #lastId: number;
 
   /** Regions and nodes start at different ids, so that a `killOp` sent to the wrong one finds nothing. */

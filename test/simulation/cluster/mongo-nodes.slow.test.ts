@@ -169,3 +169,18 @@ test('the pages of a statement continue on any node', () =>
     }
     expect([count, continuation]).toEqual([320, undefined]);
   }));
+
+test('the profiler records the commands of all nodes, and any node reads or drops them', () =>
+  play(async ({ cluster, run }) => {
+    await run({ profile: 1, filter: { ns: 'mongo.c' } });
+    for (const { _id } of DOCUMENTS) {
+      await run({ find: 'c', comment: _id });
+      await cluster.sleep(100);
+    }
+    await run({ profile: 0 });
+    const comments = async () =>
+      (await run({ find: 'system.profile' })).cursor.firstBatch.map(({ command }) => command.comment);
+    for (const _ of NODES) expect(await comments()).toEqual([0, 1, 2, 3, 4, 5]);
+    await run({ drop: 'system.profile' });
+    expect(await comments()).toEqual([]);
+  }));

@@ -17,6 +17,8 @@ import {
 } from '../bson/index.ts';
 import { errorReply, isEngineError } from '../error-reply.ts';
 import { type Client, type Command, Operation, type Services } from '../operation.ts';
+import { PROFILE_COMMANDS, profileCommandOf } from '../profiler/profile-commands.ts';
+import { noteInProfile } from '../profiler/profile-entries.ts';
 import { regionOf, timestampFrom } from '../session/cluster-time.ts';
 import { onceReplicated, writeConcernOf } from '../write/write-concern.ts';
 import { AGGREGATE_COMMANDS } from './aggregate.ts';
@@ -48,6 +50,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map(
     HANDSHAKE_COMMANDS,
     INDEX_COMMANDS,
     OPERATION_COMMANDS,
+    PROFILE_COMMANDS,
     READ_COMMANDS,
     RENAME_COMMANDS,
     SESSION_COMMANDS,
@@ -93,6 +96,7 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
     const spreading = access === 'open' ? undefined : services.nodes.spreadCatalog();
     if (spreading !== undefined) await spreading;
     noteIfSlow(operation, reply);
+    if (opid !== 0) noteInProfile(operation, reply);
     client.lastRequest = { name, charge: operation.charge, durationMs: services.runtime.nowMs() - startedMs };
     reply.set('ok', OK);
     // A command that touched no data must not move a causally consistent session to this region.
@@ -104,7 +108,9 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
     if (running !== undefined) noteIfSlow(running, undefined);
     const isLateRead = running !== undefined && isEngineError(error, 'RequestTimeout') && mayRepeat(running);
     const failure = isLateRead ? new MongoError('HostUnreachable', 'A shard did not answer in time') : error;
-    return errorReply(failure, services, body);
+    const reply = errorReply(failure, services, body);
+    if (running !== undefined && opid !== 0) noteInProfile(running, reply);
+    return reply;
   } finally {
     services.activity.end(opid);
   }
@@ -174,9 +180,11 @@ function executeNow(operation: Operation): Doc | Promise<Doc> {
   return concern === undefined ? reply : onceReplicated(operation, concern, reply);
 }
 
-/** The command as it runs on the buckets of a time series, or on a capped collection. */
+/** The command as it runs on `system.profile`, on the buckets of a time series, or on a capped collection. */
 function forNamespace(operation: Operation, command: Command): Command {
   const { name, body, database, services } = operation;
+  const onProfile = profileCommandOf(operation, command);
+  if (onProfile !== undefined) return { ...command, run: onProfile };
   const container = body.get(name);
   if (typeof container !== 'string' || command.access === 'open') return command;
   const onBuckets = bucketCommandOf(operation);

@@ -7,8 +7,6 @@ import {
   decodeDocument,
   doc,
   double,
-  isNumeric,
-  keyOf,
   MongoError,
   unsupported,
 } from '../bson/index.ts';
@@ -32,8 +30,9 @@ export function requireAdmin({ name, database }: Operation): void {
     throw new MongoError('Unauthorized', `${name} may only be run against the admin database.`);
 }
 
-function listedCommand({ body }: Operation): Doc {
-  const command = new Map([...body].filter(([field]) => field !== 'documents'));
+/** A command as other clients see it: without the documents of an insert, or a password. */
+export function listedCommand(body: Doc): Doc {
+  const command = new Map([...body].filter(([field]) => field !== 'documents' && field !== 'pwd'));
   if (bsonSize(command) <= COMMAND_BYTES_MAX) return command;
   return doc({ $truncated: commandShape(body) });
 }
@@ -58,8 +57,8 @@ function describe(opid: number, operation: Operation): Doc {
     microsecs_running: long(runningMs * 1000),
     op: kind === 'delete' ? 'remove' : kind,
     ns: `${database}.${collectionOf(operation) ?? '$cmd'}`,
-    command: listedCommand(operation),
-    cursor: continued && { originatingCommand: listedCommand(continued) },
+    command: listedCommand(operation.body),
+    cursor: continued && { originatingCommand: listedCommand(continued.body) },
     waitingForLock: false,
   });
 }
@@ -216,26 +215,9 @@ async function top(operation: Operation): Promise<Doc> {
   return doc({ totals });
 }
 
-/** Reports the profiler's settings. It cannot change them, so it accepts only the values already in force. */
-function profile(operation: Operation): Doc {
-  const slowms = operation.services.slowLog?.thresholdMs;
-  const level = operation.value('profile');
-  const isKept = (field: string, value: number | undefined) =>
-    operation.value(field) === undefined || keyOf(operation.value(field) ?? null) === keyOf(value ?? null);
-  if (!isNumeric(level)) operation.wrongType('profile', 'int');
-  if (
-    !(isKept('profile', -1) || isKept('profile', 0)) ||
-    !isKept('slowms', slowms) ||
-    !isKept('sampleRate', 1)
-  )
-    throw unsupported('Profiling, for which GET /slow and --slow-ms stand in,');
-  return doc({ was: 0, slowms, sampleRate: double(1) });
-}
-
 export const OPERATION_COMMANDS: Commands = {
   currentOp: { access: 'read', fields: 'any', run: currentOp },
   killOp: { access: 'write', fields: ['op'], run: killOp },
   serverStatus: { access: 'read', fields: 'any', run: serverStatus },
   top: { access: 'read', run: top },
-  profile: { access: 'read', fields: ['slowms', 'sampleRate'], run: profile },
 };

@@ -37,7 +37,7 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined): void {
   });
 }
 
-function returnedCount(reply: Doc): number {
+export function returnedCount(reply: Doc): number {
   const cursor = reply.get('cursor');
   const batch = isDoc(cursor) ? (cursor.get('firstBatch') ?? cursor.get('nextBatch')) : reply.get('values');
   return Array.isArray(batch) ? batch.length : Number((reply.get('value') ?? null) !== null);

@@ -8,6 +8,7 @@ import { murmur3x86Hash32 } from '../../../base/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import type { ApiContext, NodeOutcome } from '../../protocol/index.ts';
 import type { Client } from '../operation.ts';
+import type { ProfileChange } from '../profiler/profiler.ts';
 
 export type NodeMessage =
   /** Runs a command for a client that the sender has authenticated. `payload` is that of an OP_MSG. */
@@ -24,6 +25,9 @@ export type NodeMessage =
   | { readonly kind: 'operations' | 'counts' | 'usages' }
   /** Answered with the node's address if it has the session's transaction of this number. */
   | { readonly kind: 'holds'; readonly session: string; readonly txnNumber: number }
+  | { readonly kind: 'profile'; readonly database: string; readonly change: ProfileChange }
+  /** Answered with the node's entries of the database's `system.profile`. */
+  | { readonly kind: 'profiled'; readonly database: string }
   | { readonly kind: 'indexUses'; readonly rid: string };
 
 /** A cursor id is a tag of its node, times this, plus a random number. It stays below 2^52. */

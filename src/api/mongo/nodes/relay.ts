@@ -209,6 +209,10 @@ export async function answerNode(services: Services, message: NodeMessage): Prom
       return countsOf(services);
     case 'usages':
       return activity.usages;
+    case 'profile':
+      return activity.profiler.apply(message.database, message.change);
+    case 'profiled':
+      return activity.profiler.entriesOf(message.database);
     case 'indexUses':
       return usesOf(services, message.rid);
   }

@@ -77,11 +77,6 @@ test('serverStatus and top count operations and bytes', async () => {
   });
 });
 
-test('profile reports that it is off, and refuses to switch it on', async () => {
-  expect(await run({ profile: -1 })).toMatchObject({ was: 0, sampleRate: 1 });
-  await expect(run({ profile: 2 })).rejects.toMatchObject({ code: 115 });
-});
-
 test.each([
   ['createUser', { createUser: 'ann', pwd: 'secret', roles: [] }],
   ['mapReduce', { mapReduce: 'c' }],
