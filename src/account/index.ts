@@ -52,6 +52,7 @@ export {
   stateAfter,
 } from './directory/directory-log.ts';
 export { DirectoryReplica, logAccount, loggedAccount } from './directory/directory-replica.ts';
+export { editedRids, RareContainers } from './directory/edited-records.ts';
 export { openEmbeddedDirectory } from './directory/embedded-directory.ts';
 export { connectDirectory, serveDirectory } from './directory/remote-directory.ts';
 export {

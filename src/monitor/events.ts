@@ -1,5 +1,12 @@
 /** An account's event log: failovers and changes of regions, ranges and settings, worded for its operator. */
-import { type AccountState, findRegion, rangesOf, roleOf, userContainers } from '../account/index.ts';
+import {
+  type AccountState,
+  editedRids,
+  findRegion,
+  isHiddenDatabase,
+  rangesOf,
+  roleOf,
+} from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { Documents } from './files.ts';
 import { namesOf } from './sampler.ts';
@@ -92,10 +99,11 @@ function regionChanges(before: AccountState, after: AccountState): Happening[] {
 }
 
 function rangeChanges(before: AccountState, after: AccountState): Happening[] {
-  if (before.containers === after.containers) return [];
-  return userContainers(after).flatMap((container): Happening[] => {
-    const earlier = before.containers[container.rid];
-    if (earlier === undefined || earlier === container) return [];
+  const rids = editedRids(before.containers, after.containers) ?? Object.keys(after.containers);
+  return [...rids].flatMap((rid): Happening[] => {
+    const [earlier, container] = [before.containers[rid], after.containers[rid]];
+    if (earlier === undefined || container === undefined || earlier === container) return [];
+    if (isHiddenDatabase(container.databaseRid)) return [];
     const [old = [], now = []] = [earlier, container].map((one) => rangesOf(one).map(({ id }) => id));
     const [gone, added] = [old.filter((id) => !now.includes(id)), now.filter((id) => !old.includes(id))];
     if (gone.length === 0) return [];

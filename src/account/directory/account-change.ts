@@ -8,6 +8,7 @@ import type {
   OfferRecord,
   ScriptRecord,
 } from '../state.ts';
+import { noteEdits } from './edited-records.ts';
 
 /** The records of one kind that a change wrote, and the rids of those that it removed. */
 export interface Edits<T extends { readonly rid: string }> {
@@ -83,6 +84,7 @@ export function withChanges(state: AccountState, changes: readonly AccountChange
     copied.add(copy);
     for (const record of edits.put ?? []) copy[record.rid] = record;
     for (const rid of edits.removed ?? []) delete copy[rid];
+    noteEdits(records, copy, [...(edits.put ?? []).map(({ rid }) => rid), ...(edits.removed ?? [])]);
     return copy;
   };
   for (const change of changes) {

@@ -3,6 +3,7 @@ import {
   type Directory,
   dueReport,
   type MergeRecord,
+  RareContainers,
   rangeById,
 } from '../../account/index.ts';
 import type { Origin, VersionVector } from '../../causality/index.ts';
@@ -24,6 +25,7 @@ export class Merges {
   readonly #options: MergesOptions;
   /** The merges for which a report is in flight. */
   readonly #reporting = new Set<string>();
+  readonly #merging = new RareContainers(({ merges = [] }) => merges.length > 0);
   #isStopped = false;
 
   constructor(options: MergesOptions) {
@@ -39,9 +41,8 @@ export class Merges {
    */
   async look(): Promise<void> {
     const reports: Promise<void>[] = [];
-    for (const { rid, merges } of Object.values(this.#options.directory.state.containers)) {
-      if (merges !== undefined) reports.push(...merges.map(({ id }) => this.#report(rid, id)));
-    }
+    for (const { rid, merges = [] } of this.#merging.of(this.#options.directory.state))
+      reports.push(...merges.map(({ id }) => this.#report(rid, id)));
     await Promise.all(reports);
   }
 

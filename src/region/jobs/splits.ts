@@ -5,6 +5,7 @@ import {
   type Directory,
   isInShard,
   type ListedRange,
+  RareContainers,
   rangesOf,
   type SplitRecord,
   shardsOf,
@@ -97,6 +98,7 @@ export class Splits {
   /** For partitions whose items all have one key: when to look for a split point again. */
   readonly #wholeUntilMs = new Map<PartitionNumber, number>();
   readonly #automaticMerges: AutomaticMerges;
+  readonly #splitting = new RareContainers(({ splits = [] }) => splits.length > 0);
   #isStopped = false;
 
   constructor(options: SplitsOptions) {
@@ -113,8 +115,9 @@ export class Splits {
    * children must keep up with new writes while other regions are still preparing.
    */
   async look(): Promise<void> {
-    const containers = Object.values(this.#options.directory.state.containers);
-    const due = containers.filter(({ rid, splits = [] }) => splits.length > 0 && !this.#preparing.has(rid));
+    const due = this.#splitting
+      .of(this.#options.directory.state)
+      .filter(({ rid }) => !this.#preparing.has(rid));
     await Promise.all(due.map((container) => this.#prepare(container)));
   }
 

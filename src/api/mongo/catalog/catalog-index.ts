@@ -1,10 +1,9 @@
 /**
- * Looks up the account's MongoDB containers by rid and by name. The tables are rebuilt when the account
- * changes.
+ * Looks up the account's MongoDB containers by rid and by name. The tables follow the account's changes.
  */
-import type { AccountState } from '../../../account/index.ts';
+import { type AccountState, type ContainerRecord, editedRids } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
-import { Collection } from './collection.ts';
+import { Collection, nameOf } from './collection.ts';
 
 interface Tables {
   readonly byRid: Map<string, Collection>;
@@ -14,7 +13,7 @@ interface Tables {
    */
   readonly dropped: Map<string, Collection>;
   /** Collections created by a transaction whose outcome is not yet recorded in the catalog. */
-  readonly provisional: Collection[];
+  provisional: readonly Collection[];
 }
 
 export class CatalogIndex {
@@ -38,28 +37,66 @@ export class CatalogIndex {
   get tables(): Tables {
     const { account } = this.#engine;
     if (account === this.#account) return this.#tables;
-    const before = this.#tables;
-    const tables = emptyTables();
-    for (const record of Object.values(account.containers)) {
-      const database = record.dropped?.database ?? account.databases[record.databaseRid]?.id;
-      if (record.definition.model?.api !== 'mongo' || database === undefined) continue;
-      const container = (record.dropped && record.formerNames?.at(-1)?.id) ?? record.definition.id;
-      const known = before.byRid.get(record.rid) ?? before.dropped.get(record.rid);
-      const collection = known?.record === record ? known : new Collection({ database, container }, record);
-      if (record.dropped !== undefined) {
-        if (collection.view === undefined) tables.dropped.set(record.rid, collection);
-        continue;
-      }
-      tables.byRid.set(record.rid, collection);
-      const siblings = tables.byDatabase.get(database) ?? new Map<string, Collection>();
-      tables.byDatabase.set(database, siblings.set(container, collection));
-      if (collection.creation !== undefined) tables.provisional.push(collection);
-    }
-    for (const rid of this.committed) if (!tables.byRid.get(rid)?.creation) this.committed.delete(rid);
+    const edited = this.#account && editedRids(this.#account.containers, account.containers);
+    if (edited === undefined || !this.#update(account, edited)) this.#rebuild(account);
+    for (const rid of this.committed) if (!this.#tables.byRid.get(rid)?.creation) this.committed.delete(rid);
     this.#account = account;
-    this.#tables = tables;
-    return tables;
+    return this.#tables;
   }
+
+  #rebuild(account: AccountState): void {
+    const tables = emptyTables();
+    for (const record of Object.values(account.containers)) put(tables, this.#collectionOf(account, record));
+    this.#tables = tables;
+  }
+
+  /** Returns false for a rename, after which only a rebuild lists the collections in the order of creation. */
+  #update(account: AccountState, rids: ReadonlySet<string>): boolean {
+    const tables = this.#tables;
+    const pairs = [...rids].map((rid) => ({
+      rid,
+      old: tables.byRid.get(rid),
+      now: this.#collectionOf(account, account.containers[rid]),
+    }));
+    const isLive = (one: Collection | undefined): one is Collection =>
+      one !== undefined && one.record.dropped === undefined;
+    if (pairs.some(({ old, now }) => old && isLive(now) && nameOf(old.path) !== nameOf(now.path)))
+      return false;
+    tables.provisional = tables.provisional.filter(({ record }) => !rids.has(record.rid));
+    for (const { rid, old, now } of pairs) {
+      if (now === undefined) tables.dropped.delete(rid);
+      if (old === undefined || isLive(now)) continue;
+      tables.byRid.delete(rid);
+      const siblings = tables.byDatabase.get(old.path.database);
+      siblings?.delete(old.path.container);
+      if (siblings?.size === 0) tables.byDatabase.delete(old.path.database);
+    }
+    for (const { now } of pairs) put(tables, now);
+    return true;
+  }
+
+  /** Undefined unless the record is that of a MongoDB container. */
+  #collectionOf(account: AccountState, record: ContainerRecord | undefined): Collection | undefined {
+    if (record?.definition.model?.api !== 'mongo') return undefined;
+    const known = this.#tables.byRid.get(record.rid) ?? this.#tables.dropped.get(record.rid);
+    if (known?.record === record) return known;
+    const database = record.dropped?.database ?? account.databases[record.databaseRid]?.id;
+    const container = (record.dropped && record.formerNames?.at(-1)?.id) ?? record.definition.id;
+    return database === undefined ? undefined : new Collection({ database, container }, record);
+  }
+}
+
+function put(tables: Tables, collection: Collection | undefined): void {
+  if (collection === undefined) return;
+  const { record, path } = collection;
+  if (record.dropped !== undefined) {
+    if (collection.view === undefined) tables.dropped.set(record.rid, collection);
+    return;
+  }
+  tables.byRid.set(record.rid, collection);
+  const siblings = tables.byDatabase.get(path.database) ?? new Map<string, Collection>();
+  tables.byDatabase.set(path.database, siblings.set(path.container, collection));
+  if (collection.creation !== undefined) tables.provisional = [...tables.provisional, collection];
 }
 
 function emptyTables(): Tables {
