@@ -39,6 +39,12 @@ export async function startReplicaSet() {
   return client;
 }
 
+/** For a program of `runScenarios`: the connection string that finds every region, and the first two's names. */
+export function replicaSetVariables({ apis, regions }) {
+  const MONGO_URI = apis.mongo.replace('directConnection=true', 'replicaSet=globaldb');
+  return { MONGO_URI, FIRST_REGION: regions[0].name, SECOND_REGION: regions[1].name };
+}
+
 /** Gives `{ rows }`, the documents of the cursor or else the reply, or `{ code, error }`. */
 export async function run(db, command) {
   try {

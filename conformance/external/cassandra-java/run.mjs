@@ -1,6 +1,7 @@
 // Cassandra's Java driver, Azure's extension of it, and Spring Data Cassandra. pom.xml pins them.
-import { buildSuite, cassandraVariables, javaCommand } from '../../harness/cassandra-java.mjs';
+import { cassandraVariables } from '../../harness/cassandra-java.mjs';
 import { runScenarios, suiteArguments } from '../../harness/client-suite.mjs';
+import { buildSuite, javaCommand } from '../../harness/maven.mjs';
 
 const DEPLOYMENTS = {
   default: { options: {}, scenarios: ['protocol', 'tokens', 'spring', 'region', 'preferred'] },

@@ -1,7 +1,7 @@
 // A local Spark job that writes, counts and joins through the Cassandra connector. pom.xml pins both.
-import { buildSuite, cassandraVariables, javaCommand } from '../../harness/cassandra-java.mjs';
+import { cassandraVariables } from '../../harness/cassandra-java.mjs';
 import { runScenarios, suiteArguments } from '../../harness/client-suite.mjs';
-import { openedPackages } from '../../harness/maven.mjs';
+import { buildSuite, javaCommand, openedPackages } from '../../harness/maven.mjs';
 
 const OPENED = [
   'java.lang',

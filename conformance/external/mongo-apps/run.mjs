@@ -6,15 +6,26 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { buildProject, hasDotnet, NO_DOTNET } from '../../harness/dotnet.mjs';
+import { buildSuite, javaCommand } from '../../harness/maven.mjs';
 import { startOrrery, startReplicaSet } from '../../harness/mongo-servers.mjs';
+import { installRequirements } from '../../harness/python.mjs';
 import { notRun, quit } from '../../harness/requirements.mjs';
 
-const APPLICATIONS = ['better-auth', 'mikro-orm', 'migrate-mongo', 'agenda', 'payload', 'hangfire'];
+const ON_NODE = ['better-auth', 'mikro-orm', 'migrate-mongo', 'agenda', 'payload'];
+const APPLICATIONS = [...ON_NODE, 'spring', 'django', 'hangfire'];
 const TIMEOUT_MS = 300_000;
 const pathOf = (relative) => fileURLToPath(new URL(relative, import.meta.url));
 
 function commandOf(name) {
-  if (name !== 'hangfire') return [process.execPath, pathOf(`${name}.mjs`)];
+  if (ON_NODE.includes(name)) return [process.execPath, pathOf(`${name}.mjs`)];
+  if (name === 'spring') return javaCommand(buildSuite('mongo-apps/spring', {}), 'Shop');
+  if (name === 'django') {
+    const python = installRequirements(
+      'mongo-apps/django',
+      new URL('django/requirements.txt', import.meta.url),
+    );
+    return [python, '-B', pathOf('django/main.py')];
+  }
   const artifacts = pathOf('../../../node_modules/.cache/hangfire');
   buildProject(pathOf('hangfire/Jobs.csproj'), artifacts);
   return ['dotnet', join(artifacts, 'bin/Jobs/debug/Jobs.dll')];
@@ -30,13 +41,14 @@ const lacksDotnet = chosen.includes('hangfire') && !hasDotnet();
 const names = chosen.filter((name) => name !== 'hangfire' || !lacksDotnet);
 if (names.length === 0) notRun(NO_DOTNET);
 const install = [pathOf('../../../scripts/install.js'), pathOf('.')];
-if (spawnSync(process.execPath, install, { stdio: 'inherit' }).status !== 0) process.exit(1);
+const needsPackages = names.some((name) => ON_NODE.includes(name));
+if (needsPackages && spawnSync(process.execPath, install, { stdio: 'inherit' }).status !== 0) process.exit(1);
 const commands = names.map(commandOf);
 const { uri } = await (values.mongod ? startReplicaSet() : startOrrery({}));
 const env = { ...process.env, BETTER_AUTH_TELEMETRY: '0', BETTER_AUTH_TELEMETRY_ENDPOINT: '' };
 let failures = 0;
-for (const [at, [program, script]] of commands.entries()) {
-  const child = spawn(program, [script, uri], { env, stdio: 'inherit', timeout: TIMEOUT_MS });
+for (const [at, [program, ...argv]] of commands.entries()) {
+  const child = spawn(program, [...argv, uri], { env, stdio: 'inherit', timeout: TIMEOUT_MS });
   const [code] = await once(child, 'exit');
   console.log(`${names[at]} ${code === 0 ? 'works' : 'FAILED'}`);
   if (code !== 0) failures++;
