@@ -117,7 +117,7 @@ public final class Capture {
     for (String change : changes) {
       for (int n = 0; n < 10; n++) orders.updateOne(eq("_id", 0), json("{$inc: {count: 1}}"));
       // A killed region would keep the writes that it had not replicated.
-      request("quiesce");
+      if (change.startsWith("kill")) request("quiesce");
       for (String action : change.split(" ")) request(action + " " + region);
       orders.updateOne(eq("_id", 0), json("{$inc: {count: 1}}"));
       check(catchUp().stream().anyMatch(record -> kindOf(record).equals("r")), false);

@@ -131,7 +131,7 @@ public final class Mirror {
     for (String change : changes) {
       for (int n = 0; n < 10; n++) orders.updateOne(eq("_id", 0), json("{$push: {log: " + n + "}}"));
       // A killed region would keep the writes that it had not replicated.
-      request("quiesce");
+      if (change.startsWith("kill")) request("quiesce");
       for (String action : change.split(" ")) request(action + " " + region);
       orders.updateOne(eq("_id", 0), json("{$push: {log: 'after'}}"));
       catchUp();
