@@ -11,7 +11,9 @@ const STEPS_MAX = 16;
 /** The last steps that led to each table. They hold no table, so old states can be collected. */
 const recentSteps = new WeakMap<object, readonly Step[]>();
 
-/** Notes that `after` is `before` with these records edited. The two may be one table that is not shared yet. */
+/**
+ * Notes that `after` is `before` with these records edited. The two may be one table that is not shared yet.
+ */
 export function noteEdits(before: object, after: object, rids: Step): void {
   recentSteps.set(after, [...(recentSteps.get(before) ?? []).slice(1 - STEPS_MAX), rids]);
 }

@@ -50,7 +50,9 @@ export class CatalogIndex {
     this.#tables = tables;
   }
 
-  /** Returns false for a rename, after which only a rebuild lists the collections in the order of creation. */
+  /**
+   * Returns false for a rename, after which only a rebuild lists the collections in the order of creation.
+   */
   #update(account: AccountState, rids: ReadonlySet<string>): boolean {
     const tables = this.#tables;
     const pairs = [...rids].map((rid) => ({

@@ -2,8 +2,8 @@
  * `$changeStreamSplitLargeEvent` cuts an event that no reply can hold into fragments of whole top-level
  * fields.
  *
- * The last fragment has the event's own token. An earlier one wraps the token of the position before the event,
- * so a resumed stream reads the event again, and leaves out the fragments that its client has.
+ * The last fragment has the event's own token. An earlier one wraps the token of the position before the
+ * event, so a resumed stream reads the event again, and leaves out the fragments that its client has.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -78,8 +78,8 @@ function partsOf(event: Doc, bytesMax: number): Doc[] {
 
 /**
  * The event itself if it fits in a reply, or else its fragments. `before` is the token of the position before
- * the event. If `resumed` lies in this event, only the later fragments are returned. Another region may report
- * the same write differently, and the stream then delivers all fragments.
+ * the event. If `resumed` lies in this event, only the later fragments are returned. Another region may
+ * report the same write differently, and the stream then delivers all fragments.
  */
 export function splitEvent(event: Doc, before: MaybeValue, resumed: FragmentPosition | undefined): Doc[] {
   if (bsonSize(event) <= EVENT_BYTES_MAX) return [event];

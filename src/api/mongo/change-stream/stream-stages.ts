@@ -43,7 +43,9 @@ function endsWithSplit({ services }: Operation, stages: readonly Doc[]): boolean
 
 export class StreamStages {
   readonly splits: boolean;
-  /** The options of `$changeStream`. In place of a fragment's token they have the position before its event. */
+  /**
+   * The options of `$changeStream`. In place of a fragment's token they have the position before its event.
+   */
   readonly options: Fields;
   readonly #run: (events: Doc[]) => Batches;
   readonly #resumed: FragmentPosition | undefined;

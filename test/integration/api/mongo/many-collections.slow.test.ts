@@ -19,7 +19,7 @@ async function passesOf(work: () => Promise<void>): Promise<number> {
 }
 
 // The account keeps a dropped collection for a minute, so its table of containers grows during such a suite.
-test('a suite that makes and drops 1,000 collections makes no pass over the earlier ones for each', async () => {
+test('making and dropping the last of 1,000 collections takes no pass over the others', async () => {
   for (const n of range(0, 900)) await run({ create: `c${n}` });
   await run({ dropDatabase: 1 });
   const passes = await passesOf(async () => {
