@@ -11,7 +11,10 @@ export { GridFSBucket, MongoClient } from 'mongodb';
 
 const EXACT_TYPES = { promoteValues: false, bsonRegExp: true };
 
-/** A connected client with the server's `uri`. The server has one region unless told, and ends with the process. */
+/**
+ * A connected client with the server's `uri`. The server has one region unless told, and ends with the
+ * process.
+ */
 export async function startOrrery(options = { regions: ['West US'] }) {
   const uri = (await start(options)).apis.mongo;
   return Object.assign(await MongoClient.connect(uri), { uri });
@@ -39,7 +42,9 @@ export async function startReplicaSet() {
   return client;
 }
 
-/** For a program of `runScenarios`: the connection string that finds every region, and the first two's names. */
+/**
+ * For a program of `runScenarios`: the connection string that finds every region, and the first two's names.
+ */
 export function replicaSetVariables({ apis, regions }) {
   const MONGO_URI = apis.mongo.replace('directConnection=true', 'replicaSet=globaldb');
   return { MONGO_URI, FIRST_REGION: regions[0].name, SECOND_REGION: regions[1].name };
