@@ -127,7 +127,7 @@ function coreReads(
     list: (scope) => feeds.list(scope),
     query: (request) => feeds.query(request),
     changes: (request) => changes.read(request),
-    logMarks: async (request) => logMarks(context, request),
+    logMarks: (request) => logMarks(context, request),
     logHeads: (request) => logHeads({ ...context, forwarder }, request),
     snapshot: (request) => snapshots.serve(request, items),
     readMany: (request) => throughSplits(() => reads.readMany(request)),

@@ -270,6 +270,10 @@ export interface ChangeRequest extends FeedScope {
    * request may cover any number of ranges.
    */
   readonly isWide?: boolean;
+  /** Later writes to the ranges follow this time, and the read waits for earlier ones that are in flight. */
+  readonly fenceTime?: HybridTime | undefined;
+  /** A range counts as read to its end at its first entry with a later time. Needs cluster version 2. */
+  readonly untilTime?: HybridTime | undefined;
   /** Set for one shard's part of a wide read: that shard, and its partitions. */
   readonly shard?: number;
   readonly rangeIds?: readonly string[];

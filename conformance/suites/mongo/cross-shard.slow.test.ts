@@ -60,12 +60,15 @@ describe('transactions under --workers 2', { timeout: 180_000 }, () => {
 
     // Each of these moments lies between the parts of one commit, so the restored account has to finish it.
     const times = new Map();
+    const tokens = [];
     for (let left = 3 * TRANSFERS; left > 0; left--) {
-      const { lsid, txnNumber, wallTime } = await stream.next();
+      const { _id, lsid, txnNumber, wallTime } = await stream.next();
+      tokens.push(_id._data);
       const name = `${lsid.id} ${txnNumber}`;
       times.set(name, [...(times.get(name) ?? []), wallTime.getTime()]);
     }
     await stream.close();
+    expect(tokens, 'the events of both shards are in the order of time').toEqual(tokens.toSorted());
     const apart = [...times.values()].filter((parts) => Math.min(...parts) < Math.max(...parts));
     const moments = [apart[0], apart.at(-1)].map((parts) => new Date(Math.min(...parts)));
 

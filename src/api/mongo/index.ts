@@ -7,3 +7,4 @@ export {
 } from './bson/index.ts';
 export { schemaWithoutTtl } from './catalog/disable-ttl.ts';
 export { createMongoApi } from './mongo-api.ts';
+export { SpanForecast } from './session/span-forecast.ts';

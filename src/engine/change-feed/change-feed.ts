@@ -4,11 +4,11 @@
  */
 import { type Directory, isInShard, type PartitionRecord, rangeById } from '../../account/index.ts';
 import { assert, murmur3x86Hash32 } from '../../base/index.ts';
-import { hybridTime, type Origin, VersionVector } from '../../causality/index.ts';
+import type { Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
-import { type PartitionHost, type PartitionReader, writesBefore } from '../../partition/index.ts';
-import { type EpkRange, historyMinutes } from '../../resource/index.ts';
+import type { PartitionHost, PartitionReader } from '../../partition/index.ts';
+import type { EpkRange } from '../../resource/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
@@ -21,7 +21,7 @@ import {
   headOf,
   sessionDemand,
 } from '../consistency/request-gate.ts';
-import type { ChangeRequest, ChangeResult, ChangeStart, ContainerPath, ResultHead } from '../engine.ts';
+import type { ChangeRequest, ChangeResult, ContainerPath, ResultHead } from '../engine.ts';
 import { scopeOf } from '../feeds/feed-scope.ts';
 import { ownRecords } from '../feeds/feed-sources.ts';
 import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
@@ -34,7 +34,6 @@ import {
   type ChangePosition,
   placeFinder,
   placeTest,
-  positionAfter,
   regained,
   seenOf,
   union,
@@ -44,8 +43,10 @@ import {
 import { latestRow, versionRow } from './change-rows.ts';
 import { type ChangeToken, decodeChangeToken } from './change-token.ts';
 import { type DecodedEtag, EtagForms } from './etag-forms.ts';
+import { beginning, checkRetention } from './feed-start.ts';
 import { hasLsn, parseLsnEtag } from './lsn-etag.ts';
 import { type RemoteChangesOptions, readRemoteChanges } from './remote-changes.ts';
+import { fenceAt } from './time-fence.ts';
 import { NARROW_RANGES_MAX, WideFeed } from './wide-feed.ts';
 
 export interface ChangeFeedOptions extends RemoteChangesOptions {
@@ -283,6 +284,7 @@ export class ChangeFeed {
       }
       const partition = await containers.partition(handle, record);
       const failure = (error: unknown) => this.#fail([{ handle, record, partition }], error);
+      if (request.fenceTime !== undefined) await fenceAt(partition, request.fenceTime)?.catch(failure);
       const place =
         found === undefined
           ? await beginning(record, partition, start).catch(failure)
@@ -357,7 +359,7 @@ export class ChangeFeed {
     containers.requireOpen(handle, record, partition);
     page.rows.push(...changes.rows);
     page.bytes += changes.bytes;
-    if (!changes.isAll) page.isAll = false;
+    if (!changes.isAll && !changes.isAtUntil) page.isAll = false;
     const known = { life: this.#life, lsn: changes.lsn };
     // The writes of successive write regions are in time order, so none after the first row is too old.
     const isPastStart =
@@ -377,6 +379,7 @@ export class ChangeFeed {
       // The child of a split has its parent's whole log, so filter by the child's key range.
       range: intersectRanges(record.range, page.confine) ?? NO_KEYS,
       since: place.since,
+      until: page.request.untilTime,
       withPrevious: page.request.withDetails === true,
       itemCountMax: page.itemCountMax - page.rows.length,
       bytesMax: page.bytesMax - page.bytes,
@@ -462,36 +465,4 @@ function fateIn(gate: LevelGate, { number }: PartitionReader): WriteSurvival {
     left: (writes) => gate.leftOf(number, writes),
     isEverywhere: (writes) => gate.isEverywhere(number, writes),
   };
-}
-
-async function beginning(
-  { id: rangeId }: PartitionRecord,
-  partition: PartitionReader,
-  start: ChangeStart,
-): Promise<ChangePosition> {
-  if (start.kind === 'now') return positionAfter(partition.vector.clone(), { rangeId });
-  if (start.kind !== 'time') return positionAfter(new VersionVector(), { rangeId });
-  // A client may ask for any date, and the etag must encode it. No write has a time beyond the safe integers.
-  const since = Math.min(hybridTime(start.ms), Number.MAX_SAFE_INTEGER);
-  return positionAfter(await writesBefore(partition, since), { rangeId, since });
-}
-
-/** @throws DatabaseError `BadRequest` unless the start lies within the container's retention period. */
-function checkRetention(
-  { record }: ContainerHandle,
-  start: ChangeStart,
-  startMs: number | undefined,
-  nowMs: number,
-): void {
-  const minutes = historyMinutes(record.definition);
-  const isKept = start.kind === 'now' || (startMs !== undefined && nowMs - startMs <= minutes * 60_000);
-  if (minutes > 0 && isKept) return;
-  const why =
-    minutes > 0
-      ? 'It begins now, or where an earlier answer ended.'
-      : "The container has no 'changeFeedPolicy' with a 'retentionDuration'.";
-  throw new DatabaseError(
-    'BadRequest',
-    `You must read the change feed from within the retention period. ${why}`,
-  );
 }

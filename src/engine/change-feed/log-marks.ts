@@ -2,9 +2,10 @@
 import type { Directory } from '../../account/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
-import type { ContainerPath, RequestContext } from '../engine.ts';
+import type { ChangeRequest, ContainerPath, RequestContext } from '../engine.ts';
+import { fenceAt } from './time-fence.ts';
 
-export interface LogMarksRequest extends RequestContext {
+export interface LogMarksRequest extends RequestContext, Pick<ChangeRequest, 'fenceTime'> {
   /** The path of any container in the shard. */
   readonly path: ContainerPath;
   readonly shard: number;
@@ -21,13 +22,19 @@ export interface LogMarks {
   readonly marks: ReadonlyMap<string, number> | undefined;
 }
 
-export function logMarks(
+export async function logMarks(
   {
     directory,
     host,
   }: { readonly directory: Pick<Directory, 'state'>; readonly host: Pick<PartitionHost, 'get'> },
-  { known }: LogMarksRequest,
-): LogMarks {
+  { known, fenceTime }: LogMarksRequest,
+): Promise<LogMarks> {
+  if (fenceTime !== undefined) {
+    const records = Object.values(directory.state.containers).flatMap(({ partitions }) => partitions);
+    const open = records.flatMap((record) => servingPartition(host, record) ?? []);
+    // A partition that fails has no further write to report.
+    await Promise.allSettled(open.flatMap((partition) => fenceAt(partition, fenceTime) ?? []));
+  }
   const { containers, revision } = directory.state;
   const marks = new Map<string, number>();
   let total = 0;

@@ -25,6 +25,8 @@ export interface ChangesRequest {
   readonly withPrevious?: boolean;
   /** Writes older than this are skipped; 0 skips none. */
   readonly since: HybridTime;
+  /** The scan ends before the first unseen entry with a later time. */
+  readonly until?: HybridTime | undefined;
   /** A page exceeds this limit rather than split a transaction. */
   readonly itemCountMax: number;
   readonly bytesMax: number;
@@ -50,6 +52,8 @@ export interface Scanned {
   readonly lsn: Lsn;
   /** Whether the reader has caught up with all changes. */
   readonly isAll: boolean;
+  /** Set if the scan has ended at `ChangesRequest.until`. */
+  readonly isAtUntil?: true;
 }
 
 /** Bytes of the log that are read at once. */
@@ -66,7 +70,7 @@ export async function scanChanges(
   request: ChangesRequest,
   scan: ChangeScan,
 ): Promise<Scanned> {
-  const { seen, turn, isOverdue } = request;
+  const { seen, turn, isOverdue, until = Number.POSITIVE_INFINITY } = request;
   const pace = new StepCounter(WORK_AT_ONCE);
   const { base } = partition.history;
   if (!seen.coversAll(base.vector) && !(await scan.takeTrimmed(base))) {
@@ -82,10 +86,14 @@ export async function scanChanges(
       if (entries.length === 0) break;
       for (const bytes of entries) {
         if (lsn === tail || scan.isFull) break;
-        lsn += 1;
-        pace.add();
         const head = peekEntry(bytes);
         const { dot } = head;
+        if (head.time > until && !seen.covers(dot)) {
+          await partition.settled(scan.basedOn);
+          return { lsn, isAll: false, isAtUntil: true };
+        }
+        lsn += 1;
+        pace.add();
         if (!seen.covers(dot)) {
           seen.advance(dot.origin, dot.n);
           pace.add(WORK_OF_ITEM * scan.take(bytes, head, lsn));

@@ -1,4 +1,5 @@
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { SpanForecast } from '../../../src/api/mongo/index.ts';
 import { ShardServer } from '../../../src/engine/index.ts';
 import { connect, play, shardOf } from './mongo-story.ts';
 
@@ -100,8 +101,14 @@ test('no snapshot has a write and lacks one that was acknowledged before it', ()
     expect([calls, [...leads].filter((lead) => lead !== 0 && lead !== 1)]).toEqual([20, []]);
   }));
 
-test('beyond eight shards a read in a second shard validates, unless it asked for the read concern snapshot', () =>
+test('beyond eight shards an unexpected second shard validates, unless the read concern is snapshot', () =>
   spread(5, 9, async (_, { run, begin }) => {
+    const first = begin();
+    await count(first, 0);
+    await run(add(2));
+    expect(await count(first, 2)).toBe(0);
+    const forecast = vi.spyOn(SpanForecast.prototype, 'next').mockReturnValue(false);
+    onTestFinished(() => forecast.mockRestore());
     const [skewed, exact] = [begin(), begin()];
     await count(skewed, 0);
     await count(exact, 0, { readConcern: { level: 'snapshot' } });

@@ -322,7 +322,6 @@ test('a write in a transaction gets that label too if its shard does not answer'
 describe.each([3, 9])('transactions over %i shards', (shards) => {
   const plan = { ...ONE_REGION, shards };
   const apart = (shardOfKey) => [0, KEYS.find((k) => shardOfKey(k) !== shardOfKey(0))];
-  /** With collections in more than eight shards, a snapshot opens in one shard after the other. */
   const spread = (run) =>
     run({
       customAction: 'CreateCollection',
@@ -360,10 +359,7 @@ describe.each([3, 9])('transactions over %i shards', (shards) => {
     play(plan, async ({ run, find, shardOfKey }) => {
       await spread(run).then(() => fill(run));
       const keys = apart(shardOfKey);
-      const sessions = ['one', 'other'].map((id) => ({ lsid: { id } }));
-      // Beyond eight shards, a node opens its snapshots together once it has seen such a read.
-      for (const session of sessions) await transactionOf(run, session)({ find: 's' });
-      const both = sessions.map((session) => transactionOf(run, session, 2));
+      const both = [transactionOf(run), transactionOf(run)];
       for (const [at, statement] of both.entries()) {
         await statement({ find: 's', filter: { _id: { $in: keys } }, sort: { _id: 1 } });
         await statement(add({ _id: keys[at], k: keys[at] }));

@@ -50,7 +50,7 @@ test.each([1, 3])('a stream watches 150 ranges in %i shards, through splits and 
       expect(Math.max(...events.map(({ _id }) => _id._data.length))).toBeLessThan(3_800);
       for (const at of [0, 310, 599, 750]) {
         const resumed = await eventsOf(run, await watch(run, 's', { resumeAfter: events[at]._id }));
-        expect(idsOf(resumed)).toEqual(expect.arrayContaining(idsOf(events.slice(at + 1))));
+        expect(idsOf(resumed)).toEqual(idsOf(events.slice(at + 1)));
       }
       const since = await watch(run, 's', { startAtOperationTime: events[0].clusterTime });
       expect(idsOf(await eventsOf(run, since))).toEqual(expect.arrayContaining(range(600, 900)));

@@ -49,9 +49,13 @@ export const outcomeOf = (reply) =>
     ({ code, errmsg }) => ({ code, errmsg }),
   );
 
+/** Reads `count` events, or gives up after 40 empty batches. */
 export async function eventsOf(run, cursor, count) {
   const events = [];
-  for (let round = 0; round < 40 && events.length < count; round++)
-    events.push(...(await run(nextBatchOf(cursor, { maxTimeMS: 500 }))).cursor.nextBatch);
+  for (let empty = 0; empty < 40 && events.length < count; ) {
+    const { nextBatch } = (await run(nextBatchOf(cursor, { maxTimeMS: 500 }))).cursor;
+    if (nextBatch.length === 0) empty++;
+    events.push(...nextBatch);
+  }
   return events;
 }

@@ -16,11 +16,11 @@ import { type DefinitionChange, historyOf } from '../catalog/definition-history.
 import { collectionNameOf } from '../catalog/namespace.ts';
 import { Fields } from '../fields.ts';
 import type { Operation } from '../operation.ts';
-import { catalogTimestamp } from '../session/cluster-time.ts';
+import { catalogTimestamp, timeOf } from '../session/cluster-time.ts';
 import type { CursorSource } from '../session/cursors.ts';
 import { changeEvent, definitionEvent, eventHead, type Shown, type Subject } from './change-event.ts';
-import { CollectionFeed, type Pending, precedes } from './collection-feed.ts';
-import { type EventKey, eventKey, firstKeyAt, timestampOfKey } from './event-key.ts';
+import { CollectionFeed, type PageTimes, type Pending, precedes } from './collection-feed.ts';
+import { type EventKey, eventKey, firstKeyAt, keyAfter, timestampOfKey } from './event-key.ts';
 import {
   forget,
   ridsOf,
@@ -103,6 +103,8 @@ class ChangeStream implements CursorSource {
   readonly #floor: StreamFloor;
   /** The highest key of a token so far. */
   #key: EventKey;
+  /** The key of the last write that was delivered, or else of the start. */
+  #writeKey: EventKey;
   readonly #owesInvalidate: boolean;
   #tokenLength = 0;
   /** Counts the times that the stream has read its collections. */
@@ -117,6 +119,7 @@ class ChangeStream implements CursorSource {
     this.#position = position;
     this.#floor = new StreamFloor(operation.services, position);
     this.#key = key;
+    this.#writeKey = key;
     this.#owesInvalidate = isEnding === true;
     for (const rid of ridsOf(position)) this.#feeds.set(rid, new CollectionFeed(rid, position));
     if (!this.#owesInvalidate) this.#follow();
@@ -227,8 +230,9 @@ class ChangeStream implements CursorSource {
       const isWide = this.#isWide;
       const waits = isFirst && isSingle && !isWide && !hasPending() && !this.#hasEnding;
       const due = [...this.#feeds.values()].filter(({ needsRead }) => needsRead);
-      if (isWide) await this.#readMarked(due, round);
-      else await inGroups(due, (feed) => feed.read(operation, round, waits ? waitMs : 0));
+      const times = { waitMs: waits ? waitMs : 0, fenceTime: this.#fenceTime };
+      if (isWide) await this.#readMarked(due, round, times);
+      else await inGroups(due, (feed) => feed.read(operation, round, times));
       await operation.services.provisionals.reveal(this.#options.database);
       this.#follow();
       this.#floor.raise(this.#collections);
@@ -262,15 +266,26 @@ class ChangeStream implements CursorSource {
     return count > NARROW_RANGES_MAX;
   }
 
+  /**
+   * Each shard has its own clock. An empty read shows that no earlier write can follow the pending ones only
+   * if its shard's clock has passed this time.
+   */
+  get #fenceTime(): HybridTime | undefined {
+    if (this.#operation.services.engine.account.shards === undefined) return undefined;
+    const keys = [...this.#feeds.values()].flatMap(({ highestKey }) => highestKey || []);
+    const highest = keys.sort().at(-1);
+    return highest === undefined ? undefined : timeOf(timestampOfKey(highest));
+  }
+
   /** Reads only the feeds whose collections have been written to since their last empty read. */
-  async #readMarked(feeds: readonly CollectionFeed[], round: number): Promise<void> {
+  async #readMarked(feeds: readonly CollectionFeed[], round: number, times: PageTimes): Promise<void> {
     const { engine, runtime } = this.#operation.services;
     const collectionOf = (feed: CollectionFeed) => feed.collection as Collection;
-    await this.#marks.look(engine.items, feeds.map(collectionOf));
+    await this.#marks.look(engine.items, feeds.map(collectionOf), times.fenceTime);
     const nowMs = runtime.monotonicMs();
     const markOf = (feed: CollectionFeed) => this.#marks.markOf(collectionOf(feed));
     const written = feeds.filter((feed) => !feed.staysQuiet(markOf(feed), round, nowMs));
-    await inGroups(written, (feed) => feed.read(this.#operation, round, 0, markOf(feed)));
+    await inGroups(written, (feed) => feed.read(this.#operation, round, times, markOf(feed)));
   }
 
   get #hasEnding(): boolean {
@@ -369,9 +384,10 @@ class ChangeStream implements CursorSource {
     const isWatched = watched === undefined || (watched === name && watched === feed.name);
     feed.deliver(pending);
     if (pending.kind === 'write') {
-      const event =
-        isWatched &&
-        changeEvent(collection as Collection, subject, pending.row, this.#token(pending.key, 'event'), shown);
+      if (!isWatched) return [];
+      this.#writeKey = keyAfter(this.#writeKey, pending.key);
+      const token = this.#token(this.#writeKey, 'event');
+      const event = changeEvent(collection as Collection, subject, pending.row, token, shown);
       return event ? [event] : [];
     }
     // A rename is dated by the end of its old name, which orders it among the other events.

@@ -7,6 +7,7 @@
  */
 import { createHash } from 'node:crypto';
 import {
+  clusterVersionOf,
   DROPPED_DATABASE,
   DROPPED_KEEP_MS_MAX,
   type FormerName,
@@ -14,20 +15,20 @@ import {
   type PurgedName,
   writesUnder,
 } from '../../../account/index.ts';
-import { VersionVector } from '../../../causality/index.ts';
-import type { ChangeResult, ChangeStart } from '../../../engine/index.ts';
+import { type HybridTime, VersionVector } from '../../../causality/index.ts';
+import type { ChangeRequest, ChangeResult, ChangeStart } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { sleep } from '../../../runtime/index.ts';
-import { type Doc, decodeDocument, doc, MongoError } from '../bson/index.ts';
+import { doc, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { creationOf, type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
 import { collectionNameOf } from '../catalog/namespace.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
-import { turnOf } from '../session/turns.ts';
-import { isInsertResult } from '../write/inserted-positions.ts';
-import { type ChangeRow, clusterTimeOf } from './change-event.ts';
-import { type EventKey, eventKey, firstKeyAt, unixMsOfKey } from './event-key.ts';
+import type { ChangeRow } from './change-event.ts';
+import { type EventKey, firstKeyAt, unixMsOfKey } from './event-key.ts';
+import { keyCounter } from './feed-rows.ts';
+import { type Batch, batchOf, orderedBatch, rangeCountOf } from './ordered-batch.ts';
 import { forget, type StreamPosition, seenText } from './resume-token.ts';
 
 /** Allowance for skew: a write's timestamp may be earlier than its collection's creation time. */
@@ -54,6 +55,8 @@ export type Pending = { readonly timeMs: number; readonly round: number } & (
       readonly ended?: FormerName | undefined;
     }
 );
+
+export type PageTimes = Pick<ChangeRequest, 'waitMs' | 'fenceTime' | 'untilTime'>;
 
 type PendingWrite = Pending & { readonly kind: 'write' };
 type PendingDefinition = Pending & { readonly kind: 'definition' };
@@ -89,8 +92,6 @@ export class CollectionFeed {
    * read again regardless.
    */
   #quiet: { readonly mark: number; readonly untilMs: number } | undefined;
-  /** The transaction of the last write that was read, and how many of its writes have been read. */
-  #commit: { readonly name: string; readonly result: Doc; writes: number } | undefined;
 
   constructor(rid: string, position: StreamPosition) {
     this.rid = rid;
@@ -99,6 +100,11 @@ export class CollectionFeed {
 
   get needsRead(): boolean {
     return this.#writes.length === 0 && !this.#isGone;
+  }
+
+  /** The highest key of the writes that await delivery. */
+  get highestKey(): EventKey {
+    return this.#writes.reduce((highest, { key }) => (key > highest ? key : highest), '');
   }
 
   /** The name that the collection had at the stream's position. */
@@ -191,7 +197,6 @@ export class CollectionFeed {
     if (etag !== '') etags.set(this.rid, etag);
     this.#writes = [];
     this.#seen = undefined;
-    this.#commit = undefined;
     this.emptyRound = 0;
   }
 
@@ -318,28 +323,29 @@ export class CollectionFeed {
     return true;
   }
 
-  /** Reads the next page of writes. `mark` is the collection's `ShardMarks` value from before this read. */
-  async read(operation: Operation, round: number, waitMs: number, mark?: number): Promise<void> {
+  /** Reads the next batch of writes. `mark` is the collection's `ShardMarks` value from before this read. */
+  async read(operation: Operation, round: number, times: PageTimes, mark?: number): Promise<void> {
     this.#quiet = undefined;
-    const page = await this.#page(operation, this.#position.etags.get(this.rid), waitMs);
-    if (page === undefined) return;
-    operation.charge += page.charge;
+    const page = await this.#page(operation, this.#position.etags.get(this.rid), times);
+    const batch = page && (await this.#batchFrom(operation, page));
+    if (page === undefined || batch === undefined) return;
     const resumedDigest = this.#position.delivered.get(this.rid);
     const start = this.#position.starts.get(this.rid) ?? '';
     const hash = createHash('sha1');
-    for (const text of page.rows) {
-      const row = this.#rowOf(text);
+    const keyOf = keyCounter();
+    for (const one of batch.rows) {
+      const { row } = one;
       hash.update(identityOf(row));
       const digest = hash.copy().digest('base64url');
-      const key = this.#keyOf(row);
+      const key = keyOf(one);
       if (digest === resumedDigest) this.#writes = [];
       else if (key >= start)
         this.#writes.push({ kind: 'write', row, digest, key, timeMs: unixMsOfKey(key), round: round + 1 });
-      operation.matchedBytes += text.length;
+      operation.matchedBytes += one.bytes;
     }
-    this.#etag = page.etag;
-    this.#seen = page.seen;
-    if (page.rows.length > 0) {
+    this.#etag = batch.etag;
+    this.#seen = batch.seen;
+    if (batch.rows.length > 0) {
       if (this.#writes.length === 0) this.#endPage();
       this.#passOver();
       return;
@@ -355,21 +361,18 @@ export class CollectionFeed {
       this.#quiet = { mark, untilMs: operation.services.runtime.monotonicMs() + QUIET_MS_MAX };
   }
 
-  /** Parses a row. It drops the `commit` of a retryable insert, so that only transactions have one. */
-  #rowOf(text: Buffer | string): ChangeRow {
-    const row = JSON.parse(text.toString()) as ChangeRow;
-    const { commit, ...metadata } = row.metadata;
-    if (!commit?.result) return row;
-    const name = `${commit.sequence} ${commit.result}`;
-    if (this.#commit?.name !== name)
-      this.#commit = { name, result: decodeDocument(Buffer.from(commit.result, 'base64')), writes: 0 };
-    return isInsertResult(this.#commit.result) ? { ...row, metadata } : row;
-  }
-
-  #keyOf(row: ChangeRow): EventKey {
-    if (!row.metadata.commit?.result || this.#commit === undefined) return eventKey(clusterTimeOf(row));
-    const write = this.#commit.writes++;
-    return eventKey(clusterTimeOf(row), turnOf(this.#commit.result, write), write);
+  /** The page as a batch. Only the writes of several ranges need further reads to find their order. */
+  async #batchFrom(operation: Operation, page: ChangeResult): Promise<Batch | undefined> {
+    const { engine, runtime } = operation.services;
+    const first = batchOf(page);
+    if (page.rows.length === 0 || rangeCountOf(page) <= 1 || clusterVersionOf(engine.account) < 2)
+      return first;
+    const { etags, delivered } = this.#position;
+    // A resumed stream recognizes the events that it has delivered only if the batch has all of them.
+    const untilMs = delivered.has(this.rid) ? runtime.nowMs() : 0;
+    const read = (untilTime: HybridTime, etag = etags.get(this.rid)) =>
+      this.#page(operation, etag, { untilTime, fenceTime: untilTime });
+    return orderedBatch(first, (this.collection as Collection).record, read, untilMs);
   }
 
   #endPage(): void {
@@ -380,10 +383,11 @@ export class CollectionFeed {
 
   /** Undefined if the collection was dropped, renamed or deleted meanwhile. */
   async #page(
-    { services: { engine, catalog, runtime } }: Operation,
+    operation: Operation,
     etag: string | undefined,
-    waitMs: number,
+    times: PageTimes,
   ): Promise<ChangeResult | undefined> {
+    const { engine, catalog, runtime } = operation.services;
     const { createdMs } = this.collection as Collection;
     const pathNow = () =>
       catalog.dropped.has(this.rid)
@@ -400,11 +404,13 @@ export class CollectionFeed {
       path,
       intendedContainerRid: this.rid,
       start,
-      waitMs,
+      ...times,
       ...(range && { epkRange: range }),
     };
     try {
-      return await engine.items.changes({ ...request, mode: 'all', withDetails: true, isWide: true });
+      const page = await engine.items.changes({ ...request, mode: 'all', withDetails: true, isWide: true });
+      operation.charge += page.charge;
+      return page;
     } catch (error) {
       if (pathNow()?.container !== path.container) return undefined;
       // A shard and this node learn of a drop or rename at different times. Wait for them to agree.

@@ -34,3 +34,9 @@ export function timestampOfKey(key: EventKey): Timestamp {
 export function unixMsOfKey(key: EventKey): number {
   return unixMs(timeOf(timestampOfKey(key)));
 }
+
+/** Writes in different ranges can share a cluster time. Their keys then count on from the `last` one. */
+export function keyAfter(last: EventKey, key: EventKey): EventKey {
+  if (key > last || key.slice(0, 16) !== last.slice(0, 16)) return key;
+  return last.slice(0, 20) + hex(Number.parseInt(last.slice(20), 16) + 1, 6);
+}

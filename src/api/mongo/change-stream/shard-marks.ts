@@ -4,6 +4,7 @@
  * changed.
  */
 import { type ContainerRecord, shardsOf } from '../../../account/index.ts';
+import type { HybridTime } from '../../../causality/index.ts';
 import type { Items, LogMarks } from '../../../engine/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';
 
@@ -22,15 +23,24 @@ export class ShardMarks {
     return Math.min(this.#askedCount * POLL_MS_PER_SHARD, POLL_MS_MAX);
   }
 
-  /** Fetches the current marks from the shards of these collections. */
-  async look(items: Pick<Items, 'logMarks'>, collections: readonly Collection[]): Promise<void> {
+  /** Fetches the current marks from the shards of these collections. See `ChangeRequest.fenceTime`. */
+  async look(
+    items: Pick<Items, 'logMarks'>,
+    collections: readonly Collection[],
+    fenceTime: HybridTime | undefined,
+  ): Promise<void> {
     const paths = new Map<number, Namespace>();
     for (const { record, path } of collections)
       for (const shard of this.#shardsOf(record)) paths.set(shard, path);
     this.#askedCount = paths.size;
     await Promise.all(
       [...paths].map(async ([shard, path]) => {
-        const answer = await items.logMarks({ path, shard, known: this.#known.get(shard)?.digest });
+        const answer = await items.logMarks({
+          path,
+          shard,
+          known: this.#known.get(shard)?.digest,
+          fenceTime,
+        });
         if (answer.marks !== undefined) this.#known.set(shard, answer);
       }),
     );

@@ -11,6 +11,7 @@ import { isCommitted, settleCommit } from './commit-outcome.ts';
 import { MovedSessions } from './moved-sessions.ts';
 import { SnapshotReads } from './snapshot-reads.ts';
 import { AnsweringShards } from './snapshot-shards.ts';
+import { SpanForecast } from './span-forecast.ts';
 import { Transaction } from './transaction.ts';
 import { noSuchTransaction, writeConflict } from './transaction-errors.ts';
 
@@ -37,6 +38,7 @@ interface Session {
 export class Sessions {
   readonly snapshots = new SnapshotReads();
   readonly shards = new AnsweringShards();
+  readonly spans = new SpanForecast();
   readonly #sessions = new Map<string, Session>();
   readonly #moved = new MovedSessions();
   readonly #transactionMemory = { bytes: 0 };

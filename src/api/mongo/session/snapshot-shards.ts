@@ -15,12 +15,11 @@ import { type Anchor, anchorsOf } from './placement.ts';
 import { RequiredParts } from './required-parts.ts';
 
 /**
- * With more shards than this, each opens its snapshot only when it is first read. Exceptions: the client
- * asked for the read concern `snapshot`, or a transaction of this node read several shards within
- * `SPANNING_MS`.
+ * Opening a snapshot in more shards than this would burden the transactions that stay in one. So each shard
+ * then opens its own when it is first read, unless the client asks for the read concern `snapshot`, or the
+ * `SpanForecast` expects several shards.
  */
 const TOGETHER_MAX = 8;
-const SPANNING_MS = 600_000;
 /** From this cluster version on, every shard locks what a transaction writes. */
 const LOCKS_VERSION = 2;
 const HOLD_MS = 1_000;
@@ -44,8 +43,6 @@ interface Opened {
 
 /** Tracks which shards are responsive, so that a new snapshot does not wait for those that are not. */
 export class AnsweringShards {
-  /** The monotonic time at which a snapshot last entered a second shard. */
-  spannedMs = Number.NEGATIVE_INFINITY;
   /** The shards that did not answer in time, each with whether a probe to it is in flight. */
   readonly #silent = new Map<number, boolean>();
   #known: { readonly containers: AccountState['containers']; readonly all: Map<number, Anchor> } | undefined;
@@ -121,8 +118,7 @@ export class SnapshotShards {
       [...needed].map(([shard, anchor]) => (this.#opened.get(shard) ?? this.#open(shard, anchor)).begun),
     );
     for (const shard of needed.keys()) this.#entered.add(shard);
-    if (this.#entered.size > 1)
-      this.#services.sessions.shards.spannedMs = this.#services.runtime.monotonicMs();
+    if (this.#entered.size > 1) this.#services.sessions.spans.noteSpan(this.#services.runtime.monotonicMs());
   }
 
   renew(): void {
@@ -146,7 +142,7 @@ export class SnapshotShards {
     const { engine, sessions, runtime } = this.#services;
     if (engine.account.shards === undefined) return undefined;
     const shards = new Map([...sessions.shards.list(this.#services), ...needed]);
-    const isLikely = runtime.monotonicMs() - sessions.shards.spannedMs < SPANNING_MS;
+    const isLikely = sessions.spans.next(runtime.monotonicMs());
     const isWanted = shards.size > 1 && (this.#options.isExact || isLikely || shards.size <= TOGETHER_MAX);
     return isWanted ? this.#openHolding(shards) : undefined;
   }

@@ -1,0 +1,43 @@
+/** Parses the rows of a collection's change feed, and gives each its event key. */
+import { type Doc, decodeDocument } from '../bson/index.ts';
+import { turnOf } from '../session/turns.ts';
+import { isInsertResult } from '../write/inserted-positions.ts';
+import { type ChangeRow, clusterTimeOf } from './change-event.ts';
+import { type EventKey, eventKey } from './event-key.ts';
+
+export interface FeedRow {
+  /** It has a `commit` only if a transaction made the write. */
+  readonly row: ChangeRow;
+  readonly bytes: number;
+  /** The result in the transaction's retry record. */
+  readonly result?: Doc;
+}
+
+export function parseRows(texts: readonly (Buffer | string)[]): FeedRow[] {
+  let last: { readonly text: string; readonly result: Doc } | undefined;
+  return texts.map((text) => {
+    const [row, bytes] = [JSON.parse(text.toString()) as ChangeRow, text.length];
+    const { commit, ...metadata } = row.metadata;
+    if (!commit?.result) return { row, bytes };
+    if (last?.text !== commit.result)
+      last = { text: commit.result, result: decodeDocument(Buffer.from(commit.result, 'base64')) };
+    const { result } = last;
+    return isInsertResult(result) ? { row: { ...row, metadata }, bytes } : { row, bytes, result };
+  });
+}
+
+/**
+ * Returns a function that takes rows in the order of their delivery, and returns their keys. The keys of one
+ * transaction rise, also from one range to the next.
+ */
+export function keyCounter(): (row: FeedRow) => EventKey {
+  let commit = { name: '', writes: 0, turn: 0 };
+  return ({ row, result }) => {
+    const time = clusterTimeOf(row);
+    if (result === undefined) return eventKey(time);
+    const name = eventKey(time);
+    if (commit.name !== name) commit = { name, writes: 0, turn: 0 };
+    commit.turn = Math.max(commit.turn, turnOf(result, commit.writes));
+    return eventKey(time, commit.turn, commit.writes++);
+  };
+}
