@@ -56,6 +56,7 @@ export { type PostingRange, RunCursor } from './postings/run-cursor.ts';
 export { RunMerger } from './postings/run-merger.ts';
 export { numberIn } from './postings/signed-numbers.ts';
 export { collationKeys } from './sorted/collation-keys.ts';
+export { defineFilterLanguage, type FilterLanguage } from './sorted/item-filters.ts';
 export {
   ALL_KEYS,
   complementOf,

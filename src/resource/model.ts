@@ -50,15 +50,16 @@ export interface SortedIndexDefinition {
 /** Sort keys from the first (inclusive) to the second (exclusive), one character for each byte. */
 export type KeyInterval = readonly [from: string, to: string];
 
-/** A condition on the sort keys of an item. */
+/** The condition of a partial index. Releases before 0.2.0 store only conditions on an item's sort keys. */
 export type KeyCondition =
   | { readonly kind: 'and' | 'or'; readonly terms: readonly KeyCondition[] }
   | { readonly kind: 'defined'; readonly path: readonly string[] }
-  /** The path has a number of this BSON type. Needs cluster version 2. */
+  /** A filter that its API evaluates. It reads only the top-level `members`. Needs cluster version 2. */
   | {
-      readonly kind: 'number';
-      readonly path: readonly string[];
-      readonly type: 'int' | 'long' | 'double' | 'decimal';
+      readonly kind: 'filter';
+      readonly api: Model['api'];
+      readonly filter: string;
+      readonly members: readonly string[];
     }
   | { readonly kind: 'keys'; readonly path: readonly string[]; readonly intervals: readonly KeyInterval[] };
 

@@ -15,6 +15,7 @@ import {
 import { pathId, SORT_KEYS } from '../path-id.ts';
 import { type CollationKeys, collationKeys } from './collation-keys.ts';
 import { EqualityKeys } from './equality-keys.ts';
+import { filterLanguageOf, type ItemTest } from './item-filters.ts';
 import { holdsKey, type KeyIntervals, textAfter } from './key-intervals.ts';
 import { keyTuplesOf } from './key-tuples.ts';
 import { type Annotated, flipped, KEY_TAGS, SortKeyEncoder, TRAITS } from './sort-key.ts';
@@ -52,6 +53,7 @@ export class SortedIndex {
   readonly #paths: readonly (readonly string[])[];
   /** For each part that is a top-level property: its name and that of its annotation. */
   readonly #topNames: readonly (readonly [string, string] | undefined)[];
+  #filter: ItemTest | undefined;
 
   constructor(text: string) {
     this.text = text;
@@ -71,8 +73,10 @@ export class SortedIndex {
 
   /** The top-level properties that decide an item's entries. */
   get members(): string[] {
-    const namesIn = (where: KeyCondition): string[] =>
-      'terms' in where ? where.terms.flatMap(namesIn) : where.path.slice(0, 1);
+    const namesIn = (where: KeyCondition): readonly string[] => {
+      if ('terms' in where) return where.terms.flatMap(namesIn);
+      return where.kind === 'filter' ? where.members : where.path.slice(0, 1);
+    };
     const { where } = this.definition;
     const names = [...this.#paths.map(([name]) => name as string), ...(where ? namesIn(where) : [])];
     return names.flatMap((name) => [name, name + ANNOTATION, ...(name === '_id' ? ['id'] : [])]);
@@ -134,14 +138,24 @@ export class SortedIndex {
   #satisfies(item: JsonObject, where: KeyCondition): boolean {
     if ('terms' in where)
       return where.terms[where.kind === 'and' ? 'every' : 'some']((term) => this.#satisfies(item, term));
+    if (where.kind === 'filter') {
+      this.#filter ??= filterLanguageOf(where.api)(where.filter, this.collation && this.#compare);
+      return this.#filter(item);
+    }
     const { tuples, traits } = keyTuplesOf(item, [where.path]);
     if (where.kind === 'defined') return tuples.some(([node]) => node?.value !== undefined);
-    if (where.kind === 'number') return tuples.flat().some((node) => numberTypeOf(node) === where.type);
     const encoder = new SortKeyEncoder(this.collation);
     const keys = tuples.flat().map((node) => encoder.keyOf(node));
     if ((traits[0] as number) & TRAITS.array) keys.push(KEY_TAGS.array);
     return keys.some((key) => holdsKey(where.intervals, key));
   }
+
+  /** Orders strings by the stored table, so that the answer does not depend on this process's ICU. */
+  readonly #compare = (a: string, b: string): number => {
+    const encoder = new SortKeyEncoder(this.collation);
+    const [left, right] = [encoder.keyOf({ value: a }), encoder.keyOf({ value: b })];
+    return left < right ? -1 : Number(left > right);
+  };
 
   /** A sort key as an entry holds it. */
   stored(key: string, part: number): string {
@@ -173,13 +187,6 @@ export class SortedIndex {
     const edge = (bound: string) => (bound.endsWith('\0') ? flipped(bound) : textAfter(flipped(bound)));
     return intervals.map(([from, to]): KeyInterval => [edge(to), edge(from)]).reverse();
   }
-}
-
-/** The BSON type of a number. Without an annotation, it is an int if it fits. */
-function numberTypeOf({ value, annotation }: Annotated): string | undefined {
-  if (typeof value !== 'number') return undefined;
-  if (typeof annotation === 'string') return annotation.split(':')[0];
-  return (value | 0) === value ? 'int' : 'double';
 }
 
 const byText = new Map<string, SortedIndex>();

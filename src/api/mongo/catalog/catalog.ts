@@ -212,9 +212,11 @@ export class Catalog {
     throw changedConcurrently(namespace);
   }
 
-  #modelOf(schema: Schema, options: ModelOptions = {}): Promise<ContainerModel> {
-    const context = { runtime: this.#runtime, account: this.#engine.account };
-    return withUniqueTables(context, containerModelOf(schema, options), schema, options.present);
+  #modelOf(schema: Schema, options: Omit<ModelOptions, 'clusterVersion'> = {}): Promise<ContainerModel> {
+    const { account } = this.#engine;
+    const model = containerModelOf(schema, { ...options, clusterVersion: clusterVersionOf(account) });
+    const present = options.current?.record.definition.model?.uniqueKeys;
+    return withUniqueTables({ runtime: this.#runtime, account }, model, schema, present);
   }
 
   #refuseOtherApi(database: string, container: string): void {
@@ -243,9 +245,8 @@ export class Catalog {
       if (isSame && changed.creation === current.creation) return;
       const changes = changesBetween(current, changed);
       const schema = { ...changed, history: extended(history, changes, this.#nowMs) };
-      const present = current.record.definition.model?.uniqueKeys ?? [];
       const body = containerBodyOf(current.path.container, schema, historyMinutes(current.record.definition));
-      const model = await this.#modelOf(schema, { present, collatesIds });
+      const model = await this.#modelOf(schema, { current, collatesIds });
       const replacement = resources.replaceContainer(current.path, body, current.record.etag, model);
       if (await succeeds(replacement, 'PreconditionFailed')) return;
     }

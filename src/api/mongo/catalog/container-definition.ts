@@ -5,13 +5,20 @@ import {
   type ContainerModel,
   type FilterPath,
   type ModelUniqueKey,
+  type SortedIndexDefinition,
 } from '../../../resource/index.ts';
-import { itemPath, show } from '../bson/index.ts';
-import { encodeSchema, type Schema } from './collection.ts';
+import { isIdentical, itemPath, show, unsupported } from '../bson/index.ts';
+import { type Collection, encodeSchema, type Schema } from './collection.ts';
 import { fieldPaths, languagePaths } from './field-paths.ts';
 import { cannotCreateIndex, ID_INDEX, type Index } from './index-definition.ts';
 import { checkPartialFilter, lowerPartialFilter } from './partial-filter.ts';
-import { collationOf, isSorted, sortedDefinitionOf } from './sorted-definition.ts';
+import {
+  collationOf,
+  isSorted,
+  type SortedView,
+  sortedDefinitionOf,
+  sortedViewsOf,
+} from './sorted-definition.ts';
 
 /** How far back a change stream can resume, unless `--change-history` or a NoSQL client asks for more. */
 const RETENTION_MINUTES = 60;
@@ -88,50 +95,66 @@ export function containerBodyOf(id: string, schema: Schema, keptMinutes = 0): Js
 }
 
 export interface ModelOptions {
-  /** The unique keys that the container has; undefined for a new one. */
-  readonly present?: readonly ModelUniqueKey[] | undefined;
+  /** The collection as it is; undefined for a new one. */
+  readonly current?: Collection | undefined;
   /** Makes `_id` unique under the collation of a collection that an earlier release created. */
   readonly collatesIds?: boolean | undefined;
+  readonly clusterVersion: number;
 }
 
-export function containerModelOf(
-  schema: Schema,
-  { present, collatesIds }: ModelOptions = {},
-): ContainerModel {
+export function containerModelOf(schema: Schema, options: ModelOptions): ContainerModel {
   const { indexes } = schema;
+  const { current, collatesIds } = options;
+  const present = current && (current.record.definition.model?.uniqueKeys ?? []);
   for (const { partialFilter } of indexes) if (partialFilter) checkPartialFilter(partialFilter);
-  const uniqueKeys = indexes.filter(({ isUnique }) => isUnique).map((index) => uniqueKeyOf(index, schema));
+  const sortedOf = (index: Index) => sortedDefinitionOf(index, schema, usesMatcher(index, options));
+  const uniqueKeys = indexes
+    .filter(({ isUnique }) => isUnique)
+    .map((index) => uniqueKeyOf(index, schema, sortedOf(index)));
   const hasIdKey = collatesIds || (present?.some(({ name }) => name === ID_INDEX.name) ?? true);
   if (hasIdKey && collationOf(ID_INDEX, schema))
-    uniqueKeys.push({ name: ID_INDEX.name, paths: [['_id']], sorted: sortedDefinitionOf(ID_INDEX, schema) });
+    uniqueKeys.push({ name: ID_INDEX.name, paths: [['_id']], sorted: sortedOf(ID_INDEX) });
   return {
     api: 'mongo',
     schema: encodeSchema(schema),
     // An existing unique key keeps its original collation table: under a new one, stored documents could be
     // duplicates.
     uniqueKeys: uniqueKeys.map((key) => present?.find((old) => isSameKey(old, key)) ?? key),
-    sortedIndexes: indexes.filter(isSorted).map((index) => sortedDefinitionOf(index, schema)),
+    sortedIndexes: indexes.filter(isSorted).map(sortedOf),
   };
 }
 
+/** An existing partial index keeps its kind of condition, so that no other change rebuilds it. */
+function usesMatcher({ name, partialFilter }: Index, { current, clusterVersion }: ModelOptions): boolean {
+  if (partialFilter === undefined) return false;
+  const isSame = ({ index }: SortedView) =>
+    index.name === name && isIdentical(index.partialFilter, partialFilter);
+  const existing = current && [...sortedViewsOf(current).values()].find(isSame);
+  if (existing !== undefined) return existing.sorted.definition.where?.kind === 'filter';
+  if (clusterVersion >= 2) return true;
+  if (lowerPartialFilter(partialFilter) !== undefined) return false;
+  throw unsupported('Until every node is upgraded, this index');
+}
+
 function isSameKey(a: ModelUniqueKey, b: ModelUniqueKey): boolean {
-  const textOf = (key: ModelUniqueKey) => JSON.stringify({ ...key, sorted: key.sorted?.collation?.name });
+  const textOf = ({ sorted, ...key }: ModelUniqueKey) =>
+    JSON.stringify([key, sorted?.collation?.name, sorted?.where?.kind === 'filter' && sorted.where]);
   return textOf(a) === textOf(b);
 }
 
-function uniqueKeyOf(index: Index, schema: Schema): ModelUniqueKey {
+function uniqueKeyOf(index: Index, schema: Schema, sorted: SortedIndexDefinition): ModelUniqueKey {
   const { name, key, fields, isSparse, partialFilter } = index;
   const { shardKey } = schema;
   if (shardKey !== undefined && !fields.includes(shardKey))
     throw cannotCreateIndex(
       `cannot create unique index over ${show(key)} with shard key pattern { ${shardKey}: "hashed" }`,
     );
-  const where = partialFilter && lowerPartialFilter(partialFilter);
+  const where = partialFilter && sorted.where?.kind !== 'filter' && lowerPartialFilter(partialFilter);
   return {
     name,
     paths: fields.map((field) => itemPath(field.split('.'))),
     isSparse,
     ...(where && { where }),
-    sorted: sortedDefinitionOf(index, schema),
+    sorted,
   };
 }

@@ -1,32 +1,84 @@
-/** Checks a `partialFilterExpression`, and describes it as a filter of the engine where JSON can. */
-import type { Filter, FilterPath } from '../../../resource/index.ts';
-import { type Doc, isDoc, isTruthy, show, type Value } from '../bson/index.ts';
+/** Checks a `partialFilterExpression`, and turns it into the engine's conditions. */
+import type { Filter, FilterPath, KeyCondition } from '../../../resource/index.ts';
+import {
+  type Doc,
+  doc,
+  isDoc,
+  isTruthy,
+  itemPath,
+  MongoError,
+  Regex,
+  show,
+  typeNamed,
+  type Value,
+} from '../bson/index.ts';
+import { compileFilter, isOperatorDoc, storedFilterOf } from '../match/index.ts';
 import { allOf, anyOf, type Operator, operatorsOf, scalarOf } from '../query/lowering.ts';
 import { type FieldPaths, fieldPaths } from './field-paths.ts';
 import { cannotCreateIndex } from './index-definition.ts';
 
-const OPERATORS = ['$eq', '$gt', '$gte', '$lt', '$lte', '$in', '$type', '$exists'];
+const OPERATORS = [
+  ...['$eq', '$gt', '$gte', '$lt', '$lte', '$in', '$type'],
+  ...['$geoWithin', '$within', '$geoIntersects'],
+];
 
-const isBranching = (field: string, condition: Value): condition is Doc[] =>
+export const isBranching = (field: string, condition: Value): condition is Doc[] =>
   (field === '$and' || field === '$or') && Array.isArray(condition) && condition.every(isDoc);
+
+function isAllowed([name, operand]: Operator): boolean {
+  if (name === '$exists') return isTruthy(operand);
+  if (name !== '$all') return OPERATORS.includes(name);
+  const isValue = (member: Value) => !(member instanceof Regex) && !isOperatorDoc(member);
+  return Array.isArray(operand) && operand.length > 0 && operand.every(isValue);
+}
 
 /** Refuses the operators that MongoDB refuses in a partial index. */
 export function checkPartialFilter(filter: Doc): void {
   for (const [field, condition] of filter) {
-    if (isBranching(field, condition)) {
-      for (const branch of condition) checkPartialFilter(branch);
-      continue;
-    }
-    const isAllowed = ([name, operand]: Operator) =>
-      OPERATORS.includes(name) && (name !== '$exists' || isTruthy(operand));
-    if (field.startsWith('$') || !operatorsOf(condition).every(isAllowed))
+    if (isBranching(field, condition)) for (const branch of condition) checkPartialFilter(branch);
+    else if (field === '$comment') continue;
+    else if (field.startsWith('$') || !operatorsOf(condition).every(isAllowed))
       throw cannotCreateIndex(`Expression not supported in partial index: ${field}: ${show(condition)}`);
   }
 }
 
 /**
- * The `where` of a unique key, which is part of the key's identity. Undefined if the filter needs more than
- * JSON's types. The key's sorted index decides which documents it covers.
+ * The condition that has the query matcher decide what the index holds. Undefined for a malformed filter that
+ * earlier releases accepted, such as an empty `$or`.
+ */
+export function matcherConditionOf(filter: Doc): KeyCondition | undefined {
+  try {
+    compileFilter(filter, { nowMs: 0, random: () => 0 });
+  } catch (error) {
+    if (error instanceof MongoError && lowerPartialFilter(filter) !== undefined) return undefined;
+    throw error;
+  }
+  const fields = [...new Set(topFieldsIn(filter))];
+  const members = fields.flatMap((field) => itemPath([field]));
+  return { kind: 'filter', api: 'mongo', filter: storedFilterOf(withSymbols(filter), fields), members };
+}
+
+function topFieldsIn(filter: Doc): string[] {
+  return [...filter].flatMap(([field, condition]) => {
+    if (isBranching(field, condition)) return condition.flatMap(topFieldsIn);
+    return field === '$comment' ? [] : field.split('.', 1);
+  });
+}
+
+/** A symbol equals its string. So an index of the type `string` needs symbols too, to serve an equality. */
+function withSymbols(filter: Doc): Doc {
+  const widened = ([field, condition]: [string, Value]): [string, Value] => {
+    if (isBranching(field, condition)) return [field, condition.map(withSymbols)];
+    const types = [operatorsOf(condition).find(([name]) => name === '$type')?.[1] ?? []].flat();
+    if (!types.some((type) => typeNamed(type) === 'string')) return [field, condition];
+    return [field, new Map([...(condition as Doc), ...doc({ $type: [...types, 'symbol'] })])];
+  };
+  return new Map([...filter].map(widened));
+}
+
+/**
+ * The `where` of a unique key of a release before 0.2.0, which is part of the key's identity. Undefined for a
+ * filter that those releases refuse.
  */
 export function lowerPartialFilter(filter: Doc): Filter | undefined {
   const whole = (join: typeof allOf, terms: (Filter | undefined)[]) =>

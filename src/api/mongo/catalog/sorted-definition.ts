@@ -3,22 +3,12 @@
  */
 import { KEY_TAGS, pointOf, type SortedIndex, sortedIndex } from '../../../index/index.ts';
 import type { KeyCondition, SortedIndexDefinition } from '../../../resource/index.ts';
-import {
-  type Collation,
-  type Doc,
-  isDoc,
-  itemPath,
-  parseCollation,
-  Regex,
-  show,
-  toNumber,
-  typeNamed,
-  type Value,
-} from '../bson/index.ts';
+import { type Collation, type Doc, itemPath, parseCollation, toNumber } from '../bson/index.ts';
 import { keysOfCondition } from '../query/key-bounds.ts';
 import { operatorsOf } from '../query/lowering.ts';
 import type { Collection, Schema } from './collection.ts';
 import { cannotCreateIndex, type Index } from './index-definition.ts';
+import { isBranching, matcherConditionOf } from './partial-filter.ts';
 
 /** An index as the planner needs it. */
 export interface SortedView {
@@ -45,7 +35,15 @@ export function collationOf({ spec }: Index, { options }: Pick<Schema, 'options'
   return parseCollation(spec.get('collation') ?? options.get('collation'));
 }
 
-export function sortedDefinitionOf(index: Index, schema: Pick<Schema, 'options'>): SortedIndexDefinition {
+/**
+ * With `usesMatcher`, the query matcher decides what a partial index holds. Otherwise a condition on sort
+ * keys does, as in releases before 0.2.0.
+ */
+export function sortedDefinitionOf(
+  index: Index,
+  schema: Pick<Schema, 'options'>,
+  usesMatcher = false,
+): SortedIndexDefinition {
   const collation = collationOf(index, schema)?.table;
   const parts = [...index.key].map(([field, direction]) => ({
     path: itemPath(field.split('.')),
@@ -53,53 +51,29 @@ export function sortedDefinitionOf(index: Index, schema: Pick<Schema, 'options'>
   }));
   const plain = { parts, ...(index.isSparse && { isSparse: true }), ...(collation && { collation }) };
   const { partialFilter } = index;
-  return partialFilter === undefined
-    ? plain
-    : { ...plain, where: conditionOf(partialFilter, sortedIndex(plain)) };
+  if (partialFilter === undefined) return plain;
+  const where = usesMatcher ? matcherConditionOf(partialFilter) : undefined;
+  return { ...plain, where: where ?? keyConditionOf(partialFilter, sortedIndex(plain)) };
 }
 
-/**
- * Translates a partial filter into the engine's condition on keys. `checkPartialFilter` must have accepted
- * it.
- */
-function conditionOf(filter: Doc, index: SortedIndex): KeyCondition {
+/** Stored indexes and unique keys are named by a hash of this condition: keep it stable. */
+function keyConditionOf(filter: Doc, index: SortedIndex): KeyCondition {
   const terms = [...filter].flatMap(([field, condition]): KeyCondition[] => {
-    if ((field === '$and' || field === '$or') && Array.isArray(condition)) {
-      const branches = condition.filter(isDoc).map((branch) => conditionOf(branch, index));
+    if (isBranching(field, condition)) {
+      const branches = condition.map((branch) => keyConditionOf(branch, index));
       return [{ kind: field === '$and' ? 'and' : 'or', terms: branches }];
     }
     const path = itemPath(field.split('.'));
     return operatorsOf(condition).map(([name, operand]) => {
       if (name === '$exists') return { kind: 'defined', path };
-      if (name === '$type') return typeCondition(path, operand, index);
+      if (name === '$type' && operand === 'array')
+        return { kind: 'keys', path, intervals: [pointOf(KEY_TAGS.array)] };
       const keys = keysOfCondition({ name, operand }, { index, comparesStrings: true, isMultikey: false });
-      // The keys of an array are those of its elements, which cannot tell whether it equals another array.
-      const values = name === '$in' && Array.isArray(operand) ? operand : [operand];
-      const isInexact = (value: Value) => Array.isArray(value) || value instanceof Regex;
-      if (keys === undefined || values.some(isInexact))
-        throw cannotCreateIndex(`Expression not supported in partial index: ${field}`);
+      if (keys === undefined) throw cannotCreateIndex(`Expression not supported in partial index: ${field}`);
       return { kind: 'keys', path, intervals: keys.intervals };
     });
   });
   return { kind: 'and', terms };
-}
-
-function typeCondition(path: readonly string[], operand: Value, index: SortedIndex): KeyCondition {
-  const terms = [operand].flat().map((given): KeyCondition => {
-    const type = typeNamed(given);
-    if (type === 'array') return { kind: 'keys', path, intervals: [pointOf(KEY_TAGS.array)] };
-    // Equal numbers share a key, whatever their types.
-    if (type === 'int' || type === 'long' || type === 'double' || type === 'decimal')
-      return { kind: 'number', path, type };
-    const keys = keysOfCondition(
-      { name: '$type', operand: given },
-      { index, comparesStrings: true, isMultikey: false },
-    );
-    if (keys === undefined)
-      throw cannotCreateIndex(`The type ${show(given)} is not supported in a partial index`);
-    return { kind: 'keys', path, intervals: keys.intervals };
-  });
-  return terms.length === 1 ? (terms[0] as KeyCondition) : { kind: 'or', terms };
 }
 
 const views = new WeakMap<Collection, ReadonlyMap<Index, SortedView>>();

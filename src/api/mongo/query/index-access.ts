@@ -9,7 +9,6 @@
 import type { IndexTraits, SortedBranch } from '../../../engine/index.ts';
 import {
   ALL_KEYS,
-  complementOf,
   IRREGULAR,
   intersectionOf,
   isPoint,
@@ -17,11 +16,12 @@ import {
   type KeyIntervals,
   TRAITS,
 } from '../../../index/index.ts';
-import type { KeyCondition, KeyInterval } from '../../../resource/index.ts';
-import { type Doc, isNumeric, isTruthy, itemPath, Regex, toNumber, typeNamed } from '../bson/index.ts';
+import type { KeyInterval } from '../../../resource/index.ts';
+import { type Doc, isNumeric, isTruthy, Regex, toNumber } from '../bson/index.ts';
 import type { SortedView } from '../catalog/sorted-definition.ts';
 import { portableRegex } from '../expression/index.ts';
 import type { Condition, Conjunction } from './conditions.ts';
+import { implies } from './implication.ts';
 import { cutIntervals, type KeyTarget, keysOfCondition, NULL_KEYS } from './key-bounds.ts';
 
 export interface AccessRequest {
@@ -96,8 +96,8 @@ export function accessOf(
   const { bounds, used, isExact } = boundsOf(view, traits, conditions, target);
   const requiresValue = (field: string, part: number) =>
     (bounds[part] && !overlaps(bounds[part], NULL_KEYS)) || conditions.some((one) => isPresence(one, field));
-  const isComplete = where
-    ? implies(conditions, where, target)
+  const isComplete = index.partialFilter
+    ? implies(conditions, index.partialFilter, target)
     : !isSparse || index.fields.some(requiresValue);
   if (!isComplete && !isHinted) return undefined;
   const order = sort && orderOf(view, traits, bounds, sort, target.comparesStrings);
@@ -207,24 +207,6 @@ function patternsOf(fields: readonly string[], used: readonly Condition[]) {
       ? [{ part: fields.indexOf(field), ...portableRegex(operand) }]
       : [],
   );
-}
-
-/** Whether a partial index has every document that satisfies the conditions. */
-function implies(conditions: readonly Condition[], where: KeyCondition, target: KeyTarget): boolean {
-  if ('terms' in where)
-    return where.terms[where.kind === 'and' ? 'every' : 'some']((term) => implies(conditions, term, target));
-  const path = where.path.join('.');
-  const outside = where.kind === 'keys' ? complementOf(where.intervals) : NULL_KEYS;
-  return conditions.some((condition) => {
-    if (itemPath(condition.field.split('.')).join('.') !== path) return false;
-    if (where.kind === 'number')
-      return (
-        condition.name === '$type' && [condition.operand].flat().every((one) => typeNamed(one) === where.type)
-      );
-    if (where.kind === 'defined' && isPresence(condition, condition.field)) return true;
-    const keys = keysOfCondition(condition, target);
-    return keys !== undefined && !overlaps(keys.intervals, outside);
-  });
 }
 
 interface IndexOrder {

@@ -93,7 +93,7 @@ export function keysOfCondition({ name, operand }: KeyOperator, target: KeyTarge
   }
 }
 
-function hasString(value: Value): boolean {
+export function hasString(value: Value): boolean {
   if (isDoc(value) || Array.isArray(value)) return [...value.values()].some(hasString);
   return rankOf(value) === rankOf('');
 }

@@ -106,13 +106,16 @@ function randomIndexes(random, collation) {
   return [...new Set(FIELDS)].slice(0, -1).map((name) => {
     const others = Array.from({ length: random.integer(0, 2) }, () => [random.pick(FIELDS), direction()]);
     const partialFilterExpression = {
-      [name]: random.pick([{ $exists: true }, { $gt: 0 }, { $type: 'string' }]),
+      [name]: random.pick([
+        ...[{ $exists: true }, { $gt: 0 }, { $type: 'string' }, { $type: ['null', 'number'] }],
+        ...[null, { $in: [null, 1, 'a', []] }, { $lt: 'b' }],
+      ]),
     };
     return {
       key: Object.fromEntries([[name, direction()], ...others]),
       name,
       collation: random.chance(0.8) ? collation : undefined,
-      ...random.pick([{}, {}, { sparse: true }, name === 'a.0' ? {} : { partialFilterExpression }]),
+      ...random.pick([{}, {}, { sparse: true }, { partialFilterExpression }]),
     };
   });
 }

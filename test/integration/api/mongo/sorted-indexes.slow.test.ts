@@ -32,7 +32,10 @@ async function open(options = {}) {
   /** Stores the collection's definition as `change` leaves its model and body. */
   const redefine = (change) => {
     const schema = new Collection(PATH, record());
-    const [body, model] = [containerBodyOf('c', schema), structuredClone(containerModelOf(schema))];
+    const [body, model] = [
+      containerBodyOf('c', schema),
+      structuredClone(containerModelOf(schema, { clusterVersion: 1 })),
+    ];
     return regions.until(engine.resources.replaceContainer(PATH, body, undefined, change(model, body)));
   };
   return { regions, engine, clientIn, record, redefine, ...(await clientIn('A')) };
