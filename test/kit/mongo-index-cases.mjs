@@ -114,6 +114,33 @@ export const COMMANDS = {
   'distinct after an equality': { distinct: 'c', key: 'at', query: { state: 'new' } },
   'aggregate with sort': aggregate({ $sort: { at: -1 } }, { $match: { tenant: 't4' } }, { $limit: 5 }),
   'covered group': aggregate({ $match: { tenant: 't4' } }, { $group: { _id: { $year: '$at' } } }),
+  '$match after $addFields': aggregate({ $addFields: { x: 1 } }, { $match: { g: 7, x: 1 } }),
+  '$match after $lookup': aggregate(
+    { $lookup: { from: 'none', as: 'found', localField: 'e', foreignField: 'e' } },
+    { $match: { $or: [{ g: 7 }, { rare: 100 }] } },
+  ),
+  '$match after $unwind': aggregate({ $unwind: '$lines' }, { $match: { g: 7, 'lines.qty': { $gt: 9 } } }),
+  '$match of a renamed field': aggregate({ $project: { x: '$g' } }, { $match: { x: 7 } }),
+  '$expr after $set': aggregate({ $set: { x: '$g' } }, { $match: { $expr: { $eq: ['$x', 7] } } }),
+  '$match after $set in $lookup': lookup({ let: { i: '$_id' }, pipeline: [{ $set: { x: 1 } }, byOuterId] }),
+  'first of each group': aggregate(
+    { $sort: { tenant: 1, at: -1 } },
+    { $group: { _id: '$tenant', latest: { $first: '$_id' } } },
+    { $project: { _id: '$latest' } },
+    { $sort: { _id: 1 } },
+  ),
+  'page by a key and _id': top(
+    { tenant: 't1', $or: [{ at: { $lt: at(707) } }, { at: at(707), _id: { $lt: 5 } }] },
+    { at: -1 },
+    5,
+  ),
+  'page by a key, sorted by _id too': top(
+    { tenant: 't1', $or: [{ at: { $lt: at(707) } }, { at: at(707), _id: { $lt: 5 } }] },
+    { at: -1, _id: -1 },
+    5,
+  ),
+  'long skip': top({}, { big: 1 }, 3, { skip: 1500 }),
+  'long $skip': aggregate({ $sort: { big: 1 } }, { $skip: 1500 }, { $limit: 3 }),
   findAndModify: {
     findAndModify: 'c',
     query: { state: 'done' },

@@ -40,12 +40,10 @@ export function findResults(query: Query): Batches {
       : undefined;
   const skip = operation.count('skip') ?? 0;
   const limit = operation.count('limit') || undefined;
-  const input = ordered(
-    query,
-    operation.document('sort'),
-    limit && skip + limit,
-    projectedFields(projection),
-  );
+  const input = ordered(query, operation.document('sort'), limit && skip + limit, {
+    fields: projectedFields(projection),
+    skip,
+  });
   return sliced(input, skip, limit, project);
 }
 

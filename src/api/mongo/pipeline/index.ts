@@ -1,5 +1,6 @@
 /** Aggregation pipelines over asynchronous batches. */
+export { conditionsOf, withEarlyMatch } from './early-match.ts';
 export { fieldsNeeded } from './fields-needed.ts';
-export { limitOf, takeLeading } from './leading-stages.ts';
+export { firstOfEach, limitOf, skipOf, takeLeading } from './leading-stages.ts';
 export { runPipeline } from './run-pipeline.ts';
 export type { Batches, PipelineContext } from './stage.ts';

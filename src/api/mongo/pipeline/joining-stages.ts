@@ -25,6 +25,7 @@ import {
   optionsOf,
 } from '../expression/index.ts';
 import { distinctValues, isOperatorDoc } from '../match/index.ts';
+import { withEarlyMatch } from './early-match.ts';
 import { limitOf, takeLeading } from './leading-stages.ts';
 import {
   type Batches,
@@ -67,8 +68,11 @@ function sourceOf(
   const leading = valueAtPath(first, ['$match']);
   // A view cannot see this stage's variables, so pass down only the conditions on fields.
   const hint = new Map(isDoc(leading) ? [...leading].filter(([path]) => !path.startsWith('$')) : []);
+  // The pipeline is known to be valid only once it runs.
+  let early: Doc[] | undefined;
   return (context, filter) => {
-    const narrowing = narrowingOf([...(pipeline as Doc[])], filter, context);
+    early ??= withEarlyMatch(pipeline as Doc[]);
+    const narrowing = narrowingOf([...early], filter, context);
     const input = context.read(target.collection, filter ?? hint, target.database, narrowing);
     return filter ? matching(filter, context)(input) : input;
   };

@@ -1,5 +1,5 @@
 /** The first stages of a pipeline, which a query on the collection can run in their place. */
-import { type Doc, doc, firstName, isNumeric, toNumber } from '../bson/index.ts';
+import { type Doc, doc, firstName, isDoc, isNumeric, toNumber } from '../bson/index.ts';
 
 /** Removes the leading `$match` stages and one `$sort` among them. The stages must be valid. */
 export function takeLeading(stages: Doc[]): { filter: Doc | undefined; sort: Doc | undefined } {
@@ -27,4 +27,19 @@ export function limitOf(stages: Doc[]): number | undefined {
     if (firstName(stage) === '$limit') return Math.min(total, Number.MAX_SAFE_INTEGER);
   }
   return undefined;
+}
+
+/** How many documents the first stage drops unread. */
+export function skipOf([stage]: Doc[]): number {
+  const count = stage?.get('$skip');
+  return isNumeric(count) ? toNumber(count) : 0;
+}
+
+/** The dotted path by which the first stage groups, if it reads only the first document of each group. */
+export function firstOfEach([stage]: Doc[]): string | undefined {
+  const group = stage?.get('$group');
+  if (!isDoc(group)) return undefined;
+  const id = group.get('_id');
+  const takesFirst = [...group].every(([name, field]) => name === '_id' || (field as Doc).has('$first'));
+  return takesFirst && typeof id === 'string' && /^\$[^$]/.test(id) ? id.slice(1) : undefined;
 }

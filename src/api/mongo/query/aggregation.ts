@@ -1,8 +1,17 @@
-/** Feeds a pipeline from a collection, pushing a leading `$match` and `$sort` down to the indexes. */
+/** Feeds a pipeline from a collection, pushing its conditions and a leading `$sort` down to the indexes. */
 import { type Doc, doc, isDoc, isNumeric, keyOf, type MaybeValue } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Operation } from '../operation.ts';
-import { type Batches, fieldsNeeded, limitOf, runPipeline, takeLeading } from '../pipeline/index.ts';
+import {
+  type Batches,
+  fieldsNeeded,
+  firstOfEach,
+  limitOf,
+  runPipeline,
+  skipOf,
+  takeLeading,
+  withEarlyMatch,
+} from '../pipeline/index.ts';
 import { groupedFields } from './covered-fields.ts';
 import { ordered, sliced } from './ordering.ts';
 import { pipelineContext } from './pipeline-context.ts';
@@ -42,7 +51,7 @@ export function planAggregation(
   const pipeline = { ...pipelineContext(operation, context), ...(geoField && { geoField }) };
   // Validates the stages in their original positions.
   runPipeline(stages, batchesOf([]), pipeline);
-  const remaining = [...stages];
+  const remaining = withEarlyMatch(stages);
   const { filter: match, sort } = takeLeading(remaining);
   const filter = match ?? geoNearFilter(stages[0]?.get('$geoNear'), geoField);
   const plain = isSent ? splitProjection(remaining) : undefined;
@@ -60,7 +69,9 @@ export function planAggregation(
   const unsorted = () => (grouped ? query.covered(grouped) : query.batches(limit));
   const isHinted = query.options.hint !== undefined && !stages[0]?.has('$geoNear');
   const isClustered = collection?.options.has('clusteredIndex') && !stages[0]?.has('$geoNear');
-  const input = sliced(sort || isHinted || isClustered ? ordered(query, sort, limit) : unsorted(), 0, limit);
+  const use = { skip: skipOf(remaining), firstOfEach: firstOfEach(remaining) };
+  const isOrdered = sort || isHinted || isClustered || use.skip > 0;
+  const input = sliced(isOrdered ? ordered(query, sort, limit, use) : unsorted(), 0, limit);
   const isCount = remaining.length === 1 && keyOf(remaining[0] as Doc) === COUNT_STAGE;
   return {
     query,

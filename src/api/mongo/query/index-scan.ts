@@ -22,6 +22,10 @@ export interface Wanted {
   readonly limit?: number | undefined;
   /** The only dotted paths that the caller reads. A caller that sets this must not modify documents. */
   readonly fields?: Iterable<string> | undefined;
+  /** The caller drops this many results unread, so they may be empty documents. */
+  readonly skip?: number | undefined;
+  /** The caller reads only the first document for each value of this dotted path. */
+  readonly firstOfEach?: string | undefined;
   readonly isCount?: boolean;
   /** The caller needs one document for each value of the sort's only field, in any order. */
   readonly isDistinct?: boolean;
@@ -32,6 +36,8 @@ export interface Wanted {
 export interface IndexPage {
   readonly rows: readonly Buffer[];
   readonly count: number;
+  /** The page has no rows, because the caller skips its documents. */
+  readonly isSkipped: boolean;
   /** False once a document has a trait that the plan did not assume. */
   readonly isAsPlanned: boolean;
 }
@@ -52,6 +58,9 @@ export interface IndexScan {
  * repeats.
  */
 const SKIPPED_MAX = 65_536;
+/** Loading fewer documents costs less than the further request that skips them. */
+const SKIP_MIN = 32;
+const SKIPPED_PAGE_MAX = 16_384;
 /** A `Set` holds at most 2^24 values. */
 const SET_SIZE_MAX = 1 << 23;
 
@@ -158,6 +167,7 @@ function shortcutsOf(query: Query, access: IndexAccess, wanted: Wanted): Partial
   // A transaction has to learn which documents it has read.
   if (view === undefined || query.operation.transaction !== undefined) return {};
   if (wanted.isCount && isExact) return { rows: 'none' };
+  if (wanted.firstOfEach !== undefined) return { distinctParts: groupPartsOf(query, access, wanted) };
   if (wanted.fields === undefined || views.length > 1 || query.plan?.confinesTo !== undefined) return {};
   const fields = filterFields(query.options.filter, wanted.fields);
   const parts = [...(fields ?? [''])].map((field) => view.index.fields.indexOf(field)).sort((a, b) => a - b);
@@ -168,6 +178,24 @@ function shortcutsOf(query: Query, access: IndexAccess, wanted: Wanted): Partial
   const skips =
     wanted.isDistinct && isExact && orderedFields > 0 && !traitsOf(view).some((bits) => bits & blocking);
   return { rows: 'keys', keyParts: parts, distinctParts: skips ? last + 1 : undefined };
+}
+
+/** Whether the plan's entries are the results, one for one and in their final order. */
+function isLiteral({ operation, plan, collection }: Query, access: IndexAccess, { sort }: Wanted): boolean {
+  const isFinal = access.orderedFields === (sort?.size ?? 0) && access.cutAt === undefined;
+  // The entry of an expired document stays until the sweep.
+  const expires = collection?.record.definition.defaultTtl !== undefined;
+  return access.isExact && isFinal && !expires && !operation.transaction && !plan?.confinesTo;
+}
+
+/** The number of leading parts whose value the engine may leave after its first document. */
+function groupPartsOf(query: Query, access: IndexAccess, wanted: Wanted): number | undefined {
+  const [view, other] = access.views;
+  if (view === undefined || other !== undefined || !isLiteral(query, access, wanted)) return undefined;
+  const part = view.index.fields.indexOf(wanted.firstOfEach ?? '');
+  const isCollatedAlike = ['', query.options.context.collation?.name].includes(view.collationName ?? 'other');
+  const hasWholeKeys = !traitsOf(view).some((bits) => bits & (TRAITS.cut | TRAITS.array));
+  return part >= 0 && isCollatedAlike && hasWholeKeys ? part + 1 : undefined;
 }
 
 async function open(
@@ -189,17 +217,20 @@ async function open(
     access.orderedFields > 0 && (access.orderedFields < (wanted.sort?.size ?? 0) || access.cutAt);
   const stopsEarly = wanted.sort === undefined || access.orderedFields > 0;
   const expected = stopsEarly && wanted.limit !== undefined ? wanted.limit + (hasRuns ? 1 : 0) : undefined;
-  const sizes = pageSizes(expected, isCounted);
-  const first = await query.sortedPage(sorted, sizes(0));
+  const maySkip = fallback === undefined && isLiteral(query, access, wanted);
+  const skip = maySkip && (wanted.skip ?? 0) >= SKIP_MIN ? (wanted.skip as number) : 0;
+  const sizes = pageSizes(expected && expected - skip, isCounted);
+  const paging = { request: sorted, sizes, skip };
+  const first = await nextPage(query, paging, 0);
   learn(access.views, first);
   if (first.sorted?.isRefused) return first;
   query.stats.access = access;
   query.stats.isCovered = shortcuts.rows !== undefined;
   for (const { index } of access.views) noteUse(query, index);
-  const pages = pagesOf(query, sorted, sizes, first);
+  const pages = pagesOf(query, paging, first);
   const unorderedPages = () => {
     const request = { ...sorted, branches: access.unordered, isMerged: false, distinctParts: undefined };
-    return pagesOf(query, request, pageSizes(undefined, false));
+    return pagesOf(query, { request, sizes: pageSizes(undefined, false), skip: 0 });
   };
   return {
     access,
@@ -220,19 +251,32 @@ function pageSizes(limit: number | undefined, isCounted: boolean): (read: number
   return (read) => Math.min(1024, limit === undefined ? Math.max(128, 3 * read) : Math.max(limit, read));
 }
 
+interface Paging {
+  readonly request: SortedRequest;
+  readonly sizes: (read: number) => number;
+  /** The engine only counts this many documents at the start. */
+  readonly skip: number;
+}
+
+function nextPage(
+  query: Query,
+  { request, sizes, skip }: Paging,
+  read: number,
+  from?: string,
+): Promise<ScanResult> {
+  if (read >= skip) return query.sortedPage(request, sizes(read - skip), from);
+  return query.sortedPage({ ...request, rows: 'none' }, Math.min(skip - read, SKIPPED_PAGE_MAX), from);
+}
+
 /**
  * Reads the pages of a request. Each document appears once, even if an update moves it further along the
  * index.
  */
-async function* pagesOf(
-  query: Query,
-  request: SortedRequest,
-  sizes: (read: number) => number,
-  first?: ScanResult,
-): AsyncIterable<IndexPage> {
+async function* pagesOf(query: Query, paging: Paging, first?: ScanResult): AsyncIterable<IndexPage> {
+  const { request } = paging;
   const seen = [new Set<number>()];
   let read = 0;
-  for (let page = first ?? (await query.sortedPage(request, sizes(0))); ; ) {
+  for (let page = first ?? (await nextPage(query, paging, 0)); ; ) {
     const { numbers = [], isRefused, traits = {} } = page.sorted ?? {};
     if (isRefused)
       throw new MongoError('QueryPlanKilled', 'An index of this query was dropped or has changed');
@@ -244,6 +288,7 @@ async function* pagesOf(
     yield {
       rows: count === page.count ? page.rows : page.rows.filter((_, at) => isFresh[at]),
       count,
+      isSkipped: read < paging.skip,
       isAsPlanned,
     };
     if (page.continuation === undefined) return;
@@ -253,7 +298,7 @@ async function* pagesOf(
     read += page.count;
     await query.operation.pause();
     const skipped = request.skipped && (newest.size <= SKIPPED_MAX ? [...newest] : []);
-    page = await query.sortedPage({ ...request, skipped }, sizes(read), page.continuation);
+    page = await nextPage(query, { ...paging, request: { ...request, skipped } }, read, page.continuation);
   }
 }
 
@@ -261,5 +306,5 @@ async function* pagesOf(
 export function pagesBackwards(query: Query, limit: number | undefined): AsyncIterable<IndexPage> {
   const branches: SortedBranch[] = [{ bounds: [], reverse: true }];
   query.stats.isBackward = true;
-  return pagesOf(query, { branches, assumed: {} }, pageSizes(limit, false));
+  return pagesOf(query, { request: { branches, assumed: {} }, sizes: pageSizes(limit, false), skip: 0 });
 }

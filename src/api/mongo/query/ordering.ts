@@ -18,7 +18,7 @@ import { compileSort } from '../match/index.ts';
 import type { Batches } from '../pipeline/index.ts';
 import { firstEntryOf } from './hinted-range.ts';
 import { hasBsonOrder } from './index-order.ts';
-import { openIndexScan, pagesBackwards } from './index-scan.ts';
+import { openIndexScan, pagesBackwards, type Wanted } from './index-scan.ts';
 import { sortedByIndex, sortInMemory, sortMatches, sortRuns } from './index-sort.ts';
 import { allOf } from './lowering.ts';
 import type { Query } from './query.ts';
@@ -27,20 +27,17 @@ import { lowerCircle, RADIUS_METERS_MAX } from './search-lowering.ts';
 const FIRST_RING_METERS = 500;
 const RING_GROWTH = 8;
 
+/** What the caller does not read of the results. */
+type Use = Pick<Wanted, 'fields' | 'skip' | 'firstOfEach'>;
+
 /**
- * The query's documents in order. Only the first `limit` are guaranteed, so the caller must stop there. If
- * `fields` is given, the documents may lack all other dotted paths.
+ * The query's documents in order. Only the first `limit` are guaranteed, so the caller must stop there.
  */
-export function ordered(
-  query: Query,
-  sort: Doc | undefined,
-  limit?: number,
-  fields?: readonly string[],
-): Batches {
+export function ordered(query: Query, sort: Doc | undefined, limit?: number, use: Use = {}): Batches {
   const { hint, context } = query.options;
   if (sort !== undefined && sort.size > 0 && !(sort.has('$natural') && sort.size === 1)) {
     compileSort(sort, context);
-    return bySort(query, sort, limit, fields && [...fields, ...sort.keys()]);
+    return bySort(query, sort, limit, { ...use, fields: use.fields && [...use.fields, ...sort.keys()] });
   }
   if (query.matcher.near !== undefined) return byDistance(query, query.matcher.near, limit);
   const natural = sort?.get('$natural') ?? (isDoc(hint) ? hint.get('$natural') : undefined);
@@ -48,8 +45,8 @@ export function ordered(
   // The natural order of a clustered collection is that of `_id`.
   const isScanned = hint === undefined && (query.options.filter.size === 0 || indexes.length === 1);
   if (options?.has('clusteredIndex') && (natural !== undefined || isScanned))
-    return ordered(query, doc({ _id: isDescending(natural) ? -1 : 1 }), limit, fields);
-  if (natural === undefined) return byPlan(query, limit, fields);
+    return ordered(query, doc({ _id: isDescending(natural) ? -1 : 1 }), limit, use);
+  if (natural === undefined) return byPlan(query, limit, use);
   if (!isDescending(natural)) return query.byPaths(limit);
   if (query.collection && query.plan?.key === undefined)
     return query.documentsOf(pagesBackwards(query, limit));
@@ -60,8 +57,8 @@ export function ordered(
 /**
  * The documents in the plan's own order. A hinted index determines the order even while it is being built.
  */
-async function* byPlan(query: Query, limit?: number, fields?: readonly string[]): Batches {
-  const scan = await openIndexScan(query, { limit, fields });
+async function* byPlan(query: Query, limit: number | undefined, use: Use): Batches {
+  const scan = await openIndexScan(query, { ...use, limit });
   if (scan !== undefined) return yield* query.resultsOf(scan);
   const { hinted, within, key } = query.plan ?? {};
   if (hinted === undefined || key !== undefined) return yield* query.byPaths(limit);
@@ -119,9 +116,9 @@ function narrowed(filter: Filter | undefined, condition: Filter): Filter {
   return filter === undefined ? condition : allOf([filter, condition]);
 }
 
-async function* bySort(query: Query, sort: Doc, limit?: number, fields?: readonly string[]): Batches {
+async function* bySort(query: Query, sort: Doc, limit: number | undefined, use: Use): Batches {
   const { plan, options } = query;
-  const wanted = { sort, limit, fields };
+  const wanted = { ...use, sort, limit };
   const scan = await openIndexScan(query, wanted);
   const [field = ''] = sort.keys();
   const direction = sort.get(field);

@@ -145,18 +145,20 @@ export class Query {
    * decodes no row.
    */
   resultsOf({ access, pages }: IndexScan): AsyncIterable<Doc[]> {
-    const { options, operation, plan } = this;
+    const { operation, plan } = this;
     const isProven = access.isExact && !plan?.confinesTo && operation.transaction === undefined;
-    return options.isOnlySent && isProven ? this.#encoded(pages) : this.documentsOf(pages);
+    return isProven ? this.#proven(pages) : this.documentsOf(pages);
   }
 
-  async *#encoded(pages: AsyncIterable<IndexPage>): AsyncIterable<Doc[]> {
+  async *#proven(pages: AsyncIterable<IndexPage>): AsyncIterable<Doc[]> {
+    const isDecoded = !this.options.isOnlySent;
     const encode = (row: Buffer) => {
       this.operation.matchedBytes += row.length;
       return withItem(new Map(), row);
     };
     for await (const page of pages) {
-      if (!page.isAsPlanned) yield* this.#match(this.#slices(page));
+      if (page.isSkipped) yield new Array<Doc>(page.count).fill(new Map());
+      else if (isDecoded || !page.isAsPlanned) yield* this.#match(this.#slices(page));
       else if (page.rows.length <= SLICE_ITEMS) yield page.rows.map(encode);
       else for await (const rows of this.#slices(page)) yield rows.map(encode);
     }

@@ -6,7 +6,6 @@ import { compileProjection } from '../projection/index.ts';
 import { type Aggregation, planAggregation } from '../query/aggregation.ts';
 import { sliced } from '../query/ordering.ts';
 import { isSameCollation, type ResolvedView, resolveView } from './resolve-view.ts';
-import { withEarlyMatch } from './view-stages.ts';
 
 /** The view that the command names, if it names one. The command then has the view's collation. */
 export function viewOf(operation: Operation): ResolvedView | undefined {
@@ -22,7 +21,7 @@ export function viewOf(operation: Operation): ResolvedView | undefined {
 
 /** Plans an `aggregate`, `find`, `count` or `distinct`. The projection of a `find` is left out. */
 export function planOnView(operation: Operation, view: ResolvedView): Aggregation {
-  return planAggregation(operation, view.source, withEarlyMatch([...view.stages, ...stagesOf(operation)]));
+  return planAggregation(operation, view.source, [...view.stages, ...stagesOf(operation)]);
 }
 
 function stagesOf(operation: Operation): Doc[] {
