@@ -33,6 +33,9 @@ interface KnownRun {
 /** The initial capacity of the backtrack stack, in numbers. */
 const OPEN_AT_FIRST = 64;
 
+/** The most numbers in the frames of all recursions on one path through the pattern. */
+const FRAMES_MAX = 1 << 20;
+
 const NO_PLACES = [0, -1] as const;
 
 /** Finds the matches of one pattern in one text. All its searches share one budget of steps. */
@@ -40,7 +43,10 @@ export class BacktrackingMatcher {
   readonly #pattern: BacktrackingPattern;
   readonly #text: string;
   readonly #stepsMax: number;
+  /** The program's registers, then the offsets in `#frames` of the current frame and of the next one. */
   readonly #registers: number[];
+  /** A frame outlives its `return`, because the matcher may backtrack into the subroutine. */
+  readonly #frames: number[] = [];
   /**
    * The backtrack stack, in pairs of numbers. A pair is either a choice point (an instruction and the place
    * at which to resume), or an undo record (`-1 - register` and that register's previous value).
@@ -61,7 +67,7 @@ export class BacktrackingMatcher {
     this.#stepsMax = stepsMax;
     this.#pattern = pattern;
     this.#text = text;
-    this.#registers = new Array<number>(pattern.registerCount).fill(-1);
+    this.#registers = new Array<number>(pattern.registerCount + 2).fill(-1).fill(0, -2);
     this.#runs = Array.from({ length: pattern.runCount }, () => ({
       found: NO_PLACES,
       missed: NO_PLACES,
@@ -84,14 +90,16 @@ export class BacktrackingMatcher {
       this.#undo();
       if (undone % (WORK_PER_STEP * STEPS_PER_PIECE) === 0) yield;
     }
+    this.#registers[0] = -1;
     for (let start = from; start <= this.#text.length; start = this.#after(start)) {
       this.#at = NOWHERE + 1;
       this.#place = start;
       for (let found = this.#run(); found !== false; found = this.#run()) {
         if (found === true) {
-          this.#registers[0] = start;
+          // `\K` has saved a later start, if the pattern has it.
+          this.#registers[0] = Math.min(this.#place, Math.max(start, this.#registers[0] as number));
           this.#registers[1] = this.#place;
-          return [start, this.#place];
+          return [this.#registers[0], this.#place];
         }
         if (this.#steps > this.#stepsMax)
           throw refusePattern(this.#pattern.source, 'the backtracking limit was exceeded');
@@ -159,6 +167,12 @@ export class BacktrackingMatcher {
       case 'earlier':
         if (this.#place > 0) this.#push(this.#at - 1, this.#before(this.#place));
         return true;
+      case 'call':
+        this.#call(instruction.to);
+        return true;
+      case 'return':
+        this.#return();
+        return true;
       case 'recall':
       case 'end':
       case 'found':
@@ -167,6 +181,29 @@ export class BacktrackingMatcher {
         return true;
       default:
         return this.#confines(instruction);
+    }
+  }
+
+  #call(to: number): void {
+    const { registerCount, source } = this.#pattern;
+    const frame = this.#registers[registerCount + 1] as number;
+    if (frame > FRAMES_MAX) throw refusePattern(source, 'it has a recursion that does not end in time');
+    // Register 0 is not restored, so that `\K` holds beyond a subroutine. Its slot has the way back.
+    this.#frames[frame] = this.#at;
+    for (let at = 1; at <= registerCount; at++) this.#frames[frame + at] = this.#registers[at] as number;
+    this.#save(registerCount, frame);
+    this.#save(registerCount + 1, frame + registerCount + 1);
+    this.#at = to;
+  }
+
+  /** As in PCRE, the groups that a subroutine has captured get their earlier texts back. */
+  #return(): void {
+    const { registerCount } = this.#pattern;
+    const frame = this.#registers[registerCount] as number;
+    this.#at = this.#frames[frame] as number;
+    for (let at = 1; at <= registerCount; at++) {
+      const value = this.#frames[frame + at] as number;
+      if (value !== this.#registers[at]) this.#save(at, value);
     }
   }
 

@@ -13,6 +13,8 @@ import { type LookNode, type PatternNode, parsePattern, UnknownConstruct } from 
 
 /** The default limit on a program's instructions. Counted repetitions are unrolled. */
 const PROGRAM_SIZE_MAX = 4_000;
+/** `call` and `return` copy all registers in one step. */
+const RECURSIVE_REGISTERS_MAX = 128;
 
 export type Instruction =
   /** Always fails. */
@@ -51,6 +53,10 @@ export type Instruction =
     }
   /** Memoizes a failure, for the places from this one to the furthest that the run reached. */
   | { readonly op: 'missed'; readonly run: number }
+  /** Stores the registers and the next instruction in a new frame, and jumps to a group's subroutine. */
+  | { readonly op: 'call'; to: number }
+  /** Restores the registers from the current frame, and continues after its `call`. */
+  | { readonly op: 'return' }
   | { readonly op: 'match' };
 
 /** The index of the instruction that always fails. The program begins after it. */
@@ -79,6 +85,7 @@ export function compileBacktracking(
   const { root, groupCount } = parsePattern(pattern, modifiers);
   const assembler = new Assembler(2 * (groupCount + 1), !isTest || has(root, 'reference'), sizeMax);
   assembler.addRoot(root);
+  assembler.addSubroutines(root);
   const { program, registerCount, runCount } = assembler;
   return { source: pattern, program, registerCount, groupCount, runCount };
 }
@@ -97,7 +104,8 @@ function runOf(part: PatternNode): Run | undefined {
   const [characters, ...rest] = part.kind === 'sequence' ? part.parts : [part];
   if (characters?.kind !== 'repetition' || characters.part.kind !== 'character') return undefined;
   const { min, max } = characters.count;
-  if (min > 1 || max !== Number.POSITIVE_INFINITY || has(part, 'reference')) return undefined;
+  if (min > 1 || max !== Number.POSITIVE_INFINITY || has(part, 'reference') || has(part, 'call'))
+    return undefined;
   return { characters, rest };
 }
 
@@ -108,6 +116,7 @@ class Assembler {
   runCount = 0;
   readonly #catches: boolean;
   readonly #sizeMax: number;
+  readonly #calls: { readonly call: { to: number }; readonly group: number }[] = [];
 
   constructor(registerCount: number, catches: boolean, sizeMax: number) {
     this.#sizeMax = sizeMax;
@@ -133,6 +142,21 @@ class Assembler {
     this.emit({ op: 'jump', to: NOWHERE });
   }
 
+  /** Emits a subroutine for each group that is called. A subroutine may add further calls. */
+  addSubroutines(root: PatternNode): void {
+    const starts = new Map<number, number>();
+    for (const { call, group } of this.#calls) {
+      if (!starts.has(group)) {
+        starts.set(group, this.program.length);
+        this.add(groupIn(root, group) ?? root);
+        this.emit({ op: 'return' });
+      }
+      call.to = starts.get(group) as number;
+    }
+    if (starts.size > 0 && this.registerCount > RECURSIVE_REGISTERS_MAX)
+      throw new UnknownConstruct('a recursion and too many groups');
+  }
+
   emit(instruction: Instruction): void {
     if (this.program.length >= this.#sizeMax) throw new UnknownConstruct('too many repetitions');
     this.program.push(instruction);
@@ -148,6 +172,15 @@ class Assembler {
         break;
       case 'reference':
         this.emit({ op: 'reference', group: node.group(), ignoresCase: node.ignoresCase });
+        break;
+      case 'call': {
+        const call: Instruction = { op: 'call', to: NOWHERE };
+        this.emit(call);
+        this.#calls.push({ call, group: node.group() });
+        break;
+      }
+      case 'restart':
+        this.emit({ op: 'save', register: 0 });
         break;
       case 'sequence':
         for (const part of node.parts) this.add(part);
@@ -302,6 +335,13 @@ class Assembler {
     for (const part of rest) this.add(part);
     return register;
   }
+}
+
+function groupIn(node: PatternNode, number: number): PatternNode | undefined {
+  if (node.kind === 'group' && node.number === number) return node;
+  if ('part' in node) return groupIn(node.part, number);
+  const children = node.kind === 'sequence' ? node.parts : node.kind === 'choice' ? node.options : [];
+  return children.map((child) => groupIn(child, number)).find((found) => found !== undefined);
 }
 
 /** Whether the tree contains a node of that kind. */

@@ -5,9 +5,11 @@
  * `[[:alpha:]]` mean the same in both.
  */
 import { cachedClass } from './character-class.ts';
+import { GRAPHEME } from './grapheme.ts';
 import { testsOf } from './large-classes.ts';
 import { translatePattern } from './pcre-pattern.ts';
 import { re2 } from './re2.ts';
+import { isUnicodeBoundary, UNICODE_BOUNDARIES } from './unicode-classes.ts';
 
 export type PatternNode =
   | { readonly kind: 'character'; readonly matches: (code: number) => boolean }
@@ -17,6 +19,10 @@ export type PatternNode =
   | { readonly kind: 'repetition'; readonly part: PatternNode; readonly count: Count }
   | { readonly kind: 'group'; readonly part: PatternNode; readonly number: number }
   | { readonly kind: 'reference'; readonly group: () => number; readonly ignoresCase: boolean }
+  /** A recursion: matches the pattern of a group, or with 0 the whole pattern. */
+  | { readonly kind: 'call'; readonly group: () => number }
+  /** `\K`: the reported match starts here. */
+  | { readonly kind: 'restart' }
   /** An atomic group or possessive quantifier: once it has matched, the matcher never backtracks into it. */
   | { readonly kind: 'atomic'; readonly part: PatternNode }
   | LookNode;
@@ -58,11 +64,10 @@ const CONSTRUCTS: readonly (readonly [start: RegExp, name: string])[] = [
   [/^\(\*/, 'a verb'],
   [/^\(\?\|/, 'a branch reset'],
   [/^\(\?\(/, 'a conditional'],
-  [/^\(\?(?:R|&|P>|[+-]?\d)/, 'a recursion'],
-  [/^\\g[<']/, 'a recursion'],
-  [/^\\[KGXC]/, 'one of \\K, \\G, \\X and \\C'],
+  [/^\\[GC]/, 'one of \\G and \\C'],
 ];
 
+const CALL = /\(\?(?:R|([+-]?\d+)|(?:&|P>)(\w+))\)|\\g[<'](?:([+-]?\d+)|(\w+))[>']/y;
 const REFERENCE = /\\(?:([1-9]\d*)|g\{?(-?\d+)\}?|[gk](?:\{(\w+)\}|<(\w+)>|'(\w+)'))|\(\?P=(\w+)\)/y;
 const GROUP = /\((?:\?(?:P?<(?![=!])(\w+)>|'(\w+)'|(<?[=!])|(>)|([imsx]*(?:-[imsx]*)?)([:)])))?/y;
 const COUNT = /([*+?]|\{(\d+)(?:(,)(\d*))?\})([?+]?)/y;
@@ -108,10 +113,13 @@ class PatternParser {
   #flags: Flags;
   #groupCount = 0;
   #nesting = 0;
+  /** How many lookarounds enclose the current offset. */
+  #looks = 0;
   #at = 0;
 
   constructor(pattern: string, modifiers: string) {
     this.#pattern = pattern;
+    if (pattern.startsWith(UNICODE_BOUNDARIES)) this.#at = UNICODE_BOUNDARIES.length;
     const has = (flag: string) => modifiers.includes(flag);
     this.#flags = { i: has('i'), m: has('m'), s: has('s'), x: has('x') };
   }
@@ -182,6 +190,13 @@ class PatternParser {
     const rest = this.#pattern.slice(this.#at, this.#at + 8);
     const unknown = CONSTRUCTS.find(([start]) => start.test(rest));
     if (unknown !== undefined) throw new UnknownConstruct(unknown[1]);
+    const call = this.#take(CALL);
+    if (call !== undefined) return this.#call(call);
+    if (this.#take(/\\X/y) !== undefined) return GRAPHEME;
+    if (this.#take(/\\K/y) !== undefined) {
+      if (this.#looks > 0) throw new InvalidPattern('a lookaround has \\K');
+      return { kind: 'restart' };
+    }
     const reference = this.#take(REFERENCE);
     if (reference !== undefined) return this.#reference(reference);
     const group = this.#take(GROUP);
@@ -200,6 +215,8 @@ class PatternParser {
     if (place === '^')
       return m ? (text, at) => at === 0 || (at < text.length && text.charAt(at - 1) === '\n') : startsText;
     if (place === '$') return m ? (text, at) => at === text.length || text.charAt(at) === '\n' : isEnd;
+    if (/b/i.test(place) && this.#pattern.startsWith(UNICODE_BOUNDARIES))
+      return (text, at) => isUnicodeBoundary(text, at) === (place === '\\b');
     return PLACES[place] ?? startsText;
   }
 
@@ -225,6 +242,22 @@ class PatternParser {
     return { kind: 'reference', group, ignoresCase: this.#flags.i };
   }
 
+  #call([, bare, bareName, quoted, quotedName]: RegExpExecArray): PatternNode {
+    const [number = '0', name] = [bare ?? quoted, bareName ?? quotedName];
+    const origin = number.startsWith('-')
+      ? this.#groupCount + 1
+      : number.startsWith('+')
+        ? this.#groupCount
+        : 0;
+    const group = () => {
+      const found = name === undefined ? origin + Number(number) : (this.#names.get(name) ?? -1);
+      const lowest = /^[+-]/.test(number) ? 1 : 0;
+      if (found < lowest || found > this.#groupCount) throw new InvalidPattern('there is no such group');
+      return found;
+    };
+    return { kind: 'call', group };
+  }
+
   #group([whole, name, quoted, look, atomic, flags, end]: RegExpExecArray): PatternNode {
     if (flags !== undefined && end === ')') {
       this.#flags = this.#changed(flags);
@@ -236,7 +269,9 @@ class PatternParser {
     if (called !== undefined) this.#names.set(called, number);
     const outside = this.#flags;
     if (flags !== undefined) this.#flags = this.#changed(flags);
+    if (look !== undefined) this.#looks++;
     const part = this.#choice();
+    if (look !== undefined) this.#looks--;
     this.#flags = outside;
     if (this.#take(/\)/y) === undefined) throw new InvalidPattern('a group does not end');
     if (catches) return { kind: 'group', part, number };

@@ -9,6 +9,7 @@ import { estimatedSize, workOfClasses } from './pattern-size.ts';
 import { InvalidPattern, UnknownConstruct } from './pattern-tree.ts';
 import { refusePattern, translatePattern } from './pcre-pattern.ts';
 import { re2 } from './re2.ts';
+import { withOptionsApplied } from './unicode-classes.ts';
 
 export interface PatternLimits {
   /** The longest pattern, in characters. A longer one would take too long to parse. */
@@ -57,9 +58,10 @@ export function compileRegex(
     const name = MODIFIERS[modifier];
     if (name !== undefined) flags |= re2().RE2JS[name];
   }
-  const translated = translatePattern(pattern, { isExtended: modifiers.includes('x') });
+  const source = withOptionsApplied(pattern);
+  const translated = translatePattern(source, { isExtended: modifiers.includes('x') });
   if (translated === undefined)
-    return compileBeyond(pattern, modifiers, isTest, SIZE_MARGIN * limits.programSize);
+    return compileBeyond(source, modifiers, isTest, SIZE_MARGIN * limits.programSize);
   // A pattern that would be far too large is rejected before it is compiled.
   if (estimatedSize(translated) > SIZE_MARGIN * limits.programSize)
     throw refusePattern(pattern, 'it repeats too much');
